@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/lifetime.h"
 #include "coord/errors.h"
 #include "coord/kv/txn_cost.h"
 #include "coord/txn/participant.h"
@@ -63,7 +64,7 @@ void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, 
 
 // Reads a range that may be too large for a command. A count-only command finds a revision at which no transaction
 // locks the range, and the range is then read at that revision outside the log.
-void ReadAtUnlockedRevision(Backend& backend, const std::weak_ptr<const bool>& alive, const RequestContext& context,
+void ReadAtUnlockedRevision(Backend& backend, const Lifetime::Token& alive, const RequestContext& context,
                             const RangeQuery& query, const AnswerCallback& done) {
   TxnRequest count;
   count.success.emplace_back(RangeRequest{.key = query.range.key, .end = query.range.end, .count_only = true});
@@ -119,11 +120,10 @@ MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credent
 void MachineBackend::Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) {
   const AuthDecision decision = Authorize(context.who, right);
   if (decision.is_final) return done(decision.status);
-  ReadBarrier(context, [this, credential = context.who, right, done = std::move(done),
-                        alive = std::weak_ptr<const bool>(alive_)](const Status& barrier_status) {
-    if (alive.expired()) return;
+  ReadBarrier(context, lifetime_.Guard([this, credential = context.who, right,
+                                        done = std::move(done)](const Status& barrier_status) {
     done(barrier_status.ok() ? Authorize(credential, right).status : barrier_status);
-  });
+  }));
 }
 
 // ---- Writes
@@ -139,7 +139,7 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
   Status refusal = CheckPermissionsEarly(machine(), *identity, command);
   if (!refusal.ok() && !caught_up) {  // This member may not yet have applied a grant.
     return ReadBarrier(context, [this, context, command = std::move(command), attempts, done = std::move(done),
-                                 alive = std::weak_ptr<const bool>(alive_)](const Status& barrier_status) mutable {
+                                 alive = lifetime_.token()](const Status& barrier_status) mutable {
       if (!barrier_status.ok()) return done(barrier_status);
       if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
       ProposeWithRetry(context, std::move(command), attempts, /*caught_up=*/true, std::move(done));
@@ -152,7 +152,7 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
   }
   if (attempts > 1 && FollowsAuthRevision(context.who) && machine().auth().enabled()) {
     done = [this, context, retry = std::make_shared<Command>(command), attempts, done = std::move(done),
-            alive = std::weak_ptr<const bool>(alive_)](Result<CommandOutcome> outcome) mutable {
+            alive = lifetime_.token()](Result<CommandOutcome> outcome) mutable {
       const bool auth_revision_old = outcome.ok() && ReasonOf(outcome->status) == Reason::kAuthRevisionOld;
       if (!auth_revision_old || alive.expired()) return done(std::move(outcome));
       ProposeWithRetry(context, std::move(*retry), attempts - 1, /*caught_up=*/false, std::move(done));
@@ -172,7 +172,7 @@ void MachineBackend::Read(const RequestContext& context, Query query, std::funct
     // committed already, and the read could show a later write to another key without it. Waiting again could starve
     // the read, so it is repeated through the log.
     done = [this, context, query, start_index = machine().applied(), done = std::move(done),
-            alive = std::weak_ptr<const bool>(alive_)](Result<Answer> answer) mutable {
+            alive = lifetime_.token()](Result<Answer> answer) mutable {
       const bool newly_locked = answer.ok() && !alive.expired() && machine().applied() != start_index &&
                                 !machine().participant().BlockersOf(ServerIdentity(), query).empty();
       if (!newly_locked) return done(std::move(answer));

@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "coord/backend.h"
 #include "coord/machine.h"
 
@@ -101,7 +101,7 @@ class MachineBackend : public Backend {
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 
   std::map<std::string, CallHandler> call_handlers_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::coord

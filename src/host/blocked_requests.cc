@@ -32,11 +32,10 @@ void BlockedRequests::Add(std::uint64_t wait_deadline_ns, Request request) {
 
 void BlockedRequests::SchedulePoll() {
   if (by_deadline_.empty() || std::exchange(poll_posted_, true)) return;
-  executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
-    if (alive.expired()) return;
+  executor_.Post(lifetime_.Guard([this] {
     poll_posted_ = false;
     Poll();
-  });
+  }));
 }
 
 void BlockedRequests::Close() {
@@ -70,11 +69,10 @@ void BlockedRequests::Poll() {
   }
   for (const Request& request : finished) request.resume(request.error);
   if (by_deadline_.empty() || std::exchange(timer_armed_, true)) return;
-  executor_.After(kBlockedPollIntervalNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
-    if (alive.expired()) return;
+  executor_.After(kBlockedPollIntervalNs, lifetime_.Guard([this] {
     timer_armed_ = false;
     Poll();
-  });
+  }));
 }
 
 }  // namespace quorate::host

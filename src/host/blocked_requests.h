@@ -9,9 +9,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/time_units.h"
 #include "coord/machine.h"
 #include "coord/txn/messages.h"
@@ -55,7 +55,7 @@ class BlockedRequests {
   std::multimap<std::uint64_t, Request> by_deadline_;
   std::uint64_t bytes_ = 0;
   bool poll_posted_ = false, timer_armed_ = false, closed_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::host

@@ -28,8 +28,7 @@ FeatureLevelRaiser::FeatureLevelRaiser(const HostOptions& options, GroupBackend&
       delay_ns_(options.feature_level_delay_ns),
       backend_(backend),
       clock_(clock),
-      get_support_(std::move(get_support)),
-      alive_(std::make_shared<const bool>(true)) {}
+      get_support_(std::move(get_support)) {}
 
 // A cluster below kMembersLevel counts as new, even if clients wrote to it before all initial members had started.
 bool FeatureLevelRaiser::NeedsDowngradeWindow() const {
@@ -81,9 +80,7 @@ void FeatureLevelRaiser::Tick() {
   if (common_level > current_level)
     LogInfo("every member supports feature level " + std::to_string(common_level) + ": raising the cluster to it");
   backend_.Propose({}, coord::Command{{}, coord::RaiseFeatureLevel{common_level, initial_members_}},
-                   [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>&) {
-                     if (!alive.expired()) raising_ = false;
-                   });
+                   lifetime_.Guard([this](const Result<coord::CommandOutcome>&) { raising_ = false; }));
 }
 
 }  // namespace quorate::host

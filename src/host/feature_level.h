@@ -11,10 +11,10 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "host/group_backend.h"
 #include "host/options.h"
 
@@ -50,7 +50,7 @@ class FeatureLevelRaiser {
   std::uint32_t pending_level_ = 0;  // The level whose delay is running. Zero means none.
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;
-  std::shared_ptr<const bool> alive_;
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::host

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/lifetime.h"
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/time_units.h"
@@ -58,7 +59,7 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
 
 // Admits `part` only if it is a retry, so that a client can learn its transaction's outcome even when the outcome quota
 // is exhausted. This member may be behind, so the check follows a read barrier.
-void AdmitRepeatOnly(GroupBackend& backend, const std::weak_ptr<const bool>& alive, std::uint64_t deadline_ns,
+void AdmitRepeatOnly(GroupBackend& backend, const Lifetime::Token& alive, std::uint64_t deadline_ns,
                      const coord::CommandBody& part, const std::function<void(Status)>& done) {
   backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& barrier_status) {
     if (alive.expired() || !barrier_status.ok()) return done(coord::errors::NoLeader());
@@ -110,10 +111,10 @@ void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Comman
                                         Done&& done) {
   if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
   if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
-  executor_.After(kLevelPollIntervalNs, [this, deadline_ns, command = std::move(command), polls_left,
-                                         done = std::move(done), alive = std::weak_ptr<const bool>(alive_)]() mutable {
-    if (!alive.expired()) ProposeWhenSupported(deadline_ns, std::move(command), polls_left - 1, std::move(done));
-  });
+  executor_.After(kLevelPollIntervalNs, lifetime_.Guard([this, deadline_ns, command = std::move(command), polls_left,
+                                                         done = std::move(done)]() mutable {
+    ProposeWhenSupported(deadline_ns, std::move(command), polls_left - 1, std::move(done));
+  }));
 }
 
 // Every released build can read commands up to kAuthLevel, so apply may refuse those. A newer command must stay out of
@@ -123,7 +124,7 @@ void GroupBackend::ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&
   if (RequiredFeatureLevel(command) <= coord::kAuthLevel)
     return ProposeNow(deadline_ns, std::move(command), std::move(done));
   group_.ReadBarrier(deadline_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
-                                   alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) mutable {
+                                   alive = lifetime_.token()](replica::Fate fate) mutable {
     if (alive.expired() || fate != replica::Fate::kApplied) return done(coord::errors::NoLeader());
     if (!SupportsLevel(RequiredFeatureLevel(command))) return done(coord::errors::NotCapable());
     ProposeNow(deadline_ns, std::move(command), std::move(done));
@@ -144,7 +145,7 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   }
   if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
       machine_.participant().ExceedsOutcomeQuota(command.body, quota_bytes_)) {
-    const std::weak_ptr<const bool> alive = alive_;
+    const Lifetime::Token alive = lifetime_.token();
     auto resume = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
       if (!admitted.ok()) return done(admitted);
       if (!alive.expired()) Submit({deadline_ns}, std::move(command), std::move(done));
@@ -172,10 +173,9 @@ void GroupBackend::WaitUntilRemoved(ReplicaId member, int polls_left, std::funct
   const consensus::Membership& membership = group_.membership();
   const bool removed = membership.outgoing.empty() && !consensus::IsVoter(membership, member);
   if (removed || polls_left == 0) return done();
-  executor_.After(kRemovalPollIntervalNs, [this, member, polls_left, done = std::move(done),
-                                           alive = std::weak_ptr<const bool>(alive_)]() mutable {
-    if (!alive.expired()) WaitUntilRemoved(member, polls_left - 1, std::move(done));
-  });
+  executor_.After(kRemovalPollIntervalNs, lifetime_.Guard([this, member, polls_left, done = std::move(done)]() mutable {
+    WaitUntilRemoved(member, polls_left - 1, std::move(done));
+  }));
 }
 
 bool GroupBackend::OverQuota(std::uint64_t cost) const {
@@ -270,16 +270,16 @@ void GroupBackend::Read(const coord::RequestContext& context, coord::Query query
       !std::holds_alternative<coord::LeasesQuery>(query)) {
     return MachineBackend::Read(context, std::move(query), std::move(done));
   }
-  long_reads_.Run([this, context, query = std::move(query), done = std::move(done),
-                   alive = std::weak_ptr<const bool>(alive_)]() mutable {
-    if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
-    MachineBackend::Read(context, std::move(query), std::move(done));
-  });
+  long_reads_.Run(
+      [this, context, query = std::move(query), done = std::move(done), alive = lifetime_.token()]() mutable {
+        if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
+        MachineBackend::Read(context, std::move(query), std::move(done));
+      });
 }
 
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
   group_.ReadBarrier(context.deadline_ns,
-                     [this, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
+                     [this, done = std::move(done), alive = lifetime_.token()](replica::Fate fate) {
                        if (fate == replica::Fate::kApplied && !alive.expired()) catch_up_state_.OnReadBarrierPassed();
                        done(FromFate(fate));
                      });

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "coord/machine_backend.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -108,7 +109,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::function<bool()> sinks_lag_;
   std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
   bool raising_alarm_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::host

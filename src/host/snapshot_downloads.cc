@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "base/lifetime.h"
+
 namespace quorate::host {
 namespace {
 
@@ -16,20 +18,19 @@ class StreamDownload final : public coord::SnapshotDownload {
       : stream_(std::move(stream)), slot_(std::move(slot)) {}
   std::uint64_t size_estimate_bytes() const override { return stream_->size_estimate_bytes(); }
   void Next(std::function<void(Result<Piece>)> done) override {
-    stream_->Read(offset_, [this, done = std::move(done), alive = std::weak_ptr<const bool>(alive_)](
-                               const Result<replica::SnapshotStream::Piece>& chunk) {
-      if (alive.expired()) return;
-      if (!chunk.ok()) return done(chunk.status());
-      offset_ += chunk->bytes.size();
-      done(Piece{chunk->bytes, chunk->last});
-    });
+    stream_->Read(offset_,
+                  lifetime_.Guard([this, done = std::move(done)](const Result<replica::SnapshotStream::Piece>& chunk) {
+                    if (!chunk.ok()) return done(chunk.status());
+                    offset_ += chunk->bytes.size();
+                    done(Piece{chunk->bytes, chunk->last});
+                  }));
   }
 
  private:
   const std::shared_ptr<replica::SnapshotStream> stream_;
   const std::shared_ptr<const bool> slot_;  // Counts this download as open.
   std::uint64_t offset_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace

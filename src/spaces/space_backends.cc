@@ -152,12 +152,10 @@ void SpaceBackends::Resolve(const std::string& name, std::function<void(Result<G
     if (space_context.IsTableReplayed() || space_context.now_ns() >= context.deadline_ns) return done(cached);
   }
   space_context.system_group.backend().ReadBarrier(
-      context,
-      [lookup, usable, done = std::move(done), alive = std::weak_ptr(impl_->context.alive)](const Status& status) {
-        if (alive.expired()) return;
+      context, impl_->context.lifetime.Guard([lookup, usable, done = std::move(done)](const Status& status) {
         const Result<GroupId> group = lookup();
         done(status.ok() || usable(group) ? group : coord::errors::NoLeader());
-      });
+      }));
 }
 
 std::shared_ptr<coord::Backend> SpaceBackends::Find(GroupId group) {

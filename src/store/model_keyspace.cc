@@ -192,9 +192,7 @@ void ModelKeyspace::Compact(Revision at) {
   WriteBuffer& buffer = timeline().buffer;
   SaveRevision(buffer, CompactRevisionKey(state_.model), at, &state_.compact_revision);
   // Wake the compactor outside Apply, because its removals do not belong to any log entry.
-  buffer.engine().executor().Post([this, alive = std::weak_ptr<const bool>(timeline().alive)] {
-    if (!alive.expired()) compactor_.Wake();
-  });
+  buffer.engine().executor().Post(timeline().lifetime.Guard([this] { compactor_.Wake(); }));
 }
 
 std::uint32_t ModelKeyspace::Hash(Revision at) const {

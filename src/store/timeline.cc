@@ -59,7 +59,7 @@ class TimelineImpl final : public Timeline {
   void Start() override {
     for (const auto& keyspace : keyspaces_) keyspace->Start();
   }
-  void Retire() override { state_.alive.reset(); }
+  void Retire() override { state_.lifetime.End(); }
   Keyspace& keyspace(Model model) override { return *keyspaces_[model]; }
   Revision revision() const override { return state_.revision; }
   std::uint64_t loaded_hash() const override { return loaded_hash_; }
@@ -150,13 +150,13 @@ void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Statu
     }
     return {};
   };
-  state_.buffer.engine().Read(nullptr, std::move(work),
-                              [this, reads, found, done = std::move(done),
-                               alive = std::weak_ptr<const bool>(state_.alive)](const Status& status) {
-                                if (alive.expired()) return done(ReplacedBySnapshot());
-                                if (status.ok()) OnLoaded(reads.get(), *found);
-                                done(status);
-                              });
+  state_.buffer.engine().Read(
+      nullptr, std::move(work),
+      [this, reads, found, done = std::move(done), alive = state_.lifetime.token()](const Status& status) {
+        if (alive.expired()) return done(ReplacedBySnapshot());
+        if (status.ok()) OnLoaded(reads.get(), *found);
+        done(status);
+      });
 }
 
 void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records) {
@@ -276,13 +276,13 @@ void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::siz
                                     });
     return status.ok() ? row_status : status;
   };
-  state_.buffer.engine().Read(nullptr, std::move(work),
-                              [this, chunk, model, done = std::move(done),
-                               alive = std::weak_ptr<const bool>(state_.alive)](const Status& status) {
-                                if (alive.expired()) return done(ReplacedBySnapshot());
-                                if (!status.ok()) return done(status);
-                                done(FinishHistory(keyspaces_[model]->state(), std::move(*chunk)));
-                              });
+  state_.buffer.engine().Read(
+      nullptr, std::move(work),
+      [this, chunk, model, done = std::move(done), alive = state_.lifetime.token()](const Status& status) {
+        if (alive.expired()) return done(ReplacedBySnapshot());
+        if (!status.ok()) return done(status);
+        done(FinishHistory(keyspaces_[model]->state(), std::move(*chunk)));
+      });
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <tuple>
 
+#include "base/lifetime.h"
 #include "coord/rows.h"
 #include "coord/znode/commands.h"
 

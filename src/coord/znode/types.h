@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/lifetime.h"
 
 namespace quorate::coord {
 

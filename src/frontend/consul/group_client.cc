@@ -40,9 +40,9 @@ GroupClient::View GroupClient::view() const {
 }
 
 void GroupClient::Barrier(std::function<void(const Status&)> done) {
-  backend.ReadBarrier({}, [done = std::move(done), alive = std::weak_ptr(alive_)](const Status& status) {
-    if (!alive.expired()) done(ToConsulError(coord::MayHaveHappened(status) ? coord::errors::NoLeader() : status));
-  });
+  backend.ReadBarrier({}, lifetime_.Guard([done = std::move(done)](const Status& status) {
+    done(ToConsulError(coord::MayHaveHappened(status) ? coord::errors::NoLeader() : status));
+  }));
 }
 
 void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done) {
@@ -50,29 +50,25 @@ void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>&
   coord::Command command{{}, std::move(change)};
   for (const Revision token : fences) command.envelope.fences.push_back({.lock = {}, .granted = token});
   backend.Propose({}, std::move(command),
-                  [this, retry_change = std::move(retry_change), fences, retries, done = std::move(done),
-                   alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
-                    if (alive.expired()) return;
+                  lifetime_.Guard([this, retry_change = std::move(retry_change), fences, retries,
+                                   done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
                     if (retries > 0 && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost)
                       return Write(retry_change, fences, retries - 1, done);
                     if (const Status status = StatusOf(outcome); !status.ok()) return done(status);
                     done(DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body)));
-                  });
+                  }));
 }
 
 // The proposal names no etcd user, so it is rejected if etcd authentication is enabled.
 void GroupClient::RemoveMember(ReplicaId member, std::function<void(const Status&)> done) {
-  backend.Propose(
-      {}, {{}, coord::RemoveMember{member}},
-      [done = std::move(done), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
-        if (!alive.expired()) done(StatusOf(outcome));
-      });
+  backend.Propose({}, {{}, coord::RemoveMember{member}},
+                  lifetime_.Guard([done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
+                    done(StatusOf(outcome));
+                  }));
 }
 
 void GroupClient::After(std::uint64_t delay_ns, std::function<void()> task) {
-  auto guarded = [task = std::move(task), alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) task();
-  };
+  auto guarded = lifetime_.Guard(std::move(task));
   if (delay_ns == 0) return executor.Post(std::move(guarded));
   executor.After(delay_ns, std::move(guarded));
 }

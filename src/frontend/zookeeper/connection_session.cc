@@ -94,7 +94,7 @@ void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_u
   if (read_only_) return SendConnectResponse(granted);
   auto on_attached = SuspendUntil([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
   context.backend.Propose({}, {{}, std::move(body)},
-                          [&service = service_, alive = std::weak_ptr(service_.alive_), session = session_,
+                          [&service = service_, alive = service_.lifetime_.token(), session = session_,
                            on_attached = std::move(on_attached)](const Result<coord::CommandOutcome>& outcome) {
                             if (!alive.expired()) service.ForgetSessionIfEnded(session);  // It may never have opened.
                             on_attached(outcome);

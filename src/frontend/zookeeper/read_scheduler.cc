@@ -19,9 +19,7 @@ void ReadScheduler::OnOutputChanged(std::uint64_t bytes_before, std::uint64_t by
 
 void ReadScheduler::ScheduleTurn() {
   if (std::exchange(scheduled_, true)) return;
-  executor_.Post([this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) RunTurn();
-  });
+  executor_.Post(lifetime_.Guard([this] { RunTurn(); }));
 }
 
 void ReadScheduler::RunTurn() {

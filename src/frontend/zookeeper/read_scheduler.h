@@ -11,9 +11,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <memory>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "env/executor.h"
 #include "frontend/zookeeper/watches.h"
 
@@ -49,7 +49,7 @@ class ReadScheduler {
   std::uint64_t output_bytes_ = 0;
   bool scheduled_ = false;
   bool resuming_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::frontend::zookeeper

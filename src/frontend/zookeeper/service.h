@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/accounts.h"
+#include "base/lifetime.h"
 #include "coord/backend.h"
 #include "coord/znode/feed.h"
 #include "env/random.h"
@@ -93,7 +94,7 @@ class Service final : private coord::ZnodeListener {
   std::uint64_t buffered_bytes_ = 0, inflight_write_bytes_ = 0;
   absl::btree_set<ConnectionId> waiting_to_write_;
   PortStats traffic_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::frontend::zookeeper

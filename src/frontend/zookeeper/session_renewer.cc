@@ -39,11 +39,10 @@ void SessionRenewer::ProposeDue() {
   if (due.empty()) return;
   coord::RequestContext context;
   context.deadline_ns = std::max(now_ns + kBatchDelayNs, std::ranges::min(due, {}, &Renewal::deadline_ns).deadline_ns);
-  backend_.Propose(
-      context, {{}, std::move(renew)},
-      [this, due = std::move(due), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
-        if (!alive.expired() && !(outcome.ok() && outcome->status.ok())) Retry(due);
-      });
+  backend_.Propose(context, {{}, std::move(renew)},
+                   lifetime_.Guard([this, due = std::move(due)](const Result<coord::CommandOutcome>& outcome) {
+                     if (!(outcome.ok() && outcome->status.ok())) Retry(due);
+                   }));
 }
 
 void SessionRenewer::Retry(const std::vector<Renewal>& failed) {

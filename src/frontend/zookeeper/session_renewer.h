@@ -8,10 +8,10 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "base/lifetime.h"
 #include "coord/backend.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -46,7 +46,7 @@ class SessionRenewer {
   const std::function<void(ConnectionId)> on_failure_;
   absl::btree_multimap<std::uint64_t, Renewal> pending_;
   env::TimerId timer_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::frontend::zookeeper

@@ -28,14 +28,13 @@ void CatchUpState::Poll() {
   if (!leader) barrier_leader_.reset();
   if (!leader || barrier_in_flight_ || barrier_leader_ == leader) return;
   barrier_in_flight_ = true;
-  group_.ReadBarrier(kNoDeadline, [this, leader, alive = std::weak_ptr<const bool>(alive_)](replica::Fate fate) {
-    if (alive.expired()) return;
+  group_.ReadBarrier(kNoDeadline, lifetime_.Guard([this, leader](replica::Fate fate) {
     barrier_in_flight_ = false;
     if (fate != replica::Fate::kApplied) return;  // For example, during a snapshot load. The next Poll retries.
     barrier_leader_ = leader;
     caught_up_once_ = true;
     if (caught_up()) on_caught_up_();
-  });
+  }));
 }
 
 }  // namespace quorate::members

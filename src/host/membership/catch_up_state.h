@@ -14,10 +14,10 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "consensus/core.h"
 #include "replica/group.h"
 
@@ -44,7 +44,7 @@ class CatchUpState {
   std::optional<LeaderTerm> barrier_leader_;  // The leader under which the last barrier passed.
   bool barrier_in_flight_ = false;
   bool caught_up_once_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::members

@@ -33,11 +33,10 @@ bool PeerTable::NeedsSync() const {
 void PeerTable::OnApplied() {
   if (sync_posted_ || !NeedsSync()) return;
   sync_posted_ = true;
-  executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
-    if (alive.expired()) return;
+  executor_.Post(lifetime_.Guard([this] {
     sync_posted_ = false;
     if (NeedsSync()) Sync();
-  });
+  }));
 }
 
 void PeerTable::Sync() {

@@ -11,9 +11,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "coord/machine.h"
 #include "env/executor.h"
 #include "host/membership/catch_up_state.h"
@@ -51,7 +51,7 @@ class PeerTable {
   std::uint64_t synced_changes_ = ~std::uint64_t{0};  // Machine::member_changes
   consensus::Membership synced_membership_;
   bool sync_posted_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::members

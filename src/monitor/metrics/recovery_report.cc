@@ -116,9 +116,7 @@ void RecoveryReport::ExpectRecovery(std::function<std::string()> drivers_problem
 }
 
 const txn::RecoveryReport& RecoveryReport::Refresh() {
-  read_([this, alive = std::weak_ptr<const bool>(alive_)](std::string_view value) {
-    if (!alive.expired()) last_report_ = txn::ParseReport(value);
-  });
+  read_(lifetime_.Guard([this](std::string_view value) { last_report_ = txn::ParseReport(value); }));
   if (!last_report_.reporter.empty()) reported_ms_ = dtx::MonotonicMs();
   return last_report_;
 }

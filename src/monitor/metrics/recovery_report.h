@@ -4,12 +4,12 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "coord/machine.h"
 #include "monitor/metrics/exposition.h"
 #include "txn/sql/report.h"
@@ -54,7 +54,7 @@ class RecoveryReport {
   std::function<std::string()> drivers_problem_;
   std::function<std::vector<std::string>()> space_problems_;
   std::uint64_t reported_ms_ = 0;  // The monotonic time at which a report was last present.
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -63,14 +63,12 @@ void MemberReplacer::Replace(const coord::MemberInfo& old, const std::string& re
   coord::Command command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}};
   command.envelope.auth_revision = coord::ServerIdentity().auth_revision;  // Acts as root if auth is enabled.
   group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), 0,
-                 [this, description = old.name + " " + reason,
-                  alive = std::weak_ptr<const bool>(alive_)](const replica::ProposeResult& result) {
-                   if (alive.expired()) return;
+                 lifetime_.Guard([this, description = old.name + " " + reason](const replica::ProposeResult& result) {
                    proposing_ = false;
                    const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
                    if (outcome == nullptr || !outcome->status.ok()) return;
                    LogInfo("member " + description + ": a new member takes its place, at the same address");
-                 });
+                 }));
 }
 
 std::vector<std::string> MemberReplacer::Problems() const {

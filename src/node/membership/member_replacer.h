@@ -7,10 +7,10 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "coord/machine.h"
 #include "env/incarnation_tracker.h"
 #include "env/random.h"
@@ -42,7 +42,7 @@ class MemberReplacer {
   env::Random& random_;
   bool proposing_ = false;
   std::uint64_t next_warning_ns_ = 0;  // Zero until a replacement has to wait for a leader.
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -41,14 +41,12 @@ void PeerUrlUpdater::Tick() {
   proposing_ = true;
   coord::RequestContext context;
   context.who = coord::ServerIdentity();
-  host_.backend().Propose(
-      context, coord::Command{{}, coord::UpdateMember{config_.self, {url}}},
-      [this, url, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>& outcome) {
-        if (alive.expired()) return;
-        proposing_ = false;
-        if (outcome.ok() && outcome->status.ok())
-          LogInfo("member " + config_.name + " has moved: the others reach it at " + url);
-      });
+  host_.backend().Propose(context, coord::Command{{}, coord::UpdateMember{config_.self, {url}}},
+                          lifetime_.Guard([this, url](const Result<coord::CommandOutcome>& outcome) {
+                            proposing_ = false;
+                            if (outcome.ok() && outcome->status.ok())
+                              LogInfo("member " + config_.name + " has moved: the others reach it at " + url);
+                          }));
 }
 
 }  // namespace quorate::server

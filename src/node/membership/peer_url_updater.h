@@ -7,8 +7,8 @@
 #pragma once
 
 #include <map>
-#include <memory>
 
+#include "base/lifetime.h"
 #include "host/group_host.h"
 #include "node/config/config.h"
 
@@ -29,7 +29,7 @@ class PeerUrlUpdater {
   host::GroupHost& host_;
   bool done_;
   bool proposing_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -28,11 +28,10 @@ void BackupPartStream::Next(ChunkCallback done) {
     });
   }
   if (log_ == nullptr) return OnEntries({}, done);
-  log_->Load(
-      part_.space->group, {last_index_.Next(), LogIndex(last_index_.value + kBatchEntriesMax), kBatchBytesMax},
-      [this, alive = std::weak_ptr(alive_), done = std::move(done)](const std::vector<consensus::Entry>& entries) {
-        if (!alive.expired()) OnEntries(entries, done);
-      });
+  log_->Load(part_.space->group, {last_index_.Next(), LogIndex(last_index_.value + kBatchEntriesMax), kBatchBytesMax},
+             lifetime_.Guard([this, done = std::move(done)](const std::vector<consensus::Entry>& entries) {
+               OnEntries(entries, done);
+             }));
 }
 
 void BackupPartStream::OnEntries(const std::vector<consensus::Entry>& entries, const ChunkCallback& done) {

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "backup/restore/space_file.h"
+#include "base/lifetime.h"
 #include "host/group_host.h"
 #include "wal/log.h"
 
@@ -35,7 +36,7 @@ class BackupPartStream {
   bool snapshot_done_ = false;
   wal::Log* log_ = nullptr;
   LogIndex last_index_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -29,13 +29,13 @@ host::GroupHost* BackupPins::HostOf(GroupId group) const {
 }
 
 void BackupPins::Pin(const v1::BackupPart& part, spaces::Done done) {
-  auto pin = [this, part, done = std::move(done), main_thread_pin = PinToMainThread(GroupId(part.space_id())),
-              alive = std::weak_ptr(alive_)](const Status& barrier_status) {
-    if (alive.expired()) return;
-    const Status pinned = barrier_status.ok() ? PinNow(part) : barrier_status;
-    if (pinned.ok()) return done({});
-    done({StatusCode::kAborted, "quorate: space " + part.name() + " on " + part.node() + ": " + pinned.message()});
-  };
+  auto pin =
+      lifetime_.Guard([this, part, done = std::move(done),
+                       main_thread_pin = PinToMainThread(GroupId(part.space_id()))](const Status& barrier_status) {
+        const Status pinned = barrier_status.ok() ? PinNow(part) : barrier_status;
+        if (pinned.ok()) return done({});
+        done({StatusCode::kAborted, "quorate: space " + part.name() + " on " + part.node() + ": " + pinned.message()});
+      });
   host::GroupHost* host = HostOf(GroupId(part.space_id()));
   if (host == nullptr || part.with_log()) return pin({});
   host->backend().ReadBarrier({}, std::move(pin));

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 
+#include "base/lifetime.h"
 #include "quorate/backups.pb.h"
 #include "server/services/backup_part_stream.h"
 #include "spaces/manager/space_manager.h"
@@ -51,7 +52,7 @@ class BackupPins final : private spaces::ReplicaSetObserver {
 
   spaces::SpaceManager& manager_;
   std::map<std::uint64_t, Backup> backups_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

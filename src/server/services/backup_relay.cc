@@ -39,14 +39,13 @@ void BackupRelay::SendRequest(ReplicaId node, MessageType type, const std::strin
 }
 
 BackupRelay::ReplyFn BackupRelay::MakeReplyFn(ReplicaId node, std::uint64_t request_id) {
-  return [this, node, request_id, alive = std::weak_ptr(alive_)](Result<std::string> reply) {
-    if (alive.expired()) return;
+  return lifetime_.Guard([this, node, request_id](Result<std::string> reply) {
     if (node == context_.self) return OnReply(node, request_id, std::move(reply));
     Writer out = RelayFrame(MessageType::kReply, request_id);
     out.Put8(static_cast<std::uint8_t>(reply.status().code()));
     out.PutBytes(reply.ok() ? *reply : reply.status().message());
     context_.router.Send(node, std::move(out));
-  };
+  });
 }
 
 void BackupRelay::OnFrame(ReplicaId node, Bytes body) {

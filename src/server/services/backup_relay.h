@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "spaces/replicas/space_context.h"
 
 namespace quorate::server {
@@ -46,7 +46,7 @@ class BackupRelay final : private spaces::ChannelListener {
   const Handler handler_;
   // Keyed by request id. The ids are random, because a late reply may be meant for an earlier incarnation of this node.
   std::map<std::uint64_t, PendingRequest> pending_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "coord/txn/messages.h"
@@ -181,14 +182,13 @@ class CrossSpaceService::Impl {
     txn::Transaction& transaction = call->transaction;
     transaction.read_bytes = call->reserved_bytes;
     if (call->reserved_bytes != 0) return next();
-    EstimateResponseBytes(
-        spaces_, transaction.parts,
-        std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
-        [call, next = std::move(next), alive = std::weak_ptr<const bool>(alive_)](const Result<std::uint64_t>& bytes) {
-          if (alive.expired()) return;
-          if (!bytes.ok()) return call->reply(bytes.status());
-          *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes)) : next();
-        });
+    EstimateResponseBytes(spaces_, transaction.parts,
+                          std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
+                          lifetime_.Guard([call, next = std::move(next)](const Result<std::uint64_t>& bytes) {
+                            if (!bytes.ok()) return call->reply(bytes.status());
+                            *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes))
+                                                         : next();
+                          }));
   }
 
   coord::Credential CredentialFor(const CrossSpaceRpc& call, const txn::Part& part, const std::string& token) {
@@ -219,7 +219,7 @@ class CrossSpaceService::Impl {
   spaces::TransactionManager& transactions_;
   const frontend::etcd::Wiring wiring_;
   const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
-  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 CrossSpaceService::CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces,

@@ -119,10 +119,9 @@ void DeletedSpaces::SaveNext(GroupId group) {
       return chunk.ok() ? AppendChunk(disk, part, offset, *chunk) : chunk.status();
     };
     if (chunk.ok()) save.offset += chunk->bytes.size();
-    disk_.InBackground(
-        append, [this, group, more = chunk.ok() && !chunk->last, alive = std::weak_ptr(alive_)](const Status& status) {
-          if (!alive.expired()) status.ok() && more ? SaveNext(group) : Finish(group, status);
-        });
+    disk_.InBackground(append, lifetime_.Guard([this, group, more = chunk.ok() && !chunk->last](const Status& status) {
+      status.ok() && more ? SaveNext(group) : Finish(group, status);
+    }));
   });
 }
 

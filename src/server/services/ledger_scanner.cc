@@ -37,7 +37,7 @@ void LedgerScanner::Scan(spaces::Replica& replica) {
   };
   // The replica may run on a worker thread, so the result is posted back.
   const auto post = [&main = manager_.context().node.executor, record,
-                     alive = std::weak_ptr(alive_)](std::string database) {
+                     alive = lifetime_.token()](std::string database) {
     main.Post([record, alive, database = std::move(database)] {
       if (!alive.expired()) record(database);
     });

@@ -9,10 +9,10 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::server {
@@ -32,7 +32,7 @@ class LedgerScanner {
   std::uint64_t next_scan_ns_ = 0;
   GroupId last_scanned_;
   std::map<GroupId, std::string> problems_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "base/lifetime.h"
 #include "base/log.h"
 #include "env/pacer.h"
 #include "net/http/http_server.h"
@@ -51,11 +52,10 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
     if (request.method != "GET" && request.method != "HEAD") return done({.status = 405, .body = "use GET\n"});
     // Pace the requests, because some commands list all ephemeral znodes or all watches.
-    pacer_.Run([this, alive = std::weak_ptr(alive_), target = request.target, done = std::move(done)] {
-      if (alive.expired()) return;
+    pacer_.Run(lifetime_.Guard([this, target = request.target, done = std::move(done)] {
       const std::string_view path = std::string_view(target).substr(0, target.find('?'));
       done(route_(info_, path, std::string_view(target).substr(path.size())));
-    });
+    }));
   }
 
  private:
@@ -63,7 +63,7 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
   const Route route_;
   env::Pacer pacer_;
   net::Listener listener_;
-  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 AdminHttpPorts::AdminHttpPorts(const Port::Context& context, ServerInfo& info) : context_(context), info_(info) {}

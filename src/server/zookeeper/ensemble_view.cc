@@ -107,10 +107,9 @@ void EnsembleView::Propose(coord::CommandBody body, std::function<void(const Res
   context.who = coord::ServerIdentity();
   context_.host.backend().Propose(
       context, {{}, std::move(body)},
-      [done = std::move(done), alive = std::weak_ptr(alive_)](const Result<coord::CommandOutcome>& outcome) {
-        if (alive.expired()) return;
+      lifetime_.Guard([done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
         outcome.ok() && !outcome->status.ok() ? done(outcome->status) : done(outcome);
-      });
+      }));
 }
 
 void EnsembleView::Tick() {

@@ -78,10 +78,10 @@ void ReconfigHandler::RecordJoinRequest(const env::HostPort& peer) {
 }
 
 void ReconfigHandler::Run(Request request, Done done) {
-  context_.backend.ReadBarrier({}, [this, request = std::move(request), done = std::move(done),
-                                    alive = std::weak_ptr(alive_)](const Status& status) {
-    if (!alive.expired()) status.ok() ? Begin(request, done) : done(std::nullopt);
-  });
+  context_.backend.ReadBarrier(
+      {}, lifetime_.Guard([this, request = std::move(request), done = std::move(done)](const Status& status) {
+        status.ok() ? Begin(request, done) : done(std::nullopt);
+      }));
 }
 
 void ReconfigHandler::Begin(const Request& request, const Done& done) {

@@ -9,11 +9,11 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "frontend/zookeeper/options.h"
 #include "server/zookeeper/ensemble_view.h"
 
@@ -64,7 +64,7 @@ class ReconfigHandler {
   std::vector<Step> steps_;
   std::uint64_t deadline_ns_ = 0;
   env::TimerId timer_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server::zookeeper

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "coord/znode/feed.h"
 #include "sim/checkers/model.h"
 

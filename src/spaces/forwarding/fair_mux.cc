@@ -49,11 +49,10 @@ bool FairMux::HasCapacity(ReplicaId node, GroupId group) const {
 
 void FairMux::ScheduleFlush() {
   if (std::exchange(flush_scheduled_, true)) return;
-  executor_.Post([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired()) return;
+  executor_.Post(lifetime_.Guard([this] {
     flush_scheduled_ = false;
     for (auto& [node, link] : links_) Flush(node, link);
-  });
+  }));
 }
 
 void FairMux::Flush(ReplicaId node, Link& link) {

@@ -13,9 +13,9 @@
 #include <cstdint>
 #include <list>
 #include <map>
-#include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "env/executor.h"
 #include "spaces/replicas/peer_router.h"
 #include "spaces/replicas/quota_pool.h"
@@ -76,7 +76,7 @@ class FairMux final : private ChannelListener {
   QuotaPool pool_{.size = 512 << 20, .guaranteed = kChunkBytes};
   std::map<ReplicaId, Link> links_;
   bool flush_scheduled_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

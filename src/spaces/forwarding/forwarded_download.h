@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "spaces/forwarding/forwarded_calls.h"
 
 namespace quorate::spaces::forwarding {
@@ -25,9 +26,8 @@ class ForwardedDownload final : public coord::SnapshotDownload {
   std::uint64_t size_estimate_bytes() const override { return estimate_bytes_; }
   void Next(std::function<void(Result<Piece>)> done) override {
     done_ = std::move(done);
-    auto on_reply = [this, alive = std::weak_ptr(alive_)](const Status& status, WireCodec& in, ReplicaId from) {
-      if (!alive.expired()) OnReply(status, in, from);
-    };
+    auto on_reply =
+        lifetime_.Guard([this](const Status& status, WireCodec& in, ReplicaId from) { OnReply(status, in, from); });
     call_ = calls_.Add(
         {MessageType::kSnapshotChunk, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
   }
@@ -51,7 +51,7 @@ class ForwardedDownload final : public coord::SnapshotDownload {
   std::uint64_t call_ = kNoId;
   std::uint64_t estimate_bytes_ = 0;
   std::function<void(Result<Piece>)> done_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

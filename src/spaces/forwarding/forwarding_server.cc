@@ -318,9 +318,7 @@ void ForwardingServer::ReleaseQuota(std::uint64_t bytes) {
 
 void ForwardingServer::ScheduleQuotaGrant() {
   if (context_.quota_waiters.empty() || std::exchange(context_.grant_scheduled, true)) return;
-  context_.space_context.node.executor.Post([&context = context_, alive = std::weak_ptr(context_.alive)] {
-    if (!alive.expired()) GrantQuota(context);
-  });
+  context_.space_context.node.executor.Post(context_.lifetime.Guard([&context = context_] { GrantQuota(context); }));
 }
 
 }  // namespace quorate::spaces::forwarding

@@ -102,11 +102,10 @@ void RemoteSubscriber::AwaitLockTicket(std::uint64_t id, const coord::RequestCon
   const auto wait = waits_.find(id);
   if (wait == waits_.end() || wait->second.listener != 0) return;
   query.listener = wait->second.listener = ++channel_.context().last_id;
-  replica_.host().backend().Read(
-      context, std::move(query),
-      [this, id, done = std::move(done), alive = std::weak_ptr(alive_)](Result<coord::Answer> result) {
-        if (!alive.expired() && waits_.erase(id) != 0) done(std::move(result));
-      });
+  replica_.host().backend().Read(context, std::move(query),
+                                 lifetime_.Guard([this, id, done = std::move(done)](Result<coord::Answer> result) {
+                                   if (waits_.erase(id) != 0) done(std::move(result));
+                                 }));
   if (waits_.contains(id)) Send(Encode(MessageType::kLockWaitAccepted, id));
 }
 

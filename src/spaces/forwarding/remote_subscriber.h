@@ -13,6 +13,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "spaces/forwarding/space_channel.h"
 #include "spaces/forwarding/wire_codec.h"
 
@@ -75,7 +76,7 @@ class RemoteSubscriber {
   std::map<std::uint64_t, WatchStream> streams_;
   std::map<std::uint64_t, coord::CancelAwaitTicket> waits_;
   bool was_congested_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

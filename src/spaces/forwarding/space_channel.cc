@@ -9,9 +9,7 @@ LinkId SpaceChannel::LinkOf(ReplicaId node) const {
 }
 
 void SpaceChannel::Post(std::function<void()> task) const {
-  strand_->executor().Post([task = std::move(task), alive = std::weak_ptr(context_.alive)] {
-    if (!alive.expired()) task();
-  });
+  strand_->executor().Post(context_.lifetime.Guard(std::move(task)));
 }
 
 void SpaceChannel::SendToServer(ReplicaId node, std::string message) {
@@ -20,15 +18,14 @@ void SpaceChannel::SendToServer(ReplicaId node, std::string message) {
 
 void SpaceChannel::SendFromServer(ReplicaId node, std::string message) {
   if (node != context_.space_context.self) return Send(node, std::move(message));
-  strand_->executor().Post([this, node, bytes = Bytes(std::move(message)), alive = std::weak_ptr(in_flight_bytes_)] {
-    if (!alive.expired()) receiver_(node, bytes);
-  });
+  strand_->executor().Post(
+      lifetime_.Guard([this, node, bytes = Bytes(std::move(message))] { receiver_(node, bytes); }));
 }
 
 void SpaceChannel::Deliver(ReplicaId node, const Bytes& message) {
-  strand_->RunOnStrand([this, node, link = LinkOf(node), message, alive = std::weak_ptr(in_flight_bytes_)] {
-    if (!alive.expired() && LinkOf(node) == link) receiver_(node, message);
-  });
+  strand_->RunOnStrand(lifetime_.Guard([this, node, link = LinkOf(node), message] {
+    if (LinkOf(node) == link) receiver_(node, message);
+  }));
 }
 
 void SpaceChannel::Send(ReplicaId node, std::string message) {

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "spaces/forwarding/forwarding_context.h"
 
 namespace quorate::spaces::forwarding {
@@ -50,6 +51,7 @@ class SpaceChannel {
   const Receiver receiver_;
   // Bytes that are on their way to the main thread. Tasks also use a weak reference to it to detect destruction.
   const std::shared_ptr<std::atomic<std::uint64_t>> in_flight_bytes_ = std::make_shared<std::atomic<std::uint64_t>>(0);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

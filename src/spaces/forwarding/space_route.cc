@@ -82,14 +82,12 @@ void SpaceRoute::OnTableChanged() {
 
 void SpaceRoute::CheckWhetherDeleted() {
   if (std::exchange(barrier_in_flight_, true)) return;
-  context_.space_context.system_group.backend().ReadBarrier(
-      {}, [this, alive = std::weak_ptr(alive_)](const Status& status) {
-        if (alive.expired()) return;
-        barrier_in_flight_ = false;
-        if (!status.ok()) return;
-        table_is_current_ = true;
-        Refresh();
-      });
+  context_.space_context.system_group.backend().ReadBarrier({}, lifetime_.Guard([this](const Status& status) {
+    barrier_in_flight_ = false;
+    if (!status.ok()) return;
+    table_is_current_ = true;
+    Refresh();
+  }));
 }
 
 void SpaceRoute::Unsubscribe() {

@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 
+#include "base/lifetime.h"
 #include "spaces/forwarding/forwarding_server.h"
 
 namespace quorate::spaces::forwarding {
@@ -62,7 +63,7 @@ class SpaceRoute {
   bool table_is_current_ = false;  // If true, a missing row means that the space was deleted.
   bool barrier_in_flight_ = false;
   bool deleted_ = false;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

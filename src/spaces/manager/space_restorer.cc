@@ -77,15 +77,14 @@ struct SpaceRestorer::Restore {
 
 void SpaceRestorer::Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done) {
   const auto group = std::make_shared<GroupId>();
-  const auto attempt = [this, alive = std::weak_ptr(alive_), requested = std::move(requested), replace,
-                        group](const Done& attempt_done) {
-    if (alive.expired()) return;
-    Result<coord::Space> row = PrepareRestore(requested, replace);
-    if (!row.ok()) return attempt_done(row.status());
-    *group = row->group;
-    restores_.at(*group)->pending_callback = attempt_done;
-    context_.Put(*std::move(row), PostStep(*group, &SpaceRestorer::OnStepDone));
-  };
+  const auto attempt =
+      lifetime_.Guard([this, requested = std::move(requested), replace, group](const Done& attempt_done) {
+        Result<coord::Space> row = PrepareRestore(requested, replace);
+        if (!row.ok()) return attempt_done(row.status());
+        *group = row->group;
+        restores_.at(*group)->pending_callback = attempt_done;
+        context_.Put(*std::move(row), PostStep(*group, &SpaceRestorer::OnStepDone));
+      });
   manager_.admin().RunWithLatestTable(
       attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
 }
@@ -205,13 +204,11 @@ void SpaceRestorer::Tick() {
     const coord::Space* existing = context_.table().FindByName(space.name);
     const GroupId name_owner = existing == nullptr ? group : existing->group;
     ++pending_operations_;
-    manager_.status_collector().Collect(
-        name_owner, [this, alive = std::weak_ptr(alive_), space, name_owner](const Reports& reports) {
-          if (alive.expired()) return;
-          --pending_operations_;
-          const ReplicaReport* best_report = MostAuthoritativeReport(reports, name_owner);
-          StartServing(space, best_report != nullptr && best_report->is_leader);
-        });
+    manager_.status_collector().Collect(name_owner, lifetime_.Guard([this, space, name_owner](const Reports& reports) {
+      --pending_operations_;
+      const ReplicaReport* best_report = MostAuthoritativeReport(reports, name_owner);
+      StartServing(space, best_report != nullptr && best_report->is_leader);
+    }));
   }
 }
 
@@ -222,9 +219,7 @@ void SpaceRestorer::StartServing(coord::Space space, bool old_has_leader) {
   if (restoring_row == nullptr || restoring_row->version != space.version) return;
   const auto put = [this](coord::Space row) {
     ++pending_operations_;
-    context_.Put(std::move(row), [this, alive = std::weak_ptr(alive_)](const Status&) {
-      if (!alive.expired()) --pending_operations_;
-    });
+    context_.Put(std::move(row), lifetime_.Guard([this](const Status&) { --pending_operations_; }));
   };
   if (const coord::Space* existing = context_.table().FindByName(space.name);
       existing != nullptr && existing->group != space.group) {

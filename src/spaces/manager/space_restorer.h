@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/lifetime.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::spaces {
@@ -50,7 +51,7 @@ class SpaceRestorer {
   std::map<GroupId, std::shared_ptr<Restore>> restores_;
   std::uint64_t idle_at_changes_ = 0;  // The table's change_count() when it last had no restoring space.
   std::size_t pending_operations_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -115,11 +115,10 @@ void ReplicaRepairer::DropRemovedNodes(coord::Space space, const Nodes& nodes) {
 
 Done ReplicaRepairer::TrackProposal() {
   ++pending_proposals_;
-  return [this, alive = std::weak_ptr<const bool>(alive_)](const Status&) {
-    if (alive.expired()) return;
+  return lifetime_.Guard([this](const Status&) {
     --pending_proposals_;
     last_pass_changes_ = 0;
-  };
+  });
 }
 
 }  // namespace quorate::spaces

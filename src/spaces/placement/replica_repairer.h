@@ -8,8 +8,8 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 
+#include "base/lifetime.h"
 #include "spaces/placement/placement.h"
 #include "spaces/replicas/space_context.h"
 
@@ -36,7 +36,7 @@ class ReplicaRepairer {
   Nodes last_pass_members_;
   std::uint64_t last_pass_changes_ = 0;
   std::size_t pending_proposals_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces

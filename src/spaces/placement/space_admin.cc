@@ -68,12 +68,10 @@ Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name) {
 }
 
 void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts) {
-  const std::weak_ptr<const bool> alive = alive_;
-  const auto retry = [this, attempt, done, attempts, alive] {
-    if (!alive.expired()) RunWithLatestTable(attempt, done, attempts - 1);
-  };
+  const auto retry =
+      lifetime_.Guard([this, attempt, done, attempts] { RunWithLatestTable(attempt, done, attempts - 1); });
   auto run = [this, attempt = std::move(attempt), done = std::move(done), retry, attempts,
-              alive](const Status& barrier_status) {
+              alive = lifetime_.token()](const Status& barrier_status) {
     if (alive.expired()) return;
     if (!barrier_status.ok()) return done(barrier_status);
     if (context_.system_group.machine().feature_level() >= coord::kSpacesLevel) {

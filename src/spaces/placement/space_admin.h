@@ -6,9 +6,9 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/status_collector.h"
 
@@ -52,7 +52,7 @@ class SpaceAdmin {
   SpaceContext& context_;
   ReplicaRepairer& repairer_;
   StatusCollector& collector_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -169,12 +169,11 @@ void Reconciler::DeleteSpace() {
 
 Done Reconciler::TrackStep(std::function<void()> on_success) {
   step_in_flight_ = true;
-  return [this, on_success = std::move(on_success), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
-    if (alive.expired()) return;
+  return lifetime_.Guard([this, on_success = std::move(on_success)](const Status& status) {
     step_in_flight_ = false;
     if (status.ok()) return on_success();
     backoff_until_ns_ = std::max(backoff_until_ns_, context_.now_ns() + kFailureBackoffNs);
-  };
+  });
 }
 
 }  // namespace quorate::spaces

@@ -12,8 +12,8 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 
+#include "base/lifetime.h"
 #include "host/membership/group_control.h"
 #include "host/membership/reconfiguration.h"
 #include "spaces/replicas/space_context.h"
@@ -62,7 +62,7 @@ class Reconciler {
   } last_row_;
   bool step_in_flight_ = false;
   std::uint64_t backoff_until_ns_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -188,9 +188,7 @@ void Replica::Offload(env::Executor& reactor, std::function<void()> on_applied) 
 }
 
 void Replica::RunOnHost(std::function<void(host::GroupHost&)> task) {
-  strand_->RunOnStrand([this, task = std::move(task), alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) task(*host_);
-  });
+  strand_->RunOnStrand(lifetime_.Guard([this, task = std::move(task)] { task(*host_); }));
 }
 
 // ---- statistics

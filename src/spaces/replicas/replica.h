@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/lifetime.h"
 #include "spaces/replicas/hash_comparison.h"
 #include "spaces/replicas/reconciler.h"
 #include "spaces/replicas/replica_links.h"
@@ -123,7 +124,7 @@ class Replica {
   bool snapshot_saved_ = false;
   Withdrawal withdrawal_ = Withdrawal::kNone;
   Stats reported_stats_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 std::uint64_t RequestCount(host::GroupHost& host);  // The applied index plus the number of read barriers.

@@ -66,9 +66,9 @@ void ReplicaLinks::Disconnect(PeerLink& peer_link) {
 void ReplicaLinks::Deliver(ReplicaFrame frame) {
   if (frame.to != self_) return;
   const LinkId link = router_.LinkOf(frame.from);
-  strand_.RunOnStrand([this, link, frame = std::move(frame), alive = std::weak_ptr(alive_)]() mutable {
-    if (!alive.expired() && router_.LinkOf(frame.from) == link) DeliverOnStrand(std::move(frame));
-  });
+  strand_.RunOnStrand(lifetime_.Guard([this, link, frame = std::move(frame)]() mutable {
+    if (router_.LinkOf(frame.from) == link) DeliverOnStrand(std::move(frame));
+  }));
 }
 
 void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {

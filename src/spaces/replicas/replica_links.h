@@ -9,11 +9,11 @@
 //  3. A frame is dropped if its link is replaced while the frame crosses between the main thread and the strand.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "env/transport.h"
 #include "spaces/replicas/peer_router.h"
 #include "worker/strand.h"
@@ -57,7 +57,7 @@ class ReplicaLinks final : public env::Transport {
   const ReplicaId self_;
   env::TransportListener* listener_ = nullptr;
   std::vector<PeerLink> peer_links_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -14,13 +14,6 @@ constexpr std::uint64_t kDropRetryNs = kSecond;
 
 }  // namespace
 
-template <class Task>
-auto ReplicaSet::WhileRunning(Task task) {
-  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](const auto&... args) {
-    if (!alive.expired()) task(args...);
-  };
-}
-
 ReplicaSet::ReplicaSet(SpaceContext& context) : context_(context) {
   context_.router.Listen(Channel::kReplicas, this);
 }
@@ -62,7 +55,7 @@ void ReplicaSet::Withdraw(GroupId group, Replica::Withdrawal reason) {
 void ReplicaSet::SyncWithTable() {
   const TableState current{context_.table().change_count(), context_.system_group.machine().feature_level(),
                            context_.IsTableReplayed()};
-  if ((current == last_table_state_ && !needs_sync_) || alive_ == nullptr) return;
+  if ((current == last_table_state_ && !needs_sync_) || lifetime_.ended()) return;
   const TableState previous = std::exchange(last_table_state_, current);
   needs_sync_ = false;
   for (auto& [group, version] : row_versions_) {
@@ -120,14 +113,14 @@ void ReplicaSet::ClearBusy(GroupId group) {
 
 void ReplicaSet::CreateReplica(const ReplicaSpec& spec) {
   busy_.insert(spec.group);
-  context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), WhileRunning([this, spec] {
-                            ClearBusy(spec.group);
-                            StartReplica(spec);
-                          }));
+  context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), lifetime_.Guard([this, spec] {
+    ClearBusy(spec.group);
+    StartReplica(spec);
+  }));
 }
 
 void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::SnapshotMeta snapshot) {
-  if (alive_ == nullptr) return;
+  if (lifetime_.ended()) return;
   consensus::WriteBatch batch;
   batch.seq = PersistSeq(1);
   batch.sync = false;  // It is synced with the Begin record that follows.
@@ -144,7 +137,7 @@ void ReplicaSet::StartReplica(const ReplicaSpec& spec) {
     for (ReplicaSetObserver* observer : observers_) observer->OnActivity(replica);
   };
   const auto on_damage = [this, group = spec.group](const Status& reason) {
-    context_.node.executor.Post(WhileRunning([this, group, reason] {
+    context_.node.executor.Post(lifetime_.Guard([this, group, reason] {
       if (const Replica* replica = Find(group)) MarkBroken(replica->spec(), reason);
     }));
   };
@@ -183,7 +176,7 @@ void ReplicaSet::RequestReplacement(const ReplicaSpec& spec) {
   space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
   ++space.generation;
   busy_.insert(spec.group);
-  context_.Put(std::move(space), WhileRunning([this, group = spec.group](const Status&) { ClearBusy(group); }));
+  context_.Put(std::move(space), lifetime_.Guard([this, group = spec.group](const Status&) { ClearBusy(group); }));
 }
 
 void ReplicaSet::StopReplica(GroupId group) {
@@ -203,17 +196,17 @@ void ReplicaSet::StopReplica(GroupId group) {
 }
 
 void ReplicaSet::DestroyAfterLinger(GroupId group) {
-  context_.node.executor.After(context_.options.linger_ns, WhileRunning([this, group] {
-                                 Replica& replica = *stopping_.at(group);
-                                 if (replica.saving_snapshot()) return DestroyAfterLinger(group);
-                                 replica.host().group().Abandon();
-                                 stopping_.erase(group);
-                                 broken_.contains(group) ? ClearBusy(group) : RemoveFromLog(group);
-                               }));
+  context_.node.executor.After(context_.options.linger_ns, lifetime_.Guard([this, group] {
+    Replica& replica = *stopping_.at(group);
+    if (replica.saving_snapshot()) return DestroyAfterLinger(group);
+    replica.host().group().Abandon();
+    stopping_.erase(group);
+    broken_.contains(group) ? ClearBusy(group) : RemoveFromLog(group);
+  }));
 }
 
 void ReplicaSet::RemoveFromLog(GroupId group) {
-  context_.node.log.End(group, WhileRunning([this, group] { DropRows(group); }));
+  context_.node.log.End(group, lifetime_.Guard([this, group] { DropRows(group); }));
 }
 
 // The group stays busy until its data is gone, because a later replica of the space must start empty.
@@ -221,10 +214,10 @@ void ReplicaSet::DropRows(GroupId group) {
   if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return ClearBusy(group);
   busy_.insert(group);
   replica::RemoveSnapshots(context_.node.disk, group);
-  context_.store.Drop(group, WhileRunning([this, group](const Status& status) {
-                        if (status.ok()) return ClearBusy(group);
-                        context_.node.executor.After(kDropRetryNs, WhileRunning([this, group] { DropRows(group); }));
-                      }));
+  context_.store.Drop(group, lifetime_.Guard([this, group](const Status& status) {
+    if (status.ok()) return ClearBusy(group);
+    context_.node.executor.After(kDropRetryNs, lifetime_.Guard([this, group] { DropRows(group); }));
+  }));
 }
 
 // Takes a replica out of the row. This node has no data for that replica and will never create it.
@@ -233,12 +226,12 @@ void ReplicaSet::RemoveFromRow(coord::Space space, ReplicaId replica) {
   busy_.insert(group);
   std::erase(space.desired, replica);
   std::erase(space.leaving, replica);
-  const Done done = WhileRunning([this, group](const Status&) { ClearBusy(group); });
+  const Done done = lifetime_.Guard([this, group](const Status&) { ClearBusy(group); });
   space.placed().empty() ? context_.Erase(space, done) : context_.Put(std::move(space), done);
 }
 
 void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
-  alive_.reset();
+  lifetime_.End();
   const auto remaining = std::make_shared<std::size_t>(running_.size() + 1);
   const auto on_stopped = [remaining, done = std::move(done)](const Status&) {
     if (--*remaining == 0) done();

@@ -14,6 +14,7 @@
 #include <set>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "spaces/replicas/replica.h"
 #include "spaces/replicas/space_context.h"
 
@@ -92,9 +93,6 @@ class ReplicaSet final : private ChannelListener {
   void DropRows(GroupId group);
   void RemoveFromRow(coord::Space space, ReplicaId replica);
   void ClearBusy(GroupId group);
-  // Wraps `task` so that it does nothing after Stop or destruction.
-  template <class Task>
-  auto WhileRunning(Task task);
 
   SpaceContext& context_;
   std::map<GroupId, std::unique_ptr<Replica>> running_;
@@ -111,7 +109,7 @@ class ReplicaSet final : private ChannelListener {
   std::map<GroupId, std::uint64_t> row_versions_;  // The row version that each running replica last saw.
   bool needs_sync_ = false;
   std::vector<std::shared_ptr<const void>> shutdown_pins_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;  // Ended by Stop.
 };
 
 }  // namespace quorate::spaces

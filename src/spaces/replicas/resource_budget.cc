@@ -100,9 +100,7 @@ void ResourceBudget::RunOnHost(GroupId group, std::function<void(host::GroupHost
 void ResourceBudget::Flush(GroupId group, bool release_log) {
   const Replica* replica = replicas_.Find(group);
   if ((replica == nullptr && group != coord::kSystemGroup) || !flushing_.insert(group).second) return;
-  const auto on_flushed = [this, group, release_log, alive = std::weak_ptr<const bool>(alive_)] {
-    if (!alive.expired()) OnFlushed(group, release_log);
-  };
+  const auto on_flushed = lifetime_.Guard([this, group, release_log] { OnFlushed(group, release_log); });
   RunOnHost(group, [on_flushed, strand = replica == nullptr ? nullptr : &replica->strand()](host::GroupHost& host) {
     host.machine().FlushAll(
         [on_flushed, strand](const Status&) { strand == nullptr ? on_flushed() : strand->RunOnMain(on_flushed); });

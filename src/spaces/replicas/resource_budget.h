@@ -11,9 +11,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <set>
 
+#include "base/lifetime.h"
 #include "spaces/replicas/replica_set.h"
 
 namespace quorate::spaces {
@@ -47,7 +47,7 @@ class ResourceBudget final : private ReplicaSetObserver {
   bool cache_divided_ = false;  // No replica has been active since the cache was last divided.
   std::set<GroupId> active_;    // The replicas whose load is measured. Quiesced replicas drop out.
   std::set<GroupId> flushing_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -31,13 +31,6 @@ void RunNextItem(TransactionContext& context, const std::shared_ptr<ForEachState
 
 }  // namespace
 
-template <class Task>
-auto TransactionContext::WhileAlive(Task task) {
-  return [task = std::move(task), alive = std::weak_ptr<const bool>(alive_)](auto&&... args) mutable {
-    if (!alive.expired()) task(args...);
-  };
-}
-
 coord::Backend& TransactionContext::BackendOf(GroupId group) {
   CachedBackend& cached = backends_[group];
   if (!cached.backend) cached.backend = spaces_.Find(group);
@@ -61,16 +54,16 @@ void TransactionContext::Propose(GroupId group, const coord::RequestContext& req
     auto* reply = std::get_if<coord::PartReply>(&outcome->body);
     done(reply == nullptr ? std::string() : std::move(reply->bytes));
   };
-  BackendOf(group).Propose(request_context, std::move(command), WhileAlive(std::move(on_outcome)));
+  BackendOf(group).Propose(request_context, std::move(command), lifetime_.Guard(std::move(on_outcome)));
 }
 
 void TransactionContext::ReadBarrier(GroupId group, std::uint64_t deadline_ns, Done done) {
-  BackendOf(group).ReadBarrier({deadline_ns, {}}, WhileAlive(std::move(done)));
+  BackendOf(group).ReadBarrier({deadline_ns, {}}, lifetime_.Guard(std::move(done)));
 }
 
 void TransactionContext::ReadLocally(GroupId group, const coord::RequestContext& request_context, coord::Query query,
                                      ReadCallback done) {
-  BackendOf(group).Read(request_context, std::move(query), WhileAlive(std::move(done)));
+  BackendOf(group).Read(request_context, std::move(query), lifetime_.Guard(std::move(done)));
 }
 
 void TransactionContext::ReadLatest(GroupId group, const coord::RequestContext& request_context, coord::Query query,
@@ -84,8 +77,8 @@ void TransactionContext::ReadLatest(GroupId group, const coord::RequestContext& 
 }
 
 void TransactionContext::After(std::uint64_t delay_ns, std::function<void()> task) {
-  if (delay_ns == 0) return space_context.node.executor.Post(WhileAlive(std::move(task)));
-  space_context.node.executor.After(delay_ns, WhileAlive(std::move(task)));
+  if (delay_ns == 0) return space_context.node.executor.Post(lifetime_.Guard(std::move(task)));
+  space_context.node.executor.After(delay_ns, lifetime_.Guard(std::move(task)));
 }
 
 void TransactionContext::ForEach(std::size_t count, std::function<void(std::size_t, Done)> work, Done done) {

@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/time_units.h"
 #include "coord/txn/errors.h"
 #include "coord/txn/messages.h"
@@ -64,14 +65,12 @@ class TransactionContext {
     bool recently_used = true;
   };
   coord::Backend& BackendOf(GroupId group);
-  template <class Task>
-  auto WhileAlive(Task task);
 
   coord::SpaceProvider& spaces_;
   std::map<GroupId, CachedBackend> backends_;
   std::uint64_t next_release_ns_ = 0;
   std::uint64_t attempts_ = 0;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 // Whether the error says that the space could not be reached, rather than that it rejected the request.

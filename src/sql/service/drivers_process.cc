@@ -16,6 +16,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "dtx/system_util.h"
@@ -63,14 +64,13 @@ class DriversProcess::OutputReader {
 
  private:
   void Read() {
-    pipe_.async_read_some(boost::asio::buffer(buffer_), [this, alive = std::weak_ptr<const bool>(alive_)](
-                                                            const boost::system::error_code& error, std::size_t size) {
-      if (alive.expired()) return;
-      pending_.append(buffer_.data(), size);
-      LogLines(error || pending_.size() > kLineMax);
-      if (error) return process_.OnOutputClosed();
-      Read();
-    });
+    pipe_.async_read_some(boost::asio::buffer(buffer_),
+                          lifetime_.Guard([this](const boost::system::error_code& error, std::size_t size) {
+                            pending_.append(buffer_.data(), size);
+                            LogLines(error || pending_.size() > kLineMax);
+                            if (error) return process_.OnOutputClosed();
+                            Read();
+                          }));
   }
   void LogLines(bool flush_partial) {
     std::string_view rest = pending_;
@@ -86,7 +86,7 @@ class DriversProcess::OutputReader {
   boost::asio::posix::stream_descriptor pipe_;
   std::array<char, 4096> buffer_{};
   std::string pending_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 DriversProcess::DriversProcess(env::AsioExecutor& executor, std::vector<std::string> arguments)
@@ -161,9 +161,7 @@ bool DriversProcess::Spawn(int output_fd) {
 // The pipe closes shortly before waitpid can reap the child, so this polls.
 void DriversProcess::OnOutputClosed() {
   if (!HasExited()) {
-    executor_.After(kReapIntervalNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
-      if (!alive.expired()) OnOutputClosed();
-    });
+    executor_.After(kReapIntervalNs, lifetime_.Guard([this] { OnOutputClosed(); }));
     return;
   }
   pid_ = 0;
@@ -179,9 +177,9 @@ bool DriversProcess::HasExited() {
 
 void DriversProcess::ScheduleRestart() {
   if (stopped_) return;
-  executor_.After(backoff_ns_, [this, alive = std::weak_ptr<const bool>(alive_)] {
-    if (!alive.expired() && !stopped_) Start();
-  });
+  executor_.After(backoff_ns_, lifetime_.Guard([this] {
+    if (!stopped_) Start();
+  }));
   backoff_ns_ = std::min(2 * backoff_ns_, kMaxBackoffNs);
 }
 

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "env/posix/asio_executor.h"
 
 namespace quorate::server {
@@ -52,7 +53,7 @@ class DriversProcess {
   std::string problem_;  // Describes the last failed start or exit.
   bool stopped_ = false;
   std::unique_ptr<OutputReader> output_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::server

@@ -134,9 +134,9 @@ void RemoteStore::OnState(net::ChannelState state, const Status& reason) {
   }
   waiting_ = std::move(still_waiting);
   if (waiting_.empty()) return;
-  executor_.After(kReconnectDelayNs, [this, alive = std::weak_ptr<const bool>(alive_)] {
-    if (!alive.expired() && !waiting_.empty() && may_connect_) Connect();
-  });
+  executor_.After(kReconnectDelayNs, lifetime_.Guard([this] {
+    if (!waiting_.empty() && may_connect_) Connect();
+  }));
 }
 
 }  // namespace quorate::server

@@ -9,7 +9,7 @@ Result<std::unique_ptr<Engine>> MemoryStore::OpenOn(env::Executor& executor, Gro
 void MemoryStore::Drop(GroupId group, std::function<void(Status)> done) {
   const Status status = hooks_.write_fate ? hooks_.write_fate({}) : Status();
   const std::uint64_t delay_ns = hooks_.write_delay_ns ? hooks_.write_delay_ns({}) : 0;
-  auto drop = [this, group, status, done = std::move(done), alive = std::weak_ptr(alive_)] {
+  auto drop = [this, group, status, done = std::move(done), alive = lifetime_.token()] {
     if (alive.expired()) return;
     if (status.ok()) storages_.erase(group);
     executor_.Post([status, done, alive] {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "store/engine_memory/memory_engine.h"
 
 namespace quorate::store {
@@ -33,7 +34,7 @@ class MemoryStore final : public Store {
   MemoryStorages& storages_;
   env::Executor& executor_;
   const MemoryEngineHooks hooks_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace quorate::store

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "frontend/etcd/locks/ticket_call.h"
 
 namespace quorate::frontend::etcd {
