@@ -35,9 +35,7 @@ class MachineBackend : public Backend {
   // Serves the NodeCall queries of one method. The handler must authorize the caller unless the frontend has done so.
   using CallHandler = std::function<void(const RequestContext&, const std::string& request,
                                          std::function<void(Result<std::string>)> done)>;
-  void RegisterCallHandler(const std::string& method, CallHandler handler) {
-    call_handlers_[method] = std::move(handler);
-  }
+  void RegisterCallHandler(NodeMethod method, CallHandler handler) { call_handlers_[method] = std::move(handler); }
 
   virtual Machine& machine() = 0;
   virtual std::vector<MemberInfo> members() const = 0;  // Also valid before the member table exists.
@@ -100,7 +98,7 @@ class MachineBackend : public Backend {
   template <class Response>
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 
-  std::map<std::string, CallHandler> call_handlers_;
+  std::map<NodeMethod, CallHandler> call_handlers_;
   Lifetime lifetime_;
 };
 

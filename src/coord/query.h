@@ -81,9 +81,32 @@ struct MayReadQuery {  // std::monostate
   std::string key, end;
 };
 
+// The RPCs that the services of src/server/services/ implement for the whole node. The values are not stored or sent.
+enum class NodeMethod : std::uint8_t {
+  // quorate.v1.Spaces
+  kCreateSpace,
+  kUpdateSpace,
+  kDeleteSpace,
+  kMoveSpace,
+  kSetPolicy,
+  kDescribeSpace,
+  kListSpaces,
+  kBalanceSpaces,
+  // quorate.v1.Backups
+  kPinBackup,
+  kListDeletedSpaces,
+  kReadBackup,
+  kRestoreSpace,
+  // quorate.v1.Transactions
+  kRunTransaction,
+  kPrepareTransaction,
+  kFinishTransaction,
+  kListIntentLocks,
+};
 // A request to one of the node's own services rather than to the state (see MachineBackend::RegisterCallHandler).
 struct NodeCall {  // std::string
-  std::string method, request;
+  NodeMethod method = NodeMethod::kListSpaces;
+  std::string request;
 };
 
 using LeaseIds = std::vector<std::int64_t>;

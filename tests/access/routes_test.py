@@ -46,9 +46,10 @@ def every_route_has_a_row():
     etcd = [(service, *row) for service, rows in routes.ETCD.items() for row in rows]
     operations = re.search(r"enum class Op .*?};", (TREE / "src/frontend/zookeeper/jute.h").read_text(), re.DOTALL)[0]
     consul = "src/frontend/consul/routes/*.cc"
+    rpcs = found(r'\{"/([\w.]+)/(\w+)",\s+"([^"]*)",', "src/frontend/etcd/rpc_methods.cc")
     for what, in_sources, in_table in [
             ("gRPC methods", set(methods_of_the_protos()), {row[:2] for row in etcd}),
-            ("gateway paths", found(r'\{"([\w/-]+)", "([\w.]+)", "(\w+)"\}', "src/frontend/etcd/http/gateway.cc"),
+            ("gateway paths", {(path, service, method) for service, method, paths in rpcs for path in paths.split(",") if path},
              {(path, *row[:2]) for row in etcd for path in row[3:]}),
             ("pages", found(r'"(/[a-z.]*)"', "src/server/ports/admin.cc", "src/server/ports/front.cc", "src/frontend/etcd/http/http_endpoints.cc",
                             "src/frontend/etcd/http/health_checks.cc"), set(routes.PAGES)),

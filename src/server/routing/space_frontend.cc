@@ -6,19 +6,12 @@
 
 #include "coord/errors.h"
 #include "frontend/etcd/http/gateway_call.h"
+#include "frontend/etcd/rpc_methods.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr int kSweepsForOutcomes = 4;
-
-// Whether the method is a long-lived stream that changes nothing that a restore would bring back.
-bool IsPassiveStream(std::string_view path) {
-  constexpr std::string_view kPaths[] = {"/etcdserverpb.Watch/Watch",      "/etcdserverpb.Lease/LeaseKeepAlive",
-                                         "/etcdserverpb.KV/RangeStream",   "/etcdserverpb.Maintenance/Snapshot",
-                                         "/v3electionpb.Election/Observe", "/quorate.v1.Locks/AwaitEnd"};
-  return std::ranges::count(kPaths, path) != 0 || path.starts_with("/grpc.");
-}
 
 Status DeletedWhileInFlight() {
   return coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
@@ -38,7 +31,8 @@ class SpaceFrontend::TrackedCall final : public net::CallHandler {
 
   bool Open(std::string_view path) {
     if (owner_->initialized()) {
-      may_write_ = !IsPassiveStream(path);
+      const frontend::etcd::RpcMethod* method = frontend::etcd::FindRpcMethod(path);
+      may_write_ = method != nullptr && !method->Has(frontend::etcd::RpcMethod::kPassive);
       inner_ = owner_->frontend_->Open(path, *call_);
       return inner_ != nullptr;
     }

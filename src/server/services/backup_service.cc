@@ -62,10 +62,10 @@ class BackupServiceImpl final : public BackupService {
         space_context_(manager.context()),
         space_service_(space_service),
         transactions_(transactions) {
-    RegisterHandler("Backups/Pin", &BackupServiceImpl::Pin);
-    RegisterHandler("Backups/Deleted", &BackupServiceImpl::ListDeleted);
-    RegisterHandler("Backups/Read", &BackupServiceImpl::Read);
-    RegisterHandler("Backups/Plant", &BackupServiceImpl::Restore);
+    RegisterHandler(coord::NodeMethod::kPinBackup, &BackupServiceImpl::Pin);
+    RegisterHandler(coord::NodeMethod::kListDeletedSpaces, &BackupServiceImpl::ListDeleted);
+    RegisterHandler(coord::NodeMethod::kReadBackup, &BackupServiceImpl::Read);
+    RegisterHandler(coord::NodeMethod::kRestoreSpace, &BackupServiceImpl::Restore);
   }
 
   void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) override {
@@ -87,7 +87,7 @@ class BackupServiceImpl final : public BackupService {
   using Context = coord::RequestContext;
 
   template <class Request>
-  void RegisterHandler(const char* method,
+  void RegisterHandler(coord::NodeMethod method,
                        void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
     space_context_.system_group.backend().RegisterCallHandler(
         method, [this, handler](const Context& context, const std::string& encoded, const ReplyFn& done) {

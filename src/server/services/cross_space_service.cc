@@ -59,10 +59,10 @@ class CrossSpaceService::Impl {
         transactions_(transactions),
         wiring_{manager.context().system_group.backend(), manager.context().node.executor, manager.context().random,
                 frontend_options} {
-    RegisterHandler("Transactions/Run", &Impl::Run);
-    RegisterHandler("Transactions/Prepare", &Impl::Prepare);
-    RegisterHandler("Transactions/Finish", &Impl::Finish);
-    RegisterHandler("Transactions/ListHeld", &Impl::ListHeld);
+    RegisterHandler(coord::NodeMethod::kRunTransaction, &Impl::Run);
+    RegisterHandler(coord::NodeMethod::kPrepareTransaction, &Impl::Prepare);
+    RegisterHandler(coord::NodeMethod::kFinishTransaction, &Impl::Finish);
+    RegisterHandler(coord::NodeMethod::kListIntentLocks, &Impl::ListHeld);
   }
   const spaces::TransactionCounts& counts() const { return transactions_.counts(); }
 
@@ -70,7 +70,7 @@ class CrossSpaceService::Impl {
   using Call = std::shared_ptr<CrossSpaceRpc>;
 
   template <class Request>
-  void RegisterHandler(const char* method, void (Impl::*handler)(Request&, const Call&)) {
+  void RegisterHandler(coord::NodeMethod method, void (Impl::*handler)(Request&, const Call&)) {
     const auto dispatch = [this, handler](const coord::RequestContext& context, const std::string& encoded,
                                           std::function<void(Result<std::string>)> done) {
       const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(encoded);

@@ -30,18 +30,18 @@ Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolic
 
 SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager)
     : config_(config), manager_(manager) {
-  RegisterHandler("Spaces/Create", &SpaceAdminService::Create);
-  RegisterHandler("Spaces/Update", &SpaceAdminService::Update);
-  RegisterHandler("Spaces/Delete", &SpaceAdminService::Delete);
-  RegisterHandler("Spaces/Move", &SpaceAdminService::Move);
-  RegisterHandler("Spaces/SetPolicy", &SpaceAdminService::SetPolicy);
-  RegisterHandler("Spaces/Describe", &SpaceAdminService::Describe);
-  RegisterHandler("Spaces/List", &SpaceAdminService::List);
-  RegisterHandler("Spaces/Balance", &SpaceAdminService::Balance);
+  RegisterHandler(coord::NodeMethod::kCreateSpace, &SpaceAdminService::Create);
+  RegisterHandler(coord::NodeMethod::kUpdateSpace, &SpaceAdminService::Update);
+  RegisterHandler(coord::NodeMethod::kDeleteSpace, &SpaceAdminService::Delete);
+  RegisterHandler(coord::NodeMethod::kMoveSpace, &SpaceAdminService::Move);
+  RegisterHandler(coord::NodeMethod::kSetPolicy, &SpaceAdminService::SetPolicy);
+  RegisterHandler(coord::NodeMethod::kDescribeSpace, &SpaceAdminService::Describe);
+  RegisterHandler(coord::NodeMethod::kListSpaces, &SpaceAdminService::List);
+  RegisterHandler(coord::NodeMethod::kBalanceSpaces, &SpaceAdminService::Balance);
 }
 
 template <class Request>
-void SpaceAdminService::RegisterHandler(const char* method,
+void SpaceAdminService::RegisterHandler(coord::NodeMethod method,
                                         void (SpaceAdminService::*handler)(const Request&, const ReplyFn&)) {
   manager_.context().system_group.backend().RegisterCallHandler(
       method, [this, handler](const coord::RequestContext&, const std::string& encoded, const ReplyFn& done) {

@@ -30,7 +30,7 @@ class SpaceAdminService {
  private:
   using ReplyFn = std::function<void(Result<std::string>)>;
   template <class Request>
-  void RegisterHandler(const char* method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&));
+  void RegisterHandler(coord::NodeMethod method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&));
 
   void Create(const v1::SpaceRequest& request, const ReplyFn& reply);
   void Update(const v1::SpaceRequest& request, const ReplyFn& reply);

@@ -1,7 +1,6 @@
 #include "frontend/etcd/auth/auth_gate.h"
 
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -12,112 +11,6 @@ namespace quorate::frontend::etcd {
 namespace {
 
 constexpr std::size_t kHeldBytesMax = 2 << 20;  // of a call that waits: as much as one message may have
-
-using Rules = std::unordered_map<std::string_view, Rule>;
-
-void AddKeyspace(Rules* rules) {
-  for (const std::string_view path : {"/etcdserverpb.KV/Range",
-                                      "/etcdserverpb.KV/RangeStream",
-                                      "/etcdserverpb.KV/Put",
-                                      "/etcdserverpb.KV/DeleteRange",
-                                      "/etcdserverpb.KV/Txn",
-                                      "/etcdserverpb.Lease/LeaseRevoke",
-                                      "/v3lockpb.Lock/Lock",
-                                      "/v3lockpb.Lock/Unlock",
-                                      "/v3electionpb.Election/Campaign",
-                                      "/v3electionpb.Election/Proclaim",
-                                      "/v3electionpb.Election/Leader",
-                                      "/v3electionpb.Election/Observe",
-                                      "/v3electionpb.Election/Resign",
-                                      "/quorate.v1.Transactions/Begin",
-                                      "/quorate.v1.Transactions/Decide",
-                                      "/quorate.v1.Transactions/Abort",
-                                      "/quorate.v1.Transactions/Get",
-                                      "/quorate.v1.Transactions/List",
-                                      "/quorate.v1.Transactions/Resolve",
-                                      "/quorate.v1.Transactions/Prepare"}) {
-    (*rules)[path] = Rule::kKeys;
-  }
-  (*rules)["/quorate.v1.Transactions/Run"] = Rule::kAnyone;  // each space judges its part
-  (*rules)["/quorate.v1.Transactions/Finish"] = Rule::kUser;
-  (*rules)["/quorate.v1.Transactions/ListHeld"] = Rule::kAdmin;
-  for (const std::string_view path : {"/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"}) {
-    (*rules)[path] = Rule::kStream;
-  }
-}
-
-void AddLockRules(Rules* rules) {
-  for (const std::string_view path :
-       {"/quorate.v1.Locks/Acquire", "/quorate.v1.Locks/Hold", "/quorate.v1.Locks/AwaitEnd", "/quorate.v1.Locks/Renew",
-        "/quorate.v1.Locks/Release", "/quorate.v1.Locks/Check", "/quorate.v1.Locks/Guard",
-        "/quorate.v1.Locks/Unguard"}) {
-    (*rules)[path] = Rule::kKeys;
-  }
-  (*rules)["/quorate.v1.Locks/List"] = Rule::kUser;
-  (*rules)["/quorate.v1.Locks/Break"] = Rule::kAdmin;
-}
-
-void AddOperations(Rules* rules) {
-  for (const std::string_view path : {"/etcdserverpb.KV/Compact",
-                                      "/etcdserverpb.Cluster/MemberAdd",
-                                      "/etcdserverpb.Cluster/MemberRemove",
-                                      "/etcdserverpb.Cluster/MemberUpdate",
-                                      "/etcdserverpb.Cluster/MemberPromote",
-                                      "/quoratepb.Cluster/MemberReplace",
-                                      "/quoratepb.Cluster/FinishUpgrade",
-                                      "/quorate.v1.Znodes/Import",
-                                      "/etcdserverpb.Maintenance/Hash",
-                                      "/etcdserverpb.Maintenance/HashKV",
-                                      "/etcdserverpb.Maintenance/Defragment",
-                                      "/etcdserverpb.Maintenance/Snapshot",
-                                      "/etcdserverpb.Maintenance/MoveLeader",
-                                      "/etcdserverpb.Maintenance/Downgrade",
-                                      "/etcdserverpb.Auth/AuthEnable",
-                                      "/etcdserverpb.Auth/AuthDisable",
-                                      "/etcdserverpb.Auth/UserAdd",
-                                      "/etcdserverpb.Auth/UserList",
-                                      "/etcdserverpb.Auth/UserDelete",
-                                      "/etcdserverpb.Auth/UserChangePassword",
-                                      "/etcdserverpb.Auth/UserGrantRole",
-                                      "/etcdserverpb.Auth/UserRevokeRole",
-                                      "/etcdserverpb.Auth/RoleAdd",
-                                      "/etcdserverpb.Auth/RoleList",
-                                      "/etcdserverpb.Auth/RoleDelete",
-                                      "/etcdserverpb.Auth/RoleGrantPermission",
-                                      "/etcdserverpb.Auth/RoleRevokePermission"}) {
-    (*rules)[path] = Rule::kAdmin;
-  }
-  // Status and MemberList as etcd 3.6.12 has them. Alarm: to list them; UserGet, RoleGet: one's own.
-  for (const std::string_view path :
-       {"/etcdserverpb.Lease/LeaseGrant", "/etcdserverpb.Lease/LeaseTimeToLive", "/etcdserverpb.Lease/LeaseLeases",
-        "/etcdserverpb.Cluster/MemberList", "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Alarm",
-        "/etcdserverpb.Auth/UserGet", "/etcdserverpb.Auth/RoleGet"}) {
-    (*rules)[path] = Rule::kUser;
-  }
-  for (const std::string_view path :
-       {"/etcdserverpb.Auth/AuthStatus", "/etcdserverpb.Auth/Authenticate", "/grpc.health.v1.Health/Check",
-        "/grpc.health.v1.Health/Watch", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
-        "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"}) {
-    (*rules)[path] = Rule::kAnyone;
-  }
-}
-
-}  // namespace
-
-Rule RuleOf(std::string_view path) {
-  if (path.starts_with("/quorate.v1.Spaces/") || path.starts_with("/quorate.v1.Backups/")) return Rule::kAdmin;
-  static const Rules& rules = *[] {
-    auto* all = new Rules();
-    AddKeyspace(all);
-    AddLockRules(all);
-    AddOperations(all);
-    return all;
-  }();
-  const auto found = rules.find(path);
-  return found == rules.end() ? Rule::kUndecided : found->second;
-}
-
-namespace {
 
 // A stream's requests are judged one by one.
 coord::Privilege RightOf(Rule rule) {

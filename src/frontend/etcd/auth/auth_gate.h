@@ -10,7 +10,6 @@
 
 #include <functional>
 #include <memory>
-#include <string_view>
 
 #include "base/result.h"
 #include "frontend/etcd/auth/call_auth.h"
@@ -20,16 +19,14 @@
 
 namespace quorate::frontend::etcd {
 
+// Who may call a method. Each method has its rule in rpc_methods.cc.
 enum class Rule {
-  kUndecided,  // a method that nobody has decided about: as kAdmin
-  kAnyone,     // with a token or without
-  kUser,       // whoever is known; some of these look closer themselves
-  kKeys,       // whoever is known, and has the permissions for the keys
-  kAdmin,      // who has the role root
-  kStream,     // each of its requests is judged, by the stream
+  kAdmin,   // who has the role root
+  kAnyone,  // with a token or without
+  kUser,    // whoever is known; some of these look closer themselves
+  kKeys,    // whoever is known, and has the permissions for the keys
+  kStream,  // each of its requests is judged, by the stream
 };
-// Of "/package.Service/Method".
-Rule RuleOf(std::string_view path);
 
 class AuthGate {
  public:

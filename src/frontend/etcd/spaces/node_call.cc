@@ -16,9 +16,9 @@ namespace {
 
 }  // namespace
 
-void ForwardToNode(std::string_view method, Services& services, std::string_view message, const Reply& reply) {
+void ForwardToNode(coord::NodeMethod method, Services& services, std::string_view message, const Reply& reply) {
   if (message.size() > services.wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  ReadThen<std::string>(services.wiring.backend, coord::NodeCall{std::string(method), std::string(message)}, reply,
+  ReadThen<std::string>(services.wiring.backend, coord::NodeCall{method, std::string(message)}, reply,
                         [reply](std::string response, Revision) { reply.SendEncoded(std::move(response)); });
 }
 

@@ -4,10 +4,11 @@
 
 #include <string_view>
 
+#include "coord/query.h"
 #include "frontend/etcd/calls/unary_call.h"
 
 namespace quorate::frontend::etcd {
 
-void ForwardToNode(std::string_view method, Services& services, std::string_view message, const Reply& reply);
+void ForwardToNode(coord::NodeMethod method, Services& services, std::string_view message, const Reply& reply);
 
 }  // namespace quorate::frontend::etcd

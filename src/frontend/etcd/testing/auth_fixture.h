@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "frontend/etcd/rpc_methods.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
@@ -15,6 +16,10 @@ inline Options QuickAuth(Options options = {}) {
   options.auth.bcrypt_cost = kBcryptCostMin;
   options.auth.hash_apart = false;
   return options;
+}
+
+inline Rule RuleOf(std::string_view path) {
+  return FindRpcMethod(path)->rule;
 }
 
 class AuthFixture : public FrontendTest {

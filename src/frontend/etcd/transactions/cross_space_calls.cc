@@ -15,7 +15,7 @@ namespace {
 constexpr char kCapacityRequestTag = 0;  // No protobuf message starts with a zero byte.
 
 // `request` is an encoded CrossSpaceCall without its last field, `reserved_bytes`, which is appended here.
-void SendToNode(coord::Backend& node, const char* method, std::string request, std::uint64_t reserved_bytes,
+void SendToNode(coord::Backend& node, coord::NodeMethod method, std::string request, std::uint64_t reserved_bytes,
                 const Reply& reply) {
   const auto size = reserved_bytes > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
   reply.WhenRoom(size, [&node, method, request = std::move(request), reserved_bytes, reply]() mutable {
@@ -33,7 +33,8 @@ void SendToNode(coord::Backend& node, const char* method, std::string request, s
   });
 }
 
-void ForwardCrossSpaceCall(const char* method, const Wiring& wiring, std::string_view message, const Reply& reply) {
+void ForwardCrossSpaceCall(coord::NodeMethod method, const Wiring& wiring, std::string_view message,
+                           const Reply& reply) {
   const Options& options = wiring.options;
   if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
   coord::Envelope envelope;
@@ -51,7 +52,7 @@ void ForwardCrossSpaceCall(const char* method, const Wiring& wiring, std::string
 }
 
 void RunCrossSpace(Services& services, std::string_view message, const Reply& reply) {
-  ForwardCrossSpaceCall("Transactions/Run", services.wiring, message, reply);
+  ForwardCrossSpaceCall(coord::NodeMethod::kRunTransaction, services.wiring, message, reply);
 }
 
 }  // namespace
@@ -79,7 +80,7 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
   coord::TxnRequest permission_probe;
   permission_probe.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
   auto prepare = [&services, request = std::string(message), reply](const coord::PartReply&, Revision) {
-    ForwardCrossSpaceCall("Transactions/Prepare", services.wiring, request, reply);
+    ForwardCrossSpaceCall(coord::NodeMethod::kPrepareTransaction, services.wiring, request, reply);
   };
   coord::Backend& backend = services.wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
@@ -88,12 +89,12 @@ void PrepareSpaces(Services& services, std::string_view message, const Reply& re
 }
 
 void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {
-  ForwardCrossSpaceCall("Transactions/Finish", services.wiring, message, reply);
+  ForwardCrossSpaceCall(coord::NodeMethod::kFinishTransaction, services.wiring, message, reply);
 }
 
 void ListIntentLocks(Services& services, std::string_view message, const Reply& reply) {
   reply.WhenRoom(net::AnswerSize::kLarge, [&services, request = std::string(message), reply] {
-    ForwardCrossSpaceCall("Transactions/ListHeld", services.wiring, request, reply);
+    ForwardCrossSpaceCall(coord::NodeMethod::kListIntentLocks, services.wiring, request, reply);
   });
 }
 
