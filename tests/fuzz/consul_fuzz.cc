@@ -3,6 +3,7 @@
 // server returned most recently.
 #include <list>
 
+#include "base/time_units.h"
 #include "frontend/consul/api.h"
 #include "frontend/json/scanner.h"
 #include "fuzz/target.h"
@@ -113,7 +114,7 @@ void Run(std::string_view input) {
     if (exchange.sent_response && exchange.sent_response->body.starts_with(R"({"ID":")"))
       id = exchange.sent_response->body.substr(7, 36);
   }
-  member.executor.RunFor(2 * host::kSecond);
+  member.executor.RunFor(2 * kSecond);
   std::size_t unanswered = 0;
   for (const Exchange& exchange : exchanges) unanswered += exchange.sent_response ? 0 : 1;
   CHECK(unanswered == api.blocked_count()) << "a request is neither answered nor waits";

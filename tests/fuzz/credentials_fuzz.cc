@@ -10,10 +10,10 @@
 #include <memory>
 
 #include "base/codec.h"
+#include "base/hex.h"
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/key_store.h"
-#include "frontend/sasl/hex.h"
 #include "frontend/sasl/mechanisms.h"
 #include "frontend/zookeeper/jute.h"
 #include "fuzz/memory_file.h"
@@ -48,7 +48,7 @@ bool RunSasl(std::string_view input) {
   const std::string challenge = exchange->ProcessToken("").value().token.value();
   const std::size_t begin = challenge.find("nonce=\"") + 7;
   const std::string nonce = challenge.substr(begin, challenge.find('"', begin) - begin);
-  const auto hex_md5 = [](const std::string& bytes) { return zk::HexDigits(Digest(EVP_md5(), bytes)); };
+  const auto hex_md5 = [](const std::string& bytes) { return HexBytes(Digest(EVP_md5(), bytes)); };
   const std::string proof = hex_md5(hex_md5(Digest(EVP_md5(), "bob:zk-sasl-md5:secret") + ":" + nonce + ":c") + ":" +
                                     nonce + ":00000001:c:auth:" + hex_md5("AUTHENTICATE:zookeeper/zk-sasl-md5"));
   std::string response(input);

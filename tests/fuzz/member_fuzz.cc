@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/time_units.h"
 #include "coord/command.h"
 #include "coord/machine.h"
 #include "env/memory_disk.h"
@@ -30,7 +31,7 @@ namespace {
 constexpr ReplicaId kHonest(1), kHostile(2);
 constexpr ClusterId kCluster(7);
 constexpr GroupId kGroup(1);
-constexpr std::uint64_t kTickNs = 10'000'000;
+constexpr std::uint64_t kTickNs = 10 * kMillisecond;
 constexpr std::uint64_t kTimeoutNs = 30 * kTickNs;
 constexpr std::size_t kStepsMax = 40;
 constexpr std::uint8_t kPeerMessageVersion = 1;

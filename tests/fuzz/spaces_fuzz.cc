@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "coord/txn/messages.h"
 #include "env/memory_disk.h"
 #include "fuzz/parsers.h"
@@ -25,7 +26,7 @@ using Inputs = std::vector<std::string>;
 
 constexpr ReplicaId kSelf(1), kPeer(2);
 constexpr ClusterId kCluster(7);
-constexpr std::uint64_t kTickNs = 100'000'000;
+constexpr std::uint64_t kTickNs = 100 * kMillisecond;
 constexpr std::size_t kStepsMax = 16;
 
 // An input is a list of steps. Each step is a Step value followed by a byte string.
