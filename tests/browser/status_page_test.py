@@ -53,7 +53,7 @@ def it_opens_with_the_verdict_and_the_members(page, cluster, asked):
     wait_for("role, lag, contact, disk and quota of all", all_are_told_of)
     titles = page.run("Array.from(document.querySelectorAll('h2'), title => title.textContent)")
     assert titles[0].startswith(("Well: ", "Warning: ", "Critical: ")), titles  # this machine's disk may be slow
-    assert titles[1:6] == ["Members", "Requests a second writes linearizable reads", "Watches", "Write latency, ms p50 p99",
+    assert titles[1:6] == ["Members", "Requests per second writes linearizable reads", "Watches", "Write latency, ms p50 p99",
                            "Read latency, ms p50 p99"], titles
 
 

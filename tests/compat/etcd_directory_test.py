@@ -213,7 +213,7 @@ def restore_from_three_etcd_members_uses_the_latest_log():
                                 str(ours.directory / "mixed")], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
         assert mixed.returncode != 0 and "different clusters" in mixed.stderr and not list(ours.directory.glob("mixed*")), mixed.stderr
         output = restore(ours, folders)
-        chosen = next(member for member in (second, third) if f"{member.data_dir} is taken" in output)
+        chosen = next(member for member in (second, third) if f"{member.data_dir} is used" in output)
         # Restart the chosen member with the one that was killed early, so that only the chosen member can become leader.
         first.start()
         chosen.start()
@@ -229,7 +229,7 @@ def directory_of_a_running_etcd_is_refused():
         member = theirs.members[0]
         refused = subprocess.run([QUORATE, "snapshot", "restore", str(member.data_dir), "--data-dir", str(ours.directory / "new")],
                                  capture_output=True, text=True, timeout=PATIENCE_SECONDS)
-        assert refused.returncode != 0 and "an etcd runs on" in refused.stderr and "quorate import etcd" in refused.stderr, refused.stderr
+        assert refused.returncode != 0 and "etcd is running on" in refused.stderr and "quorate import etcd" in refused.stderr, refused.stderr
         assert not list(ours.directory.glob("new*"))
         member.kill(signal.SIGTERM)
         before = content_of(member.data_dir)

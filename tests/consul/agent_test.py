@@ -93,7 +93,7 @@ def agent_registers_reloads_and_removes_definitions_from_files():
             same(services_of(agent), ["by-api", "old", "web"])
             (folder / "web.json").write_text('{"service": {"name": "web"}}')
             agent.process.send_signal(signal.SIGHUP)
-            wait_for("the reload", lambda: "files are reloaded" in agent.log_text())
+            wait_for("the reload", lambda: "reloaded the config files" in agent.log_text())
             same((services_of(agent), sorted(checks_of(agent, "host"))), (["by-api", "web"], ["apart", "serfHealth"]))
         same((agent.data_dir / "agent.json").read_text(),
              '{"format":1,"checks":[],"files":[{"name":"check/apart","token":""},{"name":"service/web","token":""}]}')
@@ -105,7 +105,7 @@ def agent_validates_hand_written_config_files():
     with tempfile.TemporaryDirectory() as folder:
         for text, status, message in (
                 (b'\xef\xbb\xbf{\r\n"Service": {"Name": "a", "token": "t"},\r\n"service": [{"name": "b"}]}\r\n', 0, "service a\nservice b\n"),
-                (b'{"datacenter": "dc1", "checks": null}', 0, '"datacenter" is passed over'),
+                (b'{"datacenter": "dc1", "checks": null}', 0, '"datacenter" is ignored'),
                 ('{"service": {}}'.encode("utf-16"), 2, "UTF-16"), (b"", 2, "a.json:1: no JSON"), (b"[]", 2, "write it like"),
                 (b'{"service": {\n"name": "a"\n"port": 1}}', 2, "a.json:2: no JSON"),
                 (b'{"services": [{"name": "a"},\n{"name": "a"}]}', 2, "a.json:2: "), (b'{"service": {"name": "a", "prot": 1}}', 2, "prot"),

@@ -79,8 +79,8 @@ def dns_settings_change_domains_ttls_and_filtering():
             same(query(server, f"{name}.sd.example", "ANY").answer[0].ttl, ttl)
         for domain in ("sd.example.", "consul."):
             same(query(server, f"web.service.{domain}", "SRV").data, [f"1 5 80 One.node.dc1.{domain}", f"1 5 81 0a010002.addr.dc1.{domain}"])
-        for flag, wrong, message in (("--dns", "node_tll=1s", "did you mean node_ttl"), ("--dns", "trusted=::1,10/8", '"10/8" is no network'),
-                                     ("--dns", "domain=a..b", "no domain"), ("--check-networks", "10.0.0.0/33", "no network")):
+        for flag, wrong, message in (("--dns", "node_tll=1s", "did you mean node_ttl"), ("--dns", "trusted=::1,10/8", '"10/8" is not a network'),
+                                     ("--dns", "domain=a..b", "not a domain"), ("--check-networks", "10.0.0.0/33", "not a network")):
             done = quorate("serve", "--data-dir", server.data_dir, "--listen-etcd", server.etcd, "--listen-dns", server.dns, flag, wrong)
             assert done.returncode == 2 and flag in done.stderr and message in done.stderr, done
 

@@ -28,9 +28,9 @@ class RunningImport(contextlib.ExitStack):
         assert self.process.poll() is None, self.log.read_text()
 
     def switch(self):
-        refusals = self.log.read_text().count("No switch")
+        refusals = self.log.read_text().count("Cannot switch over")
         self.process.send_signal(signal.SIGINT)
-        wait_for("its decision", lambda: self.process.poll() is not None or self.log.read_text().count("No switch") > refusals)
+        wait_for("its decision", lambda: self.process.poll() is not None or self.log.read_text().count("Cannot switch over") > refusals)
         assert not self.process.returncode
         return self.process.returncode == 0
 
@@ -189,7 +189,7 @@ def checks_of_consul_agents_keep_running_after_the_import():
                 target.name = "other" if by_agent else "n1"
                 wait_for("its start", target.start().healthy)
                 done = quorate(*import_command(old, new, "--once", *(() if by_agent else ("--from-dir", source.data_dir))))
-                assert done.returncode == 0 and ("`quorate agent` runs there" in done.stderr) == by_agent, done
+                assert done.returncode == 0 and ("`quorate agent` runs on them" in done.stderr) == by_agent, done
                 agent = Agent(new, "--node", "n1", "--from-dir", source.data_dir)
                 agent.name = "n1"
                 with agent if by_agent else contextlib.nullcontext(target) as local:

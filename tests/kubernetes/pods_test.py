@@ -163,7 +163,7 @@ def membership_follows_replicas_and_old_volumes_join_as_new_members():
 def restarted_pods_keep_their_ids_and_an_empty_pod_0_joins():
     with installed(3) as deployment:
         members, cluster = deployment.wait_settled(3), record()["cluster"]
-        with deployment.expect_log(PODS[2], "stays a member"):
+        with deployment.expect_log(PODS[2], "remains a member"):
             deployment.delete(PODS[2])
         deployment.scale_and_wait(0)
         with deployment.without_api_server():
@@ -233,7 +233,7 @@ def leaving_pod_waits_while_the_quorum_depends_on_it():
     with installed(3) as deployment:
         members = deployment.wait_settled(3)
         with deployment.down(PODS[0]):
-            with deployment.expect_log(PODS[1], "leaves the cluster"), deployment.expect_log(PODS[2], "leaves the cluster"):
+            with deployment.expect_log(PODS[1], "is leaving the cluster"), deployment.expect_log(PODS[2], "is leaving the cluster"):
                 plane.scale(1)
             deployment.retry(PODS[1], "kv/put", key=encoded("meanwhile"))
             assert wait_for("the members", lambda: deployment.members(PODS[2])) == members
@@ -275,13 +275,13 @@ def lost_or_wrong_cluster_configmap_loses_no_data():
         members, cluster = deployment.wait_settled(3), record()["cluster"]
         deployment.scale_and_wait(0)
         plane.set_record({"cluster": "abc"})
-        with deployment.expect_log(PODS[0], "nothing was touched"):
+        with deployment.expect_log(PODS[0], "nothing was changed"):
             plane.scale(1)
         deployment.scale_and_wait(0)
         deployment.failures.clear()
         plane.set_record({})
         deployment.wipe(PODS[0])
-        with deployment.down(PODS[1], PODS[2]), deployment.expect_log(PODS[0], "waits for quorate-1 to start"):
+        with deployment.down(PODS[1], PODS[2]), deployment.expect_log(PODS[0], "waiting for quorate-1 to start"):
             plane.scale(3)
         assert changed(members, deployment.wait_settled(3)) == [PODS[0]] and record()["cluster"] == cluster
 

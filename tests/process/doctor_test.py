@@ -87,21 +87,21 @@ def the_doctor_reports_quorum_loss_and_suggests_the_recover_command():
         wait_healthy(n1.etcd)
         assert quorate(n1.etcd, "doctor", "--ignore", "nonsense").returncode == 2
         n3.kill()
-        assert "quorate member replace n3" in wait_finding("warning", "member-down", "one more loss", n1.etcd)
-        wait_finding("warning", "directory", "n3 does not run", None, "--data-dir", n3.data_dir)
+        assert "quorate member replace n3" in wait_finding("warning", "member-down", "one more failure", n1.etcd)
+        wait_finding("warning", "directory", "n3 is not running", None, "--data-dir", n3.data_dir)
         n2.kill()
         recover = [f"quorate recover --data-dir {n1.data_dir}"]
         assert wait_finding("critical", "quorum", "1 of 3 voters is up", cluster.endpoints) == recover
         wait_for("/readyz to say why not", lambda: "no leader" in get(n1.etcd, "/readyz")[1])
         assert get(n1.etcd, "/readyz")[0] == 503 and is_live(n1)
-        words = ("answers, but knows no leader", f"{n2.etcd} does not answer", " doctor` says")
+        words = ("answers, but has no leader", f"{n2.etcd} does not answer", " doctor` shows")
         wait_for("a put to say why it fails", lambda: all(
             map(quorate(cluster.endpoints, "put", "a", "b", "--timeout", "300ms").stderr.__contains__, words)))
         n1.kill()
         assert wait_finding("critical", "quorum", f"n2 ({n2.peer}", None, "--data-dir", n1.data_dir) == recover
         shutil.rmtree(n3.data_dir / "wal")
         wait_finding("critical", "directory", "is damaged", n3.etcd, "--data-dir", n3.data_dir)
-        wait_finding("critical", "directory", "no member's data", n3.etcd, "--data-dir", cluster.directory / "typo")
+        wait_finding("critical", "directory", "no member data", n3.etcd, "--data-dir", cluster.directory / "typo")
         assert not (cluster.directory / "typo").exists()
 
 
@@ -138,16 +138,16 @@ def an_expired_certificate_is_reported_even_though_tls_fails():
         certificate, key = ca.issue("operator")
         tls = ("--cacert", ca.file, "--cert", certificate, "--key", key)
         wait_finding("critical", "unreachable", '"n1" ended on', n1.etcd, *tls)
-        assert "--cacert" in wait_finding("critical", "unreachable", "TLS with it fails", n1.etcd)[0]
-        wait_finding("critical", "certificate", f"--peer-cert-file of n1 ({ca.folder}/n1.pem) ended", None, "--config", n1.settings)
+        assert "--cacert" in wait_finding("critical", "unreachable", "the TLS connection to it fails", n1.etcd)[0]
+        wait_finding("critical", "certificate", f"--peer-cert-file of n1 ({ca.folder}/n1.pem) expired", None, "--config", n1.settings)
         assert wait_finding("critical", "quorum", "no quorum", n1.admin) == [], "no recovery for want of a certificate"
         for member in cluster.members:
             ca.issue(member.name)
-        wait_finding("warning", "certificate", "n3.pem) ends in 47 h", n1.etcd, *tls)
+        wait_finding("warning", "certificate", "n3.pem) expires in 47 h", n1.etcd, *tls)
         wait_healthy(n1.etcd, *tls, "--ignore", "certificate")
         n1.kill()
         ca.issue("n1", expired=True)
-        wait_finding("critical", "certificate", "n1.pem) ended", n1.admin, "--config", n1.settings)
+        wait_finding("critical", "certificate", "n1.pem) expired", n1.admin, "--config", n1.settings)
 
 
 def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
@@ -164,10 +164,10 @@ def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
         n3.start()
         wait_finding("warning", "replaced", "n3 came back with an older copy", n1.etcd)
         wait_finding("critical", "unreachable", "asks the cluster to be let in", n3.admin)
-        wait_finding("critical", "directory", "is set aside", n3.admin, "--data-dir", n3.data_dir)
+        wait_finding("critical", "directory", "its data was set aside", n3.admin, "--data-dir", n3.data_dir)
         assert is_live(n3) and get(n3.admin, "/readyz")[0] == 503
         n2.start()
-        command, = wait_finding("note", "replaced", "has joined anew", n1.etcd)
+        command, = wait_finding("note", "replaced", "has rejoined as a new member", n1.etcd)
         assert command == f"rm -r {n3.data_dir}/set-back-1"
         shutil.rmtree(n3.data_dir / "set-back-1")
         wait_healthy(n1.etcd)
@@ -181,7 +181,7 @@ def an_even_network_split_is_not_reported_as_lost_members():
         for member, nowhere in zip(cluster.members, free_ports(2)):
             member.proxy.target = f"127.0.0.1:{nowhere}"
         wait_for("the link to stay cut", lambda: [member.proxy.cut() for member in cluster.members] and not n1.metric("quorate_has_leader"))
-        assert wait_finding("critical", "split", "does not reach", n1.etcd) == []
+        assert wait_finding("critical", "split", "cannot reach", n1.etcd) == []
         for member in cluster.members:
             member.proxy.target = member.peer
         wait_healthy(n1.etcd, "--ignore", "even-voters")
@@ -237,7 +237,7 @@ def frozen_members_are_reported_down_and_their_return_is_logged():
         for member in others:
             member.process.send_signal(signal.SIGSTOP)
         wait_finding("warning", "member-down", "connected, but says nothing", n1.etcd, "--timeout", "1s")
-        wait_for("the log", lambda: "no leader since" in n1.log_text() and "n2 and n3 do not answer" in n1.log_text())
+        wait_for("the log", lambda: "no leader for" in n1.log_text() and "n2 and n3 do not answer" in n1.log_text())
         for member in others:
             member.process.send_signal(signal.SIGCONT)
         wait_for("the recovery in the log", lambda: "without a leader" in n1.log_text())

@@ -190,10 +190,10 @@ def who_gets_no_answer_is_told_which_members_give_one():
         done = subprocess.run([QUORATE, "put", "k", "v", "--timeout", "500ms", "--endpoints", cluster.endpoints], capture_output=True, text=True,
                               timeout=PATIENCE_SECONDS)
         assert done.returncode == 1, done
-        assert f"  {alive.etcd} answers, but knows no leader\n" in done.stderr, done.stderr
+        assert f"  {alive.etcd} answers, but has no leader\n" in done.stderr, done.stderr
         for member in dead:
             assert f"  {member.etcd} does not answer: Connection refused\n" in done.stderr, done.stderr
-        assert "More than half of the members must run" in done.stderr, done.stderr
+        assert "More than half of the members must be running" in done.stderr, done.stderr
 
 
 def serve(*flags, environment=None):
@@ -249,7 +249,7 @@ def who_types_etcds_flags_is_told_ours():
     for typed, ours in (("--listen-client-urls", "--listen-etcd"), ("-advertise-client-urls", "--advertise-etcd"),
                         ("--initial-advertise-peer-urls", "--advertise-peer")):
         refused = serve(typed, "http://127.0.0.1:5")
-        assert refused.returncode == 2 and f"is etcd's: here it is {ours}. `{QUORATE} etcd` takes" in refused.stderr, refused
+        assert refused.returncode == 2 and f"is an etcd flag: the equivalent here is {ours}. `{QUORATE} etcd` accepts" in refused.stderr, refused
         assert f"`{QUORATE} serve --help` explains it" in refused.stderr, "what is to be typed works where it was typed"
     assert "did you mean --data-dir?" in serve("--data-dri", "x").stderr
 

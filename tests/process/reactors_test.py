@@ -67,7 +67,7 @@ def status_metrics_and_log_cover_all_threads():
             assert bench(member, f"{load} --seconds 0.3 --warmup 0").wait() == 0, load
         wait_for("a worker thread's busy time", lambda: member.metric('quorate_reactor_busy_seconds_total{reactor="edge-3"}') > 0.001)
         assert [reactor["name"] for reactor in member.status()["reactors"]] == THREAD_LABELS
-        assert "reactors for clients beside the home thread: 3" in member.log_text()
+        assert "worker threads (--reactors): 3" in member.log_text()
 
 
 def start_with_tls(cluster, *also):

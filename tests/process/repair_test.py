@@ -201,7 +201,7 @@ def recover_works_from_the_log_a_snapshot_or_the_keyspace():
         recover(member, "--force")  # Recovers from the keyspace.
         assert len({path.stat().st_uid for path in member.data_dir.rglob("*")}) == 1, "its service could not open all of it"
         assert has_key(member.start("--listen-peer", member.peer))
-        assert "is no member's data directory" in quorate("recover", "--data-dir", cluster.directory / "typo").stderr
+        assert "is not a member's data directory" in quorate("recover", "--data-dir", cluster.directory / "typo").stderr
 
 
 run([peer_host_names_are_resolved_again_after_an_address_change, members_keep_their_ids_when_one_or_all_peer_addresses_change,

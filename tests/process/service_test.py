@@ -44,7 +44,7 @@ def a_member_reports_readiness_and_quorum_status_to_the_service_manager():
         wait_for("it to serve", lambda: any(line.startswith("STATUS=serves; ") for line in manager.receive()))
         second.process.send_signal(signal.SIGSTOP)
         wait_for("its log to name who is silent", lambda: manager.receive() and re.search(
-            r"no leader since \d+ s: n2 and n3 do not answer \(n2: connected, but says nothing; n3: .*refused", first.log_text()))
+            r"no leader for \d+ s: n2 and n3 do not answer \(n2: connected, but says nothing; n3: .*refused", first.log_text()))
         second.process.send_signal(signal.SIGCONT)
         wait_for("the end of that", lambda: manager.receive() and re.search(r" leads \(term \d+\), after \d+ s without a leader", first.log_text()))
         beats = manager.received.count("WATCHDOG=1")

@@ -67,9 +67,9 @@ def a_rolling_upgrade_stops_at_an_unhealthy_member():
         cluster.members[2].start()
         assert wait_healthy(cluster.members)["feature_level"] == NEWEST, "a new cluster has the newest at once"
         status, visited, errors = retry_rolling_upgrade(cluster, lambda member: member.kill(), "--wait", "500ms")
-        assert status == 1 and len(visited) == 1 and "no further member is touched" in errors, errors
+        assert status == 1 and len(visited) == 1 and "no more members will be upgraded" in errors, errors
         assert rolling_upgrade(cluster, restart)[:2] == (1, [])
-        verdict = f"Not safe: stop no other member before {visited[0].name}"
+        verdict = f"Not safe: do not stop another member until {visited[0].name}"
         wait_for("the verdict", lambda: verdict in quorate("upgrade", "check", at=cluster.members).stdout)
         assert [quorate("upgrade", step, at=cluster.members).returncode for step in ("check", "finish")] == [1, 1]
 

@@ -143,7 +143,7 @@ def signed_tokens_and_certificates_are_valid_in_only_one_space():
 
 def invalid_space_routing_flags_are_refused():
     for message, *flags in (("small letters", "--listen-etcd", f"{n1.etcd}=Red"), ("--listen-dns", "--listen-dns", "=red"),
-                            ("in TLS only", "--space-domain", "fleet.test"),
+                            ("only over TLS", "--space-domain", "fleet.test"),
                             ("own name n1.fleet.test", "--space-domain", "fleet.test", "--auto-tls", "--advertise-etcd", "n1.fleet.test:1")):
         done = subprocess.run([QUORATE, "serve", "--data-dir", cluster.directory / "never", "--listen-admin", n1.admin, *flags],
                               capture_output=True, text=True, timeout=PATIENCE_SECONDS)

@@ -88,7 +88,7 @@ def without_its_quorum_a_space_is_deleted_by_force_only():
         cluster.create("fine", "--on", "n1")
         cluster.create("a", "--on", "n3")
         refused(cluster, "no majority without this member", "member", "replace", "n3")
-        assert "fewer than three copies" in cluster.quorate("upgrade", "check", "--wait", 100).stdout
+        assert "fewer than three replicas" in cluster.quorate("upgrade", "check", "--wait", 100).stdout
         cluster.members[2].kill()
         wait_for("the doctor to say so", lambda: "space a: no leader" in cluster.quorate("doctor", check=False).stdout)
         assert "space a" not in cluster.quorate("doctor", "--space", "fine", check=False).stdout

@@ -19,7 +19,7 @@ def a_space_is_recovered_from_the_log_of_its_last_replica():
         for name in (*PROTOCOLS, "forced"):
             cluster.create(name, "--on", "n2,n3", "--protocol", name if name in PROTOCOLS else "raft")
             cluster.put(name, "k", name)
-        refused("no majority is lost", cluster.quorate("space", "recover", "raft", check=False))
+        refused("the majority is not lost", cluster.quorate("space", "recover", "raft", check=False))
         cluster.node("n3").kill()
         cluster.node("n2").kill()
         cluster.node("n2").start()  # The writes that n2 had applied are only in its log, and no leader can tell it that they are committed.
@@ -28,7 +28,7 @@ def a_space_is_recovered_from_the_log_of_its_last_replica():
         save = ("snapshot", "save", cluster.directory / "all.snap", "--all-spaces")
         refused("--ignore", cluster.quorate(*save, check=False))
         cluster.quorate(*save, "--ignore", "raft,paxos,zab,forced")
-        assert "n2 has it up to revision" in cluster.quorate("space", "recover", "raft", "--dry-run").stderr
+        assert "n2 has the space up to revision" in cluster.quorate("space", "recover", "raft", "--dry-run").stderr
         assert cluster.describe("raft")["state"] == "leaderless"
         for name in PROTOCOLS:
             cluster.quorate("space", "recover", name, "--on", "n1,n2")
@@ -65,7 +65,7 @@ def a_recovered_cluster_keeps_the_spaces_of_its_survivor_and_names_the_others():
             assert int(cluster.put(name, "k", "new")["header"]["revision"]) > REVISION_BUMP
         assert wait_for("the list", lambda: names(cluster)) == sorted(PROTOCOLS)
         wait_for("the node to be up", lambda: [node["state"] for node in cluster.call("spaces/list").get("nodes", [])] == ["up"])
-        refused("no whole copy", cluster.quorate("space", "restore", "far", "--from-data-dir", report["kept_in"], check=False))
+        refused("no complete replica", cluster.quorate("space", "restore", "far", "--from-data-dir", report["kept_in"], check=False))
         cluster.quorate("space", "restore", "far", "--from-data-dir", cluster.node("n3").data_dir, "--on", "n1")
         assert cluster.get("far", "stored") == "far"
 
@@ -103,7 +103,7 @@ def a_restore_whose_node_is_lost_frees_its_name():
         wait_for("nothing to be left", lambda: names(cluster) == ["a"])
         cluster.quorate("space", "restore", "a", file, "--replace", "--on", "n1,n2,n3")
         assert names(cluster) == ["a"]  # The replaced space accepts no more writes.
-        wait_for("the doctor to miss a replica", lambda: "space a: fewer copies" in cluster.quorate("doctor", check=False).stdout)
+        wait_for("the doctor to miss a replica", lambda: "space a: fewer replicas" in cluster.quorate("doctor", check=False).stdout)
 
 
 class PausingProxy(Proxy):
@@ -146,7 +146,7 @@ def a_restore_abandoned_after_its_upload_reports_the_failure():
             wait_for("the policy", lambda: cluster.quorate("space", "nodes", "--replace-after", "1s"))
             wait_for("the restore to be given up", lambda: names(cluster) == ["a"])
             output = restore.communicate(timeout=PATIENCE_SECONDS)[1]
-        assert restore.returncode != 0 and "was given up" in output, output
+        assert restore.returncode != 0 and "was aborted" in output, output
 
 
 if __name__ == "__main__":

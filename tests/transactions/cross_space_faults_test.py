@@ -173,7 +173,7 @@ def a_space_without_a_quorum_blocks_only_transactions_that_include_it():
         refused = bank.call_once("dtx/run", request)
         assert "lone" in refused["message"], refused
         assert bank.get("eu", "k") == "before" and bank.transact(part("eu", put("k", "others")), part("us", put("k", "others")))["succeeded"]
-        assert "lone did not say what it holds" in bank.quorate("dtx", "ls", check=False).stderr
+        assert "lone did not report its locked keys" in bank.quorate("dtx", "ls", check=False).stderr
         bank.members[2].start()
         assert bank.read("k", ["eu", "lone"]) == ["others", None]
         assert bank.retry("dtx/run", request)["succeeded"] and bank.read("k", ["eu", "lone"]) == ["together"] * 2

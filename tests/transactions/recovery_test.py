@@ -98,7 +98,7 @@ def an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it():
             return next(float(line.split()[-1]) for line in page(member.admin, "/metrics").splitlines() if line.startswith(name))
         wait_for("somebody to look after transactions", lambda: metric("quorate_transactions_recovery") == 1)
         made = int(time.time() * 1000) - 40_000
-        wait_for("the log to say so", lambda: "looking after transactions" in member.log_text())
+        wait_for("the log to say so", lambda: "this process is now recovering transactions" in member.log_text())
         abandon_branch(shop, member.etcd, decide=False)
         wait_for("it to be rolled back", lambda: shop.orders.prepared() == [])
         # A restored database can hold a branch that the store does not know. Recovery leaves such a branch to the operator.

@@ -72,7 +72,7 @@ def errors_in_a_step_file_are_reported_with_their_line():
     with Shop() as shop:
         file = pathlib.Path(shop.directory) / "wrong.toml"
         for text, message in (('[[statement]]\ndatabase = "order"\nsql = "x"\n', ":1: there is no database"),
-                              ('[[put]]\nkey = "a"\nvalu = "b"\n', ":3: \"valu\" is not known"), ("[[put]\n", ":1: "), ("", "has no step"),
+                              ('[[put]]\nkey = "a"\nvalu = "b"\n', ":3: \"valu\" is not a known key"), ("[[put]\n", ":1: "), ("", "has no step"),
                               ('[[delete]]\nkey = "quorate/dtx/service"\n', ":1: keys below"), (statement("orders", " commit;"), ":1: all steps")):
             file.write_text(text)
             done = shop.dtx("run", str(file), "--databases", str(shop.databases))

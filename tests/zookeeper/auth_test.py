@@ -280,16 +280,16 @@ def jaas_file_without_a_server_section_leaves_sasl_disabled():
 def unsupported_auth_settings_are_rejected_with_a_reason():
     with unstarted() as servers:
         for key, value, words in (
-                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members know"), ("ssl.ocsp", True, "revoc"),
-                ("portUnification", True, "all members"), ("ssl.clientAuth", "yes", "say need"), ("enforce.auth.enabled", True, "it needs"),
+                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members authenticate"), ("ssl.ocsp", True, "revoc"),
+                ("portUnification", True, "either all members"), ("ssl.clientAuth", "yes", "must be need"), ("enforce.auth.enabled", True, "it needs"),
                 ("sessionRequireClientSASLAuth", True, "no authProvider"), ("security.auth_to_local", "RULE:[1:$1]", "only the rule"),
                 ("secureClientPort", 2281, "it needs ssl.keyStore"), ("sslQuorum", True, "it needs ssl.quorum.keyStore")):
             refused(servers, {key: value}, f"{key}: {words}")
         refused(servers, {"secureClientPort": 2281, "ssl.keyStore.location": "a.pem"}, "it needs ssl.trustStore")
-        refused(servers, {**SASL, "sessionRequireClientSASLAuth": True}, "name the JAAS file")
+        refused(servers, {**SASL, "sessionRequireClientSASLAuth": True}, "set this to the JAAS file")
         for options, words in ((f'user_a="{PASSWORD};', ":2: a quote"), (f"user_a=“{PASSWORD}”;", ":2: expected a value in straight"),
                                (f'user_a="a";\nuser_b="{PASSWORD}";', ":3: an option without"), (f"user_a=a#{PASSWORD}", ":2: expected"),
-                               ('user_a="${a}";', ":2: Java's properties"), ('username="a";', " has no user_"), ("/*", ":2: a comment")):
+                               ('user_a="${a}";', ":2: Java properties"), ('username="a";', " has no user_"), ("/*", ":2: a comment")):
             refused(servers, {JAAS: write_file(servers, "jaas.conf", f"Server {{ {DIGEST}\n{options}\n}};")}, f"jaas.conf{words}")
         refused(servers, {JAAS: write_file(servers, "jaas.conf", USERS), "sasl.serverconfig": "Other"}, "has no section Other")
 

@@ -196,7 +196,7 @@ def migrate(size, compression):
         churn(old, 1)
         with Importer(new, copies, old.members[0].address) as importer:
             importer.wait_for_log("Copied and checked")
-            importer.wait_for_log("come at the switch: 1")
+            importer.wait_for_log("will copy at the switchover: 1")
             importer.refuses_to_switch(f"{old.members[0].address} still answers")
             leader = new.leader()
             leader.kill()
@@ -271,9 +271,9 @@ def the_log_that_would_win_the_election_is_taken():
         deposed = server(1, 1, created("/b", 2), created("/never-committed", 3), accepted=4)
         behind, ahead = server(2, 1), server(3, 2, created("/b", 2))
         refused("--voters 1,2,3", new, [deposed, ahead])
-        refused("no server's number", new, [deposed, ahead], "--voters=1,b")
-        refused("3 are needed", new, [deposed, ahead], "--voters=1,2,3,4")
-        refused("as another directory is", new, [ahead, ahead], "--voters=1,2,3")
+        refused("is not a server ID", new, [deposed, ahead], "--voters=1,b")
+        refused("3 directories are needed", new, [deposed, ahead], "--voters=1,2,3,4")
+        refused("so does another of the given directories", new, [ahead, ahead], "--voters=1,2,3")
         refused("does not vote", new, [deposed, ahead], "--voters=2,3,4")
         report = imported(new, [deposed, ahead, behind], "--voters=1,2,3")
         same((report["directory"], report["next_zxid"]), (str(ahead), zxid(5, 0)))
@@ -285,13 +285,13 @@ def damaged_zookeeper_files_are_rejected_with_a_reason():
     cases = [("log.1 is damaged at byte 16", {"log.1": good.replace(b"/a", b"/c")}),
              # A corrupt length makes the record look like a torn write.
              ("log.1 is damaged at byte 16", {"log.1": good[:24] + b"\x7f" + good[25:]}),
-             ("log.1 is no log", {"log.1": b"text" * 9}),
-             ("no log has what followed 0x2", {"log.4": log(4, deleted("/a"))}),
+             ("log.1 is not a ZooKeeper transaction log", {"log.1": b"text" * 9}),
+             ("no log contains the transactions after 0x2", {"log.4": log(4, deleted("/a"))}),
              ("0x3 of type 77 cannot be read", {"log.3": log(3, zk.pack("i", 77))}),
-             ("snapshot.9 is no snapshot", {"snapshot.9": b""}),
+             ("snapshot.9 is not a ZooKeeper snapshot", {"snapshot.9": b""}),
              ("snapshot.0 is unfinished or damaged", {"snapshot.0": snapshot().replace(b"quota", b"quote")}),
              ("the ACL of /c", {"snapshot.0": snapshot(node("/c", acl=7))}),
-             ("the path /\\x1b", {"snapshot.0": snapshot(node("/\x1b"))}),
+             ("invalid znode path /\\x1b", {"snapshot.0": snapshot(node("/\x1b"))}),
              ("no parent for znode /c/d", {"snapshot.0": snapshot(node("/c/d"))}),
              ("/c needs --max-request-bytes", {"snapshot.0": snapshot(node("/c", bytes(1_700_000)))})]
     with awaiting_import() as new:
@@ -319,7 +319,7 @@ def the_port_opens_after_the_import_once_it_is_free():
         with socket.create_server(("127.0.0.1", int(member.address.split(":")[1]))):
             refused("still answers", new, [old], member.address, "--stopped")
             imported(new, [old])
-            wait_for("a complaint", lambda: "trying until it is free" in member.log_text())
+            wait_for("a complaint", lambda: "retrying until it is free" in member.log_text())
         new.wait_healthy()
         member.kill()
         client = member.start().connect()

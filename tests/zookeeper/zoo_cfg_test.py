@@ -139,7 +139,7 @@ def existing_zookeeper_data_is_reported_and_left_unchanged():
         member.kill()
         same(member.start().call(zk.exists("/kept")).error, Error.OK)
         same(member.call(zk.reconfig(None, "1")).error, Error.UNIMPLEMENTED)
-        assert "tickTime=3000\nmaxClientCnxns=60\n" in zk.word(member.address, "conf") and "passed over: initLimit" in member.log_text()
+        assert "tickTime=3000\nmaxClientCnxns=60\n" in zk.word(member.address, "conf") and "are ignored: initLimit" in member.log_text()
         same({file.name: file.read_text() for file in old.iterdir()}, {"log.1": "ZKLG"})
         member.kill()
         with socket.create_server(("127.0.0.1", 0)) as taken:

@@ -1,5 +1,5 @@
-// Tests the flag and text parsing of the etcdctl replacement. tests/compat/called_etcdctl_test.py compares its output
-// with that of the real etcdctl.
+// Tests the flag and text parsing of the etcdctl replacement. tests/compat/etcdctl_replacement_test.py compares
+// its output with that of the real etcdctl.
 #include <gtest/gtest.h>
 
 #include <string>
