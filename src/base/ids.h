@@ -35,6 +35,17 @@ using ReadId = Id<struct ReadTag>;              // unique within (replica, incar
 using Ticks = Id<struct TicksTag>;              // a count of core ticks (env decides how long one is)
 using SessionId = Id<struct SessionTag>;        // replicated session: etcd lease, ZooKeeper or Consul session
 
+// A node is a server process that may hold replicas of many spaces. Its id has the same value as its ReplicaId in the
+// system group, which is also called its member id. The replicas of other groups have different ids
+// (coord/space/types.h), so the code of spaces uses a separate type for nodes.
+using NodeId = Id<struct NodeKind>;
+constexpr NodeId NodeIdOf(ReplicaId member) {
+  return NodeId(member.value);
+}
+constexpr ReplicaId MemberIdOf(NodeId node) {
+  return ReplicaId(node.value);
+}
+
 // A position in the user-visible history of a group: etcd's revision, ZooKeeper's zxid, Consul's index. An empty store
 // is at 1. Signed because etcd's wire type is.
 using Revision = std::int64_t;

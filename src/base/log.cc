@@ -8,27 +8,21 @@
 #include <utility>
 #include <vector>
 
+#include "base/json_string.h"
 #include "base/log_setup.h"
 #include "base/log_sinks.h"
 
 namespace quorate {
 namespace {
 
-using AppendJson = void (*)(std::string_view text, std::string* out);
-
 // The text of a line as a JSON string.
 class JsonText final : public spdlog::custom_flag_formatter {
  public:
-  explicit JsonText(AppendJson append) : append_(append) {}
   void format(const spdlog::details::log_msg& message, const std::tm& /*time*/, spdlog::memory_buf_t& out) override {
-    std::string text;
-    append_({message.payload.data(), message.payload.size()}, &text);
+    const std::string text = JsonString({message.payload.data(), message.payload.size()}, JsonEscaping::kGo);
     out.append(text.data(), text.data() + text.size());
   }
-  std::unique_ptr<spdlog::custom_flag_formatter> clone() const override { return std::make_unique<JsonText>(append_); }
-
- private:
-  const AppendJson append_;
+  std::unique_ptr<spdlog::custom_flag_formatter> clone() const override { return std::make_unique<JsonText>(); }
 };
 
 // The level as etcd names it.
@@ -44,13 +38,12 @@ class ZapLevel final : public spdlog::custom_flag_formatter {
   std::unique_ptr<spdlog::custom_flag_formatter> clone() const override { return std::make_unique<ZapLevel>(); }
 };
 
-// `append`: null for plain lines.
-std::unique_ptr<spdlog::formatter> LineFormat(AppendJson append) {
+std::unique_ptr<spdlog::formatter> LineFormat(bool json) {
   auto format = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc);
-  if (append == nullptr) {
+  if (!json) {
     format->set_pattern("%Y-%m-%dT%H:%M:%S.%eZ %L %v");
   } else {
-    format->add_flag<ZapLevel>('@').add_flag<JsonText>('*', append);
+    format->add_flag<ZapLevel>('@').add_flag<JsonText>('*');
     format->set_pattern(R"({"level":"%@","ts":"%Y-%m-%dT%H:%M:%S.%fZ","msg":%*})");
   }
   return format;
@@ -59,7 +52,7 @@ std::unique_ptr<spdlog::formatter> LineFormat(AppendJson append) {
 spdlog::logger& Logger() {
   static const std::shared_ptr<spdlog::logger> logger = [] {
     auto made = spdlog::stderr_logger_mt("quorate");
-    made->set_formatter(LineFormat(nullptr));
+    made->set_formatter(LineFormat(false));
     return made;
   }();
   return *logger;
@@ -98,7 +91,7 @@ Status SetUpLog(const LogSetup& setup) {
     sinks.push_back(*std::move(sink));
   }
   Logger().sinks() = std::move(sinks);
-  Logger().set_formatter(LineFormat(setup.append_json));
+  Logger().set_formatter(LineFormat(setup.json));
   Logger().flush_on(spdlog::level::trace);  // standard output may be a pipe
   SetLogLevel(setup.level);
   return Status::Ok();

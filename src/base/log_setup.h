@@ -18,8 +18,7 @@ struct LogSetup {
   // Each output is "stderr", "stdout", kJournalOutput or a file path. Files are appended to, and SIGHUP reopens them to
   // support log rotation. If there is no file output, SIGHUP terminates the process as usual.
   std::vector<std::string> outputs{"stderr"};
-  // Appends `text` to `out` as a quoted JSON string. If set, each log line is a JSON object in etcd's format.
-  void (*append_json)(std::string_view text, std::string* out) = nullptr;
+  bool json = false;  // If true, each log line is a JSON object in etcd's format.
   std::string journal_socket = "/run/systemd/journal/socket";
 };
 

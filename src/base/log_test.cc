@@ -24,11 +24,11 @@ struct LogTest : ::testing::Test {
     std::ifstream file(path);
     return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
   }
-  void SetUpFile(LogLevel level, void (*append_json)(std::string_view, std::string*) = nullptr) const {
+  void SetUpFile(LogLevel level, bool json = false) const {
     LogSetup setup;
     setup.level = level;
     setup.outputs = {path};
-    setup.append_json = append_json;
+    setup.json = json;
     ASSERT_TRUE(SetUpLog(setup).ok());
   }
 
@@ -53,12 +53,11 @@ TEST_F(LogTest, RotatedFileIsReopenedOnSighup) {
 }
 
 TEST_F(LogTest, JsonLineMatchesEtcdFormat) {
-  SetUpFile(LogLevel::kDebug,
-            [](std::string_view text, std::string* out) { out->append("<").append(text).append(">"); });
+  SetUpFile(LogLevel::kDebug, /*json=*/true);
   LogDebug("a 100 % {text}");
   const std::string line = Read(path);
   EXPECT_TRUE(line.starts_with("{\"level\":\"debug\",\"ts\":\"20")) << line;
-  EXPECT_TRUE(line.ends_with("Z\",\"msg\":<a 100 % {text}>}\n")) << line;
+  EXPECT_TRUE(line.ends_with("Z\",\"msg\":\"a 100 % {text}\"}\n")) << line;
 }
 
 TEST_F(LogTest, JournalEntryIncludesPriority) {

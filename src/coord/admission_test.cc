@@ -37,8 +37,7 @@ class AdmissionTest : public testing::Test {
   void BreakLevel() { kind_.level = 2; }
   void BreakAlarms() { kind_.blocked_by_corrupt_alarm = true; }
   void DeleteSpace() {
-    ASSERT_TRUE(
-        state_->spaces.SetDesiredConfig(EncodeRow(DesiredConfig{1, {MakeReplicaId(ReplicaId(1), 1)}, true})).ok());
+    ASSERT_TRUE(state_->spaces.SetDesiredConfig(EncodeRow(DesiredConfig{1, {MakeReplicaId(NodeId(1), 1)}, true})).ok());
   }
   void MakeCommandInternal() { kind_.auth_rule = AuthRule::kInternal; }
 

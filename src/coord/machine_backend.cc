@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/errors.h"
 #include "coord/kv/txn_cost.h"
 #include "coord/txn/participant.h"
@@ -64,7 +64,7 @@ void ReadInLog(Backend& backend, const RequestContext& context, TxnRequest txn, 
 
 // Reads a range that may be too large for a command. A count-only command finds a revision at which no transaction
 // locks the range, and the range is then read at that revision outside the log.
-void ReadAtUnlockedRevision(Backend& backend, const Lifetime::Token& alive, const RequestContext& context,
+void ReadAtUnlockedRevision(Backend& backend, const LifetimeGuard::Token& alive, const RequestContext& context,
                             const RangeQuery& query, const AnswerCallback& done) {
   TxnRequest count;
   count.success.emplace_back(RangeRequest{.key = query.range.key, .end = query.range.end, .count_only = true});

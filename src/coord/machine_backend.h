@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/backend.h"
 #include "coord/machine.h"
 
@@ -99,7 +99,7 @@ class MachineBackend : public Backend {
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 
   std::map<NodeMethod, CallHandler> call_handlers_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::coord

@@ -11,7 +11,7 @@
 #include <map>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/time_units.h"
 #include "coord/machine.h"
 #include "coord/txn/messages.h"
@@ -55,7 +55,7 @@ class BlockedRequests {
   std::multimap<std::uint64_t, Request> by_deadline_;
   std::uint64_t bytes_ = 0;
   bool poll_posted_ = false, timer_armed_ = false, closed_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::host

@@ -14,7 +14,7 @@
 #include <optional>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "host/group_backend.h"
 #include "host/options.h"
 
@@ -50,7 +50,7 @@ class FeatureLevelRaiser {
   std::uint32_t pending_level_ = 0;  // The level whose delay is running. Zero means none.
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::host

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/time_units.h"
@@ -59,7 +59,7 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
 
 // Admits `part` only if it is a retry, so that a client can learn its transaction's outcome even when the outcome quota
 // is exhausted. This member may be behind, so the check follows a read barrier.
-void AdmitRepeatOnly(GroupBackend& backend, const Lifetime::Token& alive, std::uint64_t deadline_ns,
+void AdmitRepeatOnly(GroupBackend& backend, const LifetimeGuard::Token& alive, std::uint64_t deadline_ns,
                      const coord::CommandBody& part, const std::function<void(Status)>& done) {
   backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& barrier_status) {
     if (alive.expired() || !barrier_status.ok()) return done(coord::errors::NoLeader());
@@ -145,7 +145,7 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   }
   if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
       machine_.participant().ExceedsOutcomeQuota(command.body, quota_bytes_)) {
-    const Lifetime::Token alive = lifetime_.token();
+    const LifetimeGuard::Token alive = lifetime_.token();
     auto resume = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
       if (!admitted.ok()) return done(admitted);
       if (!alive.expired()) Submit({deadline_ns}, std::move(command), std::move(done));

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/machine_backend.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -109,7 +109,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::function<bool()> sinks_lag_;
   std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
   bool raising_alarm_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::host

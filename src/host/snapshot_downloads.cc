@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 
 namespace quorate::host {
 namespace {
@@ -30,7 +30,7 @@ class StreamDownload final : public coord::SnapshotDownload {
   const std::shared_ptr<replica::SnapshotStream> stream_;
   const std::shared_ptr<const bool> slot_;  // Counts this download as open.
   std::uint64_t offset_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace

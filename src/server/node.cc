@@ -428,7 +428,7 @@ class Node {
     around.max_feature_level = [this](ReplicaId member) { return LevelOf(member); };
     around.before_add_member = [this] { return ListenToPeers(); };
     around.before_remove_member = [this](ReplicaId member) {
-      return spaces_->manager().admin().DrainBeforeRemoval(member);
+      return spaces_->manager().admin().DrainBeforeRemoval(NodeIdOf(member));
     };
     around.problems = [this] {
       std::vector<std::string> all = set_back_->Problems();

@@ -77,7 +77,7 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
     return space.Tick();
   }
 
-  void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override {
+  void OnMessage(NodeId node, GroupId group, const Bytes& message) override {
     using forwarding::MessageType;
     MessageType type = MessageType::kSubscribe;
     std::uint64_t id = forwarding::kNoId;
@@ -92,11 +92,11 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
       context.mux.Send(node, group, forwarding::Encode(MessageType::kNotHere, id));
     }
   }
-  void OnNodeLost(ReplicaId node) override {
+  void OnNodeLost(NodeId node) override {
     for (auto& [group, space] : spaces) space.server().OnNodeLost(node);
     OnSilent(node);
   }
-  void OnSilent(ReplicaId node) override {
+  void OnSilent(NodeId node) override {
     for (auto& [group, space] : spaces) space.OnSilent(node);
   }
   void OnDrained(GroupId group) override {
@@ -179,7 +179,7 @@ OffloadCounts SpaceBackends::offload_counts() const {
   return impl_->scheduler.counts();
 }
 
-ReplicaId SpaceBackends::ServedBy(GroupId group) const {
+NodeId SpaceBackends::ServedBy(GroupId group) const {
   forwarding::SpaceBackend* space = impl_->Find(group);
   if (space == nullptr) return {};
   return space->strand().offloaded() ? impl_->context.space_context.self : space->route().node();

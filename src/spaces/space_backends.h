@@ -50,7 +50,7 @@ class SpaceBackends final : public coord::SpaceProvider {
   OffloadCounts offload_counts() const;
 
   // Returns the node to which this node routes the space's requests, or 0 if the space has no backend or no route.
-  ReplicaId ServedBy(GroupId group) const;
+  NodeId ServedBy(GroupId group) const;
   // Returns the URLs at which `node` serves a space. Without a resolver, the member list of a space has no client URLs.
   using AddressResolver = std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)>;
   void SetAddressResolver(AddressResolver resolver);

@@ -42,7 +42,7 @@ Revision Compactor::behind() const {
 }
 
 std::function<void()> Compactor::Guarded(std::function<void()> what) {
-  return [alive = std::weak_ptr<const bool>(timeline_.alive), what = std::move(what)] {
+  return [alive = timeline_.lifetime.token(), what = std::move(what)] {
     if (!alive.expired()) what();
   };
 }
@@ -62,7 +62,7 @@ void Compactor::BeginPass() {
   first_ = timeline_.buffer.local().compacted[parts_.model];
   at_ = parts_.compact_revision;
   next_ = first_;
-  timeline_.buffer.Flush([this, alive = std::weak_ptr<const bool>(timeline_.alive)](const Status& status) {
+  timeline_.buffer.Flush([this, alive = timeline_.lifetime.token()](const Status& status) {
     if (alive.expired()) return;
     if (!status.ok()) return Retry([this] { BeginPass(); });
     ReadChunk();
@@ -87,7 +87,7 @@ void Compactor::ReadChunk() {
     });
   };
   timeline_.buffer.engine().Read(
-      nullptr, std::move(read), [this, chunk, alive = std::weak_ptr<const bool>(timeline_.alive)](Status status) {
+      nullptr, std::move(read), [this, chunk, alive = timeline_.lifetime.token()](Status status) {
         if (alive.expired()) return;
         const auto own = [this](const Row& row) { return ModelOf(row.row) == parts_.model; };
         if (status.ok()) status = parts_.CheckScanned(next_, chunk->last, std::ranges::count_if(chunk->rows, own));
@@ -170,13 +170,12 @@ void Compactor::LoadOlder(std::shared_ptr<Step> step, std::function<void()> next
     }
     return {};
   };
-  timeline_.buffer.engine().Read(
-      nullptr, std::move(read),
-      [this, step, next, drop, alive = std::weak_ptr<const bool>(timeline_.alive)](const Status& status) {
-        if (alive.expired()) return;
-        if (!status.ok()) return Retry([this, step, next] { LoadOlder(step, next); });
-        drop(*step);
-      });
+  timeline_.buffer.engine().Read(nullptr, std::move(read),
+                                 [this, step, next, drop, alive = timeline_.lifetime.token()](const Status& status) {
+                                   if (alive.expired()) return;
+                                   if (!status.ok()) return Retry([this, step, next] { LoadOlder(step, next); });
+                                   drop(*step);
+                                 });
 }
 
 }  // namespace quorate::store

@@ -65,7 +65,7 @@ void HashWalk::ReadNext() {
       [reader = reader_, most = timeline_.rows.hash_chunk, cursor = cursor_, rows](const EngineView&) {
         return ReadChunk(*reader, most, cursor.get(), rows.get());
       },
-      [self = shared_from_this(), rows, alive = std::weak_ptr<const bool>(timeline_.alive)](const Status& status) {
+      [self = shared_from_this(), rows, alive = timeline_.lifetime.token()](const Status& status) {
         if (alive.expired())
           return self->done_(Status::Unavailable("the keyspace was replaced by a snapshot meanwhile"));
         if (!status.ok()) return self->done_(status);

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "store/key_index.h"
 #include "store/keyspace.h"
 #include "store/record_counts.h"
@@ -68,7 +68,7 @@ struct TimelineState {
   std::shared_ptr<const ReadSet> pinned;
   std::uint64_t cold_loads = 0;
   std::uint64_t blocking_reads = 0;
-  Lifetime lifetime;  // Ended by Retire.
+  LifetimeGuard lifetime = {};  // Ended by Retire.
 
   // Returns the complete record. If it is not in memory, adds it to `reads->missing` and returns nullopt, or blocks on
   // the engine if `reads` is null.

@@ -8,7 +8,7 @@ set(decoders
     coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
     env/start_history.cc env/incarnation_tracker.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
     frontend/etcd/kv/convert.cc frontend/etcd/errors.cc frontend/etcd/http/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
-    base/base64.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/utf8.cc frontend/json/writer.cc
+    base/base64.cc base/json_string.cc base/sha256.cc base/utf8.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/writer.cc
     net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
     net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/closest_match.cc base/text.cc

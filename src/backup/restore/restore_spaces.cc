@@ -62,7 +62,7 @@ std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coor
   spaces::Nodes nodes;
   for (const Member& member : config.members) {
     const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
-    nodes.push_back({member.id, member.name, zone == policy.zones.end() ? "" : zone->zone});
+    nodes.push_back({NodeIdOf(member.id), member.name, zone == policy.zones.end() ? "" : zone->zone});
   }
   std::vector<coord::Space> spaces;
   for (const SourceSpace& source_space : old.spaces) {

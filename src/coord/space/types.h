@@ -24,22 +24,33 @@ inline constexpr std::uint32_t kReplicasMax = 9;
 // A replica id has the generation that placed the replica in its high bits, and the node tag (the low 40 bits of the
 // node's id) in its low bits. Each placement therefore gets a new id, so a replica never returns under an old id
 // without its voting history. The id also identifies the node without a lookup in a table that might be stale.
-using NodeTag = Id<struct NodeTagKind>;
 inline constexpr int kNodeTagBits = 40;
 inline constexpr std::uint64_t kGenerationMax = (std::uint64_t{1} << (63 - kNodeTagBits)) - 1;
-constexpr NodeTag NodeTagOf(ReplicaId node_or_replica) {
-  return NodeTag(node_or_replica.value & ((std::uint64_t{1} << kNodeTagBits) - 1));
+
+// A function that needs to know only which node is meant takes a NodeTag, and so accepts a node or a replica on it.
+struct NodeTag {
+  static constexpr std::uint64_t kMask = (std::uint64_t{1} << kNodeTagBits) - 1;
+
+  constexpr NodeTag(NodeId node) : value(node.value & kMask) {}
+  constexpr NodeTag(ReplicaId replica) : value(replica.value & kMask) {}
+  constexpr auto operator<=>(const NodeTag&) const = default;
+
+  std::uint64_t value;
+};
+constexpr bool IsSameNode(NodeTag a, NodeTag b) {
+  return a == b;
 }
+
 constexpr std::uint64_t GenerationOf(ReplicaId replica) {
   return replica.value >> kNodeTagBits;
 }
-constexpr ReplicaId MakeReplicaId(ReplicaId node, std::uint64_t generation) {
-  return ReplicaId(generation << kNodeTagBits | NodeTagOf(node).value);
+constexpr ReplicaId MakeReplicaId(NodeId node, std::uint64_t generation) {
+  return ReplicaId(generation << kNodeTagBits | NodeTag(node).value);
 }
 // Returns the element of `replicas` that is on `node`, or 0 if there is none.
-inline ReplicaId ReplicaOnNode(ReplicaId node, const std::vector<ReplicaId>& replicas) {
+inline ReplicaId ReplicaOnNode(NodeTag node, const std::vector<ReplicaId>& replicas) {
   for (const ReplicaId replica : replicas) {
-    if (NodeTagOf(replica) == NodeTagOf(node)) return replica;
+    if (IsSameNode(replica, node)) return replica;
   }
   return {};
 }
@@ -100,7 +111,7 @@ struct PlacementPolicy {
   std::uint64_t replace_after_ms = 600'000;
   std::uint32_t moves_at_once = 16;
   std::vector<NodeZone> zones;
-  std::vector<ReplicaId> draining;  // Nodes whose replicas must move elsewhere.
+  std::vector<NodeId> draining;  // Nodes whose replicas must move elsewhere.
 };
 
 struct DesiredConfig {

@@ -53,7 +53,7 @@ class TestSpace {
   MachineHarness machine;
 
  private:
-  static AttemptId AttemptOf(std::uint64_t number) { return {ReplicaId(1), Incarnation(1), number}; }
+  static AttemptId AttemptOf(std::uint64_t number) { return {NodeId(1), Incarnation(1), number}; }
 };
 
 void ExpectLinearPart(const std::vector<OpAt>& kinds) {
@@ -161,7 +161,7 @@ TEST(SpaceTableCostTest, ALargePolicyOrDesiredConfigIsLinear) {
     DesiredConfig config{2, {}};
     for (std::size_t i = 1; i <= n; ++i) {
       policy.zones.push_back({TestSpace::KeyAt(i), "zone"});
-      config.desired.push_back(MakeReplicaId(ReplicaId(i), 1));
+      config.desired.push_back(MakeReplicaId(NodeId(i), 1));
     }
     return MeasureCost([&] {
       space.Apply(PutPolicy{EncodeRow(policy)});

@@ -19,7 +19,7 @@ std::string IntentKey(const AttemptId& attempt) {
   return std::move(key).Take();
 }
 
-std::string WatermarkKey(ReplicaId node) {
+std::string WatermarkKey(NodeId node) {
   return "m" + OrderedNumber(node.value);
 }
 

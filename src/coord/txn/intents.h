@@ -49,7 +49,7 @@ class Intents {
 
   Tables& tables_;
   std::map<AttemptId, StoredIntent> intents_;
-  std::map<ReplicaId, AttemptId> forgotten_watermarks_;
+  std::map<NodeId, AttemptId> forgotten_watermarks_;
   IntentLockIndex lock_index_;
   std::size_t prepared_count_ = 0;
   std::uint64_t bytes_ = 0;

@@ -21,7 +21,7 @@ namespace quorate::coord::cross_space {
 
 // Identifies one attempt to commit a transaction. The ids of one coordinator node increase.
 struct AttemptId {
-  ReplicaId node = {};
+  NodeId node = {};
   Incarnation incarnation = {};
   std::uint64_t number = 0;
   auto operator<=>(const AttemptId&) const = default;

@@ -17,7 +17,7 @@ class ParticipantTest : public LockFixture {
   ParticipantTest() { m_.Apply(RaiseFeatureLevel{kTransactionsLevel, {}}); }
 
   static AttemptSpec MakeSpec(std::uint64_t number, CommitMode mode = CommitMode::kByVotes) {
-    return {{ReplicaId(1), Incarnation(1), number}, mode, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
+    return {{NodeId(1), Incarnation(1), number}, mode, {GroupId(1), GroupId(2)}, Numbered("id", number), number};
   }
   static PreparePart MakePart(const AttemptSpec& spec, TxnRequest request) {
     return {Encode(spec), std::make_shared<const TxnRequest>(std::move(request))};
@@ -220,7 +220,7 @@ TEST_F(ParticipantTest, RetryGetsStoredOutcomeAfterRestartDespiteAlarm) {
   const TxnRequest request = MakeTxn({RangeRequest{"k", ""}, MakePut("k")});
   const Vote first = VoteOn(MakePart(MakeSpec(1), request));
   AttemptSpec retry_spec = MakeSpec(1);
-  retry_spec.attempt.node = ReplicaId(2);
+  retry_spec.attempt.node = NodeId(2);
   EXPECT_EQ(Refusal(MakePart(retry_spec, {})), Reason::kHeld) << "its id";
   ApplyAction(1);
   m_.Reopen();

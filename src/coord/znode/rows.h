@@ -9,7 +9,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/rows.h"
 #include "coord/znode/commands.h"
 
@@ -29,7 +29,7 @@ inline std::string RowKey(ZnodeRow kind, std::string_view rest = {}) {
 }
 
 struct Znode {
-  Lifetime lifetime = Lifetime::kPersistent;
+  LifetimeGuard lifetime = Lifetime::kPersistent;
   Revision czxid = 0, mzxid = 0;
   std::int64_t ctime = 0, mtime = 0;
   std::int32_t version = 0, aversion = 0;

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/result.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/operations.h"
@@ -74,7 +74,7 @@ class GroupClient : public ApiContext {
   void After(std::uint64_t delay_ns, std::function<void()> task);
 
  private:
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::frontend::consul

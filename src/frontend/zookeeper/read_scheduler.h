@@ -13,7 +13,7 @@
 #include <functional>
 #include <utility>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "env/executor.h"
 #include "frontend/zookeeper/watches.h"
 
@@ -49,7 +49,7 @@ class ReadScheduler {
   std::uint64_t output_bytes_ = 0;
   bool scheduled_ = false;
   bool resuming_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::frontend::zookeeper

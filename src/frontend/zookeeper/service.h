@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/accounts.h"
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/backend.h"
 #include "coord/znode/feed.h"
 #include "env/random.h"
@@ -94,7 +94,7 @@ class Service final : private coord::ZnodeListener {
   std::uint64_t buffered_bytes_ = 0, inflight_write_bytes_ = 0;
   absl::btree_set<ConnectionId> waiting_to_write_;
   PortStats traffic_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::frontend::zookeeper

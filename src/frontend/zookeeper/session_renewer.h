@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/backend.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -46,7 +46,7 @@ class SessionRenewer {
   const std::function<void(ConnectionId)> on_failure_;
   absl::btree_multimap<std::uint64_t, Renewal> pending_;
   env::TimerId timer_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::frontend::zookeeper

@@ -17,7 +17,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "consensus/core.h"
 #include "replica/group.h"
 
@@ -44,7 +44,7 @@ class CatchUpState {
   std::optional<LeaderTerm> barrier_leader_;  // The leader under which the last barrier passed.
   bool barrier_in_flight_ = false;
   bool caught_up_once_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::members

@@ -13,7 +13,7 @@
 #include <map>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/machine.h"
 #include "env/executor.h"
 #include "host/membership/catch_up_state.h"
@@ -51,7 +51,7 @@ class PeerTable {
   std::uint64_t synced_changes_ = ~std::uint64_t{0};  // Machine::member_changes
   consensus::Membership synced_membership_;
   bool sync_posted_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::members

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/machine.h"
 #include "monitor/metrics/exposition.h"
 #include "txn/sql/report.h"
@@ -54,7 +54,7 @@ class RecoveryReport {
   std::function<std::string()> drivers_problem_;
   std::function<std::vector<std::string>()> space_problems_;
   std::uint64_t reported_ms_ = 0;  // The monotonic time at which a report was last present.
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

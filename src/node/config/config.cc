@@ -9,7 +9,6 @@
 #include "base/quantities.h"
 #include "base/sha256.h"
 #include "base/time_units.h"
-#include "frontend/json/writer.h"
 #include "node/config/compaction_flags.h"
 #include "node/config/consul_settings.h"
 #include "node/config/space_flags.h"
@@ -558,7 +557,7 @@ Status SetLog(const ServeFlags& flags, ServeConfig* config) {
   if (config->log.outputs.empty()) return FlagError("log-outputs", "say stderr, stdout, systemd/journal or a file");
   const std::string_view logger = Trim(flags.logger);
   if (logger == "zap") {
-    config->log.append_json = frontend::json::AppendString;
+    config->log.json = true;
   } else if (logger != "text" && logger != "capnslog") {
     return FlagError("logger", "\"" + std::string(logger) + "\" is neither text nor zap");
   }

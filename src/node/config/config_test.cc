@@ -316,7 +316,7 @@ TEST(ServeConfigTest, HeartbeatsAndElectionsAreInMillisecondsAndFitTogether) {
 TEST(ServeConfigTest, TheLogIsSetAsEtcdsIs) {
   ServeFlags flags;
   EXPECT_EQ(Validate(flags)->log.outputs, std::vector<std::string>{"stderr"});
-  EXPECT_EQ(Validate(flags)->log.append_json, nullptr);
+  EXPECT_FALSE(Validate(flags)->log.json);
   flags.log_level = "WARN";
   flags.log_outputs = "default, /var/log/quorate.log";
   flags.logger = "zap";
@@ -324,7 +324,7 @@ TEST(ServeConfigTest, TheLogIsSetAsEtcdsIs) {
   ASSERT_TRUE(config.ok()) << config.status().message();
   EXPECT_EQ(config->log.level, LogLevel::kWarn);
   EXPECT_EQ(config->log.outputs, (std::vector<std::string>{"stderr", "/var/log/quorate.log"}));
-  EXPECT_NE(config->log.append_json, nullptr);
+  EXPECT_TRUE(config->log.json);
 }
 
 TEST_F(ConfigFileTest, NumbersSwitchesAndListsNeedNoQuotes) {

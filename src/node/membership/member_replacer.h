@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "coord/machine.h"
 #include "env/incarnation_tracker.h"
 #include "env/random.h"
@@ -42,7 +42,7 @@ class MemberReplacer {
   env::Random& random_;
   bool proposing_ = false;
   std::uint64_t next_warning_ns_ = 0;  // Zero until a replacement has to wait for a leader.
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

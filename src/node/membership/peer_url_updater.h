@@ -8,7 +8,7 @@
 
 #include <map>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "host/group_host.h"
 #include "node/config/config.h"
 
@@ -29,7 +29,7 @@ class PeerUrlUpdater {
   host::GroupHost& host_;
   bool done_;
   bool proposing_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

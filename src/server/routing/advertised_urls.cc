@@ -28,11 +28,11 @@ bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
     if (std::ranges::count(config_.advertise_etcd, url) == 0) urls.insert(url + "=" + port.space);
   }
   if (std::ranges::equal(urls, local())) return false;
-  SetForNode(config_.self, {urls.begin(), urls.end()});
+  SetForNode(NodeIdOf(config_.self), {urls.begin(), urls.end()});
   return true;
 }
 
-std::vector<std::string> AdvertisedUrls::UrlsOf(const std::string& space, ReplicaId node) const {
+std::vector<std::string> AdvertisedUrls::UrlsOf(const std::string& space, NodeId node) const {
   const auto found = by_node_.find(node);
   if (found == by_node_.end()) return {};
   std::vector<std::string> by_port, by_name;

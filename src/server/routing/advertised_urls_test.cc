@@ -13,12 +13,12 @@ TEST(AdvertisedUrlsTest, PortOfASpaceIsAdvertisedOnlyWhileItIsOpen) {
   port.address.host_port = {"127.0.0.1", 2400};
 
   EXPECT_TRUE(urls.UpdateLocal({port}));
-  EXPECT_EQ(urls.UrlsOf("shop", config.self), std::vector<std::string>{"http://127.0.0.1:2400"});
-  EXPECT_TRUE(urls.UrlsOf("other", config.self).empty());
+  EXPECT_EQ(urls.UrlsOf("shop", NodeIdOf(config.self)), std::vector<std::string>{"http://127.0.0.1:2400"});
+  EXPECT_TRUE(urls.UrlsOf("other", NodeIdOf(config.self)).empty());
   EXPECT_FALSE(urls.UpdateLocal({port})) << "The same ports are no change.";
 
   EXPECT_TRUE(urls.UpdateLocal({}));
-  EXPECT_TRUE(urls.UrlsOf("shop", config.self).empty());
+  EXPECT_TRUE(urls.UrlsOf("shop", NodeIdOf(config.self)).empty());
 }
 
 }  // namespace

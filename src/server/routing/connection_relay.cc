@@ -42,7 +42,7 @@ void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire pr
 }
 
 void ConnectionRelay::RouteConnection(SplicedConnection& connection, GroupId group, coord::SpacePort::Wire protocol) {
-  const ReplicaId node = deps_.backends.ServedBy(group);
+  const NodeId node = deps_.backends.ServedBy(group);
   const std::string subject = connection.subject();
   if (node == deps_.context.self) return deps_.services.Serve(group, protocol, connection.Release(), subject);
   if (!deps_.context.router.IsReachable(node) || !mux_.HasCapacity(node, group)) return connection.Close();
@@ -76,7 +76,7 @@ void ConnectionRelay::ForwardDnsQuery(const std::string& space, std::string_view
                                  reply = std::move(reply)](const SpaceRegistry::ResolveResult& handle) {
     if (!handle.ok()) return;
     const GroupId group = (*handle)->group;
-    const ReplicaId node = deps_.backends.ServedBy(group);
+    const NodeId node = deps_.backends.ServedBy(group);
     if (node == deps_.context.self) return reply(AnswerDnsQuery(group, datagram, sender));
     if (!mux_.HasCapacity(node, group)) return;
     pending_queries_[last_id_ += 2] = {deps_.context.now_ns(), reply};
@@ -92,7 +92,7 @@ std::string ConnectionRelay::AnswerDnsQuery(GroupId group, std::string_view quer
 
 // ---- links
 
-void ConnectionRelay::OnMessage(ReplicaId node, GroupId group, const Bytes& message) {
+void ConnectionRelay::OnMessage(NodeId node, GroupId group, const Bytes& message) {
   spaces::forwarding::WireCodec in(message);
   auto kind = RelayMessage::kOpen;
   std::uint64_t id = 0;
@@ -113,12 +113,12 @@ void ConnectionRelay::OnMessage(ReplicaId node, GroupId group, const Bytes& mess
   }
 }
 
-void ConnectionRelay::OnNodeLost(ReplicaId node) {
+void ConnectionRelay::OnNodeLost(NodeId node) {
   OnSilent(node);
   announced_to_.erase(node);
 }
 
-void ConnectionRelay::OnSilent(ReplicaId node) {
+void ConnectionRelay::OnSilent(NodeId node) {
   for (auto at = streams_.lower_bound({node, 0}); at != streams_.end() && at->first.first == node;) {
     const auto [stream_id, stream] = *at++;
     mux_.Send(node, stream.first,

@@ -46,15 +46,15 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
 
  private:
   // The peer and a number. The number is even on the node that opened the stream, and one higher on the other node.
-  using StreamId = std::pair<ReplicaId, std::uint64_t>;
+  using StreamId = std::pair<NodeId, std::uint64_t>;
   struct PendingQuery {
     std::uint64_t sent_ns = 0;
     Reply reply;
   };
 
-  void OnMessage(ReplicaId node, GroupId group, const Bytes& message) override;
-  void OnNodeLost(ReplicaId node) override;
-  void OnSilent(ReplicaId node) override;
+  void OnMessage(NodeId node, GroupId group, const Bytes& message) override;
+  void OnNodeLost(NodeId node) override;
+  void OnSilent(NodeId node) override;
   void RouteConnection(SplicedConnection& connection, GroupId group, coord::SpacePort::Wire protocol);
   std::unique_ptr<RelayedStream> MakeStream(StreamId stream_id, GroupId group, std::string peer);
   void DeliverToStream(StreamId stream_id, RelayedStream::MessageType type, std::string_view data);
@@ -65,7 +65,7 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
   std::set<std::shared_ptr<SplicedConnection>> connections_;
   std::map<StreamId, std::pair<GroupId, RelayedStream*>> streams_;
   std::map<std::uint64_t, PendingQuery> pending_queries_;
-  std::set<ReplicaId> announced_to_;  // The peers that have been sent this node's current URLs.
+  std::set<NodeId> announced_to_;  // The peers that have been sent this node's current URLs.
   std::uint64_t last_id_ = 0;
 };
 

@@ -14,7 +14,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
     deps_.manager.replicas().AddObserver(this);
     deps_.backends.SetViewListener([this](GroupId group) { services_.OnRouteChanged(group); });
     deps_.backends.SetAddressResolver([this](const coord::Space& space, const coord::MemberInfo& node) {
-      return advertised_urls_.UrlsOf(space.name, node.id);
+      return advertised_urls_.UrlsOf(space.name, NodeIdOf(node.id));
     });
   }
   ~SpaceEndpointsImpl() override {

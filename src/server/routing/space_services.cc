@@ -92,7 +92,7 @@ void SpaceServices::Sweep() {
 std::set<ReplicaId> SpaceServices::LinkedNodes() const {
   std::set<ReplicaId> nodes;
   for (const auto& [node_tag, peer] : context_.router.peers()) {
-    if (context_.IsReachable(peer.node)) nodes.insert(peer.node);
+    if (context_.IsReachable(peer.node)) nodes.insert(MemberIdOf(peer.node));
   }
   return nodes;
 }

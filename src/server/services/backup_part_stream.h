@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "backup/restore/space_file.h"
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "host/group_host.h"
 #include "wal/log.h"
 
@@ -36,7 +36,7 @@ class BackupPartStream {
   bool snapshot_done_ = false;
   wal::Log* log_ = nullptr;
   LogIndex last_index_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

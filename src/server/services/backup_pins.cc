@@ -37,7 +37,7 @@ void BackupPins::Pin(const v1::BackupPart& part, spaces::Done done) {
         done({StatusCode::kAborted, "quorate: space " + part.name() + " on " + part.node() + ": " + pinned.message()});
       });
   host::GroupHost* host = HostOf(GroupId(part.space_id()));
-  if (host == nullptr || part.with_log()) return pin({});
+  if (host == nullptr || part.with_log()) return pin(Status::Ok());
   host->backend().ReadBarrier({}, std::move(pin));
 }
 

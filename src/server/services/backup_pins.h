@@ -9,7 +9,7 @@
 #include <map>
 #include <memory>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "quorate/backups.pb.h"
 #include "server/services/backup_part_stream.h"
 #include "spaces/manager/space_manager.h"
@@ -52,7 +52,7 @@ class BackupPins final : private spaces::ReplicaSetObserver {
 
   spaces::SpaceManager& manager_;
   std::map<std::uint64_t, Backup> backups_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

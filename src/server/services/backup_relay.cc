@@ -28,7 +28,7 @@ BackupRelay::~BackupRelay() {
   context_.router.Listen(spaces::Channel::kBackups, nullptr);
 }
 
-void BackupRelay::SendRequest(ReplicaId node, MessageType type, const std::string& request, ReplyFn reply) {
+void BackupRelay::SendRequest(NodeId node, MessageType type, const std::string& request, ReplyFn reply) {
   const std::uint64_t request_id = context_.random.Next();
   const bool reachable = node && context_.NodeOf(node) == node && context_.IsReachable(node);
   pending_[request_id] = {node, reachable ? context_.now_ns() + kRelayTimeoutNs : 0, std::move(reply)};
@@ -38,7 +38,7 @@ void BackupRelay::SendRequest(ReplicaId node, MessageType type, const std::strin
   if (reachable) context_.router.Send(node, std::move(out));
 }
 
-BackupRelay::ReplyFn BackupRelay::MakeReplyFn(ReplicaId node, std::uint64_t request_id) {
+BackupRelay::ReplyFn BackupRelay::MakeReplyFn(NodeId node, std::uint64_t request_id) {
   return lifetime_.Guard([this, node, request_id](Result<std::string> reply) {
     if (node == context_.self) return OnReply(node, request_id, std::move(reply));
     Writer out = RelayFrame(MessageType::kReply, request_id);
@@ -48,7 +48,7 @@ BackupRelay::ReplyFn BackupRelay::MakeReplyFn(ReplicaId node, std::uint64_t requ
   });
 }
 
-void BackupRelay::OnFrame(ReplicaId node, Bytes body) {
+void BackupRelay::OnFrame(NodeId node, Bytes body) {
   Reader in(body.view());
   const auto type = static_cast<MessageType>(in.Get8());
   const std::uint64_t request_id = in.GetVarint();
@@ -60,20 +60,20 @@ void BackupRelay::OnFrame(ReplicaId node, Bytes body) {
   OnReply(node, request_id, std::move(message));
 }
 
-void BackupRelay::OnReply(ReplicaId node, std::uint64_t request_id, Result<std::string> reply) {
+void BackupRelay::OnReply(NodeId node, std::uint64_t request_id, Result<std::string> reply) {
   const auto pending = pending_.find(request_id);
   if (pending != pending_.end() && pending->second.node == node)
     pending_.extract(pending).mapped().reply(std::move(reply));
 }
 
-void BackupRelay::OnLinkDown(ReplicaId node) {
+void BackupRelay::OnLinkDown(NodeId node) {
   for (auto& [request_id, pending] : pending_) {
     if (pending.node == node) pending.deadline_ns = 0;
   }
 }
 
 void BackupRelay::Tick() {
-  std::vector<std::pair<ReplicaId, std::uint64_t>> expired;
+  std::vector<std::pair<NodeId, std::uint64_t>> expired;
   for (const auto& [request_id, pending] : pending_) {
     if (pending.deadline_ns <= context_.now_ns()) expired.emplace_back(pending.node, request_id);
   }

@@ -8,7 +8,7 @@
 #include <map>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/replicas/space_context.h"
 
 namespace quorate::server {
@@ -28,25 +28,25 @@ class BackupRelay final : private spaces::ChannelListener {
 
   // Runs the handler of `node` and passes its result to `reply`. If the node is unreachable, loses its link, or does
   // not answer within 30 s, a later Tick fails the request with kAborted.
-  void SendRequest(ReplicaId node, MessageType type, const std::string& request, ReplyFn reply);
+  void SendRequest(NodeId node, MessageType type, const std::string& request, ReplyFn reply);
   void Tick();
 
  private:
   struct PendingRequest {
-    ReplicaId node;
+    NodeId node;
     std::uint64_t deadline_ns = 0;
     ReplyFn reply;
   };
-  void OnFrame(ReplicaId node, Bytes body) override;
-  void OnLinkDown(ReplicaId node) override;
-  ReplyFn MakeReplyFn(ReplicaId node, std::uint64_t request_id);
-  void OnReply(ReplicaId node, std::uint64_t request_id, Result<std::string> reply);
+  void OnFrame(NodeId node, Bytes body) override;
+  void OnLinkDown(NodeId node) override;
+  ReplyFn MakeReplyFn(NodeId node, std::uint64_t request_id);
+  void OnReply(NodeId node, std::uint64_t request_id, Result<std::string> reply);
 
   spaces::SpaceContext& context_;
   const Handler handler_;
   // Keyed by request id. The ids are random, because a late reply may be meant for an earlier incarnation of this node.
   std::map<std::uint64_t, PendingRequest> pending_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

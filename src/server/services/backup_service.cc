@@ -42,14 +42,14 @@ spaces::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
 
 // Chooses the replica to back up. In order of priority, it prefers a serving replica, one that is not being moved away,
 // the local one, and the leader.
-ReplicaId BestSource(const coord::Space& space, ReplicaId self, const spaces::Reports& reports) {
+ReplicaId BestSource(const coord::Space& space, NodeId self, const spaces::Reports& reports) {
   const auto found = reports.find(space.group);
   if (found == reports.end() || found->second.empty()) return {};
   return std::ranges::max(found->second, {},
                           [&](const spaces::ReplicaReport& report) {
-                            return std::tuple(
-                                report.is_serving, std::ranges::binary_search(space.desired, report.replica),
-                                coord::NodeTagOf(report.replica) == coord::NodeTagOf(self), report.is_leader);
+                            return std::tuple(report.is_serving,
+                                              std::ranges::binary_search(space.desired, report.replica),
+                                              coord::IsSameNode(report.replica, self), report.is_leader);
                           })
       .replica;
 }
@@ -125,7 +125,7 @@ class BackupServiceImpl final : public BackupService {
     const std::uint64_t pin =
         (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
     v1::BackupParts parts;
-    const auto add = [&](std::string_view name, GroupId group, ReplicaId source) {
+    const auto add = [&](std::string_view name, GroupId group, coord::NodeTag source) {
       v1::BackupPart& part = *parts.add_parts();
       part.set_name(std::string(name));
       part.set_space_id(group.value);
@@ -192,7 +192,7 @@ class BackupServiceImpl final : public BackupService {
   void PinEach(const v1::BackupParts& parts, spaces::Done done) {
     const spaces::Done part_done = AfterAll(parts.parts_size(), std::move(done));
     for (const v1::BackupPart& part : parts.parts()) {
-      relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kPin, EncodePartRequest(part),
+      relay_.SendRequest(NodeId(part.node_id()), MessageType::kPin, EncodePartRequest(part),
                          [part_done](const Result<std::string>& pinned) { part_done(pinned.status()); });
     }
   }
@@ -228,7 +228,7 @@ class BackupServiceImpl final : public BackupService {
       if (last_part_of_full_backup && read.ok() && chunk.ParseFromString(*read) && chunk.last()) on_full_backup_();
       reply(std::move(read));
     };
-    relay_.SendRequest(ReplicaId(part.node_id()), MessageType::kRead, request.SerializeAsString(), forward);
+    relay_.SendRequest(NodeId(part.node_id()), MessageType::kRead, request.SerializeAsString(), forward);
   }
 
   void ListDeleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "coord/txn/messages.h"
@@ -219,7 +219,7 @@ class CrossSpaceService::Impl {
   spaces::TransactionManager& transactions_;
   const frontend::etcd::Wiring wiring_;
   const std::unique_ptr<frontend::etcd::TokenProvider> tokens_ = frontend::etcd::MakeTokens(wiring_);
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 CrossSpaceService::CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces,

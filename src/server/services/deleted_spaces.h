@@ -11,7 +11,7 @@
 #include <map>
 #include <memory>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "quorate/backups.pb.h"
 #include "server/services/backup_part_stream.h"
 #include "spaces/manager/space_manager.h"
@@ -50,7 +50,7 @@ class DeletedSpaces final : private spaces::ReplicaSetObserver {
   std::map<GroupId, coord::Space> closing_;
   std::map<GroupId, PendingSave> pending_saves_;
   std::uint64_t prune_at_ns_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

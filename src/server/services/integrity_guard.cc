@@ -70,7 +70,7 @@ bool IntegrityGuard::IsQuarantined(GroupId group) const {
 }
 
 ReplicaId IntegrityGuard::ReplicaOf(GroupId group) const {
-  return group == coord::kSystemGroup ? context_.self : manager_.replicas().Find(group)->spec().self;
+  return group == coord::kSystemGroup ? MemberIdOf(context_.self) : manager_.replicas().Find(group)->spec().self;
 }
 
 std::string IntegrityGuard::SpaceName(GroupId group) const {
@@ -82,7 +82,7 @@ std::string IntegrityGuard::Describe(const spaces::HashComparison& comparison) c
   const spaces::Nodes nodes = manager_.repairer().nodes();
   std::vector<std::string> names;
   names.reserve(comparison.differing_nodes.size());
-  for (const ReplicaId node : comparison.differing_nodes) names.push_back(NameOfNode(nodes, node));
+  for (const NodeId node : comparison.differing_nodes) names.push_back(NameOfNode(nodes, node));
   std::ranges::sort(names);
   return health::Concat("its state at entry ", comparison.differing_index.value, " differs from that of ",
                         health::FormatNames(names));

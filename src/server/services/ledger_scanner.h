@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::server {
@@ -32,7 +32,7 @@ class LedgerScanner {
   std::uint64_t next_scan_ns_ = 0;
   GroupId last_scanned_;
   std::map<GroupId, std::string> problems_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

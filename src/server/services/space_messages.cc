@@ -103,8 +103,8 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) 
   return Status::Ok();
 }
 
-std::string NameOfNode(const spaces::Nodes& nodes, ReplicaId node_or_replica) {
-  const spaces::NodeInfo* node = spaces::FindNode(nodes, node_or_replica);
+std::string NameOfNode(const spaces::Nodes& nodes, coord::NodeTag tag) {
+  const spaces::NodeInfo* node = spaces::FindNode(nodes, tag);
   return node == nullptr ? "(removed)" : node->name;
 }
 

@@ -15,6 +15,6 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
 v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& nodes, const spaces::Reports& reports);
 v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const spaces::Nodes& nodes,
                                      const spaces::Reports& reports);
-std::string NameOfNode(const spaces::Nodes& nodes, ReplicaId node_or_replica);
+std::string NameOfNode(const spaces::Nodes& nodes, coord::NodeTag node);
 
 }  // namespace quorate::server

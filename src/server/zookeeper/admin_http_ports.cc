@@ -2,7 +2,7 @@
 
 #include <tuple>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/log.h"
 #include "env/pacer.h"
 #include "net/http/http_server.h"
@@ -63,7 +63,7 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
   const Route route_;
   env::Pacer pacer_;
   net::Listener listener_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 AdminHttpPorts::AdminHttpPorts(const Port::Context& context, ServerInfo& info) : context_(context), info_(info) {}

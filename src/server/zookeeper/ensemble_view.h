@@ -14,7 +14,7 @@
 #include <optional>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "node/config/zookeeper/ensemble_settings.h"
 #include "server/zookeeper/port.h"
 
@@ -62,7 +62,7 @@ class EnsembleView {
   std::uint64_t last_non_leader_ns_ = 0;  // The last time that this member was not the leader.
   std::uint64_t rewrite_after_ns_ = 0;    // Until then, a mismatch may be due to a reconfig in flight.
   std::uint64_t next_poll_ns_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server::zookeeper

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "frontend/zookeeper/options.h"
 #include "server/zookeeper/ensemble_view.h"
 
@@ -64,7 +64,7 @@ class ReconfigHandler {
   std::vector<Step> steps_;
   std::uint64_t deadline_ns_ = 0;
   env::TimerId timer_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server::zookeeper

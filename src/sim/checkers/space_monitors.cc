@@ -54,7 +54,8 @@ bool SpaceMonitors::OnSent(ReplicaId from, ReplicaId to, const Bytes& frame) {
   const std::string prefix = spaces::PeerRouter::NewFrame(spaces::Channel::kReplicas).str();
   if (!frame.view().starts_with(prefix)) return true;
   const spaces::ReplicaFrame sent =
-      spaces::DecodeReplicaFrame(from, to, frame.SliceOf(frame.view().substr(prefix.size()))).value();
+      spaces::DecodeReplicaFrame(NodeIdOf(from), NodeIdOf(to), frame.SliceOf(frame.view().substr(prefix.size())))
+          .value();
   const replica::PeerMessage message = replica::DecodePeerMessage(sent.group, sent.payload).value();
   MonitorFor(sent.group).OnSent(sent.from, sent.to, replica::EncodePeerMessage(coord::kSystemGroup, message));
   return true;

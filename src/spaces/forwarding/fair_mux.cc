@@ -21,7 +21,7 @@ FairMux::~FairMux() {
   router_.Listen(channel_, nullptr);
 }
 
-void FairMux::Send(ReplicaId node, GroupId group, std::string message) {
+void FairMux::Send(NodeId node, GroupId group, std::string message) {
   const PeerRouter::Peer* peer = router_.Find(node);
   if (peer == nullptr || !peer->link) return;
   Queue& queue = links_[node].queues.try_emplace(group, pool_).first->second;
@@ -30,19 +30,19 @@ void FairMux::Send(ReplicaId node, GroupId group, std::string message) {
   ScheduleFlush();
 }
 
-const FairMux::Queue* FairMux::Find(ReplicaId node, GroupId group) const {
+const FairMux::Queue* FairMux::Find(NodeId node, GroupId group) const {
   const auto link = links_.find(node);
   if (link == links_.end()) return nullptr;
   const auto found = link->second.queues.find(group);
   return found == link->second.queues.end() ? nullptr : &found->second;
 }
 
-std::uint64_t FairMux::QueuedBytes(ReplicaId node, GroupId group) const {
+std::uint64_t FairMux::QueuedBytes(NodeId node, GroupId group) const {
   const Queue* found = Find(node, group);
   return found == nullptr ? 0 : found->quota.used();
 }
 
-bool FairMux::HasCapacity(ReplicaId node, GroupId group) const {
+bool FairMux::HasCapacity(NodeId node, GroupId group) const {
   const Queue* found = Find(node, group);
   return found == nullptr || found->quota.CanAcquire(0);
 }
@@ -55,7 +55,7 @@ void FairMux::ScheduleFlush() {
   }));
 }
 
-void FairMux::Flush(ReplicaId node, Link& link) {
+void FairMux::Flush(NodeId node, Link& link) {
   const auto may_send = [&link] { return !link.queues.empty() && link.unacked_bytes < kWindowBytes; };
   while (may_send() || link.bytes_to_ack >= kAckBytes) {
     Writer frame = PeerRouter::NewFrame(channel_);
@@ -87,7 +87,7 @@ void FairMux::AddChunk(Link& link, Writer* frame) {
   receiver_.OnDrained(link.last_served);
 }
 
-void FairMux::OnFrame(ReplicaId node, Bytes body) {
+void FairMux::OnFrame(NodeId node, Bytes body) {
   Link& link = links_[node];
   Reader in(body.view());
   link.unacked_bytes -= std::min(link.unacked_bytes, in.GetVarint());
@@ -108,7 +108,7 @@ void FairMux::OnFrame(ReplicaId node, Bytes body) {
   }
 }
 
-void FairMux::OnLinkDown(ReplicaId node) {
+void FairMux::OnLinkDown(NodeId node) {
   links_.erase(node);
   receiver_.OnNodeLost(node);
 }

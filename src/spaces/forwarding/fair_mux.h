@@ -15,7 +15,7 @@
 #include <map>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "env/executor.h"
 #include "spaces/replicas/peer_router.h"
 #include "spaces/replicas/quota_pool.h"
@@ -30,21 +30,21 @@ class FairMux final : private ChannelListener {
   class Receiver {
    public:
     virtual ~Receiver() = default;
-    virtual void OnMessage(ReplicaId node, GroupId group, const Bytes& message) = 0;
-    virtual void OnNodeLost(ReplicaId node) = 0;  // The link went down or was replaced.
-    virtual void OnSilent(ReplicaId) {}
+    virtual void OnMessage(NodeId node, GroupId group, const Bytes& message) = 0;
+    virtual void OnNodeLost(NodeId node) = 0;  // The link went down or was replaced.
+    virtual void OnSilent(NodeId) {}
     virtual void OnDrained(GroupId) {}  // A queue of this space has become empty.
   };
 
   FairMux(PeerRouter& router, Channel channel, env::Executor& executor, Receiver& receiver);
   ~FairMux() override;
 
-  void Send(ReplicaId node, GroupId group, std::string message);  // Drops the message if there is no link.
-  std::uint64_t QueuedBytes(ReplicaId node, GroupId group) const;
-  bool IsCongested(ReplicaId node, GroupId group) const {
+  void Send(NodeId node, GroupId group, std::string message);  // Drops the message if there is no link.
+  std::uint64_t QueuedBytes(NodeId node, GroupId group) const;
+  bool IsCongested(NodeId node, GroupId group) const {
     return QueuedBytes(node, group) >= kWindowBytes || !HasCapacity(node, group);
   }
-  bool HasCapacity(ReplicaId node, GroupId group) const;  // Whether the queue is within its share of the pool.
+  bool HasCapacity(NodeId node, GroupId group) const;  // Whether the queue is within its share of the pool.
 
  private:
   struct Queue {
@@ -60,13 +60,13 @@ class FairMux final : private ChannelListener {
     std::map<GroupId, std::string> partial_messages;
   };
 
-  void OnFrame(ReplicaId node, Bytes body) override;
-  void OnLinkUp(ReplicaId node) override { OnLinkDown(node); }
-  void OnLinkDown(ReplicaId node) override;
-  void OnSilent(ReplicaId node) override { receiver_.OnSilent(node); }
-  const Queue* Find(ReplicaId node, GroupId group) const;
+  void OnFrame(NodeId node, Bytes body) override;
+  void OnLinkUp(NodeId node) override { OnLinkDown(node); }
+  void OnLinkDown(NodeId node) override;
+  void OnSilent(NodeId node) override { receiver_.OnSilent(node); }
+  const Queue* Find(NodeId node, GroupId group) const;
   void ScheduleFlush();
-  void Flush(ReplicaId node, Link& link);
+  void Flush(NodeId node, Link& link);
   void AddChunk(Link& link, Writer* frame);
 
   PeerRouter& router_;
@@ -74,9 +74,9 @@ class FairMux final : private ChannelListener {
   env::Executor& executor_;
   Receiver& receiver_;
   QuotaPool pool_{.size = 512 << 20, .guaranteed = kChunkBytes};
-  std::map<ReplicaId, Link> links_;
+  std::map<NodeId, Link> links_;
   bool flush_scheduled_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

@@ -11,7 +11,7 @@ namespace {
 
 // The fixture's link is a loopback: DeliverFrames hands the sent frames back to the same FairMux.
 struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, FairMux::Receiver {
-  static constexpr ReplicaId kPeer{2};
+  static constexpr NodeId kPeer{2};
 
   FairMuxTest() {
     router.Start(*this);
@@ -23,8 +23,8 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   void OnLinkDown(ReplicaId, LinkId) override {}
   void OnLinkRefused(ReplicaId) override {}
   void OnFrame(ReplicaId, LinkId, Bytes) override {}
-  void OnMessage(ReplicaId, GroupId, const Bytes& message) override { sizes.push_back(message.size()); }
-  void OnNodeLost(ReplicaId) override {}
+  void OnMessage(NodeId, GroupId, const Bytes& message) override { sizes.push_back(message.size()); }
+  void OnNodeLost(NodeId) override {}
 
   std::size_t DeliverFrames() {
     executor.RunDue();

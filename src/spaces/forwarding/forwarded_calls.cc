@@ -49,7 +49,7 @@ void ForwardedCalls::Send(std::uint64_t id, PendingCall& call) {
   route_.Send(call.target, Encode(call.type, id, route_.seen_index(), remaining_ns, call.context) + call.body);
 }
 
-ReplicaId ForwardedCalls::Finish(std::uint64_t id, const Status& status, WireCodec& in) {
+NodeId ForwardedCalls::Finish(std::uint64_t id, const Status& status, WireCodec& in) {
   const auto entry = pending_.extract(id);
   if (!entry) return {};
   const PendingCall& call = entry.mapped();
@@ -58,12 +58,12 @@ ReplicaId ForwardedCalls::Finish(std::uint64_t id, const Status& status, WireCod
   return call.target;
 }
 
-ReplicaId ForwardedCalls::Fail(std::uint64_t id, const Status& reason) {
+NodeId ForwardedCalls::Fail(std::uint64_t id, const Status& reason) {
   WireCodec empty_body;
   return Finish(id, reason, empty_body);
 }
 
-void ForwardedCalls::OnMessage(ReplicaId from, MessageType type, std::uint64_t id, WireCodec& in) {
+void ForwardedCalls::OnMessage(NodeId from, MessageType type, std::uint64_t id, WireCodec& in) {
   const auto found = pending_.find(id);
   if (found == pending_.end() || found->second.target != from) return;
   PendingCall& call = found->second;
@@ -95,7 +95,7 @@ void ForwardedCalls::OnRouteChanged() {
 }
 
 // Calls without side effects have already moved to the new route, so this fails only the calls with side effects.
-void ForwardedCalls::OnNodeLost(ReplicaId node) {
+void ForwardedCalls::OnNodeLost(NodeId node) {
   for (const std::uint64_t id : Select([node](const PendingCall& call) { return call.target == node; })) {
     Fail(id, coord::errors::LeaderLost());
   }

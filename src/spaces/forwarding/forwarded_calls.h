@@ -16,14 +16,14 @@ namespace quorate::spaces::forwarding {
 class ForwardedCalls {
  public:
   // If `status` is ok, `in` is positioned at the body of the reply.
-  using Callback = std::function<void(const Status& status, WireCodec& in, ReplicaId from)>;
+  using Callback = std::function<void(const Status& status, WireCodec& in, NodeId from)>;
   struct Call {
     MessageType type = MessageType::kBarrier;
     coord::RequestContext context;
     std::string body;
     Callback callback;
     bool is_lock_wait = false;  // The call waits for a lock ticket and has no deadline.
-    ReplicaId fixed_node = {};  // If set, the call goes to this node regardless of the route.
+    NodeId fixed_node = {};     // If set, the call goes to this node regardless of the route.
   };
 
   ForwardedCalls(SpaceChannel& channel, SpaceRoute& route, QuotaShare& request_quota, QuotaShare& watch_quota)
@@ -33,10 +33,10 @@ class ForwardedCalls {
   // Add returns.
   std::uint64_t Add(Call call);
   // Completes the call with `reason`. Returns the node that the call was sent to, or 0 if there is none.
-  ReplicaId Fail(std::uint64_t id, const Status& reason);
-  void OnMessage(ReplicaId from, MessageType type, std::uint64_t id, WireCodec& in);
+  NodeId Fail(std::uint64_t id, const Status& reason);
+  void OnMessage(NodeId from, MessageType type, std::uint64_t id, WireCodec& in);
   void OnRouteChanged();
-  void OnNodeLost(ReplicaId node);
+  void OnNodeLost(NodeId node);
   void Tick();
   void DropAll();  // Discards all calls without running their callbacks.
   bool empty() const { return pending_.empty(); }
@@ -44,7 +44,7 @@ class ForwardedCalls {
  private:
   struct PendingCall : Call {
     std::uint64_t deadline_ns = 0;
-    ReplicaId target = {};  // 0 while the call waits for a route.
+    NodeId target = {};  // 0 while the call waits for a route.
     bool has_effect() const {
       return type == MessageType::kPropose || type == MessageType::kMoveLeader || type == MessageType::kSnapshotChunk;
     }
@@ -54,7 +54,7 @@ class ForwardedCalls {
   QuotaShare& QuotaFor(const PendingCall& call) const { return call.is_lock_wait ? watch_quota_ : request_quota_; }
   std::uint64_t DefaultDeadline() const;
   void Send(std::uint64_t id, PendingCall& call);
-  ReplicaId Finish(std::uint64_t id, const Status& status, WireCodec& in);
+  NodeId Finish(std::uint64_t id, const Status& status, WireCodec& in);
   std::vector<std::uint64_t> Select(const std::function<bool(PendingCall&)>& predicate);
 
   SpaceChannel& channel_;

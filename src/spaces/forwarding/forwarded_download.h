@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/forwarding/forwarded_calls.h"
 
 namespace quorate::spaces::forwarding {
@@ -27,13 +27,13 @@ class ForwardedDownload final : public coord::SnapshotDownload {
   void Next(std::function<void(Result<Piece>)> done) override {
     done_ = std::move(done);
     auto on_reply =
-        lifetime_.Guard([this](const Status& status, WireCodec& in, ReplicaId from) { OnReply(status, in, from); });
+        lifetime_.Guard([this](const Status& status, WireCodec& in, NodeId from) { OnReply(status, in, from); });
     call_ = calls_.Add(
         {MessageType::kSnapshotChunk, {}, Encode(id_, std::exchange(format_, {})), std::move(on_reply), false, node_});
   }
 
  private:
-  void OnReply(const Status& status, WireCodec& in, ReplicaId from) {
+  void OnReply(const Status& status, WireCodec& in, NodeId from) {
     if (from) node_ = from;
     const auto done = std::exchange(done_, nullptr);
     if (!done) return;
@@ -47,11 +47,11 @@ class ForwardedDownload final : public coord::SnapshotDownload {
   ForwardedCalls& calls_;
   const std::uint64_t id_;
   std::optional<coord::SnapshotFormat> format_;  // Sent with the first request only, which opens the snapshot.
-  ReplicaId node_;
+  NodeId node_;
   std::uint64_t call_ = kNoId;
   std::uint64_t estimate_bytes_ = 0;
   std::function<void(Result<Piece>)> done_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/accounts.h"
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/time_units.h"
 #include "coord/space/types.h"
 #include "coord/space_provider.h"
@@ -48,7 +48,7 @@ struct ForwardingContext {
   std::function<void(GroupId)> on_view = nullptr;
   std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)> address_resolver =
       nullptr;
-  Lifetime lifetime;
+  LifetimeGuard lifetime = {};
 };
 
 }  // namespace quorate::spaces::forwarding

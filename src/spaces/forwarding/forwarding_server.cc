@@ -39,7 +39,7 @@ void ForwardingServer::Call::Reply(const Result<coord::Answer>& result) const {
 
 // ---- subscribers
 
-void ForwardingServer::OnMessage(ReplicaId node, MessageType type, std::uint64_t id, WireCodec& in) {
+void ForwardingServer::OnMessage(NodeId node, MessageType type, std::uint64_t id, WireCodec& in) {
   if (type >= MessageType::kPropose) {
     Call call{self_, node, channel_.LinkOf(node), id};
     std::uint64_t remaining_ns = 0;
@@ -64,7 +64,7 @@ void ForwardingServer::OnMessage(ReplicaId node, MessageType type, std::uint64_t
   if (type == MessageType::kUnsubscribe) subscribers_.erase(subscriber);
 }
 
-void ForwardingServer::OnNodeLost(ReplicaId node) {
+void ForwardingServer::OnNodeLost(NodeId node) {
   subscribers_.erase(node);
   std::erase_if(downloads_, [node](const auto& download) { return download.first.first == node; });
 }
@@ -163,7 +163,7 @@ void ForwardingServer::OnCall(const Call& call, MessageType type, WireCodec& in)
       return;
     case MessageType::kMoveLeader:
       if (!replica_->is_leader()) return reply(coord::errors::NotLeader());
-      if (ReplicaId to; in.Get(&to)) {
+      if (NodeId to; in.Get(&to)) {
         to == context_.space_context.self ? reply({}) : replica_->MoveLeader(to, call.context.deadline_ns, reply);
       }
       return;
@@ -230,7 +230,7 @@ void ForwardingServer::AwaitLockTicket(const Call& call, coord::AwaitTicket quer
 }
 
 void ForwardingServer::SendNextChunk(const Call& call, WireCodec& in) {
-  std::pair<ReplicaId, std::uint64_t> key(call.node, 0);
+  std::pair<NodeId, std::uint64_t> key(call.node, 0);
   std::optional<coord::SnapshotFormat> format;
   in(key.second, format);
   in.Require(!format || format == coord::SnapshotFormat::kOurs || format == coord::SnapshotFormat::kEtcd);

@@ -28,8 +28,8 @@ class ForwardingServer {
       : channel_(channel), replica_(context_.replicas.Find(channel.group())) {}
   ~ForwardingServer() { *self_ = nullptr; }
 
-  void OnMessage(ReplicaId node, MessageType type, std::uint64_t id, WireCodec& in);
-  void OnNodeLost(ReplicaId node);
+  void OnMessage(NodeId node, MessageType type, std::uint64_t id, WireCodec& in);
+  void OnNodeLost(NodeId node);
   void OnDrained();
   void SetReplica(Replica* replica);  // Null when the replica stops. Disconnects all subscribers.
   void OnApplied();
@@ -52,7 +52,7 @@ class ForwardingServer {
  private:
   struct Call {
     std::shared_ptr<ForwardingServer*> server;
-    ReplicaId node;
+    NodeId node;
     LinkId link;
     std::uint64_t id = 0;
     LogIndex min_index = {};
@@ -100,9 +100,9 @@ class ForwardingServer {
   QuotaShare proposal_quota_{context_.proposal_pool};
   std::list<Proposal> queued_proposals_;
   bool waiting_for_quota_ = false;
-  std::map<ReplicaId, RemoteSubscriber> subscribers_;
+  std::map<NodeId, RemoteSubscriber> subscribers_;
   // Keyed by node and download id. A download continues after its node has unsubscribed.
-  std::map<std::pair<ReplicaId, std::uint64_t>, Download> downloads_;
+  std::map<std::pair<NodeId, std::uint64_t>, Download> downloads_;
   // Held by each call in flight. The destructor sets the pointer to null.
   const std::shared_ptr<ForwardingServer*> self_ = std::make_shared<ForwardingServer*>(this);
 };

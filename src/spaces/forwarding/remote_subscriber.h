@@ -13,7 +13,7 @@
 #include <optional>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/forwarding/space_channel.h"
 #include "spaces/forwarding/wire_codec.h"
 
@@ -33,7 +33,7 @@ StartedWatch StartWatch(Replica& replica, const coord::RequestContext& context, 
 
 class RemoteSubscriber {
  public:
-  RemoteSubscriber(SpaceChannel& channel, Replica& replica, ReplicaId node)
+  RemoteSubscriber(SpaceChannel& channel, Replica& replica, NodeId node)
       : channel_(channel), replica_(replica), node_(node) {}
   ~RemoteSubscriber();
   RemoteSubscriber(const RemoteSubscriber&) = delete;
@@ -72,11 +72,11 @@ class RemoteSubscriber {
 
   SpaceChannel& channel_;
   Replica& replica_;
-  const ReplicaId node_;
+  const NodeId node_;
   std::map<std::uint64_t, WatchStream> streams_;
   std::map<std::uint64_t, coord::CancelAwaitTicket> waits_;
   bool was_congested_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

@@ -61,7 +61,7 @@ Result<coord::Answer> DecodeAnswerReply(const Status& status, WireCodec& in, std
 ForwardedCalls::Call MakeReadCall(const coord::RequestContext& context, const coord::Query& query,
                                   std::function<void(Result<coord::Answer>)> done) {
   return {MessageType::kRead, context, Encode(false, false, query),
-          [index = query.index(), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+          [index = query.index(), done = std::move(done)](const Status& status, WireCodec& in, NodeId) {
             in.Require(DecodeOversizeBytes(status, in) == 0);
             done(DecodeAnswerReply(status, in, index));
           }};
@@ -89,7 +89,7 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command 
     }
   }
   calls_.Add({MessageType::kPropose, context, Encode(false, command),
-              [kind = command.body.index(), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+              [kind = command.body.index(), done = std::move(done)](const Status& status, WireCodec& in, NodeId) {
                 in.Require(DecodeOversizeBytes(status, in) == 0);
                 done(DecodeOutcomeReply(status, in, kind));
               }});
@@ -104,7 +104,7 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
   }
   std::string encoded = Encode(true, command);
   calls_.Add({MessageType::kPropose, std::move(context), std::move(encoded),
-              [body = std::move(command.body), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+              [body = std::move(command.body), done = std::move(done)](const Status& status, WireCodec& in, NodeId) {
                 const std::uint64_t bytes = DecodeOversizeBytes(status, in);
                 if (bytes != 0) return done(worker::TooLarge<coord::CommandBody>{body, bytes});
                 done(DecodeOutcomeReply(status, in, body.index()));
@@ -127,7 +127,7 @@ coord::Backend* SpaceBackend::UpToDateLocalBackend() const {
 
 void SpaceBackend::Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done) {
   calls_.Add({type, context, std::move(body),
-              [done = std::move(done)](const Status& status, WireCodec&, ReplicaId) { done(status); }});
+              [done = std::move(done)](const Status& status, WireCodec&, NodeId) { done(status); }});
 }
 
 void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) {
@@ -174,7 +174,7 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
   if (local == nullptr) {
     std::string encoded = Encode(!serializable, true, query);
     calls_.Add({MessageType::kRead, std::move(context), std::move(encoded),
-                [query = std::move(query), done = std::move(done)](const Status& status, WireCodec& in, ReplicaId) {
+                [query = std::move(query), done = std::move(done)](const Status& status, WireCodec& in, NodeId) {
                   const std::uint64_t bytes = DecodeOversizeBytes(status, in);
                   if (bytes != 0) return done(worker::TooLarge<coord::Query>{query, bytes});
                   done(DecodeAnswerReply(status, in, query.index()));
@@ -214,7 +214,7 @@ void SpaceBackend::AwaitLockTicket(const coord::RequestContext& context, const c
 void SpaceBackend::CancelLockWait(const coord::CancelAwaitTicket& stop) {
   const auto wait = waits_.extract({stop.ticket, stop.listener});
   if (!wait) return;
-  const ReplicaId target =
+  const NodeId target =
       calls_.Fail(wait.mapped(), {StatusCode::kCancelled, "quorate: nobody awaits the ticket any more"});
   if (target) route_.Send(target, Encode(MessageType::kCancel, wait.mapped()));
 }
@@ -245,7 +245,7 @@ void SpaceBackend::ResumeWatches() {
 }
 
 void SpaceBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to, Done done) {
-  Forward(MessageType::kMoveLeader, context, Encode(to), std::move(done));
+  Forward(MessageType::kMoveLeader, context, Encode(NodeIdOf(to)), std::move(done));
 }
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SpaceBackend::OpenSnapshot(coord::SnapshotFormat format) {
@@ -264,7 +264,7 @@ worker::MainThreadHub& SpaceBackend::hub() {
   return *hub_;
 }
 
-void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
+void SpaceBackend::OnMessage(NodeId node, const Bytes& message) {
   WireCodec in(message);
   MessageType type = MessageType::kSubscribe;
   std::uint64_t id = kNoId;
@@ -282,7 +282,7 @@ void SpaceBackend::OnMessage(ReplicaId node, const Bytes& message) {
   calls_.OnMessage(node, type, id, in);
 }
 
-void SpaceBackend::OnSilent(ReplicaId node) {
+void SpaceBackend::OnSilent(NodeId node) {
   route_.Avoid(node);
   calls_.OnNodeLost(node);
 }

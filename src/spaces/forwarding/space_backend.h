@@ -83,8 +83,8 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   SpaceChannel& channel() { return channel_; }
   worker::MainThreadHub& hub();  // Created on first use, which precedes any offload.
 
-  void OnMessage(ReplicaId node, const Bytes& message);
-  void OnSilent(ReplicaId node);
+  void OnMessage(NodeId node, const Bytes& message);
+  void OnSilent(NodeId node);
   void OnApplied();
   void OnReplicaStopping();
   bool TrySkipTick();  // Returns true if the local replica is quiesced and idle, so that Tick may be skipped.

@@ -4,7 +4,7 @@
 
 namespace quorate::spaces::forwarding {
 
-LinkId SpaceChannel::LinkOf(ReplicaId node) const {
+LinkId SpaceChannel::LinkOf(NodeId node) const {
   return context_.space_context.router.LinkOf(node);
 }
 
@@ -12,23 +12,23 @@ void SpaceChannel::Post(std::function<void()> task) const {
   strand_->executor().Post(context_.lifetime.Guard(std::move(task)));
 }
 
-void SpaceChannel::SendToServer(ReplicaId node, std::string message) {
+void SpaceChannel::SendToServer(NodeId node, std::string message) {
   node == context_.space_context.self ? receiver_(node, Bytes(std::move(message))) : Send(node, std::move(message));
 }
 
-void SpaceChannel::SendFromServer(ReplicaId node, std::string message) {
+void SpaceChannel::SendFromServer(NodeId node, std::string message) {
   if (node != context_.space_context.self) return Send(node, std::move(message));
   strand_->executor().Post(
       lifetime_.Guard([this, node, bytes = Bytes(std::move(message))] { receiver_(node, bytes); }));
 }
 
-void SpaceChannel::Deliver(ReplicaId node, const Bytes& message) {
+void SpaceChannel::Deliver(NodeId node, const Bytes& message) {
   strand_->RunOnStrand(lifetime_.Guard([this, node, link = LinkOf(node), message] {
     if (LinkOf(node) == link) receiver_(node, message);
   }));
 }
 
-void SpaceChannel::Send(ReplicaId node, std::string message) {
+void SpaceChannel::Send(NodeId node, std::string message) {
   const bool congested = (*in_flight_bytes_ += message.size()) >= FairMux::kWindowBytes;
   strand_->RunOnMain([&context = context_, &strand = *strand_, in_flight_bytes = in_flight_bytes_, group = group_, node,
                       link = LinkOf(node), congested, message = std::move(message)]() mutable {
@@ -38,7 +38,7 @@ void SpaceChannel::Send(ReplicaId node, std::string message) {
   });
 }
 
-bool SpaceChannel::IsCongested(ReplicaId node) const {
+bool SpaceChannel::IsCongested(NodeId node) const {
   return *in_flight_bytes_ >= FairMux::kWindowBytes ||
          (!strand_->offloaded() && context_.mux.IsCongested(node, group_));
 }

@@ -12,14 +12,14 @@
 #include <memory>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/forwarding/forwarding_context.h"
 
 namespace quorate::spaces::forwarding {
 
 class SpaceChannel {
  public:
-  using Receiver = std::function<void(ReplicaId node, const Bytes& message)>;
+  using Receiver = std::function<void(NodeId node, const Bytes& message)>;
 
   SpaceChannel(ForwardingContext& context, GroupId group, Receiver receiver)
       : context_(context),
@@ -30,20 +30,20 @@ class SpaceChannel {
   ForwardingContext& context() const { return context_; }
   GroupId group() const { return group_; }
   worker::Strand& strand() const { return *strand_; }
-  LinkId LinkOf(ReplicaId node) const;
+  LinkId LinkOf(NodeId node) const;
 
   void Post(std::function<void()> task) const;
   // A message to the local server is delivered synchronously, so that no direct call can overtake it. Messages from the
   // local server are delivered in a later task.
-  void SendToServer(ReplicaId node, std::string message);
-  void SendFromServer(ReplicaId node, std::string message);
-  void Deliver(ReplicaId node, const Bytes& message);  // Called on the main thread with a received message.
+  void SendToServer(NodeId node, std::string message);
+  void SendFromServer(NodeId node, std::string message);
+  void Deliver(NodeId node, const Bytes& message);  // Called on the main thread with a received message.
 
-  bool HasCapacity(ReplicaId node) const { return strand_->offloaded() || context_.mux.HasCapacity(node, group_); }
-  bool IsCongested(ReplicaId node) const;  // Whether further messages would only queue up.
+  bool HasCapacity(NodeId node) const { return strand_->offloaded() || context_.mux.HasCapacity(node, group_); }
+  bool IsCongested(NodeId node) const;  // Whether further messages would only queue up.
 
  private:
-  void Send(ReplicaId node, std::string message);
+  void Send(NodeId node, std::string message);
 
   ForwardingContext& context_;
   const GroupId group_;
@@ -51,7 +51,7 @@ class SpaceChannel {
   const Receiver receiver_;
   // Bytes that are on their way to the main thread. Tasks also use a weak reference to it to detect destruction.
   const std::shared_ptr<std::atomic<std::uint64_t>> in_flight_bytes_ = std::make_shared<std::atomic<std::uint64_t>>(0);
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

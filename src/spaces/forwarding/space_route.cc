@@ -19,40 +19,40 @@ LogIndex SpaceRoute::seen_index() const {
 coord::ClusterView SpaceRoute::view() const {
   coord::ClusterView view = local_replica() != nullptr ? server_.view() : view_;
   view.cluster = ClusterId(group_.value);
-  view.self = context_.space_context.self;
+  view.self = MemberIdOf(context_.space_context.self);
   view.revision = std::max(view.revision, seen_revision_);
   // Without a current view, assume that auth is enabled. Each call is then authorized by a replica.
   view.auth_enabled = view.auth_enabled || !node_ || view.applied < seen_index_;
   return view;
 }
 
-void SpaceRoute::RecordView(ReplicaId from, const coord::ClusterView& view) {
+void SpaceRoute::RecordView(NodeId from, const coord::ClusterView& view) {
   seen_index_ = std::max(seen_index_, view.applied);
   seen_revision_ = std::max(seen_revision_, view.revision);
   if (from == node_) view_ = view;
 }
 
-void SpaceRoute::OnView(ReplicaId from, const coord::ClusterView& view) {
+void SpaceRoute::OnView(NodeId from, const coord::ClusterView& view) {
   if (from != node_ && from != candidate_) return Send(from, Encode(MessageType::kUnsubscribe, kNoId));
   if (from != node_) SwitchTo(from);
   RecordView(from, view);
 }
 
-ReplicaId SpaceRoute::ChooseNode(const coord::Space* row) const {
+NodeId SpaceRoute::ChooseNode(const coord::Space* row) const {
   const SpaceContext& space_context = context_.space_context;
-  const auto eligible = [&](ReplicaId node) {
+  const auto eligible = [&](NodeId node) {
     return node && !avoided_.contains(node) &&
            (node == space_context.self ? server_.is_serving() : space_context.IsReachable(node));
   };
-  if (row == nullptr) return eligible(space_context.self) ? space_context.self : ReplicaId();  // The table is stale.
+  if (row == nullptr) return eligible(space_context.self) ? space_context.self : NodeId();  // The table is stale.
   if (row->phase == coord::Space::Phase::kRestoring) return {};
   for (const std::vector<ReplicaId>* replicas : {&row->desired, &row->leaving}) {
-    for (const ReplicaId node : {space_context.self, candidate_, view_.leader, node_}) {
+    for (const NodeId node : {space_context.self, candidate_, NodeIdOf(view_.leader), node_}) {
       if (coord::ReplicaOnNode(node, *replicas) && eligible(node)) return node;
     }
     // Rotate the starting position. Otherwise the first two replicas could be tried in turn forever.
     for (std::size_t i = 0; i < replicas->size(); ++i) {
-      const ReplicaId node = space_context.NodeOf((*replicas)[(i + ticks_ / kTimeoutTicks) % replicas->size()]);
+      const NodeId node = space_context.NodeOf((*replicas)[(i + ticks_ / kTimeoutTicks) % replicas->size()]);
       if (eligible(node)) return node;
     }
   }
@@ -67,7 +67,7 @@ void SpaceRoute::Refresh() {
   if (!table_is_current_) CheckWhetherDeleted();
   deleted_ = row == nullptr ? table_is_current_ : row->phase == coord::Space::Phase::kForceDeleting;
   if (deleted_) return SwitchTo({});
-  const ReplicaId best = ChooseNode(row);
+  const NodeId best = ChooseNode(row);
   if (!best || best == node_ || best == candidate_) return;
   candidate_ = best;
   candidate_ticks_ = 0;
@@ -95,7 +95,7 @@ void SpaceRoute::Unsubscribe() {
   if (node_) Send(std::exchange(node_, {}), Encode(MessageType::kUnsubscribe, kNoId));
 }
 
-void SpaceRoute::SwitchTo(ReplicaId node) {
+void SpaceRoute::SwitchTo(NodeId node) {
   Unsubscribe();
   node_ = node;
   candidate_ = {};
@@ -103,7 +103,7 @@ void SpaceRoute::SwitchTo(ReplicaId node) {
   on_change_();
 }
 
-void SpaceRoute::Avoid(ReplicaId node) {
+void SpaceRoute::Avoid(NodeId node) {
   if (node != node_ && node != candidate_) return;
   avoided_.insert(node);
   candidate_ = {};
@@ -113,7 +113,7 @@ void SpaceRoute::Avoid(ReplicaId node) {
 
 // A new replica refuses subscriptions until it serves, so it is retried at every tick. The route must leave the old
 // replica before that replica loses its vote, or the old replica would never learn the outcome of its pending writes.
-void SpaceRoute::OnRefused(ReplicaId node) {
+void SpaceRoute::OnRefused(NodeId node) {
   if (node_ && node == candidate_) retry_next_tick_ = node;
   Avoid(node);
 }

@@ -13,7 +13,7 @@
 #include <set>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/forwarding/forwarding_server.h"
 
 namespace quorate::spaces::forwarding {
@@ -23,29 +23,29 @@ class SpaceRoute {
   SpaceRoute(SpaceChannel& channel, ForwardingServer& server, std::function<void()> on_change)
       : channel_(channel), server_(server), on_change_(std::move(on_change)) {}
 
-  ReplicaId node() const { return node_; }  // 0 if there is no route.
+  NodeId node() const { return node_; }  // 0 if there is no route.
   Replica* local_replica() const { return node_ == context_.space_context.self ? server_.replica() : nullptr; }
   bool deleted() const { return deleted_; }
   bool steady() const { return node_ && !candidate_ && !barrier_in_flight_; }
   LogIndex seen_index() const;
   Revision seen_revision() const { return seen_revision_; }
   coord::ClusterView view() const;
-  void Send(ReplicaId to, std::string message) const { channel_.SendToServer(to, std::move(message)); }
+  void Send(NodeId to, std::string message) const { channel_.SendToServer(to, std::move(message)); }
   bool HasCapacity() const { return channel_.HasCapacity(node_); }
 
   // Looks for the best replica, and subscribes to it if it is not the current one.
   void Refresh();
   void OnTableChanged();
   void Tick();
-  void RecordView(ReplicaId from, const coord::ClusterView& view);
-  void OnView(ReplicaId from, const coord::ClusterView& view);
-  void Avoid(ReplicaId node);  // Routes around a node that refused or is silent, for up to a second.
-  void OnRefused(ReplicaId node);
+  void RecordView(NodeId from, const coord::ClusterView& view);
+  void OnView(NodeId from, const coord::ClusterView& view);
+  void Avoid(NodeId node);  // Routes around a node that refused or is silent, for up to a second.
+  void OnRefused(NodeId node);
   void Unsubscribe();
 
  private:
-  ReplicaId ChooseNode(const coord::Space* row) const;
-  void SwitchTo(ReplicaId node);
+  NodeId ChooseNode(const coord::Space* row) const;
+  void SwitchTo(NodeId node);
   void CheckWhetherDeleted();
 
   SpaceChannel& channel_;
@@ -53,17 +53,17 @@ class SpaceRoute {
   const GroupId group_ = channel_.group();
   ForwardingServer& server_;
   const std::function<void()> on_change_;
-  ReplicaId node_, candidate_;
-  std::set<ReplicaId> avoided_;
-  ReplicaId retry_next_tick_;  // An avoided node that is tried again at the next tick.
-  coord::ClusterView view_;    // The last view that node_ reported.
+  NodeId node_, candidate_;
+  std::set<NodeId> avoided_;
+  NodeId retry_next_tick_;   // An avoided node that is tried again at the next tick.
+  coord::ClusterView view_;  // The last view that node_ reported.
   LogIndex seen_index_;
   Revision seen_revision_ = 0;
   std::uint64_t ticks_ = 0, candidate_ticks_ = 0, leaderless_ticks_ = 0;
   bool table_is_current_ = false;  // If true, a missing row means that the space was deleted.
   bool barrier_in_flight_ = false;
   bool deleted_ = false;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces::forwarding

@@ -179,7 +179,7 @@ void SpaceWatches::RequestProgress(const std::vector<coord::WatchHandle>& handle
   calls_.Add({MessageType::kProgress,
               {},
               Encode(upstream_ids),
-              [this, upstream_ids, on_progress](const Status& status, WireCodec& in, ReplicaId) {
+              [this, upstream_ids, on_progress](const Status& status, WireCodec& in, NodeId) {
                 std::optional<Revision> progress;
                 const auto still_active = [this](std::uint64_t id) { return remote_watches_.contains(id); };
                 on_progress(status.ok() && in.Get(&progress) && std::ranges::all_of(upstream_ids, still_active)

@@ -24,7 +24,7 @@ class SpaceManager {
   SpaceManager(const SpaceManagerOptions& options, host::NodeServices node, store::Store& store, env::Random& random,
                host::GroupHost& system_group)
       : context_{options,
-                 options.host.self.id,
+                 NodeIdOf(options.host.self.id),
                  node,
                  store,
                  random,

@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::spaces {
@@ -51,7 +51,7 @@ class SpaceRestorer {
   std::map<GroupId, std::shared_ptr<Restore>> restores_;
   std::uint64_t idle_at_changes_ = 0;  // The table's change_count() when it last had no restoring space.
   std::size_t pending_operations_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -14,7 +14,7 @@ constexpr double kImbalanceFactor = 1.25;  // Two nodes must differ by this mult
 
 struct WeightedSpace {
   coord::Space space;
-  ReplicaId leader;  // A replica id, not a node id.
+  ReplicaId leader;
   double leader_weight = 0;
   double replica_weight = 0;
 };
@@ -42,18 +42,18 @@ std::vector<WeightedSpace> ComputeWeights(const std::map<GroupId, coord::Space>&
 
 // Moves `weight` from `from` to the lightest eligible node, and returns that node. Returns null if no node is light
 // enough to justify the move.
-const NodeInfo* ShiftWeight(double weight, ReplicaId from, const Nodes& nodes, NodeWeights& node_weights,
+const NodeInfo* ShiftWeight(double weight, coord::NodeTag from, const Nodes& nodes, NodeWeights& node_weights,
                             const std::function<bool(const NodeInfo&)>& eligible) {
   const NodeInfo* to = nullptr;
-  double threshold = node_weights[coord::NodeTagOf(from)] - kImbalanceFactor * weight;
+  double threshold = node_weights[from] - kImbalanceFactor * weight;
   for (const NodeInfo& node : nodes) {
-    if (node_weights[coord::NodeTagOf(node.id)] >= threshold || !eligible(node)) continue;
-    threshold = node_weights[coord::NodeTagOf(node.id)];
+    if (node_weights[node.id] >= threshold || !eligible(node)) continue;
+    threshold = node_weights[node.id];
     to = &node;
   }
   if (to == nullptr) return nullptr;
-  node_weights[coord::NodeTagOf(from)] -= weight;
-  node_weights[coord::NodeTagOf(to->id)] += weight;
+  node_weights[from] -= weight;
+  node_weights[to->id] += weight;
   return to;
 }
 
@@ -66,14 +66,13 @@ bool TargetZoneHasReplica(const coord::Space& space, const NodeInfo& from, const
 void SpreadReplicas(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std::vector<PlannedMove>* moves) {
   NodeWeights node_weights;
   for (const WeightedSpace& entry : weighted) {
-    for (const ReplicaId replica : entry.space.desired) node_weights[coord::NodeTagOf(replica)] += entry.replica_weight;
+    for (const ReplicaId replica : entry.space.desired) node_weights[replica] += entry.replica_weight;
   }
   std::ranges::stable_sort(weighted, std::greater(), &WeightedSpace::replica_weight);
   for (WeightedSpace& entry : weighted) {
     if (entry.space.moving()) continue;
     std::vector<ReplicaId> replicas = entry.space.desired;
-    std::ranges::stable_sort(replicas, std::greater(),
-                             [&](ReplicaId replica) { return node_weights[coord::NodeTagOf(replica)]; });
+    std::ranges::stable_sort(replicas, std::greater(), [&](ReplicaId replica) { return node_weights[replica]; });
     for (const ReplicaId replica : replicas) {
       const NodeInfo* from = FindNode(nodes, replica);
       if (from == nullptr) continue;
@@ -92,7 +91,7 @@ void SpreadReplicas(std::vector<WeightedSpace>& weighted, const Nodes& nodes, st
 
 void SpreadLeaders(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std::vector<PlannedMove>* moves) {
   NodeWeights node_weights;
-  for (const WeightedSpace& entry : weighted) node_weights[coord::NodeTagOf(entry.leader)] += entry.leader_weight;
+  for (const WeightedSpace& entry : weighted) node_weights[entry.leader] += entry.leader_weight;
   std::ranges::stable_sort(weighted, std::greater(), &WeightedSpace::leader_weight);
   std::map<GroupId, PlannedMove> planned;
   for (bool moved = true; std::exchange(moved, false);) {  // A move can enable moves of earlier entries.

@@ -15,7 +15,7 @@ namespace quorate::spaces {
 
 struct PlannedMove {
   GroupId group;
-  ReplicaId from, to;        // Node ids.
+  NodeId from, to;
   bool leader_only = false;  // Only the leadership is transferred.
 };
 

@@ -7,7 +7,7 @@ namespace quorate::spaces {
 namespace {
 
 // Orders the nodes differently for each space, so that spaces placed at the same time do not all pick the same nodes.
-std::uint64_t TieBreaker(GroupId group, ReplicaId node) {
+std::uint64_t TieBreaker(GroupId group, NodeId node) {
   constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15;
   const std::uint64_t mixed = (group.value ^ (node.value * kMultiplier)) * kMultiplier;
   return (mixed ^ (mixed >> 32)) * kMultiplier;
@@ -87,9 +87,9 @@ Status PlaceFromScratch(coord::Space& space, const Nodes& nodes) {
 
 }  // namespace
 
-const NodeInfo* FindNode(const Nodes& nodes, ReplicaId node_or_replica) {
+const NodeInfo* FindNode(const Nodes& nodes, coord::NodeTag tag) {
   for (const NodeInfo& node : nodes) {
-    if (coord::NodeTagOf(node.id) == coord::NodeTagOf(node_or_replica)) return &node;
+    if (coord::IsSameNode(node.id, tag)) return &node;
   }
   return nullptr;
 }
@@ -123,7 +123,7 @@ Status PlaceInitialReplicas(coord::Space& space, const Nodes& nodes) {
   return Status::FailedPrecondition("quorate: too few of the nodes for space " + space.name + " can be reached");
 }
 
-void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node) {
+void MoveReplica(coord::Space& space, ReplicaId replica, NodeId to_node) {
   MarkLeaving(space, replica);
   InsertSorted(space.desired, coord::MakeReplicaId(to_node, ++space.generation));
 }

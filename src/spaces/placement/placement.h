@@ -16,7 +16,7 @@
 namespace quorate::spaces {
 
 struct NodeInfo {
-  ReplicaId id;
+  NodeId id;
   std::string name;  // Empty if the node has never started.
   std::string zone;
   bool reachable = true;
@@ -28,7 +28,7 @@ struct NodeInfo {
 };
 using Nodes = std::vector<NodeInfo>;
 
-const NodeInfo* FindNode(const Nodes& nodes, ReplicaId node_or_replica);  // Null if the node is not a member.
+const NodeInfo* FindNode(const Nodes& nodes, coord::NodeTag node);  // Null if the node is not a member.
 bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
 
 // Returns ok if `node` may receive a replica of `space` in place of `replaced`. Otherwise the error gives the reason.
@@ -38,7 +38,7 @@ Status CheckCapacity(const coord::Space& space, const Nodes& nodes);
 
 // Each of the following functions advances the space's generation when it changes the placement.
 Status PlaceInitialReplicas(coord::Space& space, const Nodes& nodes);
-void MoveReplica(coord::Space& space, ReplicaId replica, ReplicaId to_node);
+void MoveReplica(coord::Space& space, ReplicaId replica, NodeId to_node);
 // Moves the placement toward the space's settings, as far as the nodes currently allow, and updates replica_count in
 // `nodes`. Returns false if nothing changed.
 bool FixPlacement(coord::Space& space, Nodes& nodes);

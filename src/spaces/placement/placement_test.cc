@@ -15,8 +15,7 @@ using namespace std::string_literals;
 // Returns one node for each letter in `zones`. The letter is the node's zone.
 Nodes NodesInZones(std::string_view zones) {
   Nodes nodes;
-  for (const char zone : zones)
-    nodes.push_back({ReplicaId(nodes.size() + 1), std::to_string(nodes.size() + 1), {zone}});
+  for (const char zone : zones) nodes.push_back({NodeId(nodes.size() + 1), std::to_string(nodes.size() + 1), {zone}});
   return nodes;
 }
 
@@ -25,14 +24,14 @@ coord::Space SpaceOnNodes(std::string_view nodes, std::uint64_t group = 2) {
   space.group = GroupId(group);
   space.replica_count = nodes.size();
   space.generation = 1;
-  for (const char node : nodes) space.desired.push_back(coord::MakeReplicaId(ReplicaId(node - '0'), 1));
+  for (const char node : nodes) space.desired.push_back(coord::MakeReplicaId(NodeId(node - '0'), 1));
   space.initial_voters = space.voters = space.desired;
   return space;
 }
 
 std::string NodeTags(const std::vector<ReplicaId>& replicas) {
   std::string tags;
-  for (const ReplicaId replica : replicas) tags += std::to_string(coord::NodeTagOf(replica).value);
+  for (const ReplicaId replica : replicas) tags += std::to_string(coord::NodeTag(replica).value);
   return tags;
 }
 
@@ -85,7 +84,7 @@ TEST(Placement, NodeGetsNoReplicaWhileItsOldReplicaIsLeaving) {
   EXPECT_FALSE(FixPlacement(space, nodes));
   space.leaving.clear();
   ASSERT_TRUE(FixPlacement(space, nodes));
-  EXPECT_EQ(space.desired.back(), coord::MakeReplicaId(ReplicaId(2), 3));
+  EXPECT_EQ(space.desired.back(), coord::MakeReplicaId(NodeId(2), 3));
 }
 
 TEST(Balance, FillsNewNodesAndConverges) {
@@ -130,8 +129,8 @@ TEST(Balance, SeparatesTwoBusySpacesOnOneNode) {
   }
   const std::vector<PlannedMove> moves = PlanBalance(spaces, NodesInZones("aa"), reports);
   ASSERT_EQ(moves.size(), 2u);
-  EXPECT_EQ(moves[0].from, ReplicaId(1));
-  EXPECT_EQ(moves[1].from, ReplicaId(2));
+  EXPECT_EQ(moves[0].from, NodeId(1));
+  EXPECT_EQ(moves[1].from, NodeId(2));
 }
 
 TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
@@ -148,7 +147,7 @@ TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
   for (std::size_t size = 0; size <= row.size(); ++size) {
     EXPECT_EQ(coord::DecodeSpaceRow(row.substr(0, size)).has_value(), size == row.size());
   }
-  EXPECT_EQ(coord::EncodeRow(coord::PlacementPolicy{2, 3, 4, {{"n", "z"}}, {ReplicaId(5)}}), "\1\2\3\4\1\1n\1z\1\5");
+  EXPECT_EQ(coord::EncodeRow(coord::PlacementPolicy{2, 3, 4, {{"n", "z"}}, {NodeId(5)}}), "\1\2\3\4\1\1n\1z\1\5");
   EXPECT_EQ(coord::EncodeRow(coord::DesiredConfig{2, space.desired, true}), "\1\2" + replica_list + "\1");
   EXPECT_EQ(EncodeReplicaSpec(MakeReplicaSpec(space, space.desired[0])).view(), "\1\2\1s\1" + replica + replica_list);
 }

@@ -19,7 +19,7 @@ std::string JoinNodeNames(const std::vector<ReplicaId>& replicas, const Nodes& n
   return names;
 }
 
-std::uint64_t SilentMs(const NodeInfo& node, const std::map<ReplicaId, std::uint64_t>& last_contact_ns,
+std::uint64_t SilentMs(const NodeInfo& node, const std::map<NodeId, std::uint64_t>& last_contact_ns,
                        std::uint64_t now_ns) {
   const auto last_contact = last_contact_ns.find(node.id);
   return node.reachable || last_contact == last_contact_ns.end() ? 0 : (now_ns - last_contact->second) / kMillisecond;
@@ -31,11 +31,12 @@ Nodes ReplicaRepairer::Members() const {
   const coord::PlacementPolicy& policy = context_.table().policy();
   Nodes nodes;
   for (const coord::MemberInfo& member : context_.system_group.machine().members()) {
-    NodeInfo& node = nodes.emplace_back(NodeInfo{member.id, member.name, {}, context_.IsReachable(member.id)});
+    NodeInfo& node =
+        nodes.emplace_back(NodeInfo{NodeIdOf(member.id), member.name, {}, context_.IsReachable(member.id)});
     const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
     if (zone != policy.zones.end()) node.zone = zone->zone;
-    node.draining = std::ranges::count(policy.draining, member.id) != 0;
-    node.quarantined = context_.quarantined_nodes.contains(member.id);
+    node.draining = std::ranges::count(policy.draining, node.id) != 0;
+    node.quarantined = context_.quarantined_nodes.contains(node.id);
     node.dead =
         policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
   }
@@ -71,7 +72,7 @@ void ReplicaRepairer::Tick() {
     if (node.reachable || !last_contact_ns_.contains(node.id)) last_contact_ns_[node.id] = context_.now_ns();
   }
   host::GroupHost& system_group = context_.system_group;
-  if (pending_proposals_ != 0 || system_group.backend().cluster().leader != context_.self ||
+  if (pending_proposals_ != 0 || NodeIdOf(system_group.backend().cluster().leader) != context_.self ||
       !system_group.catch_up_state().caught_up())
     return;
   if (members.empty() || (members == last_pass_members_ && context_.table().change_count() == last_pass_changes_))

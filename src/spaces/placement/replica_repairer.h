@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <map>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/placement/placement.h"
 #include "spaces/replicas/space_context.h"
 
@@ -32,11 +32,11 @@ class ReplicaRepairer {
   Done TrackProposal();
 
   SpaceContext& context_;
-  std::map<ReplicaId, std::uint64_t> last_contact_ns_;
+  std::map<NodeId, std::uint64_t> last_contact_ns_;
   Nodes last_pass_members_;
   std::uint64_t last_pass_changes_ = 0;
   std::size_t pending_proposals_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces

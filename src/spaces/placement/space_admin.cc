@@ -217,14 +217,14 @@ void SpaceAdmin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const N
   const auto attempt = [this, change = std::move(change)](const Done& attempt_done) {
     coord::PlacementPolicy policy = context_.table().policy();
     const Nodes nodes = repairer_.nodes();
-    std::erase_if(policy.draining, [&](ReplicaId node) { return FindNode(nodes, node) == nullptr; });
+    std::erase_if(policy.draining, [&](NodeId node) { return FindNode(nodes, node) == nullptr; });
     const Status change_status = change(policy, nodes);
     change_status.ok() ? context_.Put(std::move(policy), attempt_done) : attempt_done(change_status);
   };
   RunWithLatestTable(attempt, std::move(done));
 }
 
-Status SpaceAdmin::CheckCapacityWithout(ReplicaId node) const {
+Status SpaceAdmin::CheckCapacityWithout(NodeId node) const {
   Nodes remaining_nodes = repairer_.nodes();
   std::erase_if(remaining_nodes, [node](const NodeInfo& candidate) { return candidate.id == node; });
   for (const auto& [group, space] : context_.table().all()) {
@@ -236,7 +236,7 @@ Status SpaceAdmin::CheckCapacityWithout(ReplicaId node) const {
   return Status::Ok();
 }
 
-void SpaceAdmin::Drain(ReplicaId node, bool drain, Done done) {
+void SpaceAdmin::Drain(NodeId node, bool drain, Done done) {
   const auto change = [this, node, drain](coord::PlacementPolicy& policy, const Nodes&) {
     std::erase(policy.draining, node);
     if (!drain) return Status::Ok();
@@ -246,7 +246,7 @@ void SpaceAdmin::Drain(ReplicaId node, bool drain, Done done) {
   SetPolicy(change, std::move(done));
 }
 
-Status SpaceAdmin::DrainBeforeRemoval(ReplicaId node) {
+Status SpaceAdmin::DrainBeforeRemoval(NodeId node) {
   const auto replica_count = std::ranges::count_if(context_.table().all(), [node](const auto& entry) {
     return bool(coord::ReplicaOnNode(node, entry.second.placed()));
   });

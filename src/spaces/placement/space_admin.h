@@ -8,7 +8,7 @@
 #include <functional>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/status_collector.h"
 
@@ -34,10 +34,10 @@ class SpaceAdmin {
   // Requests a leadership transfer. `done` runs when the request has been sent, not when the transfer is complete.
   void MoveLeader(const std::string& name, const std::string& to, Done done);
   void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
-  void Drain(ReplicaId node, bool drain, Done done);
+  void Drain(NodeId node, bool drain, Done done);
   // Returns ok if the node has no replicas or is unreachable. Otherwise it returns an error, and starts to drain the
   // node if the other nodes can take its replicas.
-  Status DrainBeforeRemoval(ReplicaId node);
+  Status DrainBeforeRemoval(NodeId node);
 
   // Runs `attempt` after a read barrier on the system group, and retries if it fails with Reason::kFleetChanged.
   void RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts = 10);
@@ -47,12 +47,12 @@ class SpaceAdmin {
 
  private:
   void UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
-  Status CheckCapacityWithout(ReplicaId node) const;
+  Status CheckCapacityWithout(NodeId node) const;
 
   SpaceContext& context_;
   ReplicaRepairer& repairer_;
   StatusCollector& collector_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -68,7 +68,7 @@ void StatusCollector::Collect(GroupId group_filter, std::function<void(Reports)>
   OnReports(context_.self, number, LocalReports(group_filter));
 }
 
-void StatusCollector::RequestLeadershipTransfer(const coord::Space& space, ReplicaId node) {
+void StatusCollector::RequestLeadershipTransfer(const coord::Space& space, NodeId node) {
   for (const ReplicaId replica : space.placed()) {
     if (!context_.router.IsReachable(replica)) continue;
     context_.router.Send(context_.NodeOf(replica),
@@ -77,14 +77,14 @@ void StatusCollector::RequestLeadershipTransfer(const coord::Space& space, Repli
   TransferLeadership(space.group, node);
 }
 
-void StatusCollector::TransferLeadership(GroupId group, ReplicaId node) {
+void StatusCollector::TransferLeadership(GroupId group, NodeId node) {
   Replica* replica = replicas_.Find(group);
   if (replica == nullptr) return;
   replica->strand().Reclaim();
   if (replica->is_leader()) replica->MoveLeader(node, context_.now_ns() + kStatusTimeoutNs, [](const Status&) {});
 }
 
-void StatusCollector::OnFrame(ReplicaId node, Bytes body) {
+void StatusCollector::OnFrame(NodeId node, Bytes body) {
   coord::BodyReader in(body);
   const auto type = static_cast<StatusMessage>(in.Get8());
   const auto group = in.GetId<GroupId>();
@@ -101,11 +101,11 @@ void StatusCollector::OnFrame(ReplicaId node, Bytes body) {
     case StatusMessage::kResponse:
       return OnReports(node, number, std::move(reports));
     case StatusMessage::kTransferLeadership:
-      return TransferLeadership(group, ReplicaId(number));
+      return TransferLeadership(group, NodeId(number));
   }
 }
 
-void StatusCollector::OnReports(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports) {
+void StatusCollector::OnReports(NodeId node, std::uint64_t round, std::vector<ReplicaReport> reports) {
   const auto found = rounds_.find(round);
   if (found == rounds_.end() || found->second.pending_nodes.erase(node) == 0) return;
   for (ReplicaReport& report : reports) found->second.reports[report.group].push_back(std::move(report));

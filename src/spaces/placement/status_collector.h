@@ -26,18 +26,18 @@ class StatusCollector final : private ChannelListener {
   // Collects the reports of all nodes that reply within a second. `done` may run before Collect returns.
   void Collect(GroupId group_filter, std::function<void(Reports)> done);
   // Asks the space's current leader to transfer leadership to `node`. This is best effort, and there is no reply.
-  void RequestLeadershipTransfer(const coord::Space& space, ReplicaId node);
+  void RequestLeadershipTransfer(const coord::Space& space, NodeId node);
 
  private:
   struct Round {
-    std::set<ReplicaId> pending_nodes;
+    std::set<NodeId> pending_nodes;
     Reports reports;
     std::function<void(Reports)> done;
     env::TimerId timer = 0;
   };
-  void OnFrame(ReplicaId node, Bytes body) override;
-  void OnReports(ReplicaId node, std::uint64_t round, std::vector<ReplicaReport> reports);
-  void TransferLeadership(GroupId group, ReplicaId node);
+  void OnFrame(NodeId node, Bytes body) override;
+  void OnReports(NodeId node, std::uint64_t round, std::vector<ReplicaReport> reports);
+  void TransferLeadership(GroupId group, NodeId node);
   void Finish(std::uint64_t round);
 
   SpaceContext& context_;

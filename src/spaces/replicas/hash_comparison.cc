@@ -21,7 +21,7 @@ bool IsOutvotedAt(const replica::HashPoint& local_point, const std::vector<const
 
 }  // namespace
 
-HashComparison CompareHashes(const LocalHashes& local, const std::map<ReplicaId, PeerHashes>& peers) {
+HashComparison CompareHashes(const LocalHashes& local, const std::map<NodeId, PeerHashes>& peers) {
   HashComparison result;
   std::vector<const PeerHashes*> dissenters;
   for (const auto& [node, peer] : peers) {

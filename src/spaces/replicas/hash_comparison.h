@@ -23,14 +23,14 @@ struct PeerHashes {
 };
 
 struct HashComparison {
-  LogIndex agreed_index;                   // The newest index at which a peer has the local hash; 0 if there is none.
-  LogIndex differing_index;                // The newest index at which a peer has another hash; 0 if there is none.
-  std::vector<ReplicaId> differing_nodes;  // The nodes of the peers that have another hash.
+  LogIndex agreed_index;                // The newest index at which a peer has the local hash; 0 if there is none.
+  LogIndex differing_index;             // The newest index at which a peer has another hash; 0 if there is none.
+  std::vector<NodeId> differing_nodes;  // The nodes of the peers that have another hash.
   // A majority of all voters run this build and agree on a hash that the local replica does not have.
   bool outvoted = false;
 };
 
 // `peers` is keyed by node. Each peer is compared at the newest index that it shares with the local replica.
-HashComparison CompareHashes(const LocalHashes& local, const std::map<ReplicaId, PeerHashes>& peers);
+HashComparison CompareHashes(const LocalHashes& local, const std::map<NodeId, PeerHashes>& peers);
 
 }  // namespace quorate::spaces

@@ -24,9 +24,9 @@ HashComparison CompareWith(std::vector<replica::HashPoint> local_points, std::ui
                            const std::vector<std::vector<replica::HashPoint>>& peer_points, bool same_build = true) {
   LocalHashes local{std::move(local_points), {}};
   for (std::uint64_t id = 1; id <= voters; ++id) local.voters.emplace_back(id);
-  std::map<ReplicaId, PeerHashes> peers;
+  std::map<NodeId, PeerHashes> peers;
   for (const auto& points : peer_points) {
-    const ReplicaId id(peers.size() + 2);
+    const NodeId id(peers.size() + 2);
     peers[id] = {id, same_build, points};
   }
   return CompareHashes(local, peers);
@@ -43,13 +43,13 @@ TEST(HashComparisonTest, ReplicasAtDifferentIndexesAgreeAtARecentIndex) {
 TEST(HashComparisonTest, MajorityAtDifferentIndexesOutvotesADivergedReplica) {
   const HashComparison result = CompareWith(PointsOf(900, 100), 3, {PointsOf(890), PointsOf(931)});
   EXPECT_TRUE(result.outvoted);
-  EXPECT_EQ(result.differing_nodes, (std::vector{ReplicaId(2), ReplicaId(3)}));
+  EXPECT_EQ(result.differing_nodes, (std::vector{NodeId(2), NodeId(3)}));
 }
 
 TEST(HashComparisonTest, ReplicaOfTheMajorityOnlyReportsTheDifference) {
   const HashComparison result = CompareWith(PointsOf(900), 3, {PointsOf(900), PointsOf(900, 100)});
   EXPECT_FALSE(result.outvoted);
-  EXPECT_EQ(result.differing_nodes, std::vector{ReplicaId(3)});
+  EXPECT_EQ(result.differing_nodes, std::vector{NodeId(3)});
 }
 
 TEST(HashComparisonTest, NoReplicaIsOutvotedWithoutVoterMajorityOnSameBuild) {

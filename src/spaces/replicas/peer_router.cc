@@ -55,50 +55,54 @@ std::string PeerRouter::BusyNotice() {
   return NewFrame(Channel::kHeartbeat).str() + std::string(kBusyBody);
 }
 
-std::uint64_t PeerRouter::BusyNoticesOf(ReplicaId node_or_replica) const {
-  const Peer* peer = Find(node_or_replica);
+std::uint64_t PeerRouter::BusyNoticesOf(coord::NodeTag node) const {
+  const Peer* peer = Find(node);
   return peer == nullptr ? 0 : std::atomic_ref(peer->busy_notices).load(std::memory_order_relaxed);
 }
 
-const PeerRouter::Peer* PeerRouter::Find(ReplicaId node_or_replica) const {
-  const auto found = peers_.find(coord::NodeTagOf(node_or_replica));
+const PeerRouter::Peer* PeerRouter::Find(coord::NodeTag node) const {
+  const auto found = peers_.find(node);
   return found == peers_.end() ? nullptr : &found->second;
 }
 
-LinkId PeerRouter::LinkOf(ReplicaId node_or_replica) const {
-  const Peer* peer = Find(node_or_replica);
+LinkId PeerRouter::LinkOf(coord::NodeTag node) const {
+  const Peer* peer = Find(node);
   return peer == nullptr ? LinkId() : peer->link;
 }
 
-bool PeerRouter::IsReachable(ReplicaId node_or_replica) const {
-  const Peer* peer = Find(node_or_replica);
+bool PeerRouter::IsReachable(coord::NodeTag node) const {
+  const Peer* peer = Find(node);
   return peer != nullptr && peer->link && !peer->silent;
 }
 
 void PeerRouter::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
+  const NodeId node = NodeIdOf(peer);
   before_change_();
-  PeerOf(peer) = {peer, link, incarnation};
+  PeerOf(node) = {node, link, incarnation};
   system_group_->OnLinkUp(peer, link, incarnation);
-  for (const auto& [channel, listener] : listeners_) listener->OnLinkUp(peer);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkUp(node);
 }
 
 void PeerRouter::OnLinkDown(ReplicaId peer, LinkId link) {
+  const NodeId node = NodeIdOf(peer);
   before_change_();
-  PeerOf(peer) = {peer};
+  PeerOf(node) = {node};
   system_group_->OnLinkDown(peer, link);
-  for (const auto& [channel, listener] : listeners_) listener->OnLinkDown(peer);
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkDown(node);
 }
 
 void PeerRouter::OnLinkRefused(ReplicaId peer) {
+  const NodeId node = NodeIdOf(peer);
   system_group_->OnLinkRefused(peer);
-  if (const Peer* existing = Find(peer); existing != nullptr && existing->refused) return;
+  if (const Peer* existing = Find(node); existing != nullptr && existing->refused) return;
   before_change_();
-  PeerOf(peer).refused = true;
-  for (const auto& [channel, listener] : listeners_) listener->OnLinkRefused(peer);
+  PeerOf(node).refused = true;
+  for (const auto& [channel, listener] : listeners_) listener->OnLinkRefused(node);
 }
 
 void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
-  Peer& from = PeerOf(peer);
+  const NodeId node = NodeIdOf(peer);
+  Peer& from = PeerOf(node);
   from.heartbeats_missed = 0;
   if (from.silent) {
     before_change_();
@@ -112,7 +116,7 @@ void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
       return;
     }
     const auto found = listeners_.find(channel);
-    if (found != listeners_.end()) return found->second->OnFrame(peer, frame.SliceOf(bytes.substr(kHeaderBytes)));
+    if (found != listeners_.end()) return found->second->OnFrame(node, frame.SliceOf(bytes.substr(kHeaderBytes)));
   }
   if (replica::GroupOfPeerMessage(bytes) == coord::kSystemGroup) from.has_system_traffic = true;
   system_group_->OnFrame(peer, link, std::move(frame));  // The system group counts unusable frames.

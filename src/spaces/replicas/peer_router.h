@@ -38,17 +38,17 @@ enum class Channel : std::uint8_t {
 class ChannelListener {
  public:
   virtual ~ChannelListener() = default;
-  virtual void OnFrame(ReplicaId node, Bytes body) = 0;  // In order and at most once, as in env::Transport.
-  virtual void OnLinkUp(ReplicaId) {}
-  virtual void OnLinkDown(ReplicaId) {}
-  virtual void OnLinkRefused(ReplicaId) {}  // Called at most once after each loss of a link.
-  virtual void OnSilent(ReplicaId) {}       // The link is up, but no frames arrive.
+  virtual void OnFrame(NodeId node, Bytes body) = 0;  // In order and at most once, as in env::Transport.
+  virtual void OnLinkUp(NodeId) {}
+  virtual void OnLinkDown(NodeId) {}
+  virtual void OnLinkRefused(NodeId) {}  // Called at most once after each loss of a link.
+  virtual void OnSilent(NodeId) {}       // The link is up, but no frames arrive.
 };
 
 class PeerRouter final : public env::TransportListener {
  public:
   struct Peer {
-    ReplicaId node;
+    NodeId node;
     LinkId link = {};  // 0 if there is no link.
     Incarnation incarnation = {};
     bool refused = false;
@@ -68,17 +68,17 @@ class PeerRouter final : public env::TransportListener {
   void SetBeforeChangeHook(std::function<void()> hook) { before_change_ = std::move(hook); }
 
   static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // The caller appends the body.
-  void Send(ReplicaId node, Writer frame) { transport_.Send(node, Bytes(std::move(frame).Take())); }
+  void Send(NodeId node, Writer frame) { transport_.Send(MemberIdOf(node), Bytes(std::move(frame).Take())); }
   void TickHeartbeats();
   // Returns the frame that a node sends when it is alive but too busy for heartbeats (server/reactors/stall_monitor.h).
   // Older builds treat it as a heartbeat.
   static std::string BusyNotice();
 
-  const Peer* Find(ReplicaId node_or_replica) const;  // Null if the node is unknown.
-  LinkId LinkOf(ReplicaId node_or_replica) const;     // 0 if there is no link.
-  bool IsReachable(ReplicaId node_or_replica) const;  // True if the node is linked and not silent.
+  const Peer* Find(coord::NodeTag node) const;  // Null if the node is unknown.
+  LinkId LinkOf(coord::NodeTag node) const;     // 0 if there is no link.
+  bool IsReachable(coord::NodeTag node) const;  // True if the node is linked and not silent.
   // Counts the notices on the current link. Invariant 2 does not cover this number.
-  std::uint64_t BusyNoticesOf(ReplicaId node_or_replica) const;
+  std::uint64_t BusyNoticesOf(coord::NodeTag node) const;
   const std::map<coord::NodeTag, Peer>& peers() const { return peers_; }
 
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override;
@@ -87,7 +87,7 @@ class PeerRouter final : public env::TransportListener {
   void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override;
 
  private:
-  Peer& PeerOf(ReplicaId node) { return peers_.try_emplace(coord::NodeTagOf(node), Peer{node}).first->second; }
+  Peer& PeerOf(NodeId node) { return peers_.try_emplace(node, Peer{node}).first->second; }
 
   env::Transport& transport_;
   const std::uint64_t silent_after_;

@@ -13,7 +13,7 @@
 
 #include <cstdint>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "host/membership/group_control.h"
 #include "host/membership/reconfiguration.h"
 #include "spaces/replicas/space_context.h"
@@ -62,7 +62,7 @@ class Reconciler {
   } last_row_;
   bool step_in_flight_ = false;
   std::uint64_t backoff_until_ns_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces

@@ -69,7 +69,7 @@ Status Replica::Start(Hooks hooks) {
 host::HostOptions Replica::MakeHostOptions(Done on_damage) {
   host::HostOptions options = context_.options.host;
   options.cluster = ClusterId(spec_.group.value);
-  options.self = {context_.self, spec_.name, {}, {}};
+  options.self = {MemberIdOf(context_.self), spec_.name, {}, {}};
   replica::GroupOptions& group = options.group;
   group.group = spec_.group;
   group.protocol = spec_.protocol;
@@ -86,7 +86,8 @@ host::HostOptions Replica::MakeHostOptions(Done on_damage) {
   };
   if (group.on_forgetful) {
     group.on_forgetful = [this](ReplicaId peer) {
-      strand_->ReturnToMain(std::bind_front(context_.options.host.group.on_forgetful, context_.NodeOf(peer)));
+      strand_->ReturnToMain(
+          std::bind_front(context_.options.host.group.on_forgetful, MemberIdOf(context_.NodeOf(peer))));
     };
   }
   return options;
@@ -118,10 +119,10 @@ bool Replica::IsMajorityReachable() const {
 }
 
 // Wakes the group only if the silent node is its leader or a majority is unreachable.
-void Replica::OnPeerSilent(ReplicaId node) {
+void Replica::OnPeerSilent(NodeId node) {
   replica::Group& group = host_->group();
   const ReplicaId leader = group.leadership().leader.value_or(ReplicaId());
-  if (coord::NodeTagOf(leader) == coord::NodeTagOf(node) || !IsMajorityReachable()) group.Wake();
+  if (coord::IsSameNode(leader, node) || !IsMajorityReachable()) group.Wake();
 }
 
 bool Replica::is_voter() const {
@@ -145,12 +146,12 @@ bool Replica::is_leader() const {
 
 coord::ClusterView Replica::view() const {
   coord::ClusterView view = host_->backend().cluster();
-  view.leader = context_.NodeOf(view.leader);
+  view.leader = MemberIdOf(context_.NodeOf(view.leader));
   view.self_is_learner = false;
   return view;
 }
 
-void Replica::MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done) {
+void Replica::MoveLeader(NodeId to_node, std::uint64_t deadline_ns, Done done) {
   const ReplicaId to = coord::ReplicaOnNode(to_node, host_->group().membership().voters);
   host_->group().TransferLeadership(to, deadline_ns, [done = std::move(done)](replica::Fate fate) {
     if (fate == replica::Fate::kApplied) return done({});

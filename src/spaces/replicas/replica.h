@@ -12,7 +12,7 @@
 #include <memory>
 #include <optional>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/replicas/hash_comparison.h"
 #include "spaces/replicas/reconciler.h"
 #include "spaces/replicas/replica_links.h"
@@ -59,7 +59,7 @@ class Replica {
   bool is_leader() const;
   // Returns the view for clients: the group appears as the cluster, and members are identified by node id.
   coord::ClusterView view() const;
-  void MoveLeader(ReplicaId to_node, std::uint64_t deadline_ns, Done done);
+  void MoveLeader(NodeId to_node, std::uint64_t deadline_ns, Done done);
   // Brings the space's clock up to date, so that the remaining TTL of a lease is accurate. An idle space rarely logs
   // the time. If an entry was applied within the last second, or nothing can expire, `done` runs synchronously.
   void WithFreshClock(Done done);
@@ -71,7 +71,7 @@ class Replica {
   bool IsSteady() const;       // Whether it needs the main thread only for the log and the links.
 
   // ---- Main thread only, while the space is not offloaded.
-  void OnPeerSilent(ReplicaId node);
+  void OnPeerSilent(NodeId node);
   void Withdraw(Withdrawal reason);
   // Moves the strand to `reactor`. While the space is offloaded, `on_applied` is called instead of Hooks::on_applied.
   void Offload(env::Executor& reactor, std::function<void()> on_applied);
@@ -124,7 +124,7 @@ class Replica {
   bool snapshot_saved_ = false;
   Withdrawal withdrawal_ = Withdrawal::kNone;
   Stats reported_stats_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 std::uint64_t RequestCount(host::GroupHost& host);  // The applied index plus the number of read barriers.

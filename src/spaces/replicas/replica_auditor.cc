@@ -89,7 +89,7 @@ void ReplicaAuditor::Tick() {
   if (std::exchange(system_group_audited_, applied) != applied) unverified_.try_emplace(coord::kSystemGroup);
   ForgetRemovedReplicas();
   if (!unverified_.empty()) {
-    for (const ReplicaId node : peers_) SendRequest(node);
+    for (const NodeId node : peers_) SendRequest(node);
   }
   std::erase_if(unverified_, [this](const auto& entry) { return IsVerified(entry.first, entry.second); });
 }
@@ -105,11 +105,11 @@ void ReplicaAuditor::ForgetRemovedReplicas() {
   }
 }
 
-bool ReplicaAuditor::IsVerified(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) const {
+bool ReplicaAuditor::IsVerified(GroupId group, const std::map<NodeId, PeerHashes>& peer_hashes) const {
   const LocalHashes local = HashesOf(group);
   if (local.points.empty() || local.voters.empty() || differing_.contains(group)) return false;
   return std::ranges::all_of(local.voters, [&](ReplicaId voter) {
-    const ReplicaId node = context_.NodeOf(voter);
+    const NodeId node = context_.NodeOf(voter);
     if (!peers_.contains(node)) return true;
     const auto peer = peer_hashes.find(node);
     return peer != peer_hashes.end() && peer->second.points.front().index == local.points.front().index &&
@@ -117,7 +117,7 @@ bool ReplicaAuditor::IsVerified(GroupId group, const std::map<ReplicaId, PeerHas
   });
 }
 
-void ReplicaAuditor::SendRequest(ReplicaId node) {
+void ReplicaAuditor::SendRequest(NodeId node) {
   AuditRequest request{context_.system_group.machine().applied(), {}, {}};
   for (const auto& [group, peer_hashes] : unverified_) {
     (context_.table().Find(group) != nullptr ? request.listed : request.unlisted).push_back(group);
@@ -131,13 +131,13 @@ void ReplicaAuditor::MarkAllUnverified() {
   for (const auto& [group, replica] : replicas_.all()) unverified_.try_emplace(group);
 }
 
-void ReplicaAuditor::OnLinkUp(ReplicaId node) {
+void ReplicaAuditor::OnLinkUp(NodeId node) {
   OnLinkDown(node);
   MarkAllUnverified();
   SendRequest(node);
 }
 
-void ReplicaAuditor::OnLinkDown(ReplicaId node) {
+void ReplicaAuditor::OnLinkDown(NodeId node) {
   peers_.erase(node);
   context_.quarantined_nodes.erase(node);
   for (auto& [group, peer_hashes] : unverified_) {
@@ -157,7 +157,7 @@ void ReplicaAuditor::OnReplicaStopping(Replica& replica) {
 
 // ---- responses
 
-void ReplicaAuditor::OnFrame(ReplicaId node, Bytes body) {
+void ReplicaAuditor::OnFrame(NodeId node, Bytes body) {
   if (peers_.insert(node).second) MarkAllUnverified();
   coord::BodyReader in(body);
   const auto kind = static_cast<AuditFrame>(in.Get8());
@@ -181,7 +181,8 @@ ReplicaAuditor::AuditResponse ReplicaAuditor::BuildResponse(const AuditRequest& 
   for (const std::vector<GroupId>* groups : {&request.listed, &request.unlisted}) {
     for (const GroupId group : *groups) {
       if (group == coord::kSystemGroup) {
-        response.replicas.push_back(audited(group, context_.self, context_.system_group.group().quarantined()));
+        response.replicas.push_back(
+            audited(group, MemberIdOf(context_.self), context_.system_group.group().quarantined()));
       } else if (const Replica* local = replicas_.Find(group)) {
         response.replicas.push_back(
             audited(group, local->spec().self, local->withdrawal() == Replica::Withdrawal::kDiverged));
@@ -200,7 +201,7 @@ ReplicaAuditor::AuditResponse ReplicaAuditor::BuildResponse(const AuditRequest& 
 
 // ---- comparison
 
-void ReplicaAuditor::OnResponse(ReplicaId node, AuditResponse response) {
+void ReplicaAuditor::OnResponse(NodeId node, AuditResponse response) {
   for (const GroupId group : response.deleted) replicas_.Withdraw(group, Replica::Withdrawal::kDeleted);
   for (AuditedReplica& audited : response.replicas) {
     if (audited.group == coord::kSystemGroup) {
@@ -218,7 +219,7 @@ void ReplicaAuditor::OnResponse(ReplicaId node, AuditResponse response) {
   }
 }
 
-void ReplicaAuditor::Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) {
+void ReplicaAuditor::Compare(GroupId group, const std::map<NodeId, PeerHashes>& peer_hashes) {
   const HashComparison comparison = CompareHashes(HashesOf(group), peer_hashes);
   if (group == coord::kSystemGroup) system_group_agreed_ = std::max(system_group_agreed_, comparison.agreed_index);
   if (comparison.differing_nodes.empty()) {

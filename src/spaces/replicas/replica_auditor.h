@@ -48,9 +48,9 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
   struct AuditRequest;
   struct AuditResponse;
 
-  void OnFrame(ReplicaId node, Bytes body) override;
-  void OnLinkUp(ReplicaId node) override;
-  void OnLinkDown(ReplicaId node) override;
+  void OnFrame(NodeId node, Bytes body) override;
+  void OnLinkUp(NodeId node) override;
+  void OnLinkDown(NodeId node) override;
   void OnApplied(Replica& replica) override { unverified_.try_emplace(replica.spec().group); }
   void OnReport(Replica& replica) override { OnApplied(replica); }
   void OnTableChanged() override;
@@ -58,19 +58,19 @@ class ReplicaAuditor final : private ChannelListener, private ReplicaSetObserver
 
   LocalHashes HashesOf(GroupId group) const;
   void ForgetRemovedReplicas();
-  bool IsVerified(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes) const;
+  bool IsVerified(GroupId group, const std::map<NodeId, PeerHashes>& peer_hashes) const;
   void MarkAllUnverified();
-  void SendRequest(ReplicaId node);
+  void SendRequest(NodeId node);
   AuditResponse BuildResponse(const AuditRequest& request) const;
-  void OnResponse(ReplicaId node, AuditResponse response);
-  void Compare(GroupId group, const std::map<ReplicaId, PeerHashes>& peer_hashes);
+  void OnResponse(NodeId node, AuditResponse response);
+  void Compare(GroupId group, const std::map<NodeId, PeerHashes>& peer_hashes);
 
   SpaceContext& context_;
   ReplicaSet& replicas_;
   const std::string build_;
   const OnOutvoted on_outvoted_;
-  std::set<ReplicaId> peers_;                                      // The linked nodes that run an auditor.
-  std::map<GroupId, std::map<ReplicaId, PeerHashes>> unverified_;  // The latest answer of each node.
+  std::set<NodeId> peers_;                                      // The linked nodes that run an auditor.
+  std::map<GroupId, std::map<NodeId, PeerHashes>> unverified_;  // The latest answer of each node.
   std::map<GroupId, HashComparison> differing_;
   LogIndex system_group_agreed_;
   LogIndex system_group_audited_;

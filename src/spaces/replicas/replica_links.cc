@@ -6,7 +6,7 @@
 
 namespace quorate::spaces {
 
-std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body) {
+std::optional<ReplicaFrame> DecodeReplicaFrame(NodeId from_node, NodeId to_node, const Bytes& body) {
   Reader in(body.view());
   const std::uint64_t from = in.GetVarint();
   const std::uint64_t to = in.GetVarint();
@@ -15,9 +15,9 @@ std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to
                       coord::MakeReplicaId(to_node, to), body.SliceOf(in.rest())};
 }
 
-ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(ReplicaId node_or_replica) {
+ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(coord::NodeTag node) {
   for (PeerLink& peer_link : peer_links_) {
-    if (coord::NodeTagOf(peer_link.replica) == coord::NodeTagOf(node_or_replica)) return &peer_link;
+    if (coord::IsSameNode(peer_link.replica, node)) return &peer_link;
   }
   return nullptr;
 }
@@ -36,7 +36,7 @@ void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
 }
 
 void ReplicaLinks::AddPeer(ReplicaId replica) {
-  if (listener_ == nullptr || coord::NodeTagOf(replica) == coord::NodeTagOf(self_)) return;
+  if (listener_ == nullptr || coord::IsSameNode(replica, self_)) return;
   if (PeerLink* peer_link = FindPeer(replica)) {
     if (peer_link->replica >= replica) return;
     Disconnect(*peer_link);
@@ -47,7 +47,7 @@ void ReplicaLinks::AddPeer(ReplicaId replica) {
   RefreshLink(replica);
 }
 
-void ReplicaLinks::RefreshLink(ReplicaId node) {
+void ReplicaLinks::RefreshLink(coord::NodeTag node) {
   PeerLink* peer_link = FindPeer(node);
   const PeerRouter::Peer* peer = router_.Find(node);
   if (peer_link == nullptr || peer == nullptr) return;

@@ -13,7 +13,7 @@
 #include <set>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "env/transport.h"
 #include "spaces/replicas/peer_router.h"
 #include "worker/strand.h"
@@ -26,7 +26,7 @@ struct ReplicaFrame {
   ReplicaId from, to;
   Bytes payload;
 };
-std::optional<ReplicaFrame> DecodeReplicaFrame(ReplicaId from_node, ReplicaId to_node, const Bytes& body);
+std::optional<ReplicaFrame> DecodeReplicaFrame(NodeId from_node, NodeId to_node, const Bytes& body);
 
 class ReplicaLinks final : public env::Transport {
  public:
@@ -36,19 +36,19 @@ class ReplicaLinks final : public env::Transport {
   void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
 
-  void AddPeer(ReplicaId replica);   // Starts to report the link to this replica to the group.
-  void RefreshLink(ReplicaId node);  // Call this when the node's link has changed.
-  void Deliver(ReplicaFrame frame);  // Called on the main thread.
-  void DisconnectAll();              // Permanent.
+  void AddPeer(ReplicaId replica);        // Starts to report the link to this replica to the group.
+  void RefreshLink(coord::NodeTag node);  // Call this when the node's link has changed.
+  void Deliver(ReplicaFrame frame);       // Called on the main thread.
+  void DisconnectAll();                   // Permanent.
   std::set<ReplicaId> LinkedReplicas() const;
 
  private:
   struct PeerLink {
     ReplicaId replica;
-    ReplicaId node = {};
+    NodeId node = {};
     LinkId link = {};  // The link that was last reported to the group.
   };
-  PeerLink* FindPeer(ReplicaId node_or_replica);
+  PeerLink* FindPeer(coord::NodeTag node);
   void Disconnect(PeerLink& peer_link);
   void DeliverOnStrand(ReplicaFrame frame);
 
@@ -57,7 +57,7 @@ class ReplicaLinks final : public env::Transport {
   const ReplicaId self_;
   env::TransportListener* listener_ = nullptr;
   std::vector<PeerLink> peer_links_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces

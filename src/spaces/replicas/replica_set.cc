@@ -245,17 +245,17 @@ void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
 
 // ---- links. All spaces have been reclaimed before a link changes.
 
-void ReplicaSet::OnFrame(ReplicaId node, Bytes body) {
+void ReplicaSet::OnFrame(NodeId node, Bytes body) {
   std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, context_.self, body);
   if (Replica* replica = frame ? Find(frame->group) : nullptr) replica->links().Deliver(*std::move(frame));
 }
 
-void ReplicaSet::OnLinkUp(ReplicaId node) {
+void ReplicaSet::OnLinkUp(NodeId node) {
   needs_sync_ = needs_sync_ || !broken_.empty();
   for (const auto& [group, replica] : running_) replica->links().RefreshLink(node);
 }
 
-void ReplicaSet::OnSilent(ReplicaId node) {
+void ReplicaSet::OnSilent(NodeId node) {
   if (QUORATE_BUG(fleet_sleeps_without_its_leader)) return;
   for (const auto& [group, replica] : running_) replica->OnPeerSilent(node);
 }

@@ -14,7 +14,7 @@
 #include <set>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/replicas/replica.h"
 #include "spaces/replicas/space_context.h"
 
@@ -75,11 +75,11 @@ class ReplicaSet final : private ChannelListener {
   const std::map<GroupId, BrokenReplica>& broken() const { return broken_; }
 
  private:
-  void OnFrame(ReplicaId node, Bytes body) override;
-  void OnLinkUp(ReplicaId node) override;
-  void OnLinkDown(ReplicaId node) override { OnLinkUp(node); }
-  void OnLinkRefused(ReplicaId node) override { OnLinkUp(node); }
-  void OnSilent(ReplicaId node) override;
+  void OnFrame(NodeId node, Bytes body) override;
+  void OnLinkUp(NodeId node) override;
+  void OnLinkDown(NodeId node) override { OnLinkUp(node); }
+  void OnLinkRefused(NodeId node) override { OnLinkUp(node); }
+  void OnSilent(NodeId node) override;
 
   void ReconcileReplicas();
   bool IsPlaced(const ReplicaSpec& spec) const;
@@ -109,7 +109,7 @@ class ReplicaSet final : private ChannelListener {
   std::map<GroupId, std::uint64_t> row_versions_;  // The row version that each running replica last saw.
   bool needs_sync_ = false;
   std::vector<std::shared_ptr<const void>> shutdown_pins_;
-  Lifetime lifetime_;  // Ended by Stop.
+  LifetimeGuard lifetime_;  // Ended by Stop.
 };
 
 }  // namespace quorate::spaces

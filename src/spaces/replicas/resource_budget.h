@@ -13,7 +13,7 @@
 #include <map>
 #include <set>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "spaces/replicas/replica_set.h"
 
 namespace quorate::spaces {
@@ -47,7 +47,7 @@ class ResourceBudget final : private ReplicaSetObserver {
   bool cache_divided_ = false;  // No replica has been active since the cache was last divided.
   std::set<GroupId> active_;    // The replicas whose load is measured. Quiesced replicas drop out.
   std::set<GroupId> flushing_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::spaces

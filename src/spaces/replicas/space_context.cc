@@ -44,10 +44,10 @@ std::shared_ptr<worker::Strand> SpaceContext::StrandOf(GroupId group) {
   return strand;
 }
 
-ReplicaId SpaceContext::NodeOf(ReplicaId replica) const {
-  if (coord::NodeTagOf(replica) == coord::NodeTagOf(self)) return self;
-  const PeerRouter::Peer* peer = router.Find(replica);
-  return peer == nullptr ? ReplicaId() : peer->node;
+NodeId SpaceContext::NodeOf(coord::NodeTag tag) const {
+  if (coord::IsSameNode(tag, self)) return self;
+  const PeerRouter::Peer* peer = router.Find(tag);
+  return peer == nullptr ? NodeId() : peer->node;
 }
 
 void SpaceContext::Put(coord::Space space, Done done) const {

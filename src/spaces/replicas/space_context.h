@@ -48,7 +48,7 @@ SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options);
 
 struct SpaceContext {
   const SpaceManagerOptions options;
-  const ReplicaId self;  // This node's id.
+  const NodeId self;
   const host::NodeServices node;
   store::Store& store;
   env::Random& random;
@@ -56,8 +56,8 @@ struct SpaceContext {
   PeerRouter router;
   std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // StatusCollector::Collect.
   std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
-  std::size_t strands_after_sweep = 0;         // The size of `strands` after expired entries were last removed.
-  std::set<ReplicaId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
+  std::size_t strands_after_sweep = 0;      // The size of `strands` after expired entries were last removed.
+  std::set<NodeId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
   std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // The space's replica and backend share this strand.
 
@@ -70,10 +70,8 @@ struct SpaceContext {
   // until the system group has caught up.
   bool IsTableReplayed() const { return system_group.catch_up_state().caught_up_once(); }
   std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
-  bool IsReachable(ReplicaId node_or_replica) const {
-    return coord::NodeTagOf(node_or_replica) == coord::NodeTagOf(self) || router.IsReachable(node_or_replica);
-  }
-  ReplicaId NodeOf(ReplicaId replica) const;  // 0 if the node is unknown.
+  bool IsReachable(coord::NodeTag node) const { return coord::IsSameNode(node, self) || router.IsReachable(node); }
+  NodeId NodeOf(coord::NodeTag tag) const;  // 0 if the node is unknown.
 
   // These propose a change to the space table under the server's identity. They fail with Reason::kFleetChanged if the
   // row has changed since the caller read it.

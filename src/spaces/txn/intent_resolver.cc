@@ -103,7 +103,7 @@ bool IntentResolver::IsDue(const Intent& intent, const AppliedHistory& history) 
   if (!space_context.IsReachable(attempt.node)) {
     // As in textbook two-phase commit, a classic attempt waits for its coordinator, unless that node was removed.
     return intent.spec.mode != CommitMode::kClassic ||
-           std::ranges::count(space_context.system_group.machine().removed_members(), attempt.node) != 0;
+           std::ranges::count(space_context.system_group.machine().removed_members(), MemberIdOf(attempt.node)) != 0;
   }
   const PeerRouter::Peer* peer = space_context.router.Find(attempt.node);
   const Incarnation incarnation = peer == nullptr ? space_context.node.log.incarnation() : peer->incarnation;

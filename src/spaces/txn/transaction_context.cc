@@ -48,7 +48,7 @@ void TransactionContext::ReleaseUnusedBackends() {
 
 void TransactionContext::Propose(GroupId group, const coord::RequestContext& request_context, coord::Command command,
                                  ReplyCallback done) {
-  auto on_outcome = [done = std::move(done)](Result<coord::CommandOutcome>& outcome) {
+  auto on_outcome = [done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
     if (!outcome.ok()) return done(outcome.status());
     if (!outcome->status.ok()) return done(outcome->status);
     auto* reply = std::get_if<coord::PartReply>(&outcome->body);

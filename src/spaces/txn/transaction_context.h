@@ -12,7 +12,7 @@
 #include <set>
 #include <string>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/time_units.h"
 #include "coord/txn/errors.h"
 #include "coord/txn/messages.h"
@@ -70,7 +70,7 @@ class TransactionContext {
   std::map<GroupId, CachedBackend> backends_;
   std::uint64_t next_release_ns_ = 0;
   std::uint64_t attempts_ = 0;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 // Whether the error says that the space could not be reached, rather than that it rejected the request.

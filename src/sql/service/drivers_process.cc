@@ -16,7 +16,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "dtx/system_util.h"
@@ -86,7 +86,7 @@ class DriversProcess::OutputReader {
   boost::asio::posix::stream_descriptor pipe_;
   std::array<char, 4096> buffer_{};
   std::string pending_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 DriversProcess::DriversProcess(env::AsioExecutor& executor, std::vector<std::string> arguments)

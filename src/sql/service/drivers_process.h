@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "env/posix/asio_executor.h"
 
 namespace quorate::server {
@@ -53,7 +53,7 @@ class DriversProcess {
   std::string problem_;  // Describes the last failed start or exit.
   bool stopped_ = false;
   std::unique_ptr<OutputReader> output_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::server

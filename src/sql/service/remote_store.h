@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "env/executor.h"
 #include "env/posix/tls_context.h"
 #include "net/client/grpc_client.h"
@@ -50,7 +50,7 @@ class RemoteStore {
   std::size_t address_index_ = 0;
   bool may_connect_ = true;                       // False from Connect until the channel reports kClosed.
   std::deque<std::shared_ptr<Request>> waiting_;  // Requests that wait for a connection.
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
   std::unique_ptr<net::GrpcChannel> channel_;  // Destroyed first, because that ends the open requests.
 };
 

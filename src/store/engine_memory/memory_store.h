@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 #include "store/engine_memory/memory_engine.h"
 
 namespace quorate::store {
@@ -34,7 +34,7 @@ class MemoryStore final : public Store {
   MemoryStorages& storages_;
   env::Executor& executor_;
   const MemoryEngineHooks hooks_;
-  Lifetime lifetime_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace quorate::store

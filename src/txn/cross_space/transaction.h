@@ -68,7 +68,7 @@ struct PreparedPart {
   std::string space, id;
   std::uint32_t ledger_attempt = 0;  // Nonzero if the ledger decides the transaction.
   bool classic = false;
-  ReplicaId coordinator;            // A node id.
+  NodeId coordinator;
   std::int64_t since_ms = 0;        // Unix time, by the clock of the space's leader.
   std::vector<std::string> spaces;  // All participants.
   std::vector<Keys> keys;           // At most the first 16.

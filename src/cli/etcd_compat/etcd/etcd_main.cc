@@ -16,7 +16,6 @@
 #include "cli/etcd_compat/etcd/etcd_help.h"
 #include "cli/etcd_compat/etcd/etcd_member.h"
 #include "cli/etcd_compat/etcd/etcd_settings.h"
-#include "frontend/json/writer.h"
 #include "server/node.h"
 
 namespace quorate::cli {
@@ -72,7 +71,7 @@ int RunEtcdMember(const EtcdMember& member) {
 
 int EtcdMain(int argc, char** argv) {
   // Log in etcd's default format until the flags have been read.
-  const Status log_status = SetUpLog({.append_json = frontend::json::AppendString});
+  const Status log_status = SetUpLog({.json = true});
   if (!log_status.ok()) return RejectEtcdFlags(log_status.message());
   const std::vector<std::string> args(argv + 1, argv + argc);
   if (!args.empty() && (args[0] == "gateway" || args[0] == "grpc-proxy")) {

@@ -15,12 +15,12 @@ constexpr std::uint64_t kStuckNs = 15 * kSecond;
 
 void IgnoreStatus(const Status&) {}  // Admin requests may fail. The space table shows what took effect.
 
-std::string NodeName(ReplicaId node_or_replica) {
-  return Numbered("n", coord::NodeTagOf(node_or_replica).value);
+std::string NodeName(coord::NodeTag node) {
+  return Numbered("n", coord::NodeTag(node).value);
 }
 
 Member& NodeOf(Cluster& cluster, ReplicaId replica) {
-  return cluster.member(ReplicaId(coord::NodeTagOf(replica).value));
+  return cluster.member(ReplicaId(coord::NodeTag(replica).value));
 }
 
 bool IsRemoved(Cluster& cluster, ReplicaId replica) {
@@ -133,7 +133,7 @@ void Operator::ChangeSpace(spaces::SpaceAdmin& admin, const coord::Space& space)
     };
     return admin.Update(space.name, resize, IgnoreStatus);
   }
-  if (draw < 85) return admin.Drain(node, true, IgnoreStatus);
+  if (draw < 85) return admin.Drain(NodeIdOf(node), true, IgnoreStatus);
   if (draw < 95) {
     const auto set = [after_ms = random_.Between(500, 5'000)](coord::PlacementPolicy& policy, const spaces::Nodes&) {
       policy.replace_after_ms = after_ms;

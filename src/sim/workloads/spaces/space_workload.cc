@@ -34,7 +34,7 @@ std::ptrdiff_t CountLedSpacesWithFailover(Member* member) {
 std::string ReplicaNames(const std::vector<ReplicaId>& replicas) {
   std::string names;
   for (const ReplicaId replica : replicas) {
-    names += Numbered(" ", coord::NodeTagOf(replica).value) + Numbered(".", coord::GenerationOf(replica));
+    names += Numbered(" ", coord::NodeTag(replica).value) + Numbered(".", coord::GenerationOf(replica));
   }
   return names;
 }

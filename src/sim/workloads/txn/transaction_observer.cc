@@ -39,7 +39,7 @@ void TransactionObserver::OnApplied(GroupId group, ReplicaId replica, const cons
     if (state.stage != intent.state.stage) state = {intent.spec, intent.state.stage, cluster_.scheduler().now()};
   }
   if (outcome.status.ok())
-    ReportSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::NodeTagOf(replica).value)));
+    ReportSteps(coord::DecodeCommand(entry.payload)->body, cluster_.member(ReplicaId(coord::NodeTag(replica).value)));
 }
 
 void TransactionObserver::ReportSteps(const coord::CommandBody& body, Member& observed_at) const {
@@ -49,7 +49,8 @@ void TransactionObserver::ReportSteps(const coord::CommandBody& body, Member& ob
   if (const auto* part = std::get_if<coord::PreparePart>(&body))
     steps.push_back({Decode<AttemptSpec>(part->spec)->attempt, {Action::Type::kPrepare}});
   for (const PartAction& step : steps)
-    on_step(step.action.type, step.attempt.node ? cluster_.member(step.attempt.node) : observed_at, observed_at);
+    on_step(step.action.type, step.attempt.node ? cluster_.member(MemberIdOf(step.attempt.node)) : observed_at,
+            observed_at);
 }
 
 void TransactionObserver::OnReleased(GroupId group, const AttemptState& part, Stage final_stage) {
@@ -72,7 +73,7 @@ void TransactionObserver::OnReleased(GroupId group, const AttemptState& part, St
   const char* protocol = terms.mode == CommitMode::kByLedger  ? "with databases"
                          : terms.mode == CommitMode::kClassic ? "classic"
                                                               : "one round";
-  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), terms.attempt.node, NameOf(group), protocol,
+  recorder->OnHeld(part.since_ns, cluster_.scheduler().now(), MemberIdOf(terms.attempt.node), NameOf(group), protocol,
                    description.str());
 }
 

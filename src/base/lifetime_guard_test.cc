@@ -1,4 +1,4 @@
-#include "base/lifetime.h"
+#include "base/lifetime_guard.h"
 
 #include <gtest/gtest.h>
 
@@ -8,8 +8,8 @@
 namespace quorate {
 namespace {
 
-TEST(LifetimeTest, GuardedCallbackRunsOnlyWhileTheLifetimeExists) {
-  std::optional<Lifetime> lifetime(std::in_place);
+TEST(LifetimeGuardTest, GuardedCallbackRunsOnlyWhileTheLifetimeExists) {
+  std::optional<LifetimeGuard> lifetime(std::in_place);
   int sum = 0;
   const std::function<void(int)> add = lifetime->Guard([&sum](int value) { sum += value; });
   add(1);
@@ -18,9 +18,9 @@ TEST(LifetimeTest, GuardedCallbackRunsOnlyWhileTheLifetimeExists) {
   EXPECT_EQ(sum, 1);
 }
 
-TEST(LifetimeTest, EndExpiresEarlierAndLaterTokens) {
-  Lifetime lifetime;
-  const Lifetime::Token earlier = lifetime.token();
+TEST(LifetimeGuardTest, EndExpiresEarlierAndLaterTokens) {
+  LifetimeGuard lifetime;
+  const LifetimeGuard::Token earlier = lifetime.token();
   EXPECT_FALSE(earlier.expired());
   lifetime.End();
   EXPECT_TRUE(lifetime.ended());

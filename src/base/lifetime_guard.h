@@ -1,5 +1,5 @@
-// Lifetime lets a callback find out whether the object that scheduled it still exists. The object holds a Lifetime as a
-// member, and wraps each callback that captures `this`:
+// LifetimeGuard lets a callback find out whether the object that scheduled it still exists. The object holds a
+// LifetimeGuard as a member, and wraps each callback that captures `this`:
 //
 //   executor_.Post(lifetime_.Guard([this] { Flush(); }));
 //
@@ -7,8 +7,8 @@
 //
 //   Read([this, done, alive = lifetime_.token()] { alive.expired() ? done(Stopping()) : Reply(done); });
 //
-// Tokens and guarded callbacks may be copied and destroyed on any thread. A Lifetime does not keep its object alive, so
-// the check is reliable only on the thread or strand that destroys the object.
+// Tokens and guarded callbacks may be copied and destroyed on any thread. A LifetimeGuard does not keep its object
+// alive, so the check is reliable only on the thread or strand that destroys the object.
 #pragma once
 
 #include <memory>
@@ -17,14 +17,14 @@
 
 namespace quorate {
 
-class Lifetime {
+class LifetimeGuard {
  public:
   class Token {
    public:
     bool expired() const { return alive_.expired(); }
 
    private:
-    friend class Lifetime;
+    friend class LifetimeGuard;
     explicit Token(const std::shared_ptr<const bool>& alive) : alive_(alive) {}
     std::weak_ptr<const bool> alive_;
   };
@@ -40,10 +40,10 @@ class Lifetime {
     mutable Callback callback;  // As in std::function, a const wrapper may call a mutable lambda.
   };
 
-  Lifetime() = default;
+  LifetimeGuard() = default;
   // Callbacks point to the owner, so the owner must not be copied or moved.
-  Lifetime(const Lifetime&) = delete;
-  Lifetime& operator=(const Lifetime&) = delete;
+  LifetimeGuard(const LifetimeGuard&) = delete;
+  LifetimeGuard& operator=(const LifetimeGuard&) = delete;
 
   Token token() const { return Token(alive_); }
   // Returns a callback that calls `callback` only if the lifetime has not ended.
