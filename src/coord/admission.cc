@@ -60,7 +60,7 @@ Status Admission::CheckTurn(const Envelope& envelope, const Plan&) const {
 
 // The log says whose entries it holds; the envelope says whom the proposer meant.
 Status Admission::CheckGroup(const Envelope& envelope, const Plan& plan) const {
-  if (charter_.closed && !QUORATE_BUG(fleet_deleted_space_takes_writes)) {
+  if (charter_.closed && !QUORATE_BUG(spaces_deleted_space_takes_writes)) {
     if (plan.kind().blocked_by_corrupt_alarm || plan.kind().auth_rule != AuthRule::kInternal)
       return errors::SpaceDeleted();
   }

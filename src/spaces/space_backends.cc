@@ -82,7 +82,7 @@ class SpaceBackends::Impl final : public forwarding::FairMux::Receiver, public R
     MessageType type = MessageType::kSubscribe;
     std::uint64_t id = forwarding::kNoId;
     if (!forwarding::WireCodec(message).Get(&type, &id)) return;
-    if (type == MessageType::kEvents && QUORATE_BUG(fleet_events_of_another_space)) {
+    if (type == MessageType::kEvents && QUORATE_BUG(spaces_events_of_another_space)) {
       for (auto& [other_group, space] : spaces) space.OnMessage(space.route().node(), message);
     } else if (spaces.contains(group) || context.replicas.Find(group) != nullptr) {
       Open(group).channel().Deliver(node, message);

@@ -223,7 +223,7 @@ void Node::On(const Quiesce& event) {
 }
 
 void Node::On(const Wake&) {
-  if (QUORATE_BUG(fleet_wakes_without_its_vote)) hard_.vote = {};
+  if (QUORATE_BUG(spaces_wakes_without_its_vote)) hard_.vote = {};
   if (auto* leader = std::get_if<Leader>(&role_)) {
     leader->heartbeat_elapsed = options_.heartbeat_ticks - 1;  // the next tick says that it is there
     leader->quorum_elapsed = 0;

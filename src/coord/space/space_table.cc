@@ -80,7 +80,7 @@ Status SpaceTable::Put(std::string_view row) {
   if (!space) return BadSpaceRow();
   const Space* before = Find(space->group);
   const bool is_next_version = space->version == (before == nullptr ? 1 : before->version + 1);
-  if (!is_next_version && !QUORATE_BUG(fleet_row_of_any_version)) return errors::VersionConflict();
+  if (!is_next_version && !QUORATE_BUG(spaces_row_of_any_version)) return errors::VersionConflict();
   RETURN_IF_ERROR(CheckNameAndPortsUnused(*space));
   if (before == nullptr && spaces_.size() >= kSpacesMax) {
     return Status::ResourceExhausted("quorate: a fleet has at most " + std::to_string(kSpacesMax) + " spaces");
@@ -113,7 +113,7 @@ Status SpaceTable::SetPolicy(std::string_view row) {
 Status SpaceTable::SetDesiredConfig(std::string_view row) {
   std::optional<DesiredConfig> config = DecodeDesiredConfigRow(row);
   if (!config) return BadSpaceRow();
-  if (config->generation <= desired_config_.generation && !QUORATE_BUG(fleet_follows_older_generation)) return {};
+  if (config->generation <= desired_config_.generation && !QUORATE_BUG(spaces_follows_older_generation)) return {};
   config->closed = config->closed || desired_config_.closed;
   WriteRow(std::string(kDesiredConfigRowKey), desired_config_.generation == 0 ? "" : EncodeRow(desired_config_),
            EncodeRow(*config));

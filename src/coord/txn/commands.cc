@@ -17,7 +17,7 @@ PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, 
   if (IsCommitted(final_state.stage)) {
     const bool compares_hold = intent.state.compares_hold;
     const bool success =
-        QUORATE_BUG(across_own_compares_choose) ? compares_hold : final_state.stage == Stage::kCommittedSuccess;
+        QUORATE_BUG(cross_space_own_compares_choose) ? compares_hold : final_state.stage == Stage::kCommittedSuccess;
     result.revision = CommitBranch(intent.spec, success ? intent.success : intent.failure, success, compares_hold, run);
   }
   Intents& intents = run.state.participant->intents();

@@ -36,7 +36,7 @@ bool Intents::Load(std::string_view key, std::string_view row) {
   StoredIntent& stored = intents_[intent->spec.attempt];
   stored = {*std::move(intent), Bytes::Copy(row)};
   Index(stored);
-  if (QUORATE_BUG(across_holds_lost_at_a_start)) lock_index_.Remove(stored.spec.attempt, stored.locks);
+  if (QUORATE_BUG(cross_space_locks_lost_on_restart)) lock_index_.Remove(stored.spec.attempt, stored.locks);
   return true;
 }
 

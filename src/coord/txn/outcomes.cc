@@ -34,7 +34,7 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   if (!row) return;
   bounds_ = Decode<OutcomeBounds>(row->view()).value_or(OutcomeBounds());
   if (bounds_.newest_ms == 0) tables_.Damaged("the table of outcomes");
-  if (!QUORATE_BUG(across_outcomes_lost_at_a_start)) max_cold_key_ = OutcomeKey(bounds_.newest_ms + 1, {});
+  if (!QUORATE_BUG(cross_space_outcomes_lost_on_restart)) max_cold_key_ = OutcomeKey(bounds_.newest_ms + 1, {});
   tables_.Scan(store::Table::kDedup, [this](std::string_view key, std::string_view stored) {
     if (key == kBoundsKey) return;
     bytes_ += key.size() + stored.size();

@@ -63,7 +63,7 @@ void Participant::CheckIsRetry(const CommandBody& body, std::function<void(bool)
 Status Participant::AdmitOrdinaryCommand(const CommandBody& body) {
   reservations_.DropExpired(now_ns());
   const IntentLocks locks = RequiredLocks(state_, body);
-  return locks.empty() || QUORATE_BUG(across_write_passes_hold) ? Status() : Admit(locks);
+  return locks.empty() || QUORATE_BUG(cross_space_write_ignores_intent_lock) ? Status() : Admit(locks);
 }
 
 Status Participant::Admit(const IntentLocks& locks) {
@@ -85,7 +85,7 @@ Status Participant::AdmitPart(const AttemptSpec& spec, const IntentLocks& locks)
   if (idle()) return {};
   if (spec.mode == CommitMode::kSingleSpace) return Admit(locks);
   if (intents_.full()) return errors::TooManyRequests();
-  if (const auto gate = reservations_.ClosedGate(); gate && !QUORATE_BUG(across_gate_lets_through)) {
+  if (const auto gate = reservations_.ClosedGate(); gate && !QUORATE_BUG(cross_space_backup_gate_stays_open)) {
     // A part waits at the gate only in its first space. In a later space it would keep the locks that the backup is
     // waiting for.
     const GroupId first = spec.groups[FirstParticipantIndex(spec, state_.level.now() >= kDefaultLastLevel)];

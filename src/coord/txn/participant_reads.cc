@@ -97,7 +97,7 @@ std::vector<PreparedPartInfo> ListOldestPrepared(const Intents& intents) {
 }  // namespace
 
 std::vector<AttemptId> Participant::BlockersOf(const Identity& identity, const Query& query) const {
-  if (QUORATE_BUG(across_read_passes_hold)) return {};
+  if (QUORATE_BUG(cross_space_read_ignores_intent_lock)) return {};
   return intents_.lock_index().FindConflicts(RequiredLocksForRead(state_, identity, query));
 }
 

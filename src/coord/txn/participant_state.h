@@ -54,8 +54,8 @@ struct Action {
 };
 
 inline bool MayPrepare(Stage stage) {
-  if (QUORATE_BUG(across_late_prepare) && stage == Stage::kAborted) return true;
-  if (QUORATE_BUG(across_asker_wakes_after_abort) && stage == Stage::kForgotten) return true;
+  if (QUORATE_BUG(cross_space_late_prepare) && stage == Stage::kAborted) return true;
+  if (QUORATE_BUG(cross_space_forgotten_attempt_restarts) && stage == Stage::kForgotten) return true;
   return stage == Stage::kUnknown;
 }
 
@@ -65,7 +65,7 @@ inline ParticipantState NextState(ParticipantState state, Action action) {
     if (action.type == Type::kForget) return {Stage::kForgotten};
     return state.stage == Stage::kUnknown ? ParticipantState{Stage::kAborted} : state;
   }
-  if (action.type == Type::kWithdraw && (!state.sealed || QUORATE_BUG(across_sealed_vote_withdrawn)))
+  if (action.type == Type::kWithdraw && (!state.sealed || QUORATE_BUG(cross_space_sealed_vote_withdrawn)))
     return {Stage::kAborted};
   if (action.type == Type::kFinish && (state.deleted_spaces & ~action.deleted_spaces) == 0) {
     return {IsCommitted(action.outcome) ? action.outcome : Stage::kAborted};

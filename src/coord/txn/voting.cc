@@ -86,9 +86,9 @@ Result<Vote> PrepareNewPart(AttemptSpec spec, const PreparePart& part, const Exe
   DryRunResult failure = DryRunWithFencing(*part.request, false, run);
   Vote vote = MakeVote(compares_hold, success, failure, run.keys().revision());
   if (spec.mode == CommitMode::kByLedger && !vote.state.can_run_success) return vote;
-  if (QUORATE_BUG(across_read_lock_dropped))
+  if (QUORATE_BUG(cross_space_read_lock_dropped))
     std::erase_if(locks, [](const IntentLock& lock) { return !lock.exclusive; });
-  if (QUORATE_BUG(across_one_id_at_two_members)) locks.pop_back();
+  if (QUORATE_BUG(cross_space_one_id_at_two_members)) locks.pop_back();
   Intent intent{.state = vote.state,
                 .index = run.index,
                 .since_ms = NsToMs(run.envelope.wall_time_ns),

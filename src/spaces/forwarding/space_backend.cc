@@ -120,7 +120,8 @@ void SpaceBackend::RecordFormerReplicaView() {
 // ---- reads
 
 coord::Backend* SpaceBackend::UpToDateLocalBackend() const {
-  Replica* replica = QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? server_.replica() : route_.local_replica();
+  Replica* replica =
+      QUORATE_BUG(spaces_read_uses_another_replicas_barrier) ? server_.replica() : route_.local_replica();
   return replica != nullptr && replica->host().machine().applied() >= route_.seen_index() ? &replica->host().backend()
                                                                                           : nullptr;
 }

@@ -13,7 +13,7 @@ constexpr std::uint64_t kTimeoutTicks = 10;
 }  // namespace
 
 LogIndex SpaceRoute::seen_index() const {
-  return QUORATE_BUG(fleet_read_behind_another_copys_barrier) ? LogIndex() : seen_index_;
+  return QUORATE_BUG(spaces_read_uses_another_replicas_barrier) ? LogIndex() : seen_index_;
 }
 
 coord::ClusterView SpaceRoute::view() const {

@@ -99,7 +99,7 @@ void SpaceWatches::OnRouteChanged() {
   std::vector<coord::WatchHandle> handles;  // A `created` callback may add or cancel watches.
   for (auto& [handle, watch] : watches_) {
     StopUpstream(watch);
-    if (!watch.creation && QUORATE_BUG(fleet_watch_skips_when_moved)) watch.request.start_revision = 0;
+    if (!watch.creation && QUORATE_BUG(spaces_watch_skips_when_moved)) watch.request.start_revision = 0;
     handles.push_back(handle);
   }
   local_replica_ = route_.local_replica();
@@ -124,7 +124,7 @@ void SpaceWatches::OnMessage(MessageType type, std::uint64_t id, WireCodec& in, 
     }
   }
   const auto found =
-      QUORATE_BUG(fleet_events_of_another_space) ? remote_watches_.lower_bound(id) : remote_watches_.find(id);
+      QUORATE_BUG(spaces_events_of_another_space) ? remote_watches_.lower_bound(id) : remote_watches_.find(id);
   if (found == remote_watches_.end()) return;
   Watch& watch = *found->second;
   if (Status status; type == MessageType::kWatchStarted && in.Get(&status, &revision))

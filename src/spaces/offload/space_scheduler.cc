@@ -86,7 +86,7 @@ void SpaceScheduler::ApplyAssignment(GroupId group, SpaceState& state) {
   }
   // A worker thread that stalls for a whole tick, e.g. on a burst of handshakes, would soon cause elections.
   if (state.tick_in_flight) {
-    QUORATE_PROBE(fleet_recalled_from_a_reactor_that_is_held_up);
+    QUORATE_PROBE(spaces_reclaimed_from_a_stalled_worker);
     return space.strand().Reclaim();
   }
   if (state.offloaded_to != 0) return TickOnWorker(group, state);

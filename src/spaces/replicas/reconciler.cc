@@ -40,13 +40,13 @@ Reconciler::Step Reconciler::NextStep() const {
   if (row != nullptr && row->phase == coord::Space::Phase::kForceDeleting) return Step::kNone;
   const std::uint64_t logged_generation = std::max<std::uint64_t>(desired_config().generation, 1);
   if (row != nullptr && row->generation > logged_generation) return Step::kLogDesiredConfig;
-  if (row != nullptr && row->generation < logged_generation && QUORATE_BUG(fleet_follows_older_generation))
+  if (row != nullptr && row->generation < logged_generation && QUORATE_BUG(spaces_follows_older_generation))
     return Step::kLogDesiredConfig;
   if (desired_config().closed)
     return row != nullptr && row->generation == logged_generation ? Step::kDeleteSpace : Step::kNone;
   if (desired_config().generation == 0) return Step::kNone;
   const bool needs_report = row != nullptr && row->generation == logged_generation && row->moving();
-  if (needs_report && QUORATE_BUG(fleet_reports_before_the_move)) return Step::kReportVoters;
+  if (needs_report && QUORATE_BUG(spaces_reports_before_the_move)) return Step::kReportVoters;
   if (!HasDesiredMembers()) return Step::kChangeMembers;
   return needs_report ? Step::kReportVoters : Step::kNone;
 }
@@ -101,8 +101,7 @@ void Reconciler::ChangeMembers() {
     load_target_ = {desired_config().generation, replica_.host().machine().applied()};
   if (desired_have_quorum && voters != wanted && !NewReplicasHaveLoaded()) return;
   std::set<ReplicaId> ids(wanted.begin(), wanted.end());
-  if (!desired_have_quorum && !QUORATE_BUG(fleet_leaves_before_the_newcomer_votes))
-    ids.insert(voters.begin(), voters.end());
+  if (!desired_have_quorum && !QUORATE_BUG(spaces_removal_before_promotion)) ids.insert(voters.begin(), voters.end());
   std::vector<coord::MemberInfo> table;
   for (const ReplicaId id : ids) {
     replica_.links().AddPeer(id);
@@ -115,7 +114,7 @@ void Reconciler::ChangeMembers() {
 // until all new replicas, and a majority of the desired replicas, have loaded their state. The majority matters if a
 // replica from an earlier change is still loading.
 bool Reconciler::NewReplicasHaveLoaded() {
-  if (load_target_.reached || QUORATE_BUG(fleet_leaves_before_the_newcomer_has_loaded)) return true;
+  if (load_target_.reached || QUORATE_BUG(spaces_removal_before_snapshot_load)) return true;
   const std::vector<ReplicaId>& wanted = desired_config().desired;
   std::vector<ReplicaId> new_replicas = wanted;
   if (const coord::Space* row = space()) {
@@ -158,7 +157,7 @@ void Reconciler::ReportVoters() {
 
 void Reconciler::DeleteSpace() {
   if (replica_.host().machine().participant().is_needed_for_recovery() &&
-      !QUORATE_BUG(across_deleted_space_leaves_early))
+      !QUORATE_BUG(cross_space_deleted_space_leaves_early))
     return;
   backoff_until_ns_ = context_.now_ns() + kSaveRetryNs;
   replica_.SaveFinalSnapshot(TrackStep([this] {

@@ -109,7 +109,7 @@ void Replica::OnRowChanged(const coord::Space& space) {
   for (const auto* replicas : {&space.desired, &space.leaving}) {
     for (const ReplicaId replica : *replicas) links_.AddPeer(replica);
   }
-  if (reconciler_->HasWork() && !QUORATE_BUG(fleet_sleeps_through_a_move)) host_->group().Wake();
+  if (reconciler_->HasWork() && !QUORATE_BUG(spaces_quiesced_leader_misses_a_move)) host_->group().Wake();
 }
 
 bool Replica::IsMajorityReachable() const {

@@ -65,7 +65,7 @@ void ReplicaSet::SyncWithTable() {
       Find(group)->OnRowChanged(*space);
     }
   }
-  if (current.replayed || QUORATE_BUG(fleet_copy_returns_under_its_id)) ReconcileReplicas();
+  if (current.replayed || QUORATE_BUG(spaces_replica_id_reused)) ReconcileReplicas();
   if (current == previous) return;
   for (ReplicaSetObserver* observer : observers_) observer->OnTableChanged();
 }
@@ -74,8 +74,7 @@ bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
   const coord::Space* space = context_.table().Find(spec.group);
   if (space == nullptr || space->phase == coord::Space::Phase::kForceDeleting) return false;
   return coord::ReplicaOnNode(context_.self, space->desired) == spec.self ||
-         (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self &&
-          !QUORATE_BUG(fleet_drops_a_copy_that_still_votes));
+         (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(spaces_voter_dropped_early));
 }
 
 void ReplicaSet::ReconcileReplicas() {
@@ -211,7 +210,7 @@ void ReplicaSet::RemoveFromLog(GroupId group) {
 
 // The group stays busy until its data is gone, because a later replica of the space must start empty.
 void ReplicaSet::DropRows(GroupId group) {
-  if (QUORATE_BUG(fleet_rows_outlive_their_copy)) return ClearBusy(group);
+  if (QUORATE_BUG(spaces_rows_outlive_their_replica)) return ClearBusy(group);
   busy_.insert(group);
   replica::RemoveSnapshots(context_.node.disk, group);
   context_.store.Drop(group, lifetime_.Guard([this, group](const Status& status) {
@@ -256,7 +255,7 @@ void ReplicaSet::OnLinkUp(NodeId node) {
 }
 
 void ReplicaSet::OnSilent(NodeId node) {
-  if (QUORATE_BUG(fleet_sleeps_without_its_leader)) return;
+  if (QUORATE_BUG(spaces_quiesced_without_a_leader)) return;
   for (const auto& [group, replica] : running_) replica->OnPeerSilent(node);
 }
 

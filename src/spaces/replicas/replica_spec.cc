@@ -18,7 +18,7 @@ ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica) {
   spec.voters = space.placed();
   std::erase(spec.voters, replica);
   std::ranges::sort(spec.voters);
-  if (QUORATE_BUG(fleet_newcomer_founds_a_group)) spec.voters = space.desired;
+  if (QUORATE_BUG(spaces_added_replica_bootstraps_a_group)) spec.voters = space.desired;
   return spec;
 }
 

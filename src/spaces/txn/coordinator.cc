@@ -143,7 +143,8 @@ void AfterRound(const std::shared_ptr<ReadState>& state) {
   PendingTransaction& pending = *state->pending;
   if (!state->error.ok()) return pending.Retry(std::exchange(state->error, {}), [state] { ReadRound(state); });
   const bool single_space = pending.terms.mode == CommitMode::kSingleSpace;
-  if (!state->changed || (single_space && state->votes.front().state.sealed) || QUORATE_BUG(across_reader_sees_half))
+  if (!state->changed || (single_space && state->votes.front().state.sealed) ||
+      QUORATE_BUG(cross_space_reader_sees_half))
     return pending.Reply(state->votes);
   if (++state->retries < kReadRetriesMax) return ReadRound(state);
   pending.terms.may_wait = true;

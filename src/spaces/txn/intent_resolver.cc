@@ -74,7 +74,8 @@ void IntentResolver::Tick() {
     history.resize(kLeftoverTicks + 1);
     // Each space caches only a few outcomes, but a node may have thousands of spaces.
     if (history.front() == history.back()) host.machine().participant().outcomes().EvictFlushed();
-    if (!host.backend().IsLeader() || (QUORATE_BUG(across_sleeper_resolves_nothing) && host.backend().asleep()))
+    if (!host.backend().IsLeader() ||
+        (QUORATE_BUG(cross_space_quiesced_leader_does_not_resolve) && host.backend().asleep()))
       continue;
     Sweep(group, host.machine().participant(), history);
     ForgetOutcomes(group, kForgetEveryMs);

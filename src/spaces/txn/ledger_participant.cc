@@ -142,7 +142,7 @@ void FinishWithRecord(TransactionContext& context, Outbox& outbox, const txn::Le
         if (!current.ok()) return done(current.status());
         const txn::Outcome outcome = current->entry.outcome;
         const bool decided = outcome == txn::Outcome::kCommit || outcome == txn::Outcome::kAbort;
-        if (!decided && !QUORATE_BUG(across_open_record_taken_for_aborted)) return done(outcome);
+        if (!decided && !QUORATE_BUG(cross_space_open_record_taken_for_aborted)) return done(outcome);
         const PartAction step{
             {},
             {Action::Type::kFinish, outcome == txn::Outcome::kCommit ? Stage::kCommittedSuccess : Stage::kAborted},

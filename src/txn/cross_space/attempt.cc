@@ -91,7 +91,7 @@ void Attempt::OnPrepareRoundDone() {
   if (tally_.refused != 0) return Finish(Stage::kAborted, maybe_prepared);
   if (tally_.no_reply != 0) {
     const bool safe_to_abort =
-        classic_ || maybe_prepared != participants_ || QUORATE_BUG(across_asker_aborts_by_itself);
+        classic_ || maybe_prepared != participants_ || QUORATE_BUG(cross_space_coordinator_aborts_without_a_vote);
     return safe_to_abort ? Finish(Stage::kAborted, maybe_prepared)
                          : StartRound(Phase::kInquiring, Action::Type::kWithdraw, participants_);
   }
@@ -99,14 +99,15 @@ void Attempt::OnPrepareRoundDone() {
     const int next = (first_participant_ + std::popcount(maybe_prepared)) % std::popcount(participants_);
     return Send({Action::Type::kPrepare}, ParticipantMask{1} << next);
   }
-  if (!classic_ || QUORATE_BUG(across_classic_skips_its_decision)) return Finish(OutcomeFromVotes(), participants_);
+  if (!classic_ || QUORATE_BUG(cross_space_classic_skips_its_decision))
+    return Finish(OutcomeFromVotes(), participants_);
   StartRound(Phase::kDeciding, Action::Type::kFinish, 1, OutcomeFromVotes());
 }
 
 // Every participant that replied is prepared. Votes are sealed only after all participants have replied. Until then,
 // the coordinator can still release the locks in the other spaces while one space has no quorum.
 void Attempt::OnInquiryRoundDone() {
-  if (tally_.no_reply != 0 && QUORATE_BUG(across_resolver_presumes_abort))
+  if (tally_.no_reply != 0 && QUORATE_BUG(cross_space_resolver_presumes_abort))
     return Finish(Stage::kAborted, participants_);
   if (tally_.no_reply != 0) return StartRound(Phase::kDone, Action::Type::kForget, 0);
   if (!tally_.sealed) return StartRound(Phase::kInquiring, Action::Type::kSeal, participants_);
@@ -127,7 +128,7 @@ void Attempt::Finish(Stage outcome, ParticipantMask targets) {
 
 void Attempt::OnFinishRoundDone() {
   const bool finished_everywhere =
-      (tally_.no_reply | tally_.prepared) == 0 || QUORATE_BUG(across_outcome_forgotten_early);
+      (tally_.no_reply | tally_.prepared) == 0 || QUORATE_BUG(cross_space_outcome_forgotten_early);
   StartRound(Phase::kDone, Action::Type::kForget, tally_.aborted | (finished_everywhere ? tally_.committed : 0));
 }
 
