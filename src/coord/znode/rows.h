@@ -9,7 +9,6 @@
 #include <string_view>
 #include <tuple>
 
-#include "base/lifetime_guard.h"
 #include "coord/rows.h"
 #include "coord/znode/commands.h"
 
@@ -29,7 +28,7 @@ inline std::string RowKey(ZnodeRow kind, std::string_view rest = {}) {
 }
 
 struct Znode {
-  LifetimeGuard lifetime = Lifetime::kPersistent;
+  Lifetime lifetime = Lifetime::kPersistent;
   Revision czxid = 0, mzxid = 0;
   std::int64_t ctime = 0, mtime = 0;
   std::int32_t version = 0, aversion = 0;

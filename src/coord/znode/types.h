@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/lifetime_guard.h"
 
 namespace quorate::coord {
 
@@ -98,7 +97,7 @@ struct ZnodeOp {
   bool null_data = false;  // Clients distinguish null data from empty data.
   std::int32_t version = kAnyVersion;
   Acl acl = {};
-  LifetimeGuard lifetime = Lifetime::kPersistent;
+  Lifetime lifetime = Lifetime::kPersistent;
   bool sequential = false;
   std::uint64_t limit = 0;  // The TTL in ms for Lifetime::kTtl, or the most znodes that kDeleteTree may delete.
   // An error that the frontend has found. It becomes the result, unless an earlier operation fails.
@@ -148,7 +147,7 @@ struct ImportedZnode {
   std::string path, data;
   bool null_data = false;
   Acl acl;
-  LifetimeGuard lifetime = Lifetime::kPersistent;
+  Lifetime lifetime = Lifetime::kPersistent;
   std::uint64_t ttl_ms = 0;
   // `cversion` counts the children ever created, as in ZooKeeper's data files. `data_length` and `children` are
   // ignored.

@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/lifetime_guard.h"
 #include "coord/znode/feed.h"
 #include "sim/checkers/model.h"
 
@@ -29,7 +28,7 @@ class ZnodeModel {
     coord::ZnodeStat stat;
     std::set<std::string> children;
     std::uint64_t children_created = 0;
-    coord::LifetimeGuard lifetime = coord::Lifetime::kPersistent;
+    coord::Lifetime lifetime = coord::Lifetime::kPersistent;
     std::uint64_t ttl_ms = 0, written_ms = 0;
   };
   struct Write {

@@ -15,7 +15,6 @@
 #include <string_view>
 #include <utility>
 
-#include "base/lifetime_guard.h"
 #include "frontend/etcd/locks/ticket_call.h"
 
 namespace quorate::frontend::etcd {
@@ -24,7 +23,7 @@ class AcquireCall final : public TicketCall {
  public:
   enum class Lifetime : std::uint8_t { kUntilGranted, kWhileHeld };
   AcquireCall(std::weak_ptr<const LocksService::Context> parts, net::ServerCall& call, std::shared_ptr<CallAuth> auth,
-              LifetimeGuard lifetime)
+              Lifetime lifetime)
       : TicketCall(std::move(parts), call, std::move(auth)), streams_while_held_(lifetime == Lifetime::kWhileHeld) {}
 
  private:
