@@ -22,7 +22,7 @@ class AdvertisedUrls {
 
   // Recomputes this node's entries from its open ports. Returns true if local() changed.
   bool UpdateLocal(const std::vector<SpaceAddress>& open);
-  const std::vector<std::string>& local() { return by_node_[config_.self]; }
+  const std::vector<std::string>& local() { return by_node_[NodeIdOf(config_.self)]; }
   void SetForNode(NodeId node, std::vector<std::string> urls) { by_node_[node] = std::move(urls); }
   // Returns the URLs of the space's own ports on `node`, or the domain URLs if there is no such port.
   std::vector<std::string> UrlsOf(const std::string& space, NodeId node) const;
