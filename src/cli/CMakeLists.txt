@@ -1,6 +1,6 @@
 # The one executable that people run: build/<preset>/quorate. All but main() is a library, for the tests.
 quorate_sources(cli_sources FALSE)
-list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random)\\.cc$")
+list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random|without_sim)\\.cc$")
 # Commands wait for a server, and are compiled quickly; the load generator is compiled to be fast.
 set(load_sources ${cli_sources})
 list(FILTER load_sources INCLUDE REGEX "/cli/bench/[^/]*$")
@@ -14,7 +14,7 @@ target_link_libraries(quorate_load PUBLIC quorate_cli)
 add_library(quorate_cli STATIC ${cli_units})
 target_link_libraries(quorate_cli PRIVATE quorate_load)
 find_library(YAML_STATIC libyaml.a REQUIRED)
-target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_ledger_client quorate_sim PRIVATE ${YAML_STATIC})
+target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_ledger_client PRIVATE ${YAML_STATIC})
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices ${notices} VERBATIM
                    DEPENDS ${PROJECT_SOURCE_DIR}/tools/make-notices ${PROJECT_SOURCE_DIR}/packaging/linked.txt ${PROJECT_SOURCE_DIR}/LICENSE)
@@ -23,18 +23,24 @@ quorate_tests(cli)
 
 add_executable(quorate main.cc)
 target_link_libraries(quorate PRIVATE quorate_cli)
+if(QUORATE_WITH_SIM)
+  target_link_libraries(quorate PRIVATE quorate_sim)
+else()
+  target_sources(quorate PRIVATE without_sim.cc)
+endif()
 # docs/dev/design/004-cost-of-a-request.md. Sanitizers bring an allocator of their own.
 if(CMAKE_BUILD_TYPE STREQUAL Release)
   find_library(JEMALLOC_LIBRARY NAMES libjemalloc_pic.a REQUIRED)
   target_link_libraries(quorate PRIVATE ${JEMALLOC_LIBRARY})
   # Of an inline function the linker takes the first copy, which must not be a command's: all else comes before them.
   foreach(library base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn node backup monitor sql server client
-                  client_library load sim)
+                  client_library load)
     get_target_property(type quorate_${library} TYPE)
     if(type STREQUAL STATIC_LIBRARY)
       target_sources(quorate PRIVATE $<TARGET_OBJECTS:quorate_${library}>)
     endif()
   endforeach()
+  target_sources(quorate PRIVATE $<$<BOOL:${QUORATE_WITH_SIM}>:$<TARGET_OBJECTS:quorate_sim>>)
   # One file for most Linux systems. libgcc_s stays shared: the static one wants a newer glibc than all the rest.
   target_sources(quorate PRIVATE arc4random.cc)
   set(linked ${CMAKE_CURRENT_BINARY_DIR}/linked.d)
