@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Quorate's Consul port beside Consul 1.8.7, under the same clients; prints a table for each size of cluster.
+"""Compares Quorate's Consul port with Consul 1.8.7 under the same clients, and prints a table for each cluster size.
 
     bench/consul.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S]
 
-Needs `tools/install-packages consul`. Both sync their logs, rounds alternate, the median counts. wrk asks the leader; CPU is that of all members
-together. The rows about blocked queries and checks have a new server each, and are measured once.
+Needs `tools/install-packages consul`. Both servers sync their logs. Rounds alternate between them, and the table shows medians. wrk sends its
+requests to the leader. CPU time is summed over all members. The rows `blocked` and `checks` are measured once, each on a new single server.
 """
 import argparse
 import concurrent.futures
@@ -31,7 +31,7 @@ import locks  # noqa: E402
 CONSUL = servers.ROOT / "build/consul/usr/bin/consul"
 CONNECTIONS, KEYS, VALUE = 64, 1000, 100 * "x"
 MANY, CHECKS_OF_SERVICE, RENEW_SECONDS, RENEWERS = 10_000, 100, 10, 20
-# A request in Lua, of its number n. Each PUT changes its key, and each cas succeeds.
+# Each load has a title and a Lua expression that builds request number n. Each PUT changes its key, and each cas succeeds.
 LOADS = {"put": ("PUT", f'"PUT /v1/kv/key/" .. n % {KEYS} .. "?flags=" .. n .. with_value'),
          "get": ("GET", f'"GET /v1/kv/key/" .. n % {KEYS} .. without'),
          "cas": ("PUT with `cas=0` of new keys", '"PUT /v1/kv/" .. round .. "/" .. n .. "?cas=0" .. with_value')}
@@ -58,7 +58,7 @@ def connect(address: str) -> contextlib.closing[http.client.HTTPConnection]:
 
 
 class Datacenter(servers.Cluster):  # type: ignore[misc]
-    """`clients` are the ports of the HTTP API."""
+    """A cluster whose `clients` are the addresses of Consul's HTTP API."""
 
     def healthy(self, client: str) -> bool:
         with contextlib.suppress(OSError), connect(client) as connection:
@@ -167,10 +167,10 @@ def table(nodes: int, directory: pathlib.Path, rows: list[str], options: argpars
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--rows", default=",".join([*LOADS, *ONCE]), help="of %(default)s")
+    parser.add_argument("--rows", default=",".join([*LOADS, *ONCE]), help="select rows, separated by commas (default: %(default)s)")
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=1, help="of each round")
+    parser.add_argument("--seconds", type=int, default=1, help="set the duration of each round")
     options = parser.parse_args()
     if unknown := set(options.rows.split(",")) - {*LOADS, *ONCE}:
         parser.error(f"no such row: {', '.join(unknown)}")

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""How Quorate and etcd grow with the number of cores; writes that section of docs/reference/performance.md and its plot.
+"""Measures how Quorate and etcd scale with the number of cores, and writes that section of docs/reference/performance.md and its plot.
 
     bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
-PARTs: growth eight watchers three alone; none = all, in about eight minutes. A core is a slice here (bench/slices.py); the load generator is
-outside the limits. Compared with the newest etcd that tools/run-bench knows. Exit status: 0 good or skipped, 1 a wrong answer.
+The parts are growth, eight, watchers, three and alone. By default all run, in about eight minutes. Cores are emulated by CPU slices
+(bench/slices.py), which do not limit the load generator. The comparison uses the newest etcd that tools/run-bench knows. The exit status is 0 if
+the benchmark passed or was skipped, and 1 if a server gave a wrong response.
 """
 import argparse
 import contextlib
@@ -23,7 +24,7 @@ sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
 import slices  # noqa: E402
 
-REACTORS = {1: 0, 2: 0, 4: 3, 8: 6}  # what a server chooses on so many cores
+REACTORS = {1: 0, 2: 0, 4: 3, 8: 6}  # Maps a number of cores to the server's default number of worker threads.
 PLOT = servers.ROOT / "docs/reference/cores.svg"
 Table = list[list[str]]
 
@@ -45,7 +46,7 @@ class Bench:
         return ["--cert-file", certificate, "--key-file", key]
 
     def command(self, cores: int, reactors: int | None) -> Callable[[Any, int], list[str]]:
-        """etcd's if `reactors` is None. The address that would be the admin port speaks TLS to clients."""
+        """Returns a command builder for Quorate, or for etcd if `reactors` is None. The admin address is reused as a TLS client port."""
         def of(cluster: Any, i: int) -> list[str]:
             if reactors is None:
                 words, listen = ["env", f"GOMAXPROCS={cores}", *servers.etcd_command(self.etcd)(cluster, i)], "--listen-client-urls"
@@ -58,7 +59,7 @@ class Bench:
 
     @contextlib.contextmanager
     def started(self, cores: int, nodes: int = 1, percent: int = 12, other: int | None = None) -> Iterator[list[Any]]:
-        """Quorate, and etcd or a Quorate with `other` reactors."""
+        """Starts two CPU-limited clusters. The first is Quorate. The second is etcd, or Quorate with `other` worker threads if that is set."""
         with contextlib.ExitStack() as stack:
             clusters = []
             for reactors in (REACTORS[cores], other):
@@ -159,9 +160,9 @@ PARTS = {part.__name__: part for part in (growth, eight, watchers, three, alone)
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(PARTS))
-    parser.add_argument("--seconds", type=float, default=1, help="of each round")
+    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/ alone")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/")
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(PARTS):
         parser.error(f"no part {unknown.pop()}: {' '.join(PARTS)}")

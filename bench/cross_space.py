@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""What transactions across spaces cost, beside a put and beside classic two-phase commit; writes their tables of docs/guide/transactions.md.
+"""Compares cross-space transactions with a put and with classic two-phase commit, and writes the tables in docs/guide/transactions.md.
 
     bench/cross_space.py [--seconds S] [--rounds N] [--no-write]
 
-Three nodes, eight spaces with a replica on each. Rounds alternate, the median of each load counts. The put goes to the first of the spaces.
-A lone client speaks to the node that leads that one; the other leaders are spread, and so are 64 clients.
+The cluster has three nodes and eight spaces, whose leaders are spread over the nodes. Every space has a replica on each node. Each round runs all
+loads, and the tables show medians. Puts go to the first space. A single client connects to that space's leader; 64 clients use all nodes.
 """
 import argparse
 import datetime
@@ -23,7 +23,7 @@ from harness.bench import servers  # noqa: E402
 
 SPACES = [f"s{i}" for i in range(8)]
 COUNTS, MANY, WARMUP_SECONDS = (1, 2, 4, 8), 64, 0.15
-CONTENDED_WARMUP_SECONDS = 1.5  # all begin at once, and their pauses have to grow
+CONTENDED_WARMUP_SECONDS = 1.5  # All clients start at once, so their backoff needs time to grow.
 KINDS = {"one round": "", "classic": "--commit classic", "reading": "--read-only"}
 
 
@@ -84,9 +84,9 @@ def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=1, help="of each round")
+    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/guide/transactions.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/guide/transactions.md")
     arguments = parser.parse_args()
     with (tempfile.TemporaryDirectory(prefix="bench-across-", dir=servers.ROOT / "build") as folder,
           servers.Cluster("Quorate", 3, pathlib.Path(folder) / "quorate", servers.quorate_command) as cluster):

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Quorate's DNS beside Consul 1.8.7's, one server each, asked by dnsperf over UDP; prints a table.
+"""Compares the DNS ports of Quorate and Consul 1.8.7, using one server each and dnsperf over UDP, and prints a table.
 
     bench/dns.py [--rounds N] [--seconds S]
 
-Needs `tools/install-packages consul dns`. The questions have EDNS, so that both give all instances. Rounds alternate, the median counts.
+Needs `tools/install-packages consul dns`. Queries use EDNS, so that both servers return all instances. Rounds alternate between the servers, and
+the table shows medians.
 """
 import argparse
 import datetime
@@ -21,7 +22,7 @@ import consul  # noqa: E402
 import locks  # noqa: E402
 
 CLIENTS, SERVICES, INSTANCES, NODES, AT_ONCE = 64, 1000, 10, 500, 64
-DNS_HOST = "127.0.0.3"  # with the port's number of the HTTP API
+DNS_HOST = "127.0.0.3"  # DNS uses the HTTP API's port number on this address.
 
 
 def port(cluster: consul.Datacenter) -> str:
@@ -37,7 +38,7 @@ def consul_command(cluster: consul.Datacenter, i: int) -> list[str]:
 
 
 def fill(cluster: consul.Datacenter) -> None:
-    """Each instance has a check, and a node that no other of its service has."""
+    """Registers the services. Each instance has a check, and the instances of one service are on different nodes."""
     steps: list[object] = [{"Node": {"Verb": "set", "Node": {"Node": f"h{n}", "Address": f"10.0.{n // 256}.{n % 256}"}}} for n in range(NODES)]
     for n in range(SERVICES * INSTANCES):
         node, name = f"h{n % NODES}", f"s{n // INSTANCES}"
@@ -65,7 +66,7 @@ def dnsperf(cluster: consul.Datacenter, kind: str, seconds: int) -> locks.Figure
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=1, help="of each round")
+    parser.add_argument("--seconds", type=int, default=1, help="set the duration of each round")
     options = parser.parse_args()
     if not consul.CONSUL.exists():
         parser.error(f"{consul.CONSUL} is not there: tools/install-packages consul")

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Quorate's locks beside etcd's v3lock and ZooKeeper's recipe; writes their tables of docs/reference/performance.md.
+"""Compares Quorate's locks with etcd's v3lock and ZooKeeper's lock recipe, and writes the tables in docs/reference/performance.md.
 
     bench/locks.py [--seconds S] [--rounds N] [--nodes 1,3] [--no-write]
 
-Needs `tools/install-packages peers zookeeper`; the etcd is that of QUORATE_PEERS, or else Debian's. All servers run side by side, rounds
-alternate, the median of each counts. A lone client speaks to the leader, more are spread over the members.
+Needs `tools/install-packages peers zookeeper`. It uses the etcd in QUORATE_PEERS, or else Debian's. All servers run at the same time. Rounds
+alternate between them, and the tables show medians. A single client connects to the leader; several clients are spread over the members.
 """
 import argparse
 import datetime
@@ -82,7 +82,7 @@ def bench(cluster: typing.Any, seconds: float, words: str) -> Figure:
 
 
 def recipe(program: pathlib.Path, cluster: ZooKeeper, seconds: float, *words: object) -> Figure:
-    """A round in which a connection fails does not count against ZooKeeper: it is made again."""
+    """Runs one round of a ZooKeeper client program. A failed round, such as one that loses a connection, is tried up to three times."""
     for _ in range(3):
         command = [*map(str, (program, *words, WARMUP_SECONDS, seconds)), *leader_first(cluster)]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as load:
@@ -131,10 +131,10 @@ def cell(figure: Figure) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=1, help="of each round")
+    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
-    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/reference/performance.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/reference/performance.md")
     arguments = parser.parse_args()
     if not JAR.exists():
         print(f"locks.py: {JAR} is not there: tools/install-packages zookeeper", file=sys.stderr)

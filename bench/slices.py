@@ -1,5 +1,8 @@
-"""Many slow cores on a machine with few: every thread of a process is held to the same slice of a core, and all together to so many
-slices. For bench/cores.py. Needs root and the cpu controller of cgroup v1 or v2."""
+"""Emulates many slow cores on a machine that has few, for bench/cores.py and bench/spaces.py.
+
+Each thread of a process is limited to one slice, a fixed percentage of a core. The whole process is limited to a given number of slices.
+Needs root and the cpu controller of cgroup v1 or v2.
+"""
 import contextlib
 import os
 import pathlib

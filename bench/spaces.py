@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""What spaces cost, idle and busy; writes that section of docs/reference/performance.md.
+"""Measures the cost of idle and busy spaces, and writes that section of docs/reference/performance.md.
 
     bench/spaces.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
-PARTs: idle busy etcds; none = all, in about three minutes.
+The parts are idle, busy and etcds. By default all run, in about three minutes.
 """
 import argparse
 import base64
@@ -28,7 +28,7 @@ from harness.bench import servers  # noqa: E402
 import slices  # noqa: E402
 
 PUT = {"key": base64.b64encode(b"key").decode(), "value": base64.b64encode(b"value").decode()}
-Rows = Iterator[tuple[str, str, str, bool]]  # what, measured, target, met
+Rows = Iterator[tuple[str, str, str, bool]]  # (description, measurement, target, whether the target is met)
 
 
 @contextlib.contextmanager
@@ -60,7 +60,7 @@ def create(cluster: Any, count: int) -> list[str]:
 
 
 def percent_of_a_core(processes: list[Any], seconds: int = 5) -> float:
-    """The median of three: what a wake-up costs wavers with all else that the machine does."""
+    """Returns the median of three CPU measurements, because the cost of a wake-up varies with the machine's other load."""
     def used_ns() -> int:
         return sum(int(file.read_text().split()[0]) for one in processes for file in pathlib.Path(f"/proc/{one.pid}/task").glob("*/schedstat"))
 
@@ -72,7 +72,7 @@ def percent_of_a_core(processes: list[Any], seconds: int = 5) -> float:
 
 
 def seconds_until_all_write(cluster: Any, names: list[str]) -> float:
-    """After the last node was killed. Each space has a connection, and asks again when it is refused."""
+    """Kills the last node, and returns the time until every space has accepted a put. Each space has a connection and retries failed puts."""
     host, port = cluster.clients[0].split(":")
     body = json.dumps(PUT)
     with selectors.DefaultSelector() as waiting:
@@ -94,7 +94,7 @@ def seconds_until_all_write(cluster: Any, names: list[str]) -> float:
 
 
 def idle(_: argparse.Namespace) -> Rows:
-    settling = 15  # seconds until what served the first requests is given back
+    settling = 15  # Seconds until the resources that served the first requests are released.
     with started(3) as cluster:
         bare, before_mib = percent_of_a_core(cluster.processes), cluster.resident_mib()
         began = time.monotonic()
@@ -134,7 +134,7 @@ def busy(arguments: argparse.Namespace) -> Rows:
 
 
 def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float, float, float]:
-    """Of memory and disk in MiB, and the seconds from a start until each has answered a read."""
+    """Fills the spaces. Returns the memory and disk use in MiB, and the seconds from a restart until every space has served a read."""
     for cluster, space in spaces:
         load(cluster, f"fill --keys 10000 --value-bytes 256 --conns 4 --space {space}")
     time.sleep(5)
@@ -166,9 +166,9 @@ def main() -> None:
     parts = {part.__name__: part for part in (idle, busy, etcds)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
-    parser.add_argument("--seconds", type=float, default=2, help="of each round")
+    parser.add_argument("--seconds", type=float, default=2, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=7)
-    parser.add_argument("--no-write", action="store_true", help="print the tables, leave docs/ alone")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/")
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(parts):
         parser.error(f"no part {unknown.pop()}: {' '.join(parts)}")

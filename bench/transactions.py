@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Transfers between a PostgreSQL and a MariaDB with Quorate deciding, beside the same two phases without a coordinator; writes their table of
-docs/reference/performance.md. Needs what `make test` needs.
+"""Compares two-phase commit over PostgreSQL and MariaDB with and without Quorate, and writes the table in docs/reference/performance.md.
 
     bench/transactions.py [--seconds S] [--rounds N] [--clients 1,32] [--no-write]
 
-One store and both databases side by side on one disk, rounds alternate, the median of each counts. Exit status: 0 good, 2 could not run.
+Needs the same packages as `make test`. One Quorate node and both databases share a disk. Each round runs all modes, and the table shows medians.
+The exit status is 0 on success, and 2 if the benchmark could not run.
 """
 import argparse
 import datetime
@@ -27,7 +27,7 @@ PROGRAM = pathlib.Path(os.environ.get("QUORATE_TRANSACTIONS_BENCH", servers.QUOR
 
 def measure(store: typing.Any, orders: databases.Postgres, stock: databases.MariaDb, clients: int,
             arguments: argparse.Namespace) -> dict[str, list[float]]:
-    """{kind: (operations a second, median ms)}"""
+    """Returns {mode: [operations per second, median latency in ms]}. Each figure is the median over the rounds."""
     for one in (orders, stock):
         one.query("DELETE FROM account; INSERT INTO account VALUES " + ", ".join(f"({i}, 100000000)" for i in range(1, clients + 1)))
     done = subprocess.run([PROGRAM, store.clients[0], f"host=127.0.0.1 port={orders.port} user=shop dbname=shop", str(stock.port), str(clients),
@@ -53,16 +53,16 @@ def rows(store: typing.Any, orders: databases.Postgres, stock: databases.MariaDb
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=3, help="of each round")
+    parser.add_argument("--seconds", type=float, default=3, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--clients", type=lambda text: [int(part) for part in text.split(",")], default=[1, 32])
-    parser.add_argument("--no-write", action="store_true", help="print the table, leave docs/reference/performance.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/reference/performance.md")
     arguments = parser.parse_args()
     if databases.missing() or not os.access(PROGRAM, os.X_OK):
         print(f"transactions.py: {databases.missing() or PROGRAM} is not there: ninja -C build/release transactions_bench", file=sys.stderr)
         return 2
     directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-bench-"))
-    directory.chmod(0o755)  # PostgreSQL runs as a user of its own
+    directory.chmod(0o755)  # PostgreSQL may run as another user.
     started: list[databases.Database] = []
     try:
         probe = servers.sync_microseconds(directory)

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Quorate's ZooKeeper port beside Debian's ZooKeeper, under the same clients; prints a table for each size of ensemble.
+"""Compares Quorate's ZooKeeper port with Debian's ZooKeeper under the same clients, and prints a table for each ensemble size.
 
     bench/zookeeper.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S] [--warmup S]
 
-Needs `tools/install-packages zookeeper`. Each row has new servers. Both sync their logs, rounds alternate, the median counts; the rows about memory
-and sessions are measured once. Clients are spread over the members; CPU and memory are those of all members together.
+Needs `tools/install-packages zookeeper`. Each row starts new servers, which sync their logs. Rounds alternate between the servers, and the table
+shows medians. The memory and session rows are measured once. Clients are spread over the members. CPU time and memory are summed over all members.
 """
 import argparse
 import contextlib
@@ -33,7 +33,7 @@ Lines = typing.Iterator[str]
 
 
 class Quorate(Ensemble):
-    """`clients` are its ZooKeeper ports."""
+    """A Quorate cluster whose `clients` are the addresses of its ZooKeeper ports."""
 
     def __init__(self, nodes: int, directory: pathlib.Path) -> None:
         servers.Cluster.__init__(self, "Quorate", nodes, directory, servers.quorate_command)
@@ -105,13 +105,13 @@ def lock_recipe(bench: Bench) -> Lines:
 
 
 def filled_mib(ensemble: Ensemble, znodes: int) -> float:
-    """Resident after they are written, a thousand to a parent, and each member has served one in a hundred."""
+    """Creates the znodes, 1,000 per parent, and reads every hundredth one from each member. Returns the resident memory in MiB."""
     def path(n: int) -> str:
         return f"/{n // 1000}/{n:010}"
 
     with zk.Connection(ensemble.clients[0], timeout=STALL_SECONDS) as client:
         client.all_ok(zk.create(f"/{n}") for n in range(znodes // 1000))
-        for first in range(0, znodes, 500):  # not in multis: ZooKeeper keeps its last 500 transactions in the heap
+        for first in range(0, znodes, 500):  # Avoids multi, because ZooKeeper keeps its last 500 transactions in the heap.
             client.all_ok(zk.create(path(n), os.urandom(100)) for n in range(first, first + 500))
     for address in ensemble.clients:
         with zk.Connection(address, timeout=STALL_SECONDS) as client:
@@ -132,7 +132,7 @@ def memory(znodes: int, bench: Bench) -> Lines:
 
 
 def idle_and_expiring(ensemble: Ensemble) -> tuple[float, float]:
-    """KiB for a session with its connection; seconds from the last one's time-out until all their ephemerals are gone."""
+    """Returns the KiB per idle session and its connection, and the seconds from the last session's timeout until all ephemerals are gone."""
     def all_call(request: typing.Any) -> None:
         for client in clients:
             client.send(request)
@@ -168,7 +168,7 @@ def sessions(bench: Bench) -> Lines:
 
 
 def gap_ms(ensemble: Ensemble) -> float:
-    """Until a client of a follower has its next write answered. Unlike real clients it comes back without a pause."""
+    """Kills the leader, and returns the ms until a follower's client completes a write. Unlike real clients, it reconnects every 2 ms."""
     leader = ensemble.leader()
     followers = itertools.cycle(locks.leader_first(ensemble)[1:])
     client = zk.Connection(next(followers))
@@ -208,11 +208,11 @@ ROWS: dict[str, typing.Callable[[Bench], Lines]] = {
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--rows", default=",".join(ROWS), help="of " + ", ".join(ROWS))
+    parser.add_argument("--rows", default=",".join(ROWS), help="select rows, separated by commas: " + ", ".join(ROWS))
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=1, help="of each round")
-    parser.add_argument("--warmup", type=float, default=locks.JIT_SECONDS, help="seconds of a row's load for each JVM, before the rounds")
+    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
+    parser.add_argument("--warmup", type=float, default=locks.JIT_SECONDS, help="warm up each JVM with the row's load for this many seconds")
     options = parser.parse_args()
     if unknown := set(options.rows.split(",")) - set(ROWS):
         parser.error(f"no such row: {', '.join(unknown)}")

@@ -12,7 +12,7 @@ metadata:
   name: quorate-backups
   namespace: quorate
 spec:
-  # With several zones, name a storageClassName that all of them reach: a restore mounts this beside pod 0's volume.
+  # With several zones, set a storageClassName that every zone can mount. A restore mounts this volume together with pod 0's volume.
   accessModes: [ReadWriteOnce]
   resources:
-    requests: {storage: 60Gi}  # 24 backups of a full quota, and the one that is arriving
+    requests: {storage: 60Gi}  # holds 24 backups of a keyspace at its quota, plus the backup in progress

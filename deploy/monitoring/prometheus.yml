@@ -1,4 +1,5 @@
-# For the three members of `quorate local`. Elsewhere: one job for each cluster, with "quorate" in its name, and each member's admin port.
+# Scrapes the three members of `quorate local`. For other clusters, define one job per cluster, with "quorate" in its name and the members'
+# admin ports as its targets.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -30,7 +30,7 @@ spec:
               command: [quorate, snapshot, save, --to, /backups, --keep, "24"]
               env:
                 - {name: QUORATE_ENDPOINTS, value: "quorate:2379"}
-                - name: QUORATE_USER  # NAME:PASSWORD, once auth is on
+                - name: QUORATE_USER  # NAME:PASSWORD, needed if authentication is enabled
                   valueFrom:
                     secretKeyRef: {name: quorate-backup, key: user, optional: true}
               resources:

@@ -12,10 +12,10 @@ replicas:
     count: 3
 images:
   - name: quorate
-    newName: quorate  # where you have pushed it
+    newName: quorate  # the repository that you pushed the image to
     newTag: 0.6.1
 configMapGenerator:
-  - name: quorate-settings  # variables of docs/reference/configure.md; a change restarts the pods in turn
+  - name: quorate-settings  # see docs/reference/configure.md; a change causes a rolling restart
     literals:
       - QUORATE_PROTOCOL=raft
       - QUORATE_MEMORY=512MiB

@@ -5,7 +5,7 @@ metadata:
   labels: {app.kubernetes.io/name: quorate}
 spec:
   serviceName: quorate-peers
-  podManagementPolicy: Parallel  # in order, pod 0 would wait for a majority that waits for pod 0
+  podManagementPolicy: Parallel  # with OrderedReady, pod 0 would wait for a majority, and the other pods for pod 0
   minReadySeconds: 5
   selector:
     matchLabels: {app.kubernetes.io/name: quorate}
@@ -14,8 +14,8 @@ spec:
       labels: {app.kubernetes.io/name: quorate}
     spec:
       serviceAccountName: quorate
-      enableServiceLinks: false  # their variables would begin with QUORATE_ too
-      terminationGracePeriodSeconds: 300  # for a member that leaves while another is away
+      enableServiceLinks: false  # service link variables would also start with QUORATE_
+      terminationGracePeriodSeconds: 300  # a member that leaves the cluster may have to wait while another member is down
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -70,7 +70,7 @@ spec:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 3
             timeoutSeconds: 3
-          resources:  # no CPU limit: a leader that is throttled looks dead
+          resources:  # no CPU limit, because a throttled leader appears to have failed
             requests: {cpu: 250m, memory: 1Gi}
             limits: {memory: 1536Mi}
           securityContext:

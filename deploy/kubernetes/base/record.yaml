@@ -1,8 +1,8 @@
-# The pods write here that the cluster was founded, and which member each of them is. Applying this again leaves that alone.
+# The pods record in this ConfigMap that the cluster was bootstrapped, and which member each pod is. Applying this file again keeps that data.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: quorate-cluster  # the StatefulSet's name and "-cluster"
+  name: quorate-cluster  # must be the StatefulSet's name followed by "-cluster"
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -1,4 +1,4 @@
-# Never runs on a schedule: it is a template for `kubectl create job --from`, and refuses to run while the StatefulSet has pods.
+# This CronJob is only a template for `kubectl create job --from`, and is never scheduled. The job refuses to run while the StatefulSet has pods.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -1,4 +1,4 @@
-# For clients: the members that are ready.
+# Routes clients to the members that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,7 @@ spec:
   ports:
     - {name: client, port: 2379, targetPort: client}
 ---
-# A name for each pod.
+# Gives each pod a DNS name.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# A CA for this cluster alone: any certificate that it signs is accepted.
+# Use this CA only for this cluster, because the members accept any certificate that it signs.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -45,7 +45,7 @@ spec:
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   issuerRef: {name: quorate}
 ---
-# For backups and `kubectl exec`. Give each application one like it: the common name is its user.
+# The client certificate for backups and `kubectl exec`. Issue a similar one for each application. The common name is the user name.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -16,7 +16,7 @@ spec:
             - {name: QUORATE_PEER_KEY_FILE, value: /tls/member/tls.key}
             - {name: QUORATE_PEER_TRUSTED_CA_FILE, value: /tls/member/ca.crt}
             - {name: QUORATE_PEER_CERT_ALLOWED_CN, value: quorate-member}  # a client's certificate is not accepted as a peer's
-            # For commands in the pod.
+            # Client credentials for commands that run in the pod.
             - {name: QUORATE_CERT, value: /tls/root/tls.crt}
             - {name: QUORATE_KEY, value: /tls/root/tls.key}
             - {name: QUORATE_CACERT, value: /tls/root/ca.crt}

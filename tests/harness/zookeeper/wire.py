@@ -300,7 +300,7 @@ class Connection(Socket):
         return [reply.value for reply in replies]
 
     def current(self, request):
-        """The reply to `request` after a sync."""
+        """Sends a sync, and then returns the reply to `request`."""
         return self.pipeline([sync(), request])[1]
 
     def event(self):
@@ -319,7 +319,7 @@ class Connection(Socket):
 
 
 def word(address, letters):
-    """The answer to a four-letter word."""
+    """Sends a four-letter word, and returns the response."""
     with Socket(address) as connection:
         connection.write(letters.encode())
         return connection.input.read().decode()
