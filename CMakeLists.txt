@@ -1,12 +1,12 @@
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.6.1 LANGUAGES CXX)  # what the number promises: docs/guide/install.md
+project(quorate VERSION 0.6.1 LANGUAGES CXX)  # docs/guide/install.md explains the version numbers.
 
 option(QUORATE_CLIENT_ONLY "build the C++ client library only" OFF)
 if(QUORATE_CLIENT_ONLY OR NOT PROJECT_IS_TOP_LEVEL)
   if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
   endif()
-  add_subdirectory(src/client/library/standalone)  # somebody else's project wants no server
+  add_subdirectory(src/client/library/standalone)  # A project that includes Quorate needs only the client library.
   return()
 endif()
 
@@ -37,5 +37,5 @@ if(NOT QUORATE_SIM_ONLY)
   include(install)
 endif()
 
-# A wrong #include fails the build, not a review.
+# Fails the build if an #include violates the layering.
 add_custom_target(check_layers ALL COMMAND ${CMAKE_SOURCE_DIR}/tools/check_layers ${CMAKE_SOURCE_DIR} VERBATIM)

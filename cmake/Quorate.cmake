@@ -1,9 +1,9 @@
-# What every folder's CMakeLists.txt uses:
-#   quorate_library(NAME DEPS target...)   the folder's *.cc (and those of its subfolders without a CMakeLists.txt of their own)
-#                                          but *_test.cc, as target quorate_NAME; DEPS repeat the arrows of docs/dev/architecture.md
-#   quorate_tests(NAME DEPS target...)     the folder's *_test.cc as one executable NAME_test, registered with ctest; OPTIMIZED before DEPS
-#                                          for those that compute longer than they compile
-# Test executables are one per folder: linking is what a small machine spends its time on.
+# The settings and functions that every folder's CMakeLists.txt uses.
+#   quorate_library(NAME DEPS target...)   Builds the folder's *.cc files, except *_test.cc, as the target quorate_NAME. Includes subfolders
+#                                          that have no CMakeLists.txt. DEPS follow the dependencies in docs/dev/architecture.md.
+#   quorate_tests(NAME DEPS target...)     Builds the folder's *_test.cc files as the executable NAME_test, and registers it with ctest. Put
+#                                          OPTIMIZED before DEPS if the tests take longer to run than to compile.
+# Each folder has only one test executable, because linking dominates the build time on a small machine.
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -20,8 +20,8 @@ if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
 endif()
 
-# Abseil's containers, from the static libraries that lie beside the shared ones which Debian's package names: the server
-# is one file to copy.
+# Finds Abseil, and redirects its targets from Debian's shared libraries to the static ones next to them, so that the server is a single
+# file.
 macro(quorate_find_abseil)
   find_package(absl REQUIRED)
   get_directory_property(imported IMPORTED_TARGETS)
@@ -42,50 +42,51 @@ endmacro()
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 
-# Boost 1.81, header-only: unpacked by tools/install-packages because its package would remove the system's 1.74.
+# Boost 1.81, header-only. tools/install-packages only unpacks it, because installing the package would remove the system's 1.74.
 add_library(quorate_boost INTERFACE)
 target_include_directories(quorate_boost SYSTEM INTERFACE ${CMAKE_SOURCE_DIR}/build/deps/usr/include)
 target_compile_definitions(quorate_boost INTERFACE BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_NO_TS_EXECUTORS)
 target_link_libraries(quorate_boost INTERFACE Threads::Threads)
 
-# OpenSSL from its static libraries: one file to copy. Hidden from the shared ones that test clients bring along (gRPC's
-# uses libssl.so), so that the two copies never meet.
+# OpenSSL is linked statically, so that the server is a single file. Its symbols are hidden, so that they do not clash with the libssl.so
+# that test clients such as gRPC load.
 find_library(OPENSSL_SSL_STATIC libssl.a REQUIRED)
 find_library(OPENSSL_CRYPTO_STATIC libcrypto.a REQUIRED)
 add_library(quorate_openssl INTERFACE)
 target_link_libraries(quorate_openssl INTERFACE ${OPENSSL_SSL_STATIC} ${OPENSSL_CRYPTO_STATIC} dl Threads::Threads)
-target_link_options(quorate_openssl INTERFACE -Wl,--exclude-libs,libssl.a,--exclude-libs,libcrypto.a)  # mold 1.10 never ends on a list
+target_link_options(quorate_openssl INTERFACE -Wl,--exclude-libs,libssl.a,--exclude-libs,libcrypto.a)  # mold 1.10 hangs on a list.
 
 add_library(quorate_options INTERFACE)
 target_include_directories(quorate_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 target_compile_options(quorate_options INTERFACE -Wall -Wextra
-                       # In units, a file's names are not shadowed by those that another file keeps to itself.
+                       # In a unity build, -Wshadow would also report the file-local names of other files.
                        $<IF:$<BOOL:${QUORATE_UNITS}>,-Wshadow=local,-Wshadow> -Wnon-virtual-dtor -Woverloaded-virtual -Werror
-                       # g++ 12 sees overlaps in std::string that are not there (GCC bug 105651); clang-tidy does not know it.
+                       # g++ 12 falsely reports overlaps in std::string (GCC bug 105651). clang-tidy does not know -Wno-restrict.
                        -Wno-unknown-warning-option -Wno-restrict
                        -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 if(QUORATE_UNITS)
-  # Of a type that its own file keeps to itself, g++ thinks that others see it.
+  # A unit includes its .cc files, so g++ treats them as headers and warns about members of file-local types.
   target_compile_options(quorate_options INTERFACE -Wno-subobject-linkage)
-  # These come and go with what is inlined, so with a file's neighbours in its unit.
+  # These warnings depend on inlining, and therefore on which files share a unit.
   target_compile_options(quorate_options INTERFACE -Wno-error=maybe-uninitialized -Wno-error=array-bounds -Wno-error=stringop-overflow
                          -Wno-error=stringop-overread -Wno-error=free-nonheap-object)
 endif()
-# g++ spends a tenth of its time collecting its garbage, unless it may take a GiB first. The code is the same.
+# g++ spends a tenth of its time on garbage collection, unless its heap may first grow to 1 GiB. The generated code is the same.
 cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
 list(JOIN machine / machine)
 math(EXPR mib_a_core ${machine})
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND mib_a_core GREATER 3500)
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
-# For tests, and for commands that wait for a server: compile time counts, and -Og takes less than -O0.
-# What g++ 12 then guesses from the flow of values is mostly wrong.
+# Options for tests and for commands that mostly wait for a server. Compile time matters there, and -Og compiles faster than -O0.
+# With -Og, the data-flow warnings of g++ 12 are mostly false.
 set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-format-truncation)
 if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)
 endif()
 
-# `files` below an include folder, `root`, as they are compiled: each by itself, or in units, which then follow what the files declare.
+# Sets `out` to the sources to compile: `files` themselves, or their units in a unity build. An optional fourth argument is the include root
+# (default: src). The grouping depends on the names that the files declare, so editing a file reruns CMake.
 function(quorate_units out files name)
   set(root ${CMAKE_SOURCE_DIR}/src)
   if(ARGC GREATER 3)
@@ -130,7 +131,7 @@ function(quorate_library name)
   endif()
 endfunction()
 
-# Keeps of the list `out` the files that have tests of seeded bugs, or one that tests/sim/bug_tests.txt names.
+# Filters the list `out`. Keeps the files that mention QUORATE_BUGS or a test that tests/sim/bug_tests.txt names.
 function(quorate_keep_bug_tests out)
   file(STRINGS ${CMAKE_SOURCE_DIR}/tests/sim/bug_tests.txt names REGEX "^[a-z]")
   list(TRANSFORM names REPLACE "^.*\\.([A-Za-z0-9_]+).*$" "\\1")
@@ -146,7 +147,7 @@ function(quorate_keep_bug_tests out)
   set(${out} ${kept} PARENT_SCOPE)
 endfunction()
 
-# ctest gives a test's labels and environment to every test of that name, in whatever folder.
+# Rejects a duplicate test name, because ctest applies labels and environment to all tests with that name, in any folder.
 function(quorate_claim_test_name name)
   get_property(taken GLOBAL PROPERTY QUORATE_TEST_NAMES)
   if(name IN_LIST taken)
@@ -168,7 +169,7 @@ function(quorate_tests name)
     target_compile_options(${name}_test PRIVATE ${QUORATE_TEST_OPTIONS} $<$<BOOL:${ARG_OPTIMIZED}>:-O1>)
     quorate_claim_test_name(${name})
     add_test(NAME ${name} COMMAND ${name}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    if(rapidcheck IN_LIST ARG_DEPS)  # it would draw its seed; one that the caller names comes later, and counts
+    if(rapidcheck IN_LIST ARG_DEPS)  # Fixes RapidCheck's seed. A seed in the caller's RC_PARAMS comes later and overrides it.
       set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION "RC_PARAMS=string_prepend:seed=1 ")
     endif()
   endif()

@@ -1,10 +1,10 @@
-# Target quorate_proto: the C++ code of proto/**.proto, with libprotobuf linked statically so that the server is one file.
-# Include as "etcd/rpc.pb.h".
+# The target quorate_proto holds the C++ code generated from proto/*/*.proto. libprotobuf is linked statically, so that the server is a
+# single file. Include the headers as "etcd/rpc.pb.h".
 find_package(Protobuf REQUIRED)
 find_library(QUORATE_PROTOBUF_ARCHIVE libprotobuf.a REQUIRED)
 
 file(GLOB protos CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/*/*.proto)
-# Every file depends on all of them: there are few, and imports are then always right.
+# Each generated file depends on all .proto files. There are few, and this covers every import.
 list(TRANSFORM protos PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE inputs)
 set(generated "")
 foreach(proto ${protos})
@@ -23,5 +23,5 @@ endforeach()
 add_library(quorate_proto STATIC ${generated})
 target_include_directories(quorate_proto SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR} ${Protobuf_INCLUDE_DIRS})
 target_link_libraries(quorate_proto PUBLIC ${QUORATE_PROTOBUF_ARCHIVE} Threads::Threads)
-# Generated code is not ours to warn about.
+# Disables warnings in generated code.
 target_compile_options(quorate_proto PRIVATE -w)

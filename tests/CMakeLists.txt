@@ -1,8 +1,8 @@
-# Tests of real processes: they drive build/<preset>/quorate and mostly wait, so several run at a time. Label `process`: in `make test`; label
-# `matrix`: in `make test-full` besides. QUORATE_PROTOCOL tells a suite which protocol its members run.
+# The process suites run build/<preset>/quorate. They mostly wait, so several run in parallel. `make test` runs the label `process`, and
+# `make test-full` also runs the label `matrix`. QUORATE_PROTOCOL selects the protocol of a suite's members.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-# What is not Raft: every suite that knows protocols runs on each of them, with label `process` on one, with `matrix` on the others.
+# The protocols other than Raft. A suite that is registered with quorate_protocol_command also runs on each of them.
 set(QUORATE_OTHER_PROTOCOLS paxos zab)
 
 # These suites serve all clients on worker threads, on any machine. `make test-full` also runs the other suites that way.
@@ -22,7 +22,8 @@ function(quorate_process_test name script)
   quorate_labelled_test(${name} process raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
 endfunction()
 
-# `in_make_test`: the protocol besides Raft that `make test` runs the command on; raft: none, where time is dear.
+# Registers a command once per protocol. Raft and the protocol `in_make_test` get the label `process`, and the others get `matrix`. To save
+# time, pass raft: `make test` then runs the command only on Raft.
 function(quorate_protocol_command name in_make_test)
   quorate_labelled_test(${name} process raft ${ARGN})
   foreach(protocol ${QUORATE_OTHER_PROTOCOLS})
@@ -95,7 +96,7 @@ target_link_libraries(lock_cases PRIVATE quorate_client_library gtest gtest_main
 target_compile_options(lock_cases PRIVATE ${QUORATE_TEST_OPTIONS})
 quorate_protocol_test(process.lock_clients raft process/lock_clients_test.py)
 
-# The simulator's trace page, the status page and a websocket in a real browser; skipped where there is none.
+# Tests the simulator's trace page, the status page and WebSockets in a real browser. Skipped if no browser is installed.
 quorate_process_test(browser.trace_page browser/trace_page_test.py $<TARGET_FILE:quorate>)
 quorate_process_test(browser.status_page browser/status_page_test.py)
 quorate_process_test(browser.websocket browser/websocket_test.py)
@@ -123,7 +124,7 @@ if(TARGET grpc_api)
 endif()
 quorate_protocol_test(compat.failover raft compat/failover_test.py)
 
-# `quorate` typed as etcdctl is, and Kubernetes' requests (with Debian's Python, which has gRPC; skipped where it has not).
+# Tests `quorate` with etcdctl's commands, and the requests of Kubernetes. compat.kube uses Debian's Python, and is skipped if it lacks gRPC.
 quorate_process_test(compat.cli compat/cli_test.py)
 quorate_process_test(compat.http1 compat/http1_test.py)
 set_property(TEST compat.http1 APPEND PROPERTY ENVIRONMENT "QUORATE_NET_TEST=$<TARGET_FILE:net_test>")
@@ -133,11 +134,11 @@ quorate_process_test(compat.snapshot compat/etcd_snapshot_test.py)
 quorate_process_test(compat.etcd_directory compat/etcd_directory_test.py)
 quorate_process_test(compat.start compat/etcd_start_test.py)
 quorate_protocol_command(compat.kube zab /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/compat/kube/kube_test.py)
-# The etcd3 client of the npm registry, which the test installs; skipped where it cannot.
+# Tests the npm client etcd3. The test installs it, and is skipped if that fails.
 quorate_protocol_test(compat.npm "" compat/npm/npm_test.py)
 foreach(name compat.kube compat.kube.paxos compat.kube.zab compat.npm compat.npm.paxos compat.npm.zab)
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()
 
-# The longest begin first, so that none is left to run alone.
+# Starts the longest suites first, so that none of them runs alone at the end.
 set_tests_properties(compat.etcdctl process.membership process.tls process.kill process.kill.paxos process.damage_matrix transactions PROPERTIES COST 100)

@@ -3,7 +3,7 @@ target_compile_definitions(quorate_base PRIVATE SPDLOG_FMT_EXTERNAL FMT_HEADER_O
 target_link_libraries(quorate_base PUBLIC Threads::Threads)
 quorate_tests(base)
 
-# Apart from the rest: a new commit compiles this file and links who asks for it.
+# The version is a separate library, so that a new commit recompiles one file and relinks only the programs that use it.
 set(version ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
 add_custom_target(quorate_write_version BYPRODUCTS ${version} VERBATIM
                   COMMAND ${CMAKE_COMMAND} -D SOURCE=${PROJECT_SOURCE_DIR} -D VERSION=${PROJECT_VERSION} -D OUT=${version}

@@ -1,7 +1,7 @@
-# The one executable that people run: build/<preset>/quorate. All but main() is a library, for the tests.
+# Builds the main executable, build/<preset>/quorate. Everything except main() is a library, so that tests can link it.
 quorate_sources(cli_sources FALSE)
 list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random|without_sim)\\.cc$")
-# Commands wait for a server, and are compiled quickly; the load generator is compiled to be fast.
+# Commands mostly wait for a server, so they use the options that compile fastest. The load generator is fully optimized.
 set(load_sources ${cli_sources})
 list(FILTER load_sources INCLUDE REGEX "/cli/bench/[^/]*$")
 list(FILTER load_sources EXCLUDE REGEX "_commands?\\.cc$")
@@ -28,11 +28,11 @@ if(QUORATE_WITH_SIM)
 else()
   target_sources(quorate PRIVATE without_sim.cc)
 endif()
-# docs/dev/design/004-cost-of-a-request.md. Sanitizers bring an allocator of their own.
+# Release builds use jemalloc (docs/dev/design/004-cost-of-a-request.md). Sanitizers have their own allocators.
 if(CMAKE_BUILD_TYPE STREQUAL Release)
   find_library(JEMALLOC_LIBRARY NAMES libjemalloc_pic.a REQUIRED)
   target_link_libraries(quorate PRIVATE ${JEMALLOC_LIBRARY})
-  # Of an inline function the linker takes the first copy, which must not be a command's: all else comes before them.
+  # The linker keeps the first definition of an inline function. List the optimized objects first, so that it does not keep a command's.
   foreach(library base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn node backup monitor sql server client
                   client_library load)
     get_target_property(type quorate_${library} TYPE)
@@ -41,14 +41,14 @@ if(CMAKE_BUILD_TYPE STREQUAL Release)
     endif()
   endforeach()
   target_sources(quorate PRIVATE $<$<BOOL:${QUORATE_WITH_SIM}>:$<TARGET_OBJECTS:quorate_sim>>)
-  # One file for most Linux systems. libgcc_s stays shared: the static one wants a newer glibc than all the rest.
+  # Makes the program portable to most Linux systems. libgcc_s stays shared, because the static one needs a newer glibc.
   target_sources(quorate PRIVATE arc4random.cc)
   set(linked ${CMAKE_CURRENT_BINARY_DIR}/linked.d)
   target_link_options(quorate PRIVATE -static-libstdc++ -Wl,--dependency-file=${linked})
   add_custom_command(TARGET quorate POST_BUILD COMMAND ${PROJECT_SOURCE_DIR}/tools/check_symbols $<TARGET_FILE:quorate> 2.34
                      COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices --check ${linked} VERBATIM)
 endif()
-target_link_options(quorate PRIVATE -Wl,--gc-sections)  # a server begins with 1.5 MiB less
+target_link_options(quorate PRIVATE -Wl,--gc-sections)  # Saves 1.5 MiB of memory at startup.
 set_target_properties(quorate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # Built on request only.

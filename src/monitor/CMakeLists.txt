@@ -1,4 +1,4 @@
-# The status page is one file with its own style and script; the program carries it as a string.
+# Embeds the status page, a self-contained HTML file, in the program as a string.
 set(page ${CMAKE_CURRENT_SOURCE_DIR}/status/page.html)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page})
 file(READ ${page} STATUS_PAGE)

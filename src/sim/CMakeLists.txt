@@ -1,4 +1,4 @@
-# The scenarios of tests/scenarios are in the program: one file to copy.
+# Embeds tests/scenarios in the program, so that it needs no other files.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/scenarios/*.toml)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scenarios})
 set(SCENARIO_TEXTS "")
@@ -8,7 +8,7 @@ foreach(scenario ${scenarios})
   string(APPEND SCENARIO_TEXTS "      {\"${name}\", R\"toml(${text})toml\"},\n")
 endforeach()
 configure_file(scenario_texts.cc.in ${CMAKE_CURRENT_BINARY_DIR}/scenario_texts.cc @ONLY)
-# The trace page is one file with its own style and script; the program carries it as a string.
+# Embeds the trace page, a self-contained HTML file, in the program as a string.
 set(page ${CMAKE_CURRENT_SOURCE_DIR}/trace/page.html)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page})
 file(READ ${page} TRACE_PAGE)
@@ -17,7 +17,7 @@ configure_file(trace/page.cc.in ${CMAKE_CURRENT_BINARY_DIR}/page.cc @ONLY)
 quorate_library(sim DEPS quorate_base quorate_env quorate_consensus quorate_wal quorate_replica quorate_store quorate_coord quorate_host quorate_spaces quorate_zookeeper quorate_consul)
 target_sources(quorate_sim PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/scenario_texts.cc ${CMAKE_CURRENT_BINARY_DIR}/page.cc)
 quorate_tests(sim OPTIMIZED)
-# The exhaustive explorations are tests of their own, so that they run beside the seeds.
+# The explorations are separate ctest tests, so that they run in parallel with the seeds.
 set(QUORATE_EXPLORATIONS Raft Paxos Zab)
 set_tests_properties(sim PROPERTIES ENVIRONMENT "GTEST_FILTER=-Explore*:*RunProtocol*")
 if(QUORATE_BUGS)
@@ -29,14 +29,14 @@ foreach(suite ${QUORATE_EXPLORATIONS})
   add_test(NAME sim.explore.${suite} COMMAND sim_test --gtest_filter=Explore${suite}.* WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(sim.explore.${suite} PROPERTIES LABELS exploration)
 endforeach()
-# So are the seeds of each protocol. Without a bug they have run in the release build.
+# Each protocol's seeds are a separate test too. The `bugs` preset skips them, because the release build has already run them.
 if(NOT QUORATE_BUGS)
   foreach(protocol raft paxos zab)
     add_test(NAME sim.run.${protocol} COMMAND sim_test --gtest_filter=*RunProtocol*/${protocol} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(sim.run.${protocol} PROPERTIES COST 100)  # the longest begin first
+    set_tests_properties(sim.run.${protocol} PROPERTIES COST 100)  # Starts the longest tests first.
   endforeach()
 endif()
-# Bugs that no pinned seed meets: the test that finds each must fail with it. A line is: BUG FOLDER SUITE.TEST
+# For each seeded bug without a pinned seed, checks that its test fails with the bug enabled. Each line is: BUG FOLDER SUITE.TEST
 if(QUORATE_BUGS)
   set(by_tests ${CMAKE_SOURCE_DIR}/tests/sim/bug_tests.txt)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${by_tests})

@@ -1,4 +1,4 @@
-# What drives the etcd port with gRPC C++'s own client: apart from all else, because gRPC is dear to compile and to link.
+# Builds a program that tests the etcd port with the gRPC C++ client. It is separate, because gRPC is slow to compile and link.
 find_package(Protobuf REQUIRED)
 find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin)
 pkg_check_modules(GRPCPP IMPORTED_TARGET grpc++)
@@ -22,7 +22,7 @@ add_custom_command(
   DEPENDS ${inputs}
   COMMENT "protoc with grpc_cpp_plugin"
   VERBATIM)
-# Generated again, not taken from quorate_proto: that one is linked with the static libprotobuf, gRPC with the shared one.
+# The messages are generated again, because quorate_proto links the static libprotobuf and gRPC links the shared one.
 add_executable(grpc_api grpc_api.cc grpc_api_client.cc ${generated})
 target_include_directories(grpc_api SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_options(grpc_api PRIVATE -Wall -Wextra -Wshadow ${QUORATE_TEST_OPTIONS})

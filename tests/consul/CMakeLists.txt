@@ -1,4 +1,4 @@
-# Consul's ports from outside. With QUORATE_REAL_CONSUL=1 the same tests run against Consul 1.8.7.
+# Black-box tests of the Consul ports. With QUORATE_REAL_CONSUL=1, the same tests run against Consul 1.8.7.
 quorate_process_test(consul.back_to_back back_to_back_test.py)
 quorate_protocol_test(consul.members raft members_test.py)
 quorate_process_test(consul.bad_input bad_input_test.py)

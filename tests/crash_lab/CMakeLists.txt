@@ -1,4 +1,4 @@
-# The crash laboratory: the release objects of the server, and a Disk that loses what was not synced.
+# The crash lab runs the server's release code on a Disk that loses unsynced writes.
 file(GLOB crash_lab_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 quorate_units(crash_lab_units "${crash_lab_sources}" units ${CMAKE_CURRENT_SOURCE_DIR})
 add_executable(crash_lab ${crash_lab_units})

@@ -1,5 +1,5 @@
-# One program for each x_fuzz.cc, of the preset `fuzz` (clang, libFuzzer, AddressSanitizer, UndefinedBehaviorSanitizer).
-# They are linked with the decoders alone: one library of these files, and of each file only the functions that are used.
+# Builds one program per x_fuzz.cc in the `fuzz` preset (clang, libFuzzer, AddressSanitizer, UndefinedBehaviorSanitizer).
+# The files below form the library of decoders. Each program links only the functions that it uses.
 # Protobuf's code is not instrumented.
 set(decoders
     base/bug.cc base/bytes.cc base/check.cc base/codec.cc base/crc32c.cc base/log.cc base/log_sinks.cc base/probe.cc base/quantities.cc
@@ -21,13 +21,13 @@ list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
 find_library(NGHTTP2_LIBRARY NAMES libnghttp2.a nghttp2 REQUIRED)
 find_library(URING_LIBRARY NAMES liburing.a uring REQUIRED)
 add_library(fuzz_decoders STATIC ${decoders} main.cc)
-set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # a third of the time
-# Names of their own that others have, too.
+set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # Cuts the build time to a third.
+# The file-local names of these files would clash with others in a unity build.
 set(apart base/probe.cc base/quantities.cc env/start_history.cc env/incarnation_tracker.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc
           store/record.cc store/write_buffer.cc)
 list(TRANSFORM apart PREPEND ${CMAKE_SOURCE_DIR}/src/)
 set_source_files_properties(${apart} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-# Of what is undefined, these checks cost more than all others together, and AddressSanitizer sees most of it.
+# The disabled UBSan checks cost more than all others together, and AddressSanitizer catches most of the same errors.
 target_compile_options(fuzz_decoders PUBLIC -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
                        -fno-sanitize=alignment,null,object-size,vptr
                        -ffunction-sections -fdata-sections)
@@ -38,7 +38,7 @@ target_link_libraries(fuzz_decoders PUBLIC quorate_options quorate_proto quorate
 # Without start-stop-gc, the coverage tables keep unused functions, and so need everything that those call.
 target_link_options(fuzz_decoders PUBLIC -fsanitize=fuzzer,address,undefined -Wl,--gc-sections,-z,start-stop-gc)
 
-# Some speak to a whole member, or to a whole frontend: the rest of these folders, for them alone. Units hold files that want the same headers.
+# Some targets run a whole member or frontend, and need the remaining files of these folders. Each unit groups files that use the same headers.
 set(rest_units "")
 function(fuzz_rest_of name)
   set(found "")
@@ -77,7 +77,7 @@ set(parsers
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
-file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # the server has it in status/, which is not linked here
+file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # The server has this in monitor/status/, which is not linked here.
 add_library(fuzz_server STATIC ${rest_units} ${parsers} ${CMAKE_CURRENT_BINARY_DIR}/boost_json.cc)
 target_include_directories(fuzz_server PUBLIC ${CMAKE_SOURCE_DIR}/include)
 target_link_libraries(fuzz_server PUBLIC fuzz_rest snappy)

@@ -1,4 +1,4 @@
-# deploy/kubernetes at work. With Debian's Python, which reads YAML; skipped where the tests get no network of their own, or no Kubernetes.
+# Tests deploy/kubernetes, using Debian's Python for its YAML module. Skipped if a network namespace or Kubernetes is unavailable.
 set(pods_test /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/pods_test.py)
 quorate_labelled_test(kubernetes.pods process raft ${pods_test} short)
 quorate_labelled_test(kubernetes.pods.paxos matrix paxos ${pods_test} mock)

@@ -1,4 +1,4 @@
-# Clusters of real nodes with spaces.
+# Tests spaces on clusters of real processes.
 quorate_protocol_test(spaces.lifecycle raft lifecycle_test.py)
 quorate_protocol_test(spaces.moves raft moves_test.py)
 quorate_process_test(spaces.many many_test.py)

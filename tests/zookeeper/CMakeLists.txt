@@ -1,4 +1,4 @@
-# ZooKeeper's port from outside. With QUORATE_REAL_ZOOKEEPER=1 the same tests run against Debian's ZooKeeper.
+# Black-box tests of the ZooKeeper port. With QUORATE_REAL_ZOOKEEPER=1, the same tests run against Debian's ZooKeeper.
 quorate_protocol_test(zookeeper.back_to_back raft back_to_back_test.py)
 quorate_protocol_test(zookeeper.sessions raft sessions_test.py)
 quorate_process_test(zookeeper.bad_input bad_input_test.py)
@@ -15,4 +15,4 @@ endforeach()
 quorate_process_test(zookeeper.znode znode_test.py)
 quorate_protocol_command(zookeeper.import raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py)
 quorate_labelled_test(zookeeper.import_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py --slow)
-set_tests_properties(zookeeper.sessions PROPERTIES COST 100)  # the longest begin first
+set_tests_properties(zookeeper.sessions PROPERTIES COST 100)  # Starts the longest test first.

@@ -1,4 +1,4 @@
-# Apart from etcd's frontend, of which it needs the scanner of JSON alone: the simulator runs it too.
+# A separate library, so that the simulator can run it. It needs only the JSON scanner from etcd's frontend.
 find_library(RE2_STATIC libre2.a REQUIRED)
 find_library(ZLIB_STATIC libz.a REQUIRED)
 quorate_library(consul DEPS quorate_base quorate_env quorate_coord quorate_openssl ${RE2_STATIC} ${ZLIB_STATIC})

@@ -1,4 +1,4 @@
-# The server against Google's own client: apart from net_test, because gRPC C++ is dear to compile and to link.
+# Tests the server with the gRPC C++ client. Separate from net_test, because gRPC is slow to compile and link.
 find_package(Protobuf REQUIRED)
 find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin)
 pkg_check_modules(GRPCPP IMPORTED_TARGET grpc++)

@@ -1,5 +1,5 @@
-# quorate-drivers: the second program, which alone knows databases' libraries, so that `quorate` stays one small file.
-# Built where libpq and MariaDB's client library are installed.
+# quorate-drivers is a separate program that links the databases' client libraries, so that `quorate` does not depend on them.
+# It is built only if libpq and MariaDB's client library are installed.
 pkg_check_modules(LIBPQ IMPORTED_TARGET libpq)
 pkg_check_modules(LIBMARIADB IMPORTED_TARGET libmariadb)
 if(LIBPQ_FOUND AND LIBMARIADB_FOUND)

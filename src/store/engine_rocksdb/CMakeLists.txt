@@ -1,4 +1,4 @@
-# RocksDB apart from the rest of store/, so that the simulator and most tests do without it. Static: the server is one file.
+# A separate library, so that the simulator and most tests do not link RocksDB. It is linked statically, so that the server is a single file.
 find_library(ROCKSDB_STATIC NAMES librocksdb.a REQUIRED)
 set(rocksdb_needs "")
 foreach(lib snappy lz4 zstd bz2 z)

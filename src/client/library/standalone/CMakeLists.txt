@@ -1,9 +1,9 @@
-# Quorate::client: the C++ client library (include/quorate) as one archive, for other people's programs. All that a project
-# gets that takes Quorate by FetchContent or add_subdirectory, and what `cmake --install` puts in place with a package for
-# find_package(Quorate) and a file for pkg-config.
+# Builds Quorate::client, the C++ client library (include/quorate), as one archive for external programs. It is the only target
+# that a project gets through FetchContent or add_subdirectory. `cmake --install` installs it with a package for
+# find_package(Quorate) and a pkg-config file.
 #
-# It needs the headers of Boost 1.74 or later, nghttp2 and OpenSSL; programs that use it installed, only the last two. Of
-# the flags and options that the server is built with it takes none, and hands none on.
+# Building it needs the headers of Boost 1.74 or later, nghttp2 and OpenSSL. Programs that use the installed library need only
+# nghttp2 and OpenSSL. The library neither uses nor exports the server's compiler options.
 
 set(root ${PROJECT_SOURCE_DIR})
 find_package(OpenSSL 3.0 REQUIRED)
@@ -12,7 +12,7 @@ find_library(QUORATE_NGHTTP2 nghttp2 REQUIRED)
 
 find_path(QUORATE_BOOST_HEADERS boost/asio/io_context.hpp HINTS ${root}/build/deps/usr/include)
 if(NOT QUORATE_BOOST_HEADERS)
-  # Of Debian's package, for this build alone.
+  # Unpacks Debian's Boost package into the build folder.
   set(boost ${CMAKE_CURRENT_BINARY_DIR}/boost)
   file(MAKE_DIRECTORY ${boost})
   execute_process(COMMAND sh -c "apt-get download $(apt-cache depends libboost-dev | sed -n 's/.*Depends: //p') && dpkg -x *.deb ."
@@ -30,22 +30,22 @@ foreach(file base/check base/codec base/quantities client/endpoint env/posix/hos
              net/readiness net/send_batch net/tcp_stream net/timer_wheel net/tls_stream)
   list(APPEND sources ${root}/src/${file}.cc)
 endforeach()
-# Quick to compile, with names of their own.
+# These files compile quickly, and their file-local names would clash in a unity build.
 foreach(file base/base64 env/posix/key_store txn/sql/ledger txn/sql/names txn/sql/two_phase_commit)
   list(APPEND sources ${root}/src/${file}.cc)
   set_source_files_properties(${root}/src/${file}.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endforeach()
 
-# The name says what packaging builds.
+# The packaging targets build the library under this name.
 add_library(quorate_client_package ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/stand_ins.cc)
 add_library(Quorate::client ALIAS quorate_client_package)
 set_target_properties(quorate_client_package PROPERTIES
   EXPORT_NAME client OUTPUT_NAME quorate-client CXX_STANDARD 20 CXX_STANDARD_REQUIRED ON
   VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
   POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON
-  UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 20)  # most of a file's time are its headers
+  UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 20)  # Headers take most of the compile time.
 target_compile_features(quorate_client_package PUBLIC cxx_std_20)
-target_compile_options(quorate_client_package PRIVATE -w)  # a project's -Werror is for its own code
+target_compile_options(quorate_client_package PRIVATE -w)  # The including project's -Werror must not apply here.
 target_compile_definitions(quorate_client_package PRIVATE BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_NO_TS_EXECUTORS)
 target_include_directories(quorate_client_package
   PUBLIC $<BUILD_INTERFACE:${root}/include> $<INSTALL_INTERFACE:include>
@@ -53,7 +53,7 @@ target_include_directories(quorate_client_package
 target_include_directories(quorate_client_package SYSTEM PRIVATE ${QUORATE_BOOST_HEADERS})
 target_link_libraries(quorate_client_package PUBLIC Threads::Threads PRIVATE OpenSSL::SSL nghttp2)
 
-# In somebody else's project, what is installed is that project's to say.
+# By default, nothing is installed if Quorate is part of another project.
 option(QUORATE_INSTALL "cmake --install puts Quorate in place" ${PROJECT_IS_TOP_LEVEL})
 if(NOT QUORATE_INSTALL)
   return()
