@@ -68,7 +68,7 @@ TEST(RaftLeadership, LearnerKeepsItsLeaderAfterRedundantSnapshot) {
 }
 
 TEST(PaxosLeadership, SimultaneousCandidatesElectOneLeaderWithoutAnotherTimeout) {
-  constexpr ReplicaId kFirst(1), kSecond(2);
+  constexpr ReplicaId kFirstReplica(1), kSecondReplica(2);
   struct Packet {
     ReplicaId from, to;
     Bytes payload;
@@ -86,12 +86,12 @@ TEST(PaxosLeadership, SimultaneousCandidatesElectOneLeaderWithoutAnotherTimeout)
       if (ready.write) core.Step(Persisted{ready.write->seq});
     }
   };
-  for (const ReplicaId id : {kFirst, kSecond}) {
+  for (const ReplicaId id : {kFirstReplica, kSecondReplica}) {
     Options options;
     options.self = id;
-    options.initial.voters = {kFirst, kSecond, ReplicaId(3)};
+    options.initial.voters = {kFirstReplica, kSecondReplica, ReplicaId(3)};
     cores[id] = MakeCore(Protocol::kPaxos, options, {}).value();
-    step(id, LinkUp{id == kFirst ? kSecond : kFirst, LinkId(1), Incarnation(1)});
+    step(id, LinkUp{id == kFirstReplica ? kSecondReplica : kFirstReplica, LinkId(1), Incarnation(1)});
     const std::size_t before = network.size();
     for (int ticks = 0; ticks < 200 && network.size() == before; ++ticks) step(id, Tick{});
   }

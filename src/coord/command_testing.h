@@ -229,7 +229,7 @@ inline consul::Operation ConsulOperation() {
   return {static_cast<consul::Verb>(verb < 0 ? 1 : verb > 16 ? verb + 15 : verb), records[*rc::gen::inRange(0, 7)]};
 }
 inline CommandBody TransactionBody() {
-  const cross_space::AttemptId attempt{ReplicaId(1), Incarnation(1), *rc::gen::inRange<std::uint64_t>(1, 3)};
+  const cross_space::AttemptId attempt{NodeId(1), Incarnation(1), *rc::gen::inRange<std::uint64_t>(1, 3)};
   const auto mode = static_cast<cross_space::CommitMode>(*rc::gen::inRange(1, 6));
   const cross_space::Action action{static_cast<cross_space::Action::Type>(*rc::gen::element(4, 4, 4, 1, 2, 3, 5, 9)),
                                    static_cast<cross_space::Stage>(*rc::gen::element(2, 2, 3, 4, 9))};

@@ -23,7 +23,7 @@ class LostRowsTest : public testing::Test {
     m_.ApplyIn(kZnodeSession, 1, WriteZnodes{{{.type = ZnodeOp::Type::kCreate, .path = "/znode"}}, {{}, true}});
     m_.Apply(consul::EncodeOperations({Op(consul::Verb::kSet, consul::Entry{.key = "consul", .value = "value"})}));
     for (std::uint64_t i = 1; i <= kOutcomes; ++i) {
-      const cross_space::AttemptSpec terms{{ReplicaId(1), Incarnation(1), i},
+      const cross_space::AttemptSpec terms{{NodeId(1), Incarnation(1), i},
                                            cross_space::CommitMode::kSingleSpace,
                                            {GroupId(1)},
                                            Numbered("id", i),

@@ -10,7 +10,7 @@ namespace {
 
 class BlockedRequestsTest : public ::testing::Test, protected TestMember {
  protected:
-  static constexpr coord::cross_space::AttemptId kAttempt{kSelf, Incarnation(1), 1};
+  static constexpr coord::cross_space::AttemptId kAttempt{NodeIdOf(kSelf), Incarnation(1), 1};
 
   BlockedRequestsTest() {
     const coord::cross_space::AttemptSpec terms{.attempt = kAttempt, .groups = {GroupId(1), GroupId(2)}, .id = "1-abc"};

@@ -22,8 +22,8 @@ using testing::HasSubstr;
 using Files = std::map<std::string, std::string>;  // path, content
 
 constexpr GroupId kGroup(1);
-const char kFirst[] = "wal/0000000001.segment";
-const char kSecond[] = "wal/0000000002.segment";
+const char kFirstSegment[] = "wal/0000000001.segment";
+const char kSecondSegment[] = "wal/0000000002.segment";
 
 // A directory as a member left it, with the place of each of its writes.
 struct Left {
@@ -152,7 +152,7 @@ TEST(Damage, AFlippedBitInAWriteThatWasMarkedIsDataLossWithFileAndOffset) {
       files[write.path] = Flipped(files[write.path], at, static_cast<unsigned>(at % 8));
       const Outcome outcome = OpenWith(files);
       ASSERT_EQ(outcome.status.code(), StatusCode::kDataLoss) << at << ": " << outcome.status.message();
-      const std::string where = std::string(kFirst) + ": offset " + std::to_string(write.offset) + ": ";
+      const std::string where = std::string(kFirstSegment) + ": offset " + std::to_string(write.offset) + ": ";
       ASSERT_THAT(outcome.status.message(),
                   AllOf(HasSubstr(where), HasSubstr("must not vote again under its id"), HasSubstr("Move wal away")));
     }
@@ -185,8 +185,8 @@ TEST(Damage, ADamagedMarkCostsNothing) {
 
 TEST(Damage, AFlippedBitInASegmentHeaderIsDataLoss) {
   const Left left = Leave(std::vector<std::size_t>(30, 1'000), /*marked=*/true);
-  ASSERT_TRUE(left.files.contains(kSecond));
-  for (const char* path : {kFirst, kSecond}) {
+  ASSERT_TRUE(left.files.contains(kSecondSegment));
+  for (const char* path : {kFirstSegment, kSecondSegment}) {
     for (std::uint64_t at = 0; at < kSegmentHeaderBytes; ++at) {
       Files files = left.files;
       files[path] = Flipped(files[path], at, static_cast<unsigned>(at % 8));
@@ -199,7 +199,7 @@ TEST(Damage, AFlippedBitInASegmentHeaderIsDataLoss) {
 
 TEST(Damage, GarbageBehindTheLastWriteIsNoDamage) {
   const Left left = Leave(std::vector<std::size_t>(30, 1'000), /*marked=*/true);
-  for (const char* path : {kFirst, kSecond}) {
+  for (const char* path : {kFirstSegment, kSecondSegment}) {
     Files files = left.files;
     files[path].append(100, 'y');
     const Outcome outcome = OpenWith(files);
@@ -226,11 +226,11 @@ TEST(Damage, ASegmentTornAwayAtAnyLengthIsNoticed) {
   const Left left = Leave(std::vector<std::size_t>(30, 1'000), /*marked=*/true);
   std::uint64_t end = 0;  // of the segment's last write; zeros are behind it
   for (const Left::Span& write : left.writes) {
-    if (write.path == kFirst) end = write.offset + write.length;
+    if (write.path == kFirstSegment) end = write.offset + write.length;
   }
   for (std::size_t length = 0; length < end; length += 397) {
     Files files = left.files;
-    files[kFirst].resize(length);
+    files[kFirstSegment].resize(length);
     const Outcome outcome = OpenWith(files);
     EXPECT_EQ(outcome.status.code(), StatusCode::kDataLoss) << length;
     EXPECT_THAT(outcome.status.message(), HasSubstr("wal/000000000"));
@@ -250,7 +250,8 @@ TEST(Damage, EveryMissingFileIsNamed) {
     EXPECT_THAT(outcome.status.message(), HasSubstr("missing"));
   }
   Files only_identity = {{"wal/identity", left.files.at("wal/identity")}};
-  EXPECT_THAT(OpenWith(only_identity).status.message(), HasSubstr(std::string(kFirst) + ": the segment is missing"));
+  EXPECT_THAT(OpenWith(only_identity).status.message(),
+              HasSubstr(std::string(kFirstSegment) + ": the segment is missing"));
 }
 
 TEST(Damage, AnOlderCopyOfTheLogUnderANewerIdentityIsNoticed) {
@@ -299,10 +300,10 @@ TEST(Damage, ASegmentOfAnotherMemberIsRefused) {
   LogOptions other = TestOptions();
   other.identity.self = ReplicaId(4);
   Files files = Leave({10}, /*marked=*/true).files;
-  files[kFirst] = Leave({10}, /*marked=*/true, other).files.at(kFirst);
+  files[kFirstSegment] = Leave({10}, /*marked=*/true, other).files.at(kFirstSegment);
   const Outcome outcome = OpenWith(files);
   EXPECT_EQ(outcome.status.code(), StatusCode::kFailedPrecondition);
-  EXPECT_THAT(outcome.status.message(), AllOf(HasSubstr(kFirst), HasSubstr("member 4"), HasSubstr("member 3")));
+  EXPECT_THAT(outcome.status.message(), AllOf(HasSubstr(kFirstSegment), HasSubstr("member 4"), HasSubstr("member 3")));
 }
 
 std::string WithVersion(std::string content, std::uint32_t version, std::size_t header_bytes) {
@@ -314,7 +315,7 @@ std::string WithVersion(std::string content, std::uint32_t version, std::size_t 
 
 TEST(Damage, ANewerFormatIsNamedAndIsNotCalledDamage) {
   const Left left = Leave({10}, /*marked=*/true);
-  for (const std::string path : {"wal/identity", kFirst}) {
+  for (const std::string path : {"wal/identity", kFirstSegment}) {
     Files files = left.files;
     files[path] = WithVersion(files[path], 2, 64);
     const Outcome outcome = OpenWith(files);
@@ -370,7 +371,7 @@ TEST(Damage, AServerThatIsAloneGetsOtherAdvice) {
   options.alone = true;
   const Left left = Leave({10, 10}, /*marked=*/true, options);
   Files files = left.files;
-  files[kFirst] = Flipped(files[kFirst], left.writes[1].offset + 60, 0);
+  files[kFirstSegment] = Flipped(files[kFirstSegment], left.writes[1].offset + 60, 0);
   const std::string message = OpenWith(files, options).status.message();
   EXPECT_THAT(message, AllOf(HasSubstr("this server is alone"), HasSubstr("snapshot")));
   EXPECT_EQ(message.find("vote"), std::string::npos);
@@ -382,13 +383,13 @@ TEST(Damage, AValueThatHoldsACopyOfTheLogIsNotTakenForIt) {
   ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
   const std::unique_ptr<Log> log = MustOpen(disk, executor);
-  log->Submit(kGroup, MakeBatch(1, {PutEntry{MakeEntry(1, inner.files.at(kFirst).substr(0, 2'000))}}), [] {});
+  log->Submit(kGroup, MakeBatch(1, {PutEntry{MakeEntry(1, inner.files.at(kFirstSegment).substr(0, 2'000))}}), [] {});
   executor.RunDue();
   Files files = FilesOf(disk);
-  const std::size_t end = files[kFirst].find_last_not_of('\0');
-  files[kFirst][end] = static_cast<char>(files[kFirst][end] ^ 1);
-  const std::size_t header = files[kFirst].find(kWriteMagic, kSegmentHeaderBytes + 1);
-  files[kFirst][header] = 'x';
+  const std::size_t end = files[kFirstSegment].find_last_not_of('\0');
+  files[kFirstSegment][end] = static_cast<char>(files[kFirstSegment][end] ^ 1);
+  const std::size_t header = files[kFirstSegment].find(kWriteMagic, kSegmentHeaderBytes + 1);
+  files[kFirstSegment][header] = 'x';
   const Outcome outcome = OpenWith(files);
   EXPECT_TRUE(outcome.status.ok()) << outcome.status.message();
   EXPECT_TRUE(outcome.entries.empty());

@@ -188,7 +188,7 @@ std::vector<Variant> OneOfEach() {
 std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
   namespace cross_space = coord::cross_space;
   const cross_space::AttemptSpec terms{
-      {kPeer, Incarnation(1), 1}, cross_space::CommitMode::kByVotes, {coord::kSystemGroup, space}};
+      {NodeIdOf(kPeer), Incarnation(1), 1}, cross_space::CommitMode::kByVotes, {coord::kSystemGroup, space}};
   const coord::PreparePart part{cross_space::Encode(terms), std::make_shared<const coord::TxnRequest>(txn)};
   const auto encode_query = [](std::string encoded_part) {
     const coord::PartQuery query{cross_space::Encode(cross_space::PartReadRequest{std::move(encoded_part)})};

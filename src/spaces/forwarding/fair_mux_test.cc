@@ -15,7 +15,7 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
 
   FairMuxTest() {
     router.Start(*this);
-    router.OnLinkUp(kPeer, LinkId(1), {});
+    router.OnLinkUp(MemberIdOf(kPeer), LinkId(1), {});
   }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId, Bytes frame) override { frames.push_back(std::move(frame)); }
@@ -31,7 +31,7 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
     std::size_t bytes = 0;
     for (const Bytes& frame : std::exchange(frames, {})) {
       bytes += frame.size();
-      router.OnFrame(kPeer, LinkId(1), frame);
+      router.OnFrame(MemberIdOf(kPeer), LinkId(1), frame);
     }
     return bytes;
   }
@@ -63,7 +63,7 @@ TEST_F(FairMuxTest, LargeMessageDelaysOnlyItsOwnQueue) {
 TEST_F(FairMuxTest, PartialMessageIsDroppedWhenLinkIsReplaced) {
   mux.Send(kPeer, GroupId(7), std::string(2 * FairMux::kWindowBytes, 'x'));
   DeliverFrames();
-  router.OnLinkUp(kPeer, LinkId(2), {});
+  router.OnLinkUp(MemberIdOf(kPeer), LinkId(2), {});
   mux.Send(kPeer, GroupId(7), "a");
   DeliverFrames();
   EXPECT_EQ(sizes, std::vector<std::size_t>{1});

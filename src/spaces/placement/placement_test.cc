@@ -100,7 +100,7 @@ TEST(Balance, FillsNewNodesAndConverges) {
       coord::Space& space = spaces[move.group];
       ReplicaId& leader = reports[move.group][0].replica;
       if (!move.leader_only) MoveReplica(space, coord::ReplicaOnNode(move.from, space.desired), move.to);
-      leader = coord::ReplicaOnNode(move.leader_only ? move.to : leader, space.desired);
+      leader = coord::ReplicaOnNode(move.leader_only ? coord::NodeTag(move.to) : leader, space.desired);
       if (!leader) leader = space.desired[0];
       space.voters = space.desired;
       space.leaving.clear();

@@ -27,7 +27,7 @@ HashComparison CompareWith(std::vector<replica::HashPoint> local_points, std::ui
   std::map<NodeId, PeerHashes> peers;
   for (const auto& points : peer_points) {
     const NodeId id(peers.size() + 2);
-    peers[id] = {id, same_build, points};
+    peers[id] = {MemberIdOf(id), same_build, points};
   }
   return CompareHashes(local, peers);
 }

@@ -17,7 +17,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
 
   PeerRouterTest() {
     router_.Start(system_group_);
-    for (const NodeId node : {kActivePeer, kIdlePeer}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
+    for (const ReplicaId node : {kActivePeer, kIdlePeer}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
   }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId peer, Bytes) override { heartbeat_targets_.push_back(peer); }
@@ -26,7 +26,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
     router_.TickHeartbeats();
     return std::exchange(heartbeat_targets_, {});
   }
-  void ReceiveFrame(NodeId node, GroupId group) {
+  void ReceiveFrame(ReplicaId node, GroupId group) {
     router_.OnFrame(node, LinkId(node.value), replica::EncodePeerMessage(group, replica::Rouse{}));
   }
 
