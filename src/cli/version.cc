@@ -8,7 +8,7 @@
 
 #include "cli/commands.h"
 #include "coord/cluster/types.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::cli {
 namespace {

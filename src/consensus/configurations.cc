@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "consensus/hash.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::consensus {
 

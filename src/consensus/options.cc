@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "consensus/change.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::consensus {
 namespace {

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/time_units.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "coord/errors.h"
 #include "coord/txn/errors.h"
 #include "coord/txn/participant.h"

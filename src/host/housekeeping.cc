@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "coord/znode/tree.h"
 
 namespace quorate::host {

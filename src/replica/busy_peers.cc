@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/time_units.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::replica {
 

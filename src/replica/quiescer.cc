@@ -1,6 +1,6 @@
 #include "replica/quiescer.h"
 
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::replica {
 

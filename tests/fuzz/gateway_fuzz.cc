@@ -6,7 +6,7 @@
 #include "etcd/rpc.pb.h"
 #include "etcd/v3election.pb.h"
 #include "etcd/v3lock.pb.h"
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 #include "frontend/json/reader.h"
 #include "frontend/json/writer.h"
 #include "fuzz/frontend.h"

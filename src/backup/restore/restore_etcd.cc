@@ -15,7 +15,7 @@
 #include "base/sha256.h"
 #include "base/time_units.h"
 #include "coord/session/record.h"
-#include "frontend/etcd/auth/passwords.h"
+#include "frontend/etcd/common/passwords.h"
 #include "store/engine.h"
 #include "store/state_hash.h"
 

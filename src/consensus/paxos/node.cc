@@ -10,7 +10,7 @@
 #include "consensus/change.h"
 #include "consensus/inspection.h"
 #include "consensus/options.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::consensus::paxos {
 namespace {

@@ -18,7 +18,7 @@
 #include "base/probe.h"
 #include "consensus/change.h"
 #include "consensus/paxos/node.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::consensus::paxos {
 namespace {

@@ -4,7 +4,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "consensus/paxos/node.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::consensus::paxos {
 

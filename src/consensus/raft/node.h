@@ -58,7 +58,7 @@
 #include "consensus/core.h"
 #include "consensus/hash.h"
 #include "consensus/log.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "consensus/raft/messages.h"
 #include "consensus/raft/progress.h"
 #include "consensus/raft/role.h"

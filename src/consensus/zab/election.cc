@@ -4,7 +4,7 @@
 
 #include "base/bug.h"
 #include "consensus/hash.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 namespace quorate::consensus::zab {
 namespace {

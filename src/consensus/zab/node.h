@@ -47,7 +47,7 @@
 #include "consensus/hash.h"
 #include "consensus/impossible.h"
 #include "consensus/log.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "consensus/reads.h"
 #include "consensus/write_queue.h"
 #include "consensus/zab/election.h"

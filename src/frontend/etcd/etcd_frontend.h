@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

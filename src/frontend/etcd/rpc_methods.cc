@@ -21,9 +21,13 @@ constexpr UnaryMethod kUnary = [](Services& services, std::string_view message, 
   ((services.*service).*method)(message, reply);
 };
 
+template <auto function>
+constexpr UnaryMethod kStateless =
+    [](Services& services, std::string_view message, const Reply& reply) { function(services.wiring, message, reply); };
+
 template <coord::NodeMethod method>
 constexpr UnaryMethod kOnNode = [](Services& services, std::string_view message, const Reply& reply) {
-  ForwardToNode(method, services, message, reply);
+  ForwardToNode(method, services.wiring, message, reply);
 };
 
 template <auto service, auto open>
@@ -54,6 +58,11 @@ std::unique_ptr<net::CallHandler> OpenRangeStream(Services& services, net::Serve
 std::unique_ptr<net::CallHandler> OpenSnapshot(Services& services, net::ServerCall& call,
                                                const std::shared_ptr<CallAuth>&) {
   return std::make_unique<SnapshotCall>(services.wiring, call);
+}
+
+// AuthGate does not identify the caller of a method that anyone may call, but the parts may need that credential.
+std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
+  return std::make_unique<UnaryHandler>(services, kStateless<RunCrossSpace>, call, services.gate.Identify(call));
 }
 
 void AnswerHealthCheck(Services&, std::string_view message, const Reply& reply) {
@@ -112,9 +121,9 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", Rule::kAdmin, OpenSnapshot, kPassive},
     {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership", Rule::kAdmin,
      kUnary<&Services::maintenance, &MaintenanceService::MoveLeader>},
-    {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", Rule::kAdmin, Downgrade},
+    {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", Rule::kAdmin, kStateless<Downgrade>},
 
-    {"/quorate.v1.Znodes/Import", "", Rule::kAdmin, ImportZnodes},
+    {"/quorate.v1.Znodes/Import", "", Rule::kAdmin, kStateless<ImportZnodes>},
 
     {"/etcdserverpb.Auth/AuthEnable", "auth/enable", Rule::kAdmin, kUnary<&Services::auth, &AuthService::AuthEnable>},
     {"/etcdserverpb.Auth/AuthDisable", "auth/disable", Rule::kAdmin,
@@ -162,9 +171,9 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Transactions/Resolve", "dtx/resolve", Rule::kKeys, kTransactions<&TransactionsService::OpenResolve>},
     // Each space authorizes its own part of the transaction.
     {"/quorate.v1.Transactions/Run", "dtx/run", Rule::kAnyone, OpenRun, kOnLearner},
-    {"/quorate.v1.Transactions/Prepare", "dtx/prepare", Rule::kKeys, PrepareSpaces},
-    {"/quorate.v1.Transactions/Finish", "dtx/finish", Rule::kUser, FinishSpaces},
-    {"/quorate.v1.Transactions/ListHeld", "dtx/held", Rule::kAdmin, ListIntentLocks, kOnLearner},
+    {"/quorate.v1.Transactions/Prepare", "dtx/prepare", Rule::kKeys, kStateless<PrepareSpaces>},
+    {"/quorate.v1.Transactions/Finish", "dtx/finish", Rule::kUser, kStateless<FinishSpaces>},
+    {"/quorate.v1.Transactions/ListHeld", "dtx/held", Rule::kAdmin, kStateless<ListIntentLocks>, kOnLearner},
 
     {"/quorate.v1.Locks/Acquire", "locks/acquire", Rule::kKeys, kStream<&Services::locks, &LocksService::OpenAcquire>},
     {"/quorate.v1.Locks/Hold", "locks/hold", Rule::kKeys, kStream<&Services::locks, &LocksService::OpenHold>},

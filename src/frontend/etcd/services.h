@@ -5,11 +5,12 @@
 
 #include "frontend/etcd/auth/auth_gate.h"
 #include "frontend/etcd/auth/auth_service.h"
-#include "frontend/etcd/auth/token_provider.h"
 #include "frontend/etcd/calls/leader_monitor.h"
 #include "frontend/etcd/calls/step_queue.h"
 #include "frontend/etcd/cluster/cluster_service.h"
 #include "frontend/etcd/cluster/maintenance_service.h"
+#include "frontend/etcd/common/token_provider.h"
+#include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/http/http_endpoints.h"
 #include "frontend/etcd/kv/kv_service.h"
 #include "frontend/etcd/lease/lease_service.h"
@@ -17,7 +18,6 @@
 #include "frontend/etcd/recipes/recipes_service.h"
 #include "frontend/etcd/transactions/transactions_service.h"
 #include "frontend/etcd/watch/watch_service.h"
-#include "frontend/etcd/wiring.h"
 
 namespace quorate::frontend::etcd {
 

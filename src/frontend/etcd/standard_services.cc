@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "grpc/health.pb.h"
 #include "grpc/reflection.pb.h"
 #include "grpc/reflection_v1alpha.pb.h"

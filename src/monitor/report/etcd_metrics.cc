@@ -17,8 +17,8 @@
 #include "base/hex.h"
 #include "base/version.h"
 #include "env/posix/sync_times.h"
+#include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/http/http_endpoints.h"
-#include "frontend/etcd/wiring.h"
 #include "node/process/descriptors.h"
 
 namespace quorate::server {

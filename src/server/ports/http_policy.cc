@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 #include "frontend/etcd/http/gateway_call.h"
 #include "node/config/admin_access.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 #include "monitor/metrics/thread_counters.h"
 #include "net/server/listener.h"
 #include "worker/main_thread_hub.h"

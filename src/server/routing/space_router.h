@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "frontend/etcd/etcd_frontend.h"
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 #include "server/routing/space_registry.h"
 #include "worker/pending_calls.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "coord/space/space_table.h"
 #include "replica/peer_message.h"
 #include "spaces/replicas/replica_links.h"

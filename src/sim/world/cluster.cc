@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/time_units.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "sim/core/history.h"
 
 namespace quorate::sim {

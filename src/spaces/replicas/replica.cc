@@ -5,7 +5,7 @@
 
 #include "base/bug.h"
 #include "base/time_units.h"
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 #include "coord/auth/auth.h"
 #include "coord/errors.h"
 #include "coord/znode/tree.h"

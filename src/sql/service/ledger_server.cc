@@ -12,7 +12,7 @@
 #include "env/posix/os_random.h"
 #include "etcd/rpc.pb.h"
 #include "frontend/etcd/calls/local_call.h"
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 #include "frontend/etcd/transactions/transactions_service.h"
 #include "monitor/metrics/exposition.h"
 #include "monitor/metrics/recovery_report.h"

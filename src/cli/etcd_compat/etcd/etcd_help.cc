@@ -5,7 +5,7 @@
 
 #include "base/version.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 #include "node/config/config.h"
 
 namespace quorate::cli {

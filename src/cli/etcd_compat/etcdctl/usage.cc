@@ -5,7 +5,7 @@
 
 #include "cli/common/fields.h"
 #include "cli/etcd_compat/etcdctl/program.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

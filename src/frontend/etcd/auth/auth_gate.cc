@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "frontend/etcd/calls/unary_call.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {

@@ -12,9 +12,9 @@
 #include <memory>
 
 #include "base/result.h"
-#include "frontend/etcd/auth/call_auth.h"
-#include "frontend/etcd/auth/token_provider.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/call_auth.h"
+#include "frontend/etcd/common/token_provider.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "frontend/etcd/auth/passwords.h"
-#include "frontend/etcd/auth/token_provider.h"
 #include "frontend/etcd/calls/unary_call.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/passwords.h"
+#include "frontend/etcd/common/token_provider.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 

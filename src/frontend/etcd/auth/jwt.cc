@@ -25,7 +25,7 @@
 #include "base/time_units.h"
 #include "env/posix/file_bytes.h"
 #include "env/posix/pem_file.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {

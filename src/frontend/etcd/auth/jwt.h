@@ -15,7 +15,7 @@
 
 #include "base/result.h"
 #include "env/executor.h"
-#include "frontend/etcd/auth/token_provider.h"
+#include "frontend/etcd/common/token_provider.h"
 
 struct evp_pkey_st;
 

@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "frontend/etcd/auth/token_provider.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/token_provider.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 

@@ -8,7 +8,7 @@
 #include <unordered_set>
 
 #include "env/executor.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

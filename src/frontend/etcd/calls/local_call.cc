@@ -3,7 +3,7 @@
 #include <google/protobuf/message_lite.h>
 
 #include "frontend/etcd/calls/fence_metadata.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "frontend/etcd/calls/fence_metadata.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {

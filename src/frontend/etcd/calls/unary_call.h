@@ -13,9 +13,9 @@
 
 #include "base/result.h"
 #include "coord/backend.h"
-#include "frontend/etcd/auth/call_auth.h"
-#include "frontend/etcd/errors.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/call_auth.h"
+#include "frontend/etcd/common/errors.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace google::protobuf {

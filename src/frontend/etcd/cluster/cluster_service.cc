@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "quorate/cluster.pb.h"
 

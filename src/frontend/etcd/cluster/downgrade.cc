@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "etcd/rpc.pb.h"
-#include "frontend/etcd/services.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -40,7 +40,7 @@ Status NoneUnderWay() {
 
 }  // namespace
 
-void Downgrade(Services& services, std::string_view message, const Reply& reply) {
+void Downgrade(const Wiring& wiring, std::string_view message, const Reply& reply) {
   etcdserverpb::DowngradeRequest request;
   if (!ParseRequest(message, &request, reply)) return;
   const bool cancel = request.action() == etcdserverpb::DowngradeRequest::CANCEL;
@@ -48,7 +48,7 @@ void Downgrade(Services& services, std::string_view message, const Reply& reply)
     return reply.Fail({StatusCode::kUnknown, "etcdserver: unknown method"});
   }
   if (!cancel && !IsVersion(request.version())) return reply.Fail(WrongFormat());
-  WhenReadable(services.wiring.backend, false, net::AnswerSize::kSmall, reply,
+  WhenReadable(wiring.backend, false, net::AnswerSize::kSmall, reply,
                [reply, cancel] { reply.Fail(cancel ? NoneUnderWay() : InvalidTarget()); });
 }
 

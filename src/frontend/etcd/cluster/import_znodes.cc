@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "coord/znode/digest.h"
-#include "frontend/etcd/services.h"
+#include "frontend/etcd/common/errors.h"
 #include "quorate/znodes.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -31,8 +31,8 @@ coord::ImportedZnode ZnodeOf(const v1::ImportZnodesRequest::Znode& wire) {
 
 }  // namespace
 
-void ImportZnodes(Services& services, std::string_view message, const Reply& reply) {
-  if (message.size() > services.wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
+void ImportZnodes(const Wiring& wiring, std::string_view message, const Reply& reply) {
+  if (message.size() > wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
   v1::ImportZnodesRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   coord::ImportZnodes step;
@@ -49,12 +49,11 @@ void ImportZnodes(Services& services, std::string_view message, const Reply& rep
   }
   step.final_zxid = wire.ends_at();
   const bool wants_digest = coord::IsDigestRequest(step);
-  ProposeThen(services.wiring.backend, std::move(step), reply,
-              [reply, wants_digest](const coord::CommandOutcome& outcome) {
-                v1::ImportZnodesResponse response;
-                if (wants_digest) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);
-                reply.Send(response);
-              });
+  ProposeThen(wiring.backend, std::move(step), reply, [reply, wants_digest](const coord::CommandOutcome& outcome) {
+    v1::ImportZnodesResponse response;
+    if (wants_digest) response.set_digest(std::get<coord::ZnodesChanged>(outcome.body).count);
+    reply.Send(response);
+  });
 }
 
 }  // namespace quorate::frontend::etcd

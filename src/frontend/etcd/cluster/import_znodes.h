@@ -4,9 +4,10 @@
 #include <string_view>
 
 #include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 
-void ImportZnodes(Services& services, std::string_view message, const Reply& reply);
+void ImportZnodes(const Wiring& wiring, std::string_view message, const Reply& reply);
 
 }  // namespace quorate::frontend::etcd

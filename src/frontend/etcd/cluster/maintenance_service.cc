@@ -5,7 +5,7 @@
 #include <variant>
 #include <vector>
 
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 
 namespace quorate::frontend::etcd {

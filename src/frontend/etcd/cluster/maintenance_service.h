@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "frontend/etcd/calls/unary_call.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 

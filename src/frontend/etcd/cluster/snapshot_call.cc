@@ -6,7 +6,7 @@
 
 #include "coord/txn/messages.h"
 #include "etcd/rpc.pb.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {

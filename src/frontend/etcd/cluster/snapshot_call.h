@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "coord/backend.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

@@ -8,7 +8,7 @@
 
 #include "base/json_string.h"
 #include "frontend/etcd/calls/fence_metadata.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/json/reader.h"
 #include "frontend/json/scanner.h"
 #include "frontend/json/writer.h"

@@ -18,16 +18,28 @@
 #include <string_view>
 
 #include "env/executor.h"
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/calls/local_call.h"
 #include "net/http/grpc_server.h"
 #include "net/http/http_server.h"
 
+namespace google::protobuf {
+class Message;
+}
+
 namespace quorate::frontend::etcd {
+
+struct GatewayMethod {
+  std::string grpc_path;                                // "/etcdserverpb.KV/Range"
+  const google::protobuf::Message* request = nullptr;   // prototypes
+  const google::protobuf::Message* response = nullptr;  // likewise
+  bool takes_stream = false;
+  bool gives_stream = false;
+};
 
 class GatewayCall final : public net::HttpHandler, public net::ServerCall {
  public:
   GatewayCall(const GatewayMethod& method, net::HttpRequest& request, net::HttpExchange& exchange,
-              env::Executor& executor, const Gateway::Open& open)
+              env::Executor& executor, const OpenCall& open)
       : method_(method),
         open_(open),
         goes_on_(request.goes_on),
@@ -66,7 +78,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   void CancelTimer();
 
   const GatewayMethod& method_;
-  const Gateway::Open& open_;
+  const OpenCall& open_;
   const bool goes_on_;
   std::string body_;
   const net::HttpHeaders headers_;

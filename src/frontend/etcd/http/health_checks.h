@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/http_server.h"
 
 namespace quorate::frontend::etcd {

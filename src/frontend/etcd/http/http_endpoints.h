@@ -12,8 +12,8 @@
 #include <string>
 #include <utility>
 
+#include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/http/health_checks.h"
-#include "frontend/etcd/wiring.h"
 #include "net/http/http_server.h"
 
 namespace quorate::frontend::etcd {

@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "coord/checks.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/kv/wire_encoder.h"
 

@@ -10,8 +10,8 @@
 #include "coord/command.h"
 #include "frontend/etcd/calls/step_queue.h"
 #include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/kv/long_ranges.h"
-#include "frontend/etcd/wiring.h"
 
 namespace quorate::frontend::etcd {
 

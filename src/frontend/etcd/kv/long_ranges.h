@@ -13,8 +13,8 @@
 
 #include "frontend/etcd/calls/step_queue.h"
 #include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/kv/range_reader.h"
-#include "frontend/etcd/wiring.h"
 
 namespace quorate::frontend::etcd {
 

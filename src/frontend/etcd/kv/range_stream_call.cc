@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "etcd/rpc.pb.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/kv/wire_encoder.h"
 

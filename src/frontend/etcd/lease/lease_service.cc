@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "coord/errors.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 
 namespace quorate::frontend::etcd {

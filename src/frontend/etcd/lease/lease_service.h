@@ -7,10 +7,10 @@
 #include <memory>
 #include <string_view>
 
-#include "frontend/etcd/auth/call_auth.h"
 #include "frontend/etcd/calls/leader_monitor.h"
 #include "frontend/etcd/calls/unary_call.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/call_auth.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

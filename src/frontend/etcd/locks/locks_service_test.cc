@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "base/time_units.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 #include "quorate/locks.pb.h"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/prefix.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {

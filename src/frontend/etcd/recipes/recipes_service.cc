@@ -9,7 +9,7 @@
 #include "etcd/v3lock.pb.h"
 #include "frontend/etcd/calls/local_steps.h"
 #include "frontend/etcd/calls/unary_call.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/recipes/observe_call.h"
 
 namespace quorate::frontend::etcd {

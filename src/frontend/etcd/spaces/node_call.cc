@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "frontend/etcd/services.h"
+#include "frontend/etcd/common/errors.h"
 #include "quorate/backups.pb.h"
 #include "quorate/spaces.pb.h"
 
@@ -16,9 +16,9 @@ namespace {
 
 }  // namespace
 
-void ForwardToNode(coord::NodeMethod method, Services& services, std::string_view message, const Reply& reply) {
-  if (message.size() > services.wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  ReadThen<std::string>(services.wiring.backend, coord::NodeCall{method, std::string(message)}, reply,
+void ForwardToNode(coord::NodeMethod method, const Wiring& wiring, std::string_view message, const Reply& reply) {
+  if (message.size() > wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());
+  ReadThen<std::string>(wiring.backend, coord::NodeCall{method, std::string(message)}, reply,
                         [reply](std::string response, Revision) { reply.SendEncoded(std::move(response)); });
 }
 

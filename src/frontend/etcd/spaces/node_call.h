@@ -6,9 +6,10 @@
 
 #include "coord/query.h"
 #include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 
-void ForwardToNode(coord::NodeMethod method, Services& services, std::string_view message, const Reply& reply);
+void ForwardToNode(coord::NodeMethod method, const Wiring& wiring, std::string_view message, const Reply& reply);
 
 }  // namespace quorate::frontend::etcd

@@ -6,7 +6,7 @@
 #include "base/codec.h"
 #include "base/prefix.h"
 #include "coord/txn/precheck.h"
-#include "frontend/etcd/services.h"
+#include "frontend/etcd/common/errors.h"
 #include "txn/sql/ledger.h"
 
 namespace quorate::frontend::etcd {
@@ -51,10 +51,6 @@ void ForwardCrossSpaceCall(coord::NodeMethod method, const Wiring& wiring, std::
   SendToNode(options.node == nullptr ? wiring.backend : *options.node, method, std::move(out).Take(), 0, reply);
 }
 
-void RunCrossSpace(Services& services, std::string_view message, const Reply& reply) {
-  ForwardCrossSpaceCall(coord::NodeMethod::kRunTransaction, services.wiring, message, reply);
-}
-
 }  // namespace
 
 CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call) {
@@ -69,32 +65,32 @@ std::string EncodeCapacityRequest(std::uint64_t bytes) {
   return std::move(out).Take();
 }
 
-std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&) {
-  return std::make_unique<UnaryHandler>(services, RunCrossSpace, call, services.gate.Identify(call));
+void RunCrossSpace(const Wiring& wiring, std::string_view message, const Reply& reply) {
+  ForwardCrossSpaceCall(coord::NodeMethod::kRunTransaction, wiring, message, reply);
 }
 
 // Only a caller that may write the ledger may attach parts to a transaction. Otherwise another client could substitute
 // its own parts for the application's. Apply does not repeat this check, so the check follows a read barrier.
-void PrepareSpaces(Services& services, std::string_view message, const Reply& reply) {
+void PrepareSpaces(const Wiring& wiring, std::string_view message, const Reply& reply) {
   const std::string ledger(txn::kLedgerPrefix);
   coord::TxnRequest permission_probe;
   permission_probe.success.emplace_back(coord::DeleteRangeRequest{ledger, PrefixEnd(ledger)});
-  auto prepare = [&services, request = std::string(message), reply](const coord::PartReply&, Revision) {
-    ForwardCrossSpaceCall(coord::NodeMethod::kPrepareTransaction, services.wiring, request, reply);
+  auto prepare = [&wiring, request = std::string(message), reply](const coord::PartReply&, Revision) {
+    ForwardCrossSpaceCall(coord::NodeMethod::kPrepareTransaction, wiring, request, reply);
   };
-  coord::Backend& backend = services.wiring.backend;
+  coord::Backend& backend = wiring.backend;
   WhenReadable(backend, /*serializable=*/false, net::AnswerSize::kSmall, reply,
                [&backend, query = coord::cross_space::MakePrecheckQuery(permission_probe, {}), reply,
                 prepare = std::move(prepare)] { ReadThen<coord::PartReply>(backend, query, reply, prepare); });
 }
 
-void FinishSpaces(Services& services, std::string_view message, const Reply& reply) {
-  ForwardCrossSpaceCall(coord::NodeMethod::kFinishTransaction, services.wiring, message, reply);
+void FinishSpaces(const Wiring& wiring, std::string_view message, const Reply& reply) {
+  ForwardCrossSpaceCall(coord::NodeMethod::kFinishTransaction, wiring, message, reply);
 }
 
-void ListIntentLocks(Services& services, std::string_view message, const Reply& reply) {
-  reply.WhenRoom(net::AnswerSize::kLarge, [&services, request = std::string(message), reply] {
-    ForwardCrossSpaceCall(coord::NodeMethod::kListIntentLocks, services.wiring, request, reply);
+void ListIntentLocks(const Wiring& wiring, std::string_view message, const Reply& reply) {
+  reply.WhenRoom(net::AnswerSize::kLarge, [&wiring, request = std::string(message), reply] {
+    ForwardCrossSpaceCall(coord::NodeMethod::kListIntentLocks, wiring, request, reply);
   });
 }
 

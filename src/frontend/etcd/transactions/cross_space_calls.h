@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 
@@ -28,9 +29,9 @@ CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call);
 std::string EncodeCapacityRequest(std::uint64_t bytes);
 
 // Run needs no permission of its own, because each space authorizes its part with that part's credential.
-std::unique_ptr<net::CallHandler> OpenRun(Services& services, net::ServerCall& call, const std::shared_ptr<CallAuth>&);
-void PrepareSpaces(Services& services, std::string_view message, const Reply& reply);
-void FinishSpaces(Services& services, std::string_view message, const Reply& reply);
-void ListIntentLocks(Services& services, std::string_view message, const Reply& reply);
+void RunCrossSpace(const Wiring& wiring, std::string_view message, const Reply& reply);
+void PrepareSpaces(const Wiring& wiring, std::string_view message, const Reply& reply);
+void FinishSpaces(const Wiring& wiring, std::string_view message, const Reply& reply);
+void ListIntentLocks(const Wiring& wiring, std::string_view message, const Reply& reply);
 
 }  // namespace quorate::frontend::etcd

@@ -8,7 +8,7 @@
 
 #include "dtx/ledger_proto.h"
 #include "frontend/etcd/calls/unary_call.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "quorate/transactions.pb.h"
 #include "txn/sql/names.h"
 #include "txn/sql/retention.h"

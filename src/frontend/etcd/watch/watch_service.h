@@ -5,9 +5,9 @@
 
 #include <memory>
 
-#include "frontend/etcd/auth/call_auth.h"
 #include "frontend/etcd/calls/leader_monitor.h"
-#include "frontend/etcd/wiring.h"
+#include "frontend/etcd/common/call_auth.h"
+#include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

@@ -23,10 +23,10 @@
 #include "coord/watch.h"
 #include "env/executor.h"
 #include "etcd/rpc.pb.h"
-#include "frontend/etcd/auth/call_auth.h"
 #include "frontend/etcd/calls/leader_monitor.h"
+#include "frontend/etcd/common/call_auth.h"
+#include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/watch/watch_service.h"
-#include "frontend/etcd/wiring.h"
 #include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {

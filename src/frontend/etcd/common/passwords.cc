@@ -1,4 +1,4 @@
-#include "frontend/etcd/auth/passwords.h"
+#include "frontend/etcd/common/passwords.h"
 
 #include <crypt.h>
 #include <openssl/crypto.h>
@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {

@@ -1,7 +1,7 @@
-#include "frontend/etcd/errors.h"
+#include "frontend/etcd/common/errors.h"
 
 #include "coord/errors.h"
-#include "frontend/etcd/auth/passwords.h"
+#include "frontend/etcd/common/passwords.h"
 
 namespace quorate::frontend::etcd {
 

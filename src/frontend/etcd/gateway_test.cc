@@ -1,4 +1,4 @@
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 
 #include <gtest/gtest.h>
 

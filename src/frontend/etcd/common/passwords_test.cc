@@ -1,4 +1,4 @@
-#include "frontend/etcd/auth/passwords.h"
+#include "frontend/etcd/common/passwords.h"
 
 #include <gtest/gtest.h>
 

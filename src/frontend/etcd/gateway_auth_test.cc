@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "frontend/etcd/auth/auth_gate.h"
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 #include "frontend/etcd/testing/auth_fixture.h"
 #include "frontend/etcd/testing/fake_exchange.h"
 

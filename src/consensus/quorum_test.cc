@@ -1,4 +1,4 @@
-#include "consensus/quorum/quorum.h"
+#include "consensus/quorum.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

@@ -15,26 +15,15 @@
 #include <unordered_map>
 
 #include "env/executor.h"
+#include "frontend/etcd/http/gateway_call.h"
 #include "net/http/grpc_server.h"
 #include "net/http/http_server.h"
 
-namespace google::protobuf {
-class Message;
-}
-
 namespace quorate::frontend::etcd {
-
-struct GatewayMethod {
-  std::string grpc_path;                                // "/etcdserverpb.KV/Range"
-  const google::protobuf::Message* request = nullptr;   // prototypes
-  const google::protobuf::Message* response = nullptr;  // likewise
-  bool takes_stream = false;
-  bool gives_stream = false;
-};
 
 class Gateway {
  public:
-  using Open = std::function<std::unique_ptr<net::CallHandler>(std::string_view path, net::ServerCall& call)>;
+  using Open = OpenCall;
 
   Gateway(env::Executor& executor, Open open) : executor_(executor), open_(std::move(open)) {}
 

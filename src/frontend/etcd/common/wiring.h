@@ -14,7 +14,7 @@
 #include "coord/backend.h"
 #include "env/executor.h"
 #include "env/random.h"
-#include "frontend/etcd/auth/passwords.h"
+#include "frontend/etcd/common/passwords.h"
 #include "worker/fast_path.h"
 
 namespace quorate::frontend::etcd {

@@ -10,7 +10,7 @@
 #include <variant>
 
 #include "coord/auth/credential.h"
-#include "frontend/etcd/auth/token_provider.h"
+#include "frontend/etcd/common/token_provider.h"
 
 namespace quorate::frontend::etcd {
 

@@ -1,4 +1,4 @@
-#include "frontend/etcd/http/gateway.h"
+#include "frontend/etcd/gateway.h"
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
