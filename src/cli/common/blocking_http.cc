@@ -36,10 +36,10 @@ Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpReque
   while (!reply) executor.RunUntil([&reply] { return reply.has_value(); }, kSecond);
   if (reply->ok()) return *std::move(reply);
 
-  using enum net::HttpClient::Call::Progress;
+  if (const std::string_view received = call->first_bytes(); !received.empty())
+    return Status::DataLoss(std::string(received.substr(0, received.find('\r'))));
   const std::string& reason = reply->status().message();
-  if (call->progress() == kReceiving) return Status::DataLoss(reason);
-  const bool tls_failed = *tls != nullptr && call->progress() == kConnected && reason != net::kHttpTimeoutMessage;
+  const bool tls_failed = *tls != nullptr && call->connected() && reason != net::kHttpTimeoutMessage;
   return Status(tls_failed ? StatusCode::kUnauthenticated : StatusCode::kUnavailable, reason);
 }
 

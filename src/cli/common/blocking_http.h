@@ -14,9 +14,11 @@ namespace quorate::cli {
 // Returns a context with the options of `tls` that does not negotiate HTTP/2. Returns null if `tls` is null.
 Result<std::shared_ptr<env::TlsContext>> TlsForHttp1(const std::shared_ptr<env::TlsContext>& tls);
 
-// Returns the server's reply, whatever its status. Fails with UNAUTHENTICATED if TLS fails, with DATA_LOSS if the
-// server sends something other than HTTP, and with UNAVAILABLE if the server cannot be reached or does not answer in
-// time.
+// Returns the server's reply, whatever its status, once its headers have arrived. The body may be incomplete; see
+// HttpReply::complete. Otherwise it fails with:
+// - DATA_LOSS if the server sent something other than complete HTTP headers. The message is the first line received.
+// - UNAUTHENTICATED if TLS fails.
+// - UNAVAILABLE if the server cannot be reached, or sends nothing in time.
 Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds = 5);
 
 // Returns the body of the reply to a GET of `path`, or nullopt if SendHttp fails.

@@ -70,7 +70,9 @@ bool H1ResponseParser::ParseStatusLine(std::string_view line) {
   std::uint64_t status = 0;
   if (!ParseUnsigned(status_text.substr(0, status_text.find(' ')), 10, &status) || status < 100 || status > 999)
     return false;
-  reply_ = {.status = static_cast<int>(status), .status_text = std::string(status_text)};
+  reply_ = {.status = static_cast<int>(status),
+            .status_text = std::string(status_text),
+            .version = std::string(line.substr(0, space))};
   keep_alive_ = line.starts_with("HTTP/1.1");
   state_ = State::kFields;
   return true;

@@ -15,6 +15,7 @@ namespace quorate::net {
 namespace {
 
 constexpr std::size_t kIdleConnectionsMax = 64;
+constexpr std::size_t kFirstBytesMax = 100;
 constexpr std::uint64_t kIdleTimeoutNs = 30 * kSecond;  // Well below the idle timeouts of servers.
 
 bool IsOneWord(std::string_view text) {
@@ -87,7 +88,8 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
         });
   }
 
-  Call::Progress progress() const { return progress_; }
+  bool connected() const { return connected_; }
+  std::string_view first_bytes() const { return first_bytes_; }
 
   void Cancel() {
     done_ = nullptr;
@@ -112,7 +114,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
 
   // Reads and writes concurrently, because a server may reject a request before it has read the body.
   void StartIo() {
-    progress_ = Call::Progress::kConnected;
+    connected_ = true;
     stream_->WaitWritable(shared_from_this());
     stream_->WaitReadable(shared_from_this());
   }
@@ -133,7 +135,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
       parser_.OnEof();
       return Fail(stream_->failure().empty() ? "the connection was closed" : stream_->failure());
     }
-    if (result.bytes > 0) progress_ = Call::Progress::kReceiving;
+    if (first_bytes_.empty()) first_bytes_.assign(buffer.data(), std::min(result.bytes, kFirstBytesMax));
     if (const Status parsed = parser_.Parse({buffer.data(), result.bytes}); !parsed.ok()) return Fail(parsed.message());
     if (!parser_.done()) return stream_->WaitReadable(shared_from_this());
     if (parser_.reusable() && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
@@ -162,7 +164,8 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   std::unique_ptr<Stream> stream_;
   std::string output_;
   std::size_t sent_ = 0;
-  Call::Progress progress_ = Call::Progress::kConnecting;
+  bool connected_ = false;
+  std::string first_bytes_;
 };
 
 HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server,
@@ -172,7 +175,8 @@ HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort 
 std::unique_ptr<HttpClient::Call> HttpClient::Send(const HttpRequest& request, const Limits& limits, Done done) {
   struct Handle final : Call {
     ~Handle() override { exchange->Cancel(); }
-    Progress progress() const override { return exchange->progress(); }
+    bool connected() const override { return exchange->connected(); }
+    std::string_view first_bytes() const override { return exchange->first_bytes(); }
     std::shared_ptr<Exchange> exchange;
   };
   auto call = std::make_unique<Handle>();

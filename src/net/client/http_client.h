@@ -32,7 +32,8 @@ struct HttpReply {
   HttpHeaders headers = {};                        // Names are in lower case.
   std::vector<std::string> raw_header_names = {};  // The same names, as received.
   std::string body = {};
-  bool complete = false;  // False if the body exceeded the limit or was cut off.
+  std::string version = {};  // For example, "HTTP/1.1".
+  bool complete = false;     // False if the body exceeded the limit or was cut off.
 };
 
 inline constexpr char kHttpTimeoutMessage[] = "no answer in time";
@@ -50,11 +51,10 @@ class HttpClient {
   // Destroying a Call cancels its request.
   class Call {
    public:
-    enum class Progress : std::uint8_t { kConnecting, kConnected, kReceiving };
-
     virtual ~Call() = default;
-    // How far the request has come, or had come when it failed. kConnected includes the TLS handshake.
-    virtual Progress progress() const = 0;
+    // These two help to explain a failure.
+    virtual bool connected() const = 0;                // The server accepted the connection. TLS may still have failed.
+    virtual std::string_view first_bytes() const = 0;  // The start of what the server has sent, if anything.
   };
 
   // `server` is a TCP address, or a Unix socket in the form "unix://PATH" with port 0.

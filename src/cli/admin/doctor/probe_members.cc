@@ -31,12 +31,13 @@ ProbeResult FetchHealthReports(const std::string& url, bool user_specified, Conn
   if (auto reports = health::DecodeHealthReports(body))
     return {url, user_specified, Kind::kHealthReport, "", *std::move(reports)};
   const std::string excerpt(body.substr(0, kExcerptBytesMax));
-  if (reply->status == 503) return {url, user_specified, Kind::kStarting, excerpt};
-  if (reply->status == 421)
+  const std::string status_line = reply->version + " " + reply->status_text;
+  if (status_line.starts_with("HTTP/1.1 503")) return {url, user_specified, Kind::kStarting, excerpt};
+  if (status_line.starts_with("HTTP/1.1 421"))
     return {url, user_specified, Kind::kUnknownServer, excerpt};  // Rejected by --host-whitelist.
   if (excerpt.find("HTTPS") != std::string::npos || excerpt.find("TLS") != std::string::npos)
     return {url, user_specified, Kind::kTlsError, excerpt};
-  return {url, user_specified, Kind::kUnknownServer, "HTTP/1.1 " + reply->status_text.substr(0, kExcerptBytesMax)};
+  return {url, user_specified, Kind::kUnknownServer, status_line.substr(0, kExcerptBytesMax)};
 }
 
 // Returns the client URLs of the members that have not responded to a probe themselves.
