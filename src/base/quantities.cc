@@ -90,6 +90,14 @@ Status InvalidValue(std::string_view text, std::string_view expected) {
   return Status::InvalidArgument(std::string("\"").append(text).append("\" is not ").append(expected));
 }
 
+// Returns the fractional part of `amount / unit`, such as ".25", or an empty string. `unit` must be a power of ten.
+std::string Fraction(std::uint64_t amount, std::uint64_t unit) {
+  if (amount % unit == 0) return {};
+  std::string digits = std::to_string(unit + amount % unit);
+  digits[0] = '.';
+  return digits.erase(digits.find_last_not_of('0') + 1);
+}
+
 }  // namespace
 
 std::string_view Trim(std::string_view text) {
@@ -150,6 +158,25 @@ std::string FormatTime(std::int64_t wall_ns) {
   char text[32];
   std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
   return text;
+}
+
+std::string FormatRfc3339Nano(std::int64_t wall_ns) {
+  std::string text = FormatTime(wall_ns);
+  return text.insert(text.size() - 1, Fraction(static_cast<std::uint64_t>(wall_ns), kSecond));
+}
+
+std::string FormatGoDuration(std::uint64_t ns) {
+  const auto format_in = [ns](std::uint64_t unit, const char* name) {
+    return std::to_string(ns / unit) + Fraction(ns, unit) + name;
+  };
+  if (ns != 0 && ns < kSecond)
+    return ns < kMicrosecond   ? format_in(1, "ns")
+           : ns < kMillisecond ? format_in(kMicrosecond, "µs")
+                               : format_in(kMillisecond, "ms");
+  const std::uint64_t seconds = ns / kSecond;
+  std::string text = seconds >= 3600 ? std::to_string(seconds / 3600) + "h" : "";
+  if (seconds >= 60) text += std::to_string(seconds / 60 % 60) + "m";
+  return text + std::to_string(seconds % 60) + Fraction(ns, kSecond) + "s";
 }
 
 Result<bool> ParseBoolValue(std::string_view text) {

@@ -26,6 +26,8 @@ Result<std::uint64_t> ParseDuration(std::string_view text, std::uint64_t default
 Result<std::uint64_t> ParseBytes(std::string_view text);
 // Formats nanoseconds since the Unix epoch as, for example, "2026-11-25T01:02:03Z".
 std::string FormatTime(std::int64_t wall_ns);
+std::string FormatRfc3339Nano(std::int64_t wall_ns);  // The same, with any fraction of a second.
+std::string FormatGoDuration(std::uint64_t ns);       // For example, "1m30s".
 // Accepts the same words as Go's strconv.ParseBool, such as "true", "True", "t" and "1".
 Result<bool> ParseBoolValue(std::string_view text);
 

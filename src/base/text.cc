@@ -1,6 +1,7 @@
 #include "base/text.h"
 
 #include <algorithm>
+#include <cctype>
 #include <string_view>
 #include <utility>
 
@@ -21,6 +22,18 @@ Result<std::string> NormalizeText(std::string bytes, const std::string& name) {
   }
   bytes.resize(end);
   return bytes;
+}
+
+std::string ShellQuote(const std::string& text, std::string_view placeholder) {
+  if (text.empty()) return std::string(placeholder);
+  const auto plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view("-_./:,=@+").find(c) != std::string_view::npos;
+  };
+  if (std::all_of(text.begin(), text.end(), plain)) return text;
+  std::string word = "'";
+  for (const char c : text) word += c == '\'' ? "'\\''" : std::string(1, c);
+  return word + "'";
 }
 
 }  // namespace quorate

@@ -8,8 +8,7 @@
 namespace quorate::host {
 namespace {
 
-constexpr std::uint64_t kMinuteNs = 60'000'000'000;
-constexpr std::uint64_t kRevisionModeIntervalNs = 5 * kMinuteNs;
+constexpr std::uint64_t kRevisionModeIntervalNs = 5 * kMinute;
 constexpr std::uint64_t kSamplesOfARetention = 100;  // so a revision goes at most a hundredth of its time late
 
 std::uint64_t Interval(const CompactionPolicy& policy) {

@@ -7,7 +7,7 @@
 namespace quorate::cli {
 
 std::string QuoteForShell(std::string_view text) {
-  return server::health::ShellQuote(Printable(text), "''");
+  return ShellQuote(Printable(text));
 }
 
 std::string StartCommand(const server::Member& member, const std::string& data_dir, consensus::Protocol protocol) {

@@ -1,5 +1,6 @@
 #include "frontend/consul/format.h"
 
+#include "base/quantities.h"
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"

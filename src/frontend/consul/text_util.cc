@@ -19,14 +19,6 @@ namespace {
 
 constexpr std::size_t kUuidLength = 36;
 
-// Returns the fractional part of `amount / unit`, such as ".25", or an empty string. `unit` must be a power of ten.
-std::string Fraction(std::uint64_t amount, std::uint64_t unit) {
-  if (amount % unit == 0) return {};
-  std::string digits = std::to_string(unit + amount % unit);
-  digits[0] = '.';
-  return digits.erase(digits.find_last_not_of('0') + 1);
-}
-
 bool IsNameChar(char ch) {
   return std::isalnum(static_cast<unsigned char>(ch)) != 0 || ch == '-' || ch == '_';
 }
@@ -49,20 +41,6 @@ Result<std::int64_t> ParseGoDuration(std::string_view text) {
                json::Quoted(text));
 }
 
-std::string FormatGoDuration(std::uint64_t ns) {
-  const auto format_in = [ns](std::uint64_t unit, const char* name) {
-    return std::to_string(ns / unit) + Fraction(ns, unit) + name;
-  };
-  if (ns != 0 && ns < kSecond)
-    return ns < kMicrosecond   ? format_in(1, "ns")
-           : ns < kMillisecond ? format_in(kMicrosecond, "µs")
-                               : format_in(kMillisecond, "ms");
-  const std::uint64_t seconds = ns / kSecond;
-  std::string text = seconds >= 3600 ? std::to_string(seconds / 3600) + "h" : "";
-  if (seconds >= 60) text += std::to_string(seconds / 60 % 60) + "m";
-  return text + std::to_string(seconds % 60) + Fraction(ns, kSecond) + "s";
-}
-
 // Returns 0 for any time before 1970, because Go's zero time means "not set".
 std::optional<std::int64_t> ParseTime(const std::string& text) {
   constexpr auto kSignedSecond = static_cast<std::int64_t>(kSecond);
@@ -78,11 +56,6 @@ std::optional<std::int64_t> ParseTime(const std::string& text) {
   const std::int64_t seconds = timegm(&date) - zone.tm_gmtoff;
   if (at == nullptr || *at != '\0' || seconds >= INT64_MAX / kSignedSecond) return std::nullopt;
   return seconds < 0 ? 0 : seconds * kSignedSecond + ns;
-}
-
-std::string FormatRfc3339Nano(std::int64_t wall_ns) {
-  std::string text = FormatTime(wall_ns);
-  return text.insert(text.size() - 1, Fraction(static_cast<std::uint64_t>(wall_ns), kSecond));
 }
 
 std::string UuidOf(std::string_view bytes) {

@@ -25,9 +25,7 @@ inline Status Unsupported(const std::string& message) {
 
 Result<std::uint64_t> ParseUnsigned(std::string_view text);
 Result<std::int64_t> ParseGoDuration(std::string_view text);
-std::string FormatGoDuration(std::uint64_t ns);  // For example, "1m30s".
 std::optional<std::int64_t> ParseTime(const std::string& text);
-std::string FormatRfc3339Nano(std::int64_t wall_ns);
 
 std::string UuidOf(std::string_view bytes);  // Formats the first 16 bytes as a UUID.
 std::string NewUuid(env::Random& random);

@@ -76,7 +76,7 @@ Remedy ReplaceRemedy(const std::string& condition, const std::string& name) {
 Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir) {
   return {Concat(condition,
                  " and start a new cluster from its data; the newest writes may be missing (docs/guide/drills.md)"),
-          Concat("quorate recover --data-dir ", ShellQuote(data_dir))};
+          Concat("quorate recover --data-dir ", ShellQuote(data_dir, "DIR"))};
 }
 
 Remedy BackupRemedy(const std::string& folder) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstdio>
 #include <tuple>
 
@@ -60,18 +59,6 @@ std::string FormatNames(const std::vector<std::string>& names) {
     text += names[i];
   }
   return text;
-}
-
-std::string ShellQuote(const std::string& text, std::string_view placeholder) {
-  if (text.empty()) return std::string(placeholder);
-  const auto plain = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("-_./:,=@+").find(c) != std::string_view::npos;
-  };
-  if (std::all_of(text.begin(), text.end(), plain)) return text;
-  std::string word = "'";
-  for (const char c : text) word += c == '\'' ? "'\\''" : std::string(1, c);
-  return word + "'";
 }
 
 }  // namespace quorate::server::health

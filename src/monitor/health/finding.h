@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/text.h"
+
 namespace quorate::server::health {
 
 // The values are the exit codes of `quorate doctor`.
@@ -73,12 +75,9 @@ std::string_view VerdictOf(const Findings& findings);
 
 inline constexpr std::int64_t kSecondsPerDay = 86'400;
 
-std::string FormatBytes(std::int64_t bytes);                     // "1.5 GiB"
-std::string FormatSeconds(std::int64_t seconds);                 // "3 min"
-std::string FormatNames(const std::vector<std::string>& names);  // "n1, n2 and n3"
-// Quotes `text` as one shell word. Returns `placeholder` if `text` is empty.
-std::string ShellQuote(const std::string& text, std::string_view placeholder = "DIR");
-
+std::string FormatBytes(std::int64_t bytes);      // "1.5 GiB"
+std::string FormatSeconds(std::int64_t seconds);  // "3 min"
+std::string FormatNames(const std::vector<std::string>& names);
 // Concatenates strings and integers.
 template <class... Parts>
 std::string Concat(const Parts&... parts) {

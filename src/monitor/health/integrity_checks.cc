@@ -12,7 +12,7 @@ Remedy RebuildRemedy(const std::string& condition, const HealthReport& member) {
       Concat(condition, ", stop ", member.name,
              ", move its keyspace aside and start it again. It keeps its log and its votes, and rebuilds its state. "
              "First move away every space whose only replica is there"),
-      Concat("mv -T ", ShellQuote(keyspace), " ", ShellQuote(keyspace + ".diverged"))};
+      Concat("mv -T ", ShellQuote(keyspace, "DIR"), " ", ShellQuote(keyspace + ".diverged"))};
 }
 
 std::string DescribeSpace(const Divergence& divergence) {

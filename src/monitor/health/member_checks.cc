@@ -24,7 +24,7 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
       Concat(FormatBytes(disk.free_bytes), " of ", FormatBytes(disk.size_bytes), " are free");
   const Remedy free_up_space{
       "Enlarge that disk or delete other files on it, but never files in the data directory; no restart is needed",
-      Concat("df -h ", ShellQuote(member.data_dir))};
+      Concat("df -h ", ShellQuote(member.data_dir, "DIR"))};
   if (member.disk_full || (size_known && disk.free_bytes < kDiskFullBytes)) {
     Finding finding{Severity::kCritical,
                     Check::kDiskFull,
@@ -159,7 +159,7 @@ void CheckMember(const HealthReport& member, Findings* out) {
                   member.name,
                   Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
                   {{"The outdated data is still on its machine and can be deleted",
-                    Concat("rm -r ", ShellQuote(member.data_dir), "/", ShellQuote(member.archive_folder))}}});
+                    Concat("rm -r ", ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder))}}});
 }
 
 }  // namespace quorate::server::health

@@ -4,20 +4,12 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/text.h"
+
 namespace quorate::server::etcd_file {
 namespace {
 
-constexpr std::string_view kShellSafeBytes =
-    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./,:=@%+[]";
 constexpr std::uint16_t kPortOffset = 10'000;
-
-// Quotes `text`, if necessary, so that a shell treats it as one word.
-std::string ShellQuote(const std::string& text) {
-  if (!text.empty() && text.find_first_not_of(kShellSafeBytes) == std::string::npos) return text;
-  std::string quoted = "'";
-  for (const char byte : text) quoted += byte == '\'' ? std::string("'\\''") : std::string(1, byte);
-  return quoted + "'";
-}
 
 std::string FormatInitialCluster(const ServeConfig& config) {
   std::string members;

@@ -47,7 +47,7 @@ bool RelayedStream::EndWrites() {
 }
 
 void RelayedStream::Close() {
-  open_.reset();
+  lifetime_.End();
   if (!broken()) send_(MessageType::kClose, {});
   OnMessage(MessageType::kClose, {});  // A waiter may own this stream, so waiters are released by a posted task.
 }
@@ -59,9 +59,7 @@ void RelayedStream::NotifyWaiters() {
 
 void RelayedStream::PostEvent(std::shared_ptr<net::StreamEvents> waiter, void (net::StreamEvents::*event)()) {
   if (waiter == nullptr) return;
-  executor_.Post([waiter = std::move(waiter), event, open = std::weak_ptr(open_)] {
-    if (!open.expired()) (*waiter.*event)();
-  });
+  executor_.Post(lifetime_.Guard([waiter = std::move(waiter), event] { (*waiter.*event)(); }));
 }
 
 }  // namespace quorate::server

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "base/lifetime_guard.h"
 #include "env/executor.h"
 #include "net/stream.h"
 
@@ -50,7 +51,7 @@ class RelayedStream final : public net::Stream {
   bool input_ended_ = false;
   std::size_t in_flight_bytes_ = 0, unacked_read_bytes_ = 0;
   std::shared_ptr<net::StreamEvents> reader_, writer_;
-  std::shared_ptr<const bool> open_ = std::make_shared<const bool>(true);
+  LifetimeGuard lifetime_;  // Ended by Close.
 };
 
 }  // namespace quorate::server

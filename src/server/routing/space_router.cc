@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/lifetime_guard.h"
 #include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "frontend/etcd/calls/unary_call.h"
@@ -32,8 +33,8 @@ Status ConflictingSpaceError(const std::string& chosen_by, const std::string& ot
 }
 
 struct PlainHttpHandler final : net::HttpHandler {
-  void OnDone() override { open.reset(); }
-  std::shared_ptr<const bool> open = std::make_shared<const bool>(true);
+  void OnDone() override { lifetime.End(); }
+  LifetimeGuard lifetime;
 };
 
 }  // namespace
@@ -78,9 +79,8 @@ std::unique_ptr<net::HttpHandler> SpaceRouter::OpenHttp(net::HttpRequest& reques
   } else if (request.method != "OPTIONS" && etcd::Gateway::IsPath(path) && etcd::CleanPath(path) == path) {
     return gateway_.OpenHttp(request, exchange);
   } else {
-    (*space)->Handle(request, [&exchange, open = std::weak_ptr(handler->open)](net::HttpResponse response) {
-      if (!open.expired()) exchange.Respond(std::move(response));
-    });
+    (*space)->Handle(request, handler->lifetime.Guard(
+                                  [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); }));
   }
   return handler;
 }

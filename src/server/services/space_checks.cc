@@ -76,7 +76,7 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
                         "",
                         health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ",
                                        problem->description),
-                        {{problem->remedy, problem->command + health::ShellQuote(names.front())}}});
+                        {{problem->remedy, problem->command + ShellQuote(names.front())}}});
   }
   return findings;
 }

@@ -7,6 +7,7 @@
 
 #include "base/hex.h"
 #include "base/json_string.h"
+#include "base/time_units.h"
 #include "server/zookeeper/four_letter_words.h"
 #include "server/zookeeper/monitor_metrics.h"
 
@@ -64,11 +65,11 @@ Fields SessionFields(const ServerInfo::Client& client) {
           {"session_timeout", Json(client.timeout_ms)},
           {"last_cxid", Json(traffic.xid)},
           {"last_zxid", Json(traffic.zxid)},
-          {"last_response_time", Json(WholeMs(traffic.last_response_ns))},
-          {"last_latency", Json(WholeMs(traffic.latency_ns.last))},
-          {"min_latency", Json(WholeMs(traffic.latency_ns.min))},
+          {"last_response_time", Json(NsToMs(traffic.last_response_ns))},
+          {"last_latency", Json(NsToMs(traffic.latency_ns.last))},
+          {"min_latency", Json(NsToMs(traffic.latency_ns.min))},
           {"avg_latency", Json(client.average_ms)},
-          {"max_latency", Json(WholeMs(traffic.latency_ns.max))}};
+          {"max_latency", Json(NsToMs(traffic.latency_ns.max))}};
 }
 
 Fields ConnectionFields(const ServerInfo& info, bool with_sessions) {
@@ -110,9 +111,9 @@ Fields ServerFields(ServerInfo& info) {
                      {"server_state", Json(info.State())},
                      {"provider_null", "false"},
                      {"uptime", Json(info.uptime_ms())},
-                     {"min_latency", Json(WholeMs(traffic.latency_ns.min))},
+                     {"min_latency", Json(NsToMs(traffic.latency_ns.min))},
                      {"avg_latency", AverageMs(traffic.latency_ns)},
-                     {"max_latency", Json(WholeMs(traffic.latency_ns.max))},
+                     {"max_latency", Json(NsToMs(traffic.latency_ns.max))},
                      {"outstanding_requests", Json(load.outstanding)},
                      {"last_processed_zxid", Json(info.zxid())},
                      {"data_dir_size", Json(info.data_dir().Bytes())},

@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "base/hex.h"
+#include "base/time_units.h"
 #include "coord/znode/paths.h"
 #include "server/zookeeper/monitor_metrics.h"
 
@@ -27,9 +28,9 @@ void PrintSession(const ServerInfo::Client& client, std::ostream& out) {
   if (traffic.xid >= 0 || client.last_operation != "NA") {  // The handshake counts as xid 0.
     out << ",lcxid=0x" << Hex(static_cast<std::uint64_t>(std::max(traffic.xid, 0)));
   }
-  out << ",lzxid=0x" << Hex(static_cast<std::uint64_t>(traffic.zxid)) << ",lresp=" << WholeMs(traffic.last_response_ns)
-      << ",llat=" << WholeMs(traffic.latency_ns.last) << ",minlat=" << WholeMs(traffic.latency_ns.min)
-      << ",avglat=" << client.average_ms << ",maxlat=" << WholeMs(traffic.latency_ns.max);
+  out << ",lzxid=0x" << Hex(static_cast<std::uint64_t>(traffic.zxid)) << ",lresp=" << NsToMs(traffic.last_response_ns)
+      << ",llat=" << NsToMs(traffic.latency_ns.last) << ",minlat=" << NsToMs(traffic.latency_ns.min)
+      << ",avglat=" << client.average_ms << ",maxlat=" << NsToMs(traffic.latency_ns.max);
 }
 
 void PrintClients(const ServerInfo& info, bool with_sessions, std::ostream& out) {
@@ -48,8 +49,8 @@ void PrintServer(const ServerInfo& info, bool with_clients, std::ostream& out) {
   if (with_clients) PrintClients(info, false, out << "Clients:\n");
   const frontend::zookeeper::PortStats& traffic = info.traffic();
   const ServerInfo::Load load = info.CountLoad();
-  out << "Latency min/avg/max: " << WholeMs(traffic.latency_ns.min) << '/' << AverageMs(traffic.latency_ns) << '/'
-      << WholeMs(traffic.latency_ns.max) << "\nReceived: " << traffic.received << "\nSent: " << traffic.sent
+  out << "Latency min/avg/max: " << NsToMs(traffic.latency_ns.min) << '/' << AverageMs(traffic.latency_ns) << '/'
+      << NsToMs(traffic.latency_ns.max) << "\nReceived: " << traffic.received << "\nSent: " << traffic.sent
       << "\nConnections: " << load.connections << "\nOutstanding: " << load.outstanding << "\nZxid: 0x"
       << Hex(info.zxid()) << "\nMode: " << info.State() << "\nNode count: " << info.ZnodeCount() << '\n';
   if (info.State() == "leader") out << "Proposal sizes last/min/max: -1/-1/-1\n";  // Not measured.

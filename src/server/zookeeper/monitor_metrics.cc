@@ -44,8 +44,8 @@ void AddTraffic(const ServerInfo& info, MetricList* out) {
   const ServerInfo::Load load = info.CountLoad();
   out->metrics.push_back(
       {"avg_latency", "Average latency of ZooKeeper requests, in ms.", AverageMs(traffic.latency_ns)});
-  out->Gauge("max_latency", "Maximum latency of ZooKeeper requests, in ms.", WholeMs(traffic.latency_ns.max));
-  out->Gauge("min_latency", "Minimum latency of ZooKeeper requests, in ms.", WholeMs(traffic.latency_ns.min));
+  out->Gauge("max_latency", "Maximum latency of ZooKeeper requests, in ms.", NsToMs(traffic.latency_ns.max));
+  out->Gauge("min_latency", "Minimum latency of ZooKeeper requests, in ms.", NsToMs(traffic.latency_ns.min));
   out->Gauge("packets_received", "Packets received from ZooKeeper clients.", traffic.received);
   out->Gauge("packets_sent", "Packets sent to ZooKeeper clients.", traffic.sent);
   out->Gauge("num_alive_connections", "Open ZooKeeper client connections.", load.connections);
@@ -72,7 +72,7 @@ void AddEnsemble(const ServerInfo& info, MetricList* out) {
   out->Gauge("synced_observers", "Observers that have caught up.", followers.observers.size());
   out->Gauge("pending_syncs", "Always 0: a sync waits on the member that received it, not on the leader.", 0);
   out->Gauge("leader_uptime", "Time since this member became the leader, in ms.",
-             WholeMs(info.ensemble().LeaderUptimeNs()));
+             NsToMs(info.ensemble().LeaderUptimeNs()));
 }
 
 std::vector<Metric> CollectMetrics(const ServerInfo& info) {
@@ -120,11 +120,11 @@ Fields MonitorNumbers(const ServerInfo& info) {
   for (const LatencySummary& summary : CollectSummaries(info)) {
     fields.emplace_back("avg_" + summary.name, AverageMs(summary.ns));
     if (summary.has_min_max) {
-      fields.emplace_back("min_" + summary.name, std::to_string(WholeMs(summary.ns.min)));
-      fields.emplace_back("max_" + summary.name, std::to_string(WholeMs(summary.ns.max)));
+      fields.emplace_back("min_" + summary.name, std::to_string(NsToMs(summary.ns.min)));
+      fields.emplace_back("max_" + summary.name, std::to_string(NsToMs(summary.ns.max)));
     }
     fields.emplace_back("cnt_" + summary.name, std::to_string(summary.ns.count));
-    fields.emplace_back("sum_" + summary.name, std::to_string(WholeMs(summary.ns.sum)));
+    fields.emplace_back("sum_" + summary.name, std::to_string(NsToMs(summary.ns.sum)));
   }
   return fields;
 }

@@ -184,8 +184,8 @@ std::vector<ServerInfo::Client> ServerInfo::Clients() const {
          .timeout_ms = connection->timeout_ms(),
          .traffic = stats,
          .last_operation = NameOfOperation(stats.op),
-         .established_ms = WholeMs(origin_ns + stats.opened_ns),
-         .average_ms = WholeMs(stats.latency_ns.sum / std::max<std::uint64_t>(stats.latency_ns.count, 1))});
+         .established_ms = NsToMs(origin_ns + stats.opened_ns),
+         .average_ms = NsToMs(stats.latency_ns.sum / std::max<std::uint64_t>(stats.latency_ns.count, 1))});
   }
   return clients;
 }

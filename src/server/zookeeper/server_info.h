@@ -22,9 +22,6 @@ inline constexpr char kNotServing[] = "This ZooKeeper instance is not currently 
 using Fields = std::vector<std::pair<std::string, std::string>>;
 using PathsBySession = std::map<std::uint64_t, std::vector<std::string_view>>;
 
-inline std::uint64_t WholeMs(std::uint64_t ns) {
-  return NsToMs(ns);
-}
 std::string AverageMs(const frontend::zookeeper::SampleStats& ns);  // Formatted as in Java: "0.0", "1.25".
 
 class ServerInfo {
@@ -62,7 +59,7 @@ class ServerInfo {
   std::uint64_t zxid() const { return static_cast<std::uint64_t>(cluster().revision); }
   bool is_serving() const { return service_.mode() != frontend::zookeeper::Service::Mode::kDown; }
   bool read_only() const { return service_.mode() == frontend::zookeeper::Service::Mode::kReadOnly; }
-  std::uint64_t uptime_ms() const { return WholeMs(context_.clock.MonotonicNs() - started_ns_); }
+  std::uint64_t uptime_ms() const { return NsToMs(context_.clock.MonotonicNs() - started_ns_); }
   int client_port() const { return settings().listen.empty() ? -1 : settings().listen.front().port; }
   const std::string& version() const { return version_; }
   const Fields& environment() const { return environment_; }

@@ -17,7 +17,6 @@ using health::Finding;
 using health::Findings;
 using health::Remedy;
 using health::Severity;
-using health::ShellQuote;
 
 // Merges the health reports of one cluster, or returns nullopt if there are none. If the probes reached several
 // clusters, it prefers one that has a leader, because after a recovery the others are leftovers of the old cluster.
@@ -127,7 +126,7 @@ Finding DiagnosePeerPorts(const LocalMember& local) {
   }
   const Remedy query_members{
       "Query their client or admin ports",
-      Concat("quorate doctor --endpoints HOST:PORT --data-dir ", ShellQuote(local.report.data_dir))};
+      Concat("quorate doctor --endpoints HOST:PORT --data-dir ", ShellQuote(local.report.data_dir, "DIR"))};
   if (2 * unreachable.size() < local.report.members.size()) {
     if (local.running) reachable.insert(reachable.begin(), local.report.name);
     return {Severity::kCritical,
@@ -192,11 +191,11 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
   }
   if (local.running) return std::nullopt;
   if (!local.root_owned_file.empty()) {
-    return make_finding(
-        Concat(report.name, " is not running, and ", local.root_owned_file,
-               " is owned by root: the member was once started as root"),
-        {{"Restore the ownership of the files, then start the member",
-          Concat("chown -R --reference ", ShellQuote(report.data_dir), " ", ShellQuote(report.data_dir))}});
+    return make_finding(Concat(report.name, " is not running, and ", local.root_owned_file,
+                               " is owned by root: the member was once started as root"),
+                        {{"Restore the ownership of the files, then start the member",
+                          Concat("chown -R --reference ", ShellQuote(report.data_dir, "DIR"), " ",
+                                 ShellQuote(report.data_dir, "DIR"))}});
   }
   return make_finding(Concat(report.name, " is not running: no process uses ", report.data_dir),
                       {{"Start the member the usual way. If it is a systemd service, run", "systemctl start quorate"},

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/quantities.h"
 #include "cli/etcd_compat/etcdctl/flags.h"
 #include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/kv.h"

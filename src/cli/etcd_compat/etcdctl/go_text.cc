@@ -5,7 +5,6 @@
 #include <system_error>
 
 #include "base/quantities.h"
-#include "base/time_units.h"
 #include "cli/common/fields.h"
 
 namespace quorate::cli::etcdctl {
@@ -112,26 +111,6 @@ Result<std::chrono::nanoseconds> ParseGoDuration(std::string_view text) {
   const bool bare = !text.empty() && text.find_first_not_of("0123456789.") == std::string_view::npos;
   return Status::InvalidArgument((bare ? "time: missing unit in duration " : "time: invalid duration ") +
                                  GoQuoted(text));
-}
-
-std::string FormatGoDuration(std::chrono::nanoseconds time) {
-  const auto ns = static_cast<std::uint64_t>(time.count());
-  if (ns == 0) return "0s";
-  // Formats `count / unit` as a decimal without trailing zeros.
-  const auto format = [](std::uint64_t count, std::uint64_t unit) {
-    std::string out = std::to_string(count / unit);
-    if (count % unit == 0) return out;
-    std::string fraction = std::to_string(unit + count % unit).substr(1);
-    fraction.erase(fraction.find_last_not_of('0') + 1);
-    return out + "." + fraction;
-  };
-  if (ns < 1000) return std::to_string(ns) + "ns";
-  if (ns < kMillisecond) return format(ns, kMicrosecond) + "µs";
-  if (ns < kSecond) return format(ns, kMillisecond) + "ms";
-  const std::uint64_t minutes = ns / kSecond / 60;
-  std::string out = minutes >= 60 ? std::to_string(minutes / 60) + "h" : "";
-  if (minutes > 0) out += std::to_string(minutes % 60) + "m";
-  return out + format(ns % (60 * kSecond), kSecond) + "s";
 }
 
 std::optional<std::string> TakeQuoted(std::string_view* rest) {

@@ -19,9 +19,6 @@ Result<bool> ParseBool(std::string_view text);
 // Accepts for example "1.5s" or "2m". The unit is required.
 Result<std::chrono::nanoseconds> ParseGoDuration(std::string_view text);
 
-// Returns for example "2s", "1m30s" or "12.997617ms".
-std::string FormatGoDuration(std::chrono::nanoseconds time);
-
 // Consumes a "..." string with Go's escapes, or a raw `...` string, from the front of `rest`, and returns its content.
 // Returns nullopt if `rest` does not start with a valid quoted string.
 std::optional<std::string> TakeQuoted(std::string_view* rest);

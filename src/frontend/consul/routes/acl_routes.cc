@@ -4,6 +4,7 @@
 #include <set>
 #include <type_traits>
 
+#include "base/quantities.h"
 #include "base/sha256.h"
 #include "base/time_units.h"
 #include "frontend/consul/call.h"

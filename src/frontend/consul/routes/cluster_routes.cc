@@ -2,6 +2,7 @@
 // routes that Quorate does not support.
 #include <algorithm>
 
+#include "base/quantities.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/routes/coordinates.h"
 

@@ -1,4 +1,5 @@
 // Handlers for /v1/session.
+#include "base/quantities.h"
 #include "base/time_units.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
