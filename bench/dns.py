@@ -81,7 +81,7 @@ def main() -> None:
         for kind in ("A", "SRV"):
             q, c = locks.medians(options.rounds, *(functools.partial(dnsperf, one, kind, options.seconds) for one in (ours, theirs)))
             cells = " | ".join(f"{one.rate:,.0f} ({one.cpu_us:,.1f} us)" for one in (q, c))
-            print(f"| {kind} answers a second (CPU for each) | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |", flush=True)
+            print(f"| {kind} answers per second (CPU per operation) | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |", flush=True)
 
 
 if __name__ == "__main__":

@@ -82,7 +82,7 @@ def rates(bench: Bench, title: str, load: typing.Callable[[Ensemble, float], loc
     with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as zookeeper:
         load(zookeeper, bench.options.warmup * bench.nodes)
         q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, zookeeper)))
-    yield f"| {title}, a second (CPU for each) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
+    yield f"| {title}, per second (CPU per operation) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
 
 
 def cell(figure: locks.Figure) -> str:

@@ -39,14 +39,15 @@ class GroupHostImpl final : public GroupHost {
     group_ = *std::move(group);
     control_.emplace(*group_);
     catch_up_state_.emplace(*group_, hooks_.on_caught_up);
-    guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
+    quorum_guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
     downloads_.emplace(MakeSnapshotMaker(), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
     backend_.emplace(options_, *group_, *machine_, *catch_up_state_, node_.executor, node_.clock, hooks_.problems,
-                     *guards_, *downloads_);
+                     *quorum_guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);
-    raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
+    level_raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
     if (options_.feature_level_delay_ns != 0)
-      guards_->SetLevelRaiseValidator([this](std::uint32_t level) { return raiser_->ValidateRaise(level); });
+      quorum_guards_->SetLevelRaiseValidator(
+          [this](std::uint32_t level) { return level_raiser_->ValidateRaise(level); });
     auto_compaction_.emplace(options_.auto_compaction, [this](Revision revision) { Compact(revision); });
     housekeeping_.emplace(options_, *backend_, *catch_up_state_, node_.executor, node_.clock, [this] { Tick(); });
     backend_->SetWatchPump([this] {
@@ -59,7 +60,7 @@ class GroupHostImpl final : public GroupHost {
   coord::Machine& machine() override { return *machine_; }
   replica::Group& group() override { return *group_; }
   members::CatchUpState& catch_up_state() override { return *catch_up_state_; }
-  const FeatureLevelRaiser& feature_level() const override { return *raiser_; }
+  const FeatureLevelRaiser& feature_level() const override { return *level_raiser_; }
 
   void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) override {
     HandOver(
@@ -92,6 +93,7 @@ class GroupHostImpl final : public GroupHost {
       snapshots.receiver.content_check = MakeStateHashCheck;
       return replica::MakeMemberSnapshots(snapshots, node_.disk, node_.executor, node_.clock, host, machine);
     };
+    // The leader delays new proposals while too much applied data is not yet flushed.
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };
     options.may_sleep = [this] {
       const bool caught_up_or_leaderless = catch_up_state_->caught_up() || !group_->leadership().leader;
@@ -117,7 +119,7 @@ class GroupHostImpl final : public GroupHost {
                            backend_->cluster().leader == self());
     if (options_.is_space_group() || !catch_up_state_->caught_up()) return;
     // The remaining tasks act on the member table, so they run only while the table is current.
-    raiser_->Tick();
+    level_raiser_->Tick();
     if (options_.follows_member_table && machine_->feature_level() >= coord::kMembersLevel) {
       reconfiguration_->Tick(machine_->members());
     }
@@ -156,11 +158,11 @@ class GroupHostImpl final : public GroupHost {
   std::unique_ptr<replica::Group> group_;
   std::optional<members::GroupControl> control_;
   std::optional<members::CatchUpState> catch_up_state_;
-  std::optional<QuorumGuards> guards_;
+  std::optional<QuorumGuards> quorum_guards_;
   std::optional<SnapshotDownloads> downloads_;
   std::optional<GroupBackend> backend_;
   std::optional<members::Reconfiguration> reconfiguration_;
-  std::optional<FeatureLevelRaiser> raiser_;
+  std::optional<FeatureLevelRaiser> level_raiser_;
   std::optional<AutoCompaction> auto_compaction_;
   std::optional<Housekeeping> housekeeping_;
 };

@@ -66,10 +66,10 @@ struct NodeServices {
   GroupServices ForSystemGroup() const { return {log, transport, disk, executor, clock}; }
 };
 
-// Opens a download of `source` in the format of etcd's database file. The download must keep `place`, which counts
+// Opens a download of `source` in the format of etcd's database file. The download must keep `slot`, which counts
 // against the limit of concurrent downloads.
 using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
-    std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place)>;
+    std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> slot)>;
 
 struct HostHooks {
   std::function<std::set<ReplicaId>()> linked_members;  // The members that are reachable now.

@@ -58,7 +58,7 @@ TEST(PeerTableTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
 
   remove(three);
   EXPECT_THAT(dialled, ElementsAre(kSelf, two, three, four)) << "it has a vote until the group has changed";
-  EXPECT_EQ(written, dialled) << "also if this member starts anew";
+  EXPECT_EQ(written, dialled) << "also if this member restarts";
   EXPECT_THAT(removed, ElementsAre(three));
   member.group.members.voters = {kSelf, two};
   sync_table();

@@ -1,5 +1,5 @@
 // IpAddress and IpNetwork are value types for IPv4 and IPv6 addresses and networks. An IPv4 address is always stored as
-// ::ffff:a.b.c.d, so it compares equal however it was written or received.
+// ::ffff:a.b.c.d, so it compares equal however it was written or received. They may be used on any thread.
 #pragma once
 
 #include <array>

@@ -29,7 +29,7 @@ TEST(PeersTest, DuplicateOrLateProposalIsRepeat) {
   EXPECT_TRUE(is_repeat(1, 5));
   EXPECT_TRUE(is_repeat(1, 4));
   EXPECT_FALSE(is_repeat(1, 6));
-  EXPECT_FALSE(is_repeat(2, 1)) << "a new life counts anew";
+  EXPECT_FALSE(is_repeat(2, 1)) << "a new incarnation starts counting again";
   EXPECT_TRUE(is_repeat(1, 7));
 }
 

@@ -1,5 +1,6 @@
-// ModelKeyspace implements Keyspace for one model on top of the timeline's records. Not thread-safe: use it on the
-// engine's executor. Only Load may run on another thread.
+// ModelKeyspace implements Keyspace for one data model, such as etcd's keys or znodes. Its records are in the Timeline,
+// the stream of records that all models of a group share. Not thread-safe: use it on the engine's executor. Only Load
+// may run on another thread.
 #pragma once
 
 #include "store/compactor.h"
@@ -13,7 +14,7 @@ class ModelKeyspace final : public Keyspace {
  public:
   ModelKeyspace(TimelineState& timeline, Model model) : state_(timeline, model), compactor_(state_) {}
 
-  // Reads the compact revision, and blocks. The timeline adds the records separately, through state().
+  // Loads the compact revision with blocking I/O. The timeline adds the records separately, through state().
   Status Load(const EngineView& view);
   void Start() { compactor_.Wake(); }
   KeyspaceState& state() { return state_; }

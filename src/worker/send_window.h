@@ -1,6 +1,6 @@
-// SendWindow limits the requests that one worker thread has sent to groups and that they have not yet received. While
-// more than kInFlightBytesMax are in flight, the worker stops reading its sockets. A request stops counting when its
-// group receives it, however long the reply takes.
+// SendWindow limits the bytes of requests that are queued from one worker thread to the groups. While more than
+// kInFlightBytesMax are queued, the worker stops reading its sockets. A request stops counting when its group receives
+// it, however long the reply takes.
 //
 // Runs on the worker thread. OnAck may be called from any thread.
 #pragma once

@@ -9,8 +9,8 @@ namespace {
 constexpr std::uint64_t kEventBytes = 64;  // The overhead per event, in addition to its key and value.
 constexpr std::uint64_t kDeliveryBytes = 64;
 constexpr std::size_t kUndeliveredMax = 64;  // Less than a millisecond of work, even with one socket per watch.
-// From this many watches on, the worker copies keys and values, so that threads do not contend on reference counts.
-constexpr std::size_t kUnshareWatchesMin = 16;
+// With this many watches or more, the worker copies keys and values, so that threads do not share reference counts.
+constexpr std::size_t kDeepCopyWatchesMin = 16;
 
 std::uint64_t BytesOf(const std::vector<coord::WatchEvent>& events) {
   std::uint64_t bytes = kDeliveryBytes;
@@ -28,7 +28,7 @@ bool IsSameRecord(const coord::WatchEvent& a, const coord::WatchEvent& b) {
          a.prev_kv.has_value() == b.prev_kv.has_value();
 }
 
-void Unshare(store::KeyValue* kv) {
+void DeepCopy(store::KeyValue* kv) {
   for (Bytes* bytes : {&kv->key, &kv->value, &kv->own}) *bytes = bytes->empty() ? Bytes() : Bytes::Copy(bytes->view());
 }
 
@@ -109,10 +109,10 @@ void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision
 }
 
 void WatchFeed::Deliver(Delivery& delivery) {
-  if (delivery.targets.size() >= kUnshareWatchesMin) {
+  if (delivery.targets.size() >= kDeepCopyWatchesMin) {
     for (coord::WatchEvent& watch_event : delivery.events) {
-      Unshare(&watch_event.event.kv);
-      if (watch_event.prev_kv) Unshare(&*watch_event.prev_kv);
+      DeepCopy(&watch_event.event.kv);
+      if (watch_event.prev_kv) DeepCopy(&*watch_event.prev_kv);
     }
   }
   std::size_t remaining = delivery.targets.size();

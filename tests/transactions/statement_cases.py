@@ -23,7 +23,7 @@ def expect(done, status, message=""):
 
 
 @contextlib.contextmanager
-def changed(database, change, undo):
+def temporary_change(database, change, undo):
     """Applies `change` for the duration of the block. It is always undone, because other cases share the database."""
     database.query(change)
     try:
@@ -35,7 +35,7 @@ def changed(database, change, undo):
 def numbers_and_booleans_are_bound_exactly():
     with Shop() as shop:
         for one, marks in ((shop.stock, "????"), (shop.orders, ("$1", "$2", "$3", "$4"))):
-            with changed(one, "CREATE TABLE exact (note VARCHAR(9), amount DECIMAL(40, 8), big BIGINT, paid BOOLEAN);"
+            with temporary_change(one, "CREATE TABLE exact (note VARCHAR(9), amount DECIMAL(40, 8), big BIGINT, paid BOOLEAN);"
                               "INSERT INTO exact VALUES ('', 12345678901.23456789, 1, false)", "DROP TABLE exact"):
                 update = "UPDATE exact SET note = {}, amount = amount + {}, big = big + {}, paid = {}".format(*marks)
                 for parameters, stored in (('"a", 1, 9007199254740992, true', "12345678902.23456789 9007199254740993"),
@@ -49,8 +49,8 @@ def numbers_and_booleans_are_bound_exactly():
 
 
 def text_is_converted_to_the_database_encoding_or_refused():
-    with Shop() as shop, changed(shop.orders, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0", "DROP DATABASE latin"), \
-            changed(shop.stock, "CREATE TABLE person (name VARCHAR(9) CHARACTER SET latin1); SET GLOBAL sql_mode = ''",
+    with Shop() as shop, temporary_change(shop.orders, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0", "DROP DATABASE latin"), \
+            temporary_change(shop.stock, "CREATE TABLE person (name VARCHAR(9) CHARACTER SET latin1); SET GLOBAL sql_mode = ''",
                     "DROP TABLE person; SET GLOBAL sql_mode = DEFAULT"):
         shop.orders.query("CREATE TABLE person (name VARCHAR(9))", database="latin")
         shop.databases.write_text(shop.orders.table().replace('database = "shop"', 'database = "latin"') + shop.stock.table())
@@ -68,7 +68,7 @@ def text_is_converted_to_the_database_encoding_or_refused():
 def changes_to_non_transactional_tables_are_reported_after_an_abort():
     with Shop() as shop:
         for engine in ("MyISAM", "Aria"):
-            with changed(shop.stock, f"CREATE TABLE journal (id INT PRIMARY KEY) ENGINE = {engine}", "DROP TABLE journal"):
+            with temporary_change(shop.stock, f"CREATE TABLE journal (id INT PRIMARY KEY) ENGINE = {engine}", "DROP TABLE journal"):
                 for was, steps in (("7", ["INSERT INTO journal VALUES (1)"]),  # the compare fails after the prepare
                                    ("0", ["INSERT INTO journal VALUES (2), (1)"]),
                                    ("0", ["INSERT INTO journal VALUES (3)", "KILL CONNECTION_ID()"])):
@@ -81,7 +81,7 @@ def changes_to_non_transactional_tables_are_reported_after_an_abort():
 
 
 def a_non_transactional_table_is_reported_even_if_the_server_has_died():
-    with Shop() as shop, changed(shop.stock, "CREATE TABLE journal (id INT) ENGINE = MyISAM", "DROP TABLE journal"):
+    with Shop() as shop, temporary_change(shop.stock, "CREATE TABLE journal (id INT) ENGINE = MyISAM", "DROP TABLE journal"):
         running = shop.start(shop.steps(more=statement("stock", "INSERT INTO journal VALUES (1)") + statement("stock", "DO SLEEP(60)")))
         wait_for("the insert", lambda: shop.stock.query("SELECT id FROM journal"))
         shop.stock.kill()
@@ -124,10 +124,10 @@ def a_step_that_has_ended_the_transaction_is_reported():
     with Shop() as shop, contextlib.closing(RewritingProxy(f"127.0.0.1:{shop.orders.port}")) as proxy:
         shop.databases.write_text(shop.orders.table(proxy.address.split(":")[1]) + shop.stock.table())
         later = statement("orders", "INSERT INTO account VALUES (2, 2)")
-        for proxy.becomes, status, left in (("ROLLBACK AND CHAIN", 1, START), ("COMMIT", 4, START - 1), ("COMMIT AND CHAIN", 4, START - 2)):
+        for proxy.becomes, status, balance in (("ROLLBACK AND CHAIN", 1, START), ("COMMIT", 4, START - 1), ("COMMIT AND CHAIN", 4, START - 2)):
             done = shop.transfer(more=statement("orders", proxy.HARMLESS) + later)
             expect(done, status, "not rolled back in orders" if status == 4 else "nothing has changed")
-            assert (shop.orders.amounts(), shop.stock.amounts(), shop.get("moved")) == ([left], [START], "0")
+            assert (shop.orders.amounts(), shop.stock.amounts(), shop.get("moved")) == ([balance], [START], "0")
         name = f"{int(time.time() * 1000)}-commits"
         (branch,) = call_gateway(shop.cluster.members[0].etcd, "dtx/begin", databases=["stock"], id=name)["branches"]
         xid = f"'{branch['xa_global'][:-1]}2','stock',{branch['xa_format']}"  # `dtx run` makes the second attempt
@@ -137,7 +137,7 @@ def a_step_that_has_ended_the_transaction_is_reported():
 
 
 def an_error_after_the_first_result_aborts():
-    with Shop() as shop, changed(shop.stock, "CREATE PROCEDURE fails() SELECT (SELECT 1 UNION SELECT amount) FROM account",
+    with Shop() as shop, temporary_change(shop.stock, "CREATE PROCEDURE fails() SELECT (SELECT 1 UNION SELECT amount) FROM account",
                                  "DROP PROCEDURE fails"):
         for sql in ("CALL fails()", "SELECT (SELECT 1 UNION SELECT amount) FROM account", "BEGIN NOT ATOMIC SELECT 1; CALL fails(); END"):
             expect(shop.transfer(more=statement("stock", sql)), 1, "more than 1 row")

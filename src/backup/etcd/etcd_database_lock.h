@@ -1,5 +1,5 @@
 // DatabaseLock keeps etcd from opening its database file while we read it. It holds a shared flock(2), which conflicts
-// with the lock that etcd takes, until the object is destroyed. It writes nothing.
+// with the lock that etcd takes, until the object is destroyed. It writes nothing. Not thread-safe.
 #pragma once
 
 #include <string>

@@ -149,7 +149,7 @@ class NodeRecovery {
       RETURN_IF_ERROR(CloneKeyspace(files_.directory + "/" + Keyspace::kDirectory, clone));
     }
     Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(clone);
-    if (opened.status().code() == StatusCode::kDataLoss) opened = ReplayMachine::Open(scratch_ + "/anew");
+    if (opened.status().code() == StatusCode::kDataLoss) opened = ReplayMachine::Open(scratch_ + "/rebuilt");
     if (!opened.ok()) return opened.status();
     state_ = *std::move(opened);
     return GroupRecovery(files_, kSystemGroup, state_).LoadState(report);

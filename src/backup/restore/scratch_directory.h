@@ -1,5 +1,5 @@
 // ScratchDirectory deletes a temporary directory when it goes out of scope. The constructor deletes any leftover from
-// an earlier run, but does not create the directory.
+// an earlier run, but does not create the directory. Not thread-safe.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,5 @@
-// PodNames derives the name and peer address of every pod in a StatefulSet from those of one pod. It is a plain value.
+// PodNames derives the name and peer address of every pod in a StatefulSet from those of one pod.
+// It is a plain value, and may be used on any thread.
 #pragma once
 
 #include <optional>

@@ -83,7 +83,8 @@ class OwnPuts {
   std::vector<std::uint64_t> bytes_before_ = {0};
 };
 
-// StopOf is used because it also counts deleted keys, which a range has to skip until they are compacted.
+// Estimates how many index entries `scan` visits. It counts in batches with Machine::StopOf, which returns the key
+// after a given number of entries. Those include deleted keys, which a range has to skip until they are compacted.
 std::uint64_t CountStoredKeyVisits(const Machine& machine, const FlatTxn::Scan& scan) {
   RangeRequest rest{.key = std::string(scan.key), .end = std::string(scan.end)};
   std::uint64_t visits = machine.ReadBytes(rest) / kBytesPerVisit;

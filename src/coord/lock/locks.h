@@ -1,11 +1,11 @@
 // Locks tracks the holders of each lock and its FIFO queue of waiters. Each holder or waiter is a Ticket, stored as a
 // row in Table::kLock. The holder sets and queues are in-memory indexes of those rows.
 //
-// Lock commands and commands that end sessions change it, on the space's strand.
+// Lock commands, and commands that end sessions, modify this state on the space's strand.
 //
 // Invariants between commands:
 // 1. A lock is held by one exclusive ticket, by shared tickets, or by at most as many semaphore tickets as it has
-//    places.
+//    permits, which the API calls places.
 // 2. Tickets are granted in the order of their ids, and the first waiter is not compatible with the current holders.
 // 3. Each grant allocates a new revision as its token. Only shared tickets that are granted together have the same
 //    token.
@@ -43,15 +43,17 @@ class Locks {
     std::uint32_t places = 0;  // The capacity that the semaphore tickets requested.
   };
   using ByName = std::map<std::string, Lock, std::less<>>;
-  using Thread = std::pair<std::uint64_t, std::int64_t>;  // A client thread: {thread, 0}, or else {0, session}.
+  // Identifies a client thread as {thread id, 0}, or as {0, session} if the client sent no thread id.
+  using Thread = std::pair<std::uint64_t, std::int64_t>;
 
   Locks(Tables& tables, store::Timeline& timeline, Sessions& sessions, const LockLimits& limits);
 
-  // ---- Changes. A command first ends all tickets that it ends, and then calls GrantPending. This order ensures that
+  // ---- Changes. A command must end all affected tickets before it calls GrantPending. This order ensures that
   // no ticket is granted just before it ends.
   //
   // Creates a ticket that holds the lock or waits for it. If the lock is busy and `no_wait` is set, creates no ticket
-  // and returns the error in TicketState::end_status. REQUIRES that the request's call number is unused.
+  // and returns the error in TicketState::end_status. REQUIRES that the request is not a retry: its sequence number
+  // within the session, AcquireLock::call, must be unused.
   Result<TicketState> Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns);
   // Ends a ticket. `reason` is OK for a normal release.
   void End(TicketId id, Status reason);

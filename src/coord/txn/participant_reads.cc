@@ -65,6 +65,7 @@ IntentLocks RequiredLocksForRead(const State& state, const Identity& identity, c
   if (request == nullptr) return {};
   const PartReadRequest read_request = Decode<PartReadRequest>(request->bytes).value_or(PartReadRequest());
   if (read_request.part.empty()) {
+    // This request lists the prepared parts. With a nonzero `since`, it first waits for them to finish.
     const bool waits = read_request.since != 0 && state.access.CheckAdmin(identity).ok();
     return waits ? IntentLocks{{IntentLock::Target::kKeys, false, {}, std::string(1, '\0')}} : IntentLocks();
   }
@@ -123,8 +124,8 @@ Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQ
   const bool compares_hold = ComparesOfPartHold(state_, *part, reads);
   const DryRunResult success = compares_hold ? DryRun(state_, *part->request, true, reads) : DryRunResult();
   Vote vote = MakeVote(compares_hold, success, DryRun(state_, *part->request, false, reads), keys.revision());
-  // `sealed` tells the coordinator that this result needs no second read. That is not so if a transaction, which may be
-  // committed already, has locked the keys while the read waited.
+  // In the reply to a read, `sealed` means that the coordinator need not read again. It must read again if a
+  // transaction locked the keys while this read waited, because that transaction may already be committed.
   vote.state.sealed = idle() || intents_.lock_index().FindConflicts(RequiredLocks(state_, *part, {}, true)).empty();
   return PartReply{Encode(vote)};
 }

@@ -219,7 +219,7 @@ class ChainSearch {
   CertificateRefusal UnknownIssuer(const X509* last) const {
     const std::string name = QuotedSubject(last);
     const std::string trusted =
-        rules_.ca_file.empty() ? "the system's list of CAs, as no file of CAs was given," : rules_.ca_file;
+        rules_.ca_file.empty() ? "the system's list of CAs (no CA file was given)" : rules_.ca_file;
     return {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
             IsSelfSigned(last)
                 ? name + " is signed by itself, and " + trusted + " does not have it: add it there"

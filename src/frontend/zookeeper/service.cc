@@ -224,7 +224,7 @@ Accounts Service::accounts() const {
           {"attached sessions", by_session_.size()},
           {"bytes of watches", watches_.data.bytes() + watches_.children.bytes()},
           {"buffered bytes", buffered_bytes_},
-          {"bytes of writes under way", inflight_write_bytes_},
+          {"bytes of writes in flight", inflight_write_bytes_},
           {"who wait to write", waiting_to_write_.size()},
           {"long reads that wait", read_scheduler_.waiting().size()}};
 }

@@ -1,5 +1,6 @@
 // Diagnoses a cluster from the health reports of its members. The status page and `quorate doctor` share these checks.
-// The functions are pure, and take the current time from the reports.
+// The functions are pure, and take the current time from the reports. The checks of spaces need the space table, and
+// are in server/services/space_checks.h.
 //
 // docs/guide/monitor.md lists the checks and their thresholds. The alerts in deploy/monitoring use the same thresholds.
 //

@@ -1,5 +1,6 @@
 // Implements ZooKeeper's four-letter words. The output has exactly the layout of ZooKeeper 3.8, because monitoring
 // tools parse it by position and by pattern. The functions run on the main thread.
+// admin_commands.cc serves the same information as JSON, for ZooKeeper's AdminServer.
 #pragma once
 
 #include <optional>

@@ -9,7 +9,7 @@
 #include <atomic>
 #include <cstdint>
 
-namespace quorate::spaces::forwarding {
+namespace quorate::spaces {
 
 struct QuotaPool {
   const std::uint64_t size;
@@ -42,4 +42,4 @@ class QuotaShare {
   std::uint64_t used_ = 0;
 };
 
-}  // namespace quorate::spaces::forwarding
+}  // namespace quorate::spaces

@@ -40,7 +40,7 @@ txn::PreparedPart DescribeLockedPart(const cross_space::TransactionContext& cont
 }  // namespace
 
 struct TransactionManager::Impl {
-  using Shares = std::map<std::vector<GroupId>, forwarding::QuotaShare>;
+  using Shares = std::map<std::vector<GroupId>, QuotaShare>;
 
   Impl(SpaceManager& manager, coord::SpaceProvider& spaces)
       : context(manager.context(), spaces), resolver(context, outbox, manager.replicas()) {}
@@ -84,7 +84,7 @@ struct TransactionManager::Impl {
   cross_space::TransactionContext context;
   cross_space::Outbox outbox{context};
   cross_space::IntentResolver resolver;
-  forwarding::QuotaPool quota_pool{kPendingBytesMax};  // For the transactions that have not been answered.
+  QuotaPool quota_pool{kPendingBytesMax};  // For the transactions that have not been answered.
   Shares shares;
 };
 

@@ -78,14 +78,16 @@ std::string NextStepText(const Rollout& rollout) {
 }
 
 std::string RollbackText(const Rollout& rollout) {
-  if (rollout.feature_level == 0) return "Way back: open until a day after the last member was upgraded.";
-  const std::string builds = "Way back: to builds that know feature level " + std::to_string(rollout.feature_level);
+  if (rollout.feature_level == 0) return "Rollback: possible until a day after the last member was upgraded.";
+  const std::string builds =
+      "Rollback: possible to builds that support feature level " + std::to_string(rollout.feature_level);
   if (rollout.level_rise_in_seconds)
     return builds + ", until " + LevelRiseTime(rollout) + WithProgramName(" or quorate upgrade finish.");
   const bool upgrade_started = std::any_of(rollout.members.begin(), rollout.members.end(), [&](const auto& member) {
     return member.max_feature_level > rollout.feature_level;
   });
-  return builds + (upgrade_started ? ", until a day after the last member was upgraded." : "; no rise is waiting.");
+  return builds + (upgrade_started ? ", until a day after the last member was upgraded."
+                                   : "; no increase of the level is pending.");
 }
 
 void PrintRollout(const Rollout& rollout, bool json) {

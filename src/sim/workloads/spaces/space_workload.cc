@@ -218,7 +218,7 @@ std::string SpaceWorkload::DescribeReplicas(const MonitoredSpace& space) const {
     out << "\n    copy" << ReplicaNames({local_replica->spec().self}) << " role "
         << static_cast<int>(status.leadership.role) << " term " << status.leadership.ballot.number << " leader"
         << ReplicaNames({status.leadership.leader.value_or(ReplicaId())}) << " applied " << status.applied.value
-        << " charter " << local_replica->HostUnchecked().machine().spaces().desired_config().generation
+        << " desired generation " << local_replica->HostUnchecked().machine().spaces().desired_config().generation
         << (status.asleep ? " asleep" : "") << (status.installing ? " installing" : "") << "; voters"
         << ReplicaNames(members.voters) << " outgoing" << ReplicaNames(members.outgoing) << " learners"
         << ReplicaNames(members.learners);
