@@ -154,12 +154,13 @@ void CheckMember(const HealthReport& member, Findings* out) {
   CheckDescriptors(member, out);
   CheckPorts(member, out);
   if (member.archive_folder.empty()) return;
-  out->push_back({Severity::kNote,
-                  Check::kReplaced,
-                  member.name,
-                  Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
-                  {{"The outdated data is still on its machine and can be deleted",
-                    Concat("rm -r ", ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder))}}});
+  out->push_back(
+      {Severity::kNote,
+       Check::kReplaced,
+       member.name,
+       Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
+       {{"The outdated data is still on its machine and can be deleted",
+         Concat("rm -r ", ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder, "DIR"))}}});
 }
 
 }  // namespace quorate::server::health

@@ -87,7 +87,8 @@ EndpointHealth CheckEndpointHealth(ConnectionArguments arguments, const std::str
   const auto start = std::chrono::steady_clock::now();
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   const std::string error = client.ok() ? FindHealthProblem(**client) : client.status().message();
-  return {endpoint, FormatGoDuration(std::chrono::steady_clock::now() - start), error};
+  return {endpoint, FormatGoDuration(std::chrono::nanoseconds(std::chrono::steady_clock::now() - start).count()),
+          error};
 }
 
 std::string HealthJson(const EndpointHealth& health) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/etcd_compat/etcdctl/flags.h"
 #include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
@@ -63,9 +64,9 @@ TEST(EtcdctlTextTest, NumbersAndDurationsParseAndFormatAsInGo) {
             R"(strconv.ParseInt: parsing "9223372036854775808": value out of range)");
   EXPECT_EQ(ParseUint("-1", 10).status().message(), R"(strconv.ParseUint: parsing "-1": invalid syntax)");
   EXPECT_EQ(ParseGoDuration("5").status().message(), R"(time: missing unit in duration "5")");
-  EXPECT_EQ(FormatGoDuration(std::chrono::nanoseconds(12'997'617)), "12.997617ms");
-  EXPECT_EQ(FormatGoDuration(std::chrono::milliseconds(90'500)), "1m30.5s");
-  EXPECT_EQ(FormatGoDuration(std::chrono::hours(1)), "1h0m0s");
+  EXPECT_EQ(FormatGoDuration(12'997'617), "12.997617ms");
+  EXPECT_EQ(FormatGoDuration(90'500 * kMillisecond), "1m30.5s");
+  EXPECT_EQ(FormatGoDuration(kHour), "1h0m0s");
 }
 
 TEST(EtcdctlTextTest, LineSplittingHonorsQuotesAndEscapes) {
