@@ -25,10 +25,6 @@ class Goal:
             return f"below {self.below:,g}"
         return f"at least {self.at_least:g}x" if self.at_least else f"at most {self.at_most:g}x"
 
-    def ratio(self, ours, theirs):
-        theirs = [value for value in theirs if value]
-        return ours / (max(theirs) if self.at_least else min(theirs)) if theirs else None
-
     def met(self, ours, ratio):
         if self.below is not None:
             return ours < self.below
@@ -42,8 +38,13 @@ class Figure:
     goal: Goal = None
     digits: int = 0
 
+    def ratio(self):
+        """Divides Quorate's value by that of the better etcd. Higher is better for rates, and lower for everything else."""
+        theirs = [value for value in self.values[1:] if value]
+        return self.values[0] / (max(theirs) if self.what.endswith("/s") else min(theirs)) if theirs else None
+
     def cells(self):
-        ratio = (self.goal or Goal(at_least=1)).ratio(self.values[0], self.values[1:])
+        ratio = self.ratio()
         values = ["-" if value is None else f"{value:,.{self.digits}f}" for value in self.values]
         met = {None: "", True: "yes", False: "**no**"}[self.goal.met(self.values[0], ratio) if self.goal else None]
         return [self.what, *values, "-" if ratio is None else f"{ratio:.2f}", self.goal.text() if self.goal else "", met]
