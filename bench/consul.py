@@ -156,7 +156,8 @@ def table(nodes: int, directory: pathlib.Path, rows: list[str], options: argpars
         for title, request in (LOADS[row] for row in rows if row in LOADS):
             q, c = locks.medians(options.rounds, *(functools.partial(wrk, one, request, options.seconds) for one in clusters))
             cells = " | ".join(f"{one.rate:,.0f} ({one.cpu_us:,.1f} us)" for one in (q, c))
-            yield f"| {title}, {CONNECTIONS} connections, per second (CPU per operation) | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |"
+            ratios = f"{q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f})"
+            yield f"| {title}, {CONNECTIONS} connections, per second (CPU per operation) | {cells} | {ratios} |"
     for row in (row for row in rows if row in ONCE and nodes == 1):
         (title, measure), figures = ONCE[row], []
         for cluster in both(row):

@@ -159,7 +159,8 @@ def etcds(_: argparse.Namespace) -> Rows:
         ten = [stack.enter_context(started(1, servers.etcd_command(etcd))) for _ in range(10)]
         theirs = footprint(ten, [(one, "default") for one in ten])
     for what, mine, other in zip(("memory, MiB", "disk, MiB", "start, s"), ours, theirs):
-        yield f"10 spaces and 10 servers of {name}, 10,000 keys each: {what}", f"{mine:.4g} / {other:.4g} = {mine / other:.2f}", "0.2", 5 * mine <= other
+        title = f"10 spaces and 10 servers of {name}, 10,000 keys each: {what}"
+        yield title, f"{mine:.4g} / {other:.4g} = {mine / other:.2f}", "0.2", 5 * mine <= other
 
 
 def main() -> None:

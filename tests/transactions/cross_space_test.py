@@ -431,7 +431,8 @@ def dtx_run_executes_a_step_file_across_several_spaces():
     bank.expect_steps(0, "default: file = own", step("get", key="file") + step("get", space="default", key="other"))
     erase = step("delete", space="eu", key="file")
     bank.expect_steps(1, 'no space "mars"', erase + step("put", space="mars", key="k", value=1))
-    for text, message in ((step("put", space="", key="k", value=1), ":5: this is not a valid space name"), (step("get", space="eu"), ":4: a get needs"),
+    for text, message in ((step("put", space="", key="k", value=1), ":5: this is not a valid space name"),
+                          (step("get", space="eu"), ":4: a get needs"),
                           (step("space", name="ue"), ":4: [[space]] needs"), (step("space", name="eu", user="ann"), "go together"),
                           (step("compare", key="k", version=True), ":4: version and mod-revision are numbers"),
                           (step("space", name="eu", user="ann", password_file=str(bank.directory)), "Is a directory"),

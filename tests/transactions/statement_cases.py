@@ -36,7 +36,7 @@ def numbers_and_booleans_are_bound_exactly():
     with Shop() as shop:
         for one, marks in ((shop.stock, "????"), (shop.orders, ("$1", "$2", "$3", "$4"))):
             with temporary_change(one, "CREATE TABLE exact (note VARCHAR(9), amount DECIMAL(40, 8), big BIGINT, paid BOOLEAN);"
-                              "INSERT INTO exact VALUES ('', 12345678901.23456789, 1, false)", "DROP TABLE exact"):
+                                       "INSERT INTO exact VALUES ('', 12345678901.23456789, 1, false)", "DROP TABLE exact"):
                 update = "UPDATE exact SET note = {}, amount = amount + {}, big = big + {}, paid = {}".format(*marks)
                 for parameters, stored in (('"a", 1, 9007199254740992, true', "12345678902.23456789 9007199254740993"),
                                            ('"é€", +1_000_000_000_000.000_000_01, -2,\n true', "1012345678902.23456790 9007199254740991"),
@@ -49,9 +49,10 @@ def numbers_and_booleans_are_bound_exactly():
 
 
 def text_is_converted_to_the_database_encoding_or_refused():
-    with Shop() as shop, temporary_change(shop.orders, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0", "DROP DATABASE latin"), \
+    with Shop() as shop, \
+            temporary_change(shop.orders, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0", "DROP DATABASE latin"), \
             temporary_change(shop.stock, "CREATE TABLE person (name VARCHAR(9) CHARACTER SET latin1); SET GLOBAL sql_mode = ''",
-                    "DROP TABLE person; SET GLOBAL sql_mode = DEFAULT"):
+                             "DROP TABLE person; SET GLOBAL sql_mode = DEFAULT"):
         shop.orders.query("CREATE TABLE person (name VARCHAR(9))", database="latin")
         shop.databases.write_text(shop.orders.table().replace('database = "shop"', 'database = "latin"') + shop.stock.table())
         for name, insert in (("orders", "INSERT INTO person VALUES ($1)"), ("stock", "INSERT INTO person VALUES (?)")):
@@ -138,7 +139,7 @@ def a_step_that_has_ended_the_transaction_is_reported():
 
 def an_error_after_the_first_result_aborts():
     with Shop() as shop, temporary_change(shop.stock, "CREATE PROCEDURE fails() SELECT (SELECT 1 UNION SELECT amount) FROM account",
-                                 "DROP PROCEDURE fails"):
+                                          "DROP PROCEDURE fails"):
         for sql in ("CALL fails()", "SELECT (SELECT 1 UNION SELECT amount) FROM account", "BEGIN NOT ATOMIC SELECT 1; CALL fails(); END"):
             expect(shop.transfer(more=statement("stock", sql)), 1, "more than 1 row")
         shop.expect(0)

@@ -280,8 +280,9 @@ def jaas_file_without_a_server_section_leaves_sasl_disabled():
 def unsupported_auth_settings_are_rejected_with_a_reason():
     with unstarted() as servers:
         for key, value, words in (
-                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members authenticate"), ("ssl.ocsp", True, "revoc"),
-                ("portUnification", True, "either all members"), ("ssl.clientAuth", "yes", "must be need"), ("enforce.auth.enabled", True, "it needs"),
+                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members authenticate"),
+                ("ssl.ocsp", True, "revoc"), ("portUnification", True, "either all members"),
+                ("ssl.clientAuth", "yes", "must be need"), ("enforce.auth.enabled", True, "it needs"),
                 ("sessionRequireClientSASLAuth", True, "no authProvider"), ("security.auth_to_local", "RULE:[1:$1]", "only the rule"),
                 ("secureClientPort", 2281, "it needs ssl.keyStore"), ("sslQuorum", True, "it needs ssl.quorum.keyStore")):
             refused(servers, {key: value}, f"{key}: {words}")
