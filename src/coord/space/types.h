@@ -31,7 +31,7 @@ inline constexpr std::uint64_t kGenerationMax = (std::uint64_t{1} << (63 - kNode
 struct NodeTag {
   static constexpr std::uint64_t kMask = (std::uint64_t{1} << kNodeTagBits) - 1;
 
-  constexpr NodeTag(NodeId node) : value(node.value & kMask) {}  // NOLINT(google-explicit-constructor)
+  constexpr NodeTag(NodeId node) : value(node.value & kMask) {}           // NOLINT(google-explicit-constructor)
   constexpr NodeTag(ReplicaId replica) : value(replica.value & kMask) {}  // NOLINT(google-explicit-constructor)
   constexpr auto operator<=>(const NodeTag&) const = default;
 
