@@ -4,7 +4,7 @@ MAKEFLAGS += --no-print-directory
 
 help:
 	@echo "make build          build/release/quorate and quorate-drivers"
-	@echo "make run            build, then a three-node cluster on this machine"
+	@echo "make run            build, then a three-node cluster on this machine that serves etcd, ZooKeeper, Consul and DNS"
 	@echo "make install        the program, its manual page, completions and the C++ library, below /usr/local or PREFIX"
 	@echo "make package        Debian packages, a tar file of the programs, and checksums, in build/packages"
 	@echo "make image          a container image, in build/packages; needs no docker"
@@ -29,7 +29,7 @@ build: packages-build
 # The simulator takes a quarter of the compile time, so `make run` links it only if it has been compiled before.
 run: CMAKE_OPTIONS = $(if $(wildcard build/release/src/sim/libquorate_sim.a),,-DQUORATE_WITH_SIM=OFF)
 run: build
-	@build/release/quorate local
+	@build/release/quorate local --all-protocols
 
 PREFIX ?= /usr/local
 install: build

@@ -10,13 +10,27 @@
 #include "cli/flag_kinds.h"
 #include "cli/import/commands.h"
 #include "cli/kubernetes/command.h"
+#include "cli/local/commands.h"
 #include "cli/zookeeper_commands.h"
 
 namespace quorate::cli {
+namespace {
+
+// Some commands are named `list`, as in etcdctl, and others `ls`, as in ZooKeeper's shell. Each accepts both names.
+void AddListAliases(CLI::App& app) {
+  for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
+    if (command->get_name() == "list" && !command->check_name("ls")) command->alias("ls");
+    if (command->get_name() == "ls" && !command->check_name("list")) command->alias("list");
+    AddListAliases(*command);
+  }
+}
+
+}  // namespace
 
 void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) {
   AddServe(app, action);
   AddLocal(app, action);
+  AddDemo(app, action);
   AddKubernetes(app, action);
   consul::AddAgent(app, action);
   AddKv(app, action, tail);
@@ -47,12 +61,14 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddAuth(app, action);
   AddUser(app, action);
   AddRole(app, action);
+  AddTls(app, action);
   AddBench(app, action);
   app.add_subcommand("sim", "Test clusters under injected faults, with simulated time, network and disks.");
   AddCompletion(app, action);
   AddMan(app, action);
   AddVersion(app, action);
   AddLicenses(app, action);
+  AddListAliases(app);
   InstallFlagParsers(app);
 }
 

@@ -31,7 +31,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--spaces --accounts "
      "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
-     "--copies --moves-at-once TOKEN "},
+     "--copies --moves-at-once --etcd-port --zookeeper-port --consul-port --dns-port --days TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
      "--space --from-space --dest-space --commit "
@@ -40,7 +40,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
-     "--of --as TICKET "
+     "--of --as --out TICKET SCENARIO USER "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an

@@ -22,12 +22,12 @@ struct CommandGroup {
 };
 // Commands that are in no group are listed under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local agent kubernetes upgrade recover "},
+    {"Servers", " serve local demo agent kubernetes upgrade recover "},
     {"Keys", " get put del txn watch compact kv dtx znode "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
     {"Data", " snapshot import make-mirror "},
-    {"Users", " auth user role "},
+    {"Security", " auth user role tls "},
     {"Measure and test", " check bench sim "},
 };
 

@@ -77,13 +77,14 @@ int Main(int argc, char** argv) {
   }
   // The simulator reads its own flags: it is also an executable without the rest.
   if (argc > 1 && std::string_view(argv[1]) == "sim") return sim::SimMain(argc - 1, argv + 1);
-  CLI::App app{"Quorate: one server that does the coordination work of etcd."};
+  CLI::App app{"Quorate: one coordination server for the clients of etcd, ZooKeeper and Consul."};
   app.name("quorate");
   app.require_subcommand(0, 1);
   app.failure_message(Explain);
   app.formatter(MakeHelpFormatter());
   app.footer(
       "Start here:\n"
+      "  quorate demo                 see failover, fencing and transactions at work\n"
       "  quorate local                run a three-node cluster on this machine\n"
       "  quorate serve                run one node on 127.0.0.1:2379, data in ./quorate.data\n"
       "  quorate put greeting hello   then: quorate get greeting\n"

@@ -6,7 +6,6 @@
 namespace quorate::cli {
 
 void AddServe(CLI::App& app, Action* action);
-void AddLocal(CLI::App& app, Action* action);
 void AddEndpoint(CLI::App& app, Action* action);
 void AddCompact(CLI::App& app, Action* action);
 void AddDefrag(CLI::App& app, Action* action);
@@ -21,6 +20,7 @@ void AddAlarm(CLI::App& app, Action* action);
 void AddAuth(CLI::App& app, Action* action);
 void AddUser(CLI::App& app, Action* action);
 void AddRole(CLI::App& app, Action* action);
+void AddTls(CLI::App& app, Action* action);
 void AddMoveLeader(CLI::App& app, Action* action);
 
 }  // namespace quorate::cli
