@@ -1,0 +1,56 @@
+// CertificateAuthority issues the X.509 certificates of `quorate tls`, using OpenSSL. All keys are ECDSA P-256, which
+// the clients of etcd, ZooKeeper and Consul all accept. It reads files, but writes none. Not thread-safe.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "env/posix/pem_file.h"
+
+namespace quorate::cli::tls {
+
+struct CertificateRequest {
+  std::string common_name;
+  // The DNS names and IP addresses of a server. If empty, the certificate is valid only for a client.
+  std::vector<std::string> hosts = {};
+  // Whether a server may also use the certificate as a client, as a member does when it connects to a peer.
+  bool also_client = false;
+  int days = 0;
+};
+
+struct KeyPairPem {
+  std::string certificate;
+  std::string key;  // Unencrypted PKCS #8.
+};
+
+class CertificateAuthority {
+ public:
+  static CertificateAuthority Create(const std::string& common_name, int days);
+  // Fails if a file cannot be read, if the key does not match, or if the certificate has expired.
+  static Result<CertificateAuthority> Load(const std::string& certificate_file, const std::string& key_file);
+
+  KeyPairPem pem() const;
+
+  // Creates a key and its certificate. No certificate is valid for longer than its CA.
+  // REQUIRES that IsValidHost holds for each host, and that the common name has at most 64 bytes.
+  KeyPairPem Issue(const CertificateRequest& request) const;
+  bool HasIssued(X509* certificate) const;
+  // Returns a certificate with the same key, names and usages, and a new period of validity.
+  // REQUIRES HasIssued(certificate).
+  std::string Renew(X509* certificate, int days) const;
+
+ private:
+  CertificateAuthority(env::CertificatePtr certificate, env::KeyPtr key)
+      : certificate_(std::move(certificate)), key_(std::move(key)) {}
+  void Sign(X509* certificate, int days) const;
+
+  env::CertificatePtr certificate_;
+  env::KeyPtr key_;
+};
+
+bool IsIpAddress(const std::string& host);
+// Whether `host` is an IP address or a DNS name. A DNS name may start with "*.".
+bool IsValidHost(const std::string& host);
+
+}  // namespace quorate::cli::tls
