@@ -55,13 +55,15 @@ std::string_view Inside(std::string_view quoted) {
 
 class Reader {
  public:
-  Reader(const Document& document, std::string* error) : document_(document), error_(*error) {}
+  Reader(const Document& document, std::string* error, const OnUnknownField& on_unknown)
+      : document_(document), error_(*error), on_unknown_(on_unknown) {}
 
   bool ReadObject(const Node& node, Message* message, int depth) {
     if (node.kind == Kind::kNull) return true;
     if (node.kind != Kind::kObject) return CannotBe(KindName(node.kind), "map[string]json.RawMessage");
     if (depth == 0) return Fail("exceeded max depth");
     const std::vector<std::uint32_t> chosen = Choose(node, *message->GetDescriptor());
+    if (!refusal_.ok()) return Fail(refusal_.message());
     // Members of a oneof come after all others, as in Go's structs.
     for (const bool of_oneof : {false, true}) {
       for (std::size_t i = 0; i < chosen.size(); ++i) {
@@ -86,7 +88,7 @@ class Reader {
   const Node* Next(const Node& node) const { return document_.nodes.data() + node.next; }
 
   // For each field of the type the node of its value: the last one given, the camelCase name before the other.
-  std::vector<std::uint32_t> Choose(const Node& object, const google::protobuf::Descriptor& type) const {
+  std::vector<std::uint32_t> Choose(const Node& object, const google::protobuf::Descriptor& type) {
     std::vector<std::uint32_t> chosen(static_cast<std::size_t>(type.field_count()), kNone);
     std::vector<bool> camel(chosen.size());
     for (const Node* key = First(object); key != End(object); key = Next(*Next(*key))) {
@@ -94,16 +96,27 @@ class Reader {
       const bool plain = quoted.find('\\') == std::string_view::npos;
       const std::string unescaped = plain ? std::string() : Unescape(quoted);
       const std::string_view name = plain ? Inside(quoted) : std::string_view(unescaped);
+      bool known = false;
       for (std::size_t i = 0; i < chosen.size(); ++i) {
         const FieldDescriptor& field = *type.field(static_cast<int>(i));
         const bool is_camel = field.json_name() == name;
+        known = known || is_camel || field.name() == name;
         if (!is_camel && (field.name() != name || camel[i])) continue;
         camel[i] = is_camel;
         chosen[i] = static_cast<std::uint32_t>(Next(*key) - document_.nodes.data());
         break;
       }
+      if (!known && on_unknown_ && refusal_.ok()) refusal_ = on_unknown_(type.full_name(), name, IsEmpty(*Next(*key)));
     }
     return chosen;
+  }
+
+  bool IsEmpty(const Node& node) const {
+    if (node.kind == Kind::kArray || node.kind == Kind::kObject) return First(node) == End(node);
+    const std::string_view text = document_.TextOf(node);
+    if (node.kind == Kind::kString) return text == R"("")" || text == R"("0")";  // 64-bit numbers are quoted.
+    if (node.kind != Kind::kNumber) return node.kind != Kind::kTrue;
+    return text.substr(0, text.find_first_of("eE")).find_first_of("123456789") == std::string_view::npos;
   }
 
   bool ReadField(const Node& node, const FieldDescriptor& field, Message* message, int depth) {
@@ -214,12 +227,14 @@ class Reader {
 
   const Document& document_;
   std::string& error_;
+  const OnUnknownField& on_unknown_;
+  Status refusal_;  // The first error of on_unknown_.
 };
 
 }  // namespace
 
-bool ReadMessage(const Document& document, Message* message, std::string* error) {
-  return Reader(document, error).ReadObject(document.nodes.front(), message, kMessageDepthMax);
+bool ReadMessage(const Document& document, Message* message, std::string* error, const OnUnknownField& on_unknown) {
+  return Reader(document, error, on_unknown).ReadObject(document.nodes.front(), message, kMessageDepthMax);
 }
 
 }  // namespace quorate::frontend::json

@@ -173,8 +173,16 @@ std::optional<std::string> GatewayCall::NextRequest(std::string* error) {
   json::Document document{body_, {}};
   if (json::ScanNext(&document, &read_, error) != json::Scanned::kValue) return std::nullopt;
   const std::unique_ptr<google::protobuf::Message> message(method_.request->New());
-  if (!json::ReadMessage(document, message.get(), error)) return std::nullopt;
+  json::OnUnknownField on_unknown;  // etcd's routes ignore unknown fields silently, as etcd does.
+  if (method_.grpc_path.starts_with("/quorate")) on_unknown = std::bind_front(&UnknownFields::Add, &unknown_fields_);
+  if (!json::ReadMessage(document, message.get(), error, on_unknown)) return std::nullopt;
   return message->SerializeAsString();
+}
+
+net::HttpResponse GatewayCall::WithUnknownFields(net::HttpResponse response) const {
+  if (std::string names = unknown_fields_.HeaderValue(); !names.empty())
+    response.headers.emplace_back(kUnknownFieldsHeader, std::move(names));
+  return response;
 }
 
 void GatewayCall::Feed() {
@@ -207,6 +215,7 @@ void GatewayCall::OnWritable() {
 
 void GatewayCall::OnDone() {
   state_.finished = true;
+  counted_.End(StatusCode::kCancelled);
   CancelTimer();
   HandlerDone();
 }
@@ -232,7 +241,7 @@ void GatewayCall::Send(std::string message) {
     answer_.emplace();
     return json::AppendMessage(*answer, &*answer_);
   }
-  if (!std::exchange(state_.begun, true)) exchange_.Begin(Success());
+  if (!std::exchange(state_.begun, true)) exchange_.Begin(WithUnknownFields(Success()));
   std::string line = "{\"result\":";
   json::AppendMessage(*answer, &line);
   line += "}\n";
@@ -243,7 +252,8 @@ void GatewayCall::Finish(const Status& status) {
   if (state_.finished) return;
   if (!status.ok()) return Fail(status);
   state_.finished = true;
-  net::HttpResponse response = Success();
+  counted_.End(StatusCode::kOk);
+  net::HttpResponse response = WithUnknownFields(Success());
   if (!method_.gives_stream) {
     response.body = answer_.has_value() ? std::move(*answer_) : "{}";
     return exchange_.Respond(std::move(response));
@@ -254,7 +264,8 @@ void GatewayCall::Finish(const Status& status) {
 
 void GatewayCall::Fail(const Status& status) {
   if (std::exchange(state_.finished, true)) return;
-  if (!state_.begun) return exchange_.Respond(ErrorResponse(status));
+  counted_.End(status.code());
+  if (!state_.begun) return exchange_.Respond(WithUnknownFields(ErrorResponse(status)));
   exchange_.Write(ErrorLine(status));
   exchange_.End();
 }

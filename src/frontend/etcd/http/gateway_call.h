@@ -17,8 +17,10 @@
 #include <string>
 #include <string_view>
 
+#include "base/request_counters.h"
 #include "env/executor.h"
 #include "frontend/etcd/calls/local_call.h"
+#include "frontend/etcd/http/unknown_fields.h"
 #include "net/http/grpc_server.h"
 #include "net/http/http_server.h"
 
@@ -45,6 +47,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
         goes_on_(request.goes_on),
         body_(std::move(request.body)),
         headers_(std::move(request.headers)),
+        certificate_name_(std::move(request.certificate_name)),
         exchange_(exchange),
         executor_(executor) {}
   ~GatewayCall() override { CancelTimer(); }
@@ -64,13 +67,16 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   std::optional<std::string> metadata(std::string_view lower_case_name) const override;
   std::uint64_t deadline_ns() const override { return deadline_ns_; }
   std::string peer() const override { return exchange_.peer(); }
+  std::string certificate_name() const override { return certificate_name_; }
   const net::ConnectionOrigin* entrance() const override { return exchange_.entrance(); }
+  void CountIn(std::shared_ptr<RequestCounter>&& counter) override { counted_.Start(std::move(counter)); }
 
  private:
   Status SetDeadline();
   void Open();
   // The next message of the body, encoded. Nothing: there is none, or (with `error`) it is malformed.
   std::optional<std::string> NextRequest(std::string* error);
+  net::HttpResponse WithUnknownFields(net::HttpResponse response) const;
   void Feed();
   void HalfClose();
   void Fail(const Status& status);
@@ -82,11 +88,14 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   const bool goes_on_;
   std::string body_;
   const net::HttpHeaders headers_;
+  const std::string certificate_name_;
   net::HttpExchange& exchange_;
   env::Executor& executor_;
   std::unique_ptr<net::CallHandler> handler_;
+  CountedRequest counted_;
   std::size_t read_ = 0;  // of the body
   std::optional<std::string> answer_;
+  UnknownFields unknown_fields_;
   std::uint64_t deadline_ns_ = 0;
   env::TimerId timer_ = 0;
   struct {
