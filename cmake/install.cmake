@@ -20,6 +20,10 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
   install(FILES ${described}/quorate.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME quorate COMPONENT program)
   install(FILES ${described}/_quorate DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT program)
   install(FILES ${described}/quorate.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d COMPONENT program)
+  # The program names pages as docs/..., and the pages link to deploy/ and proto/, so these keep their relative places.
+  install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
+  install(DIRECTORY docs deploy proto DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program PATTERN CMakeLists.txt EXCLUDE
+          PATTERN generate EXCLUDE)
   if(TARGET quorate-drivers)  # The target exists only if the databases' client libraries are installed.
     add_dependencies(quorate_installed quorate-drivers)
     install(TARGETS quorate-drivers RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT drivers)
