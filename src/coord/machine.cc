@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/time_units.h"
 #include "coord/consul/change_feed.h"
+#include "coord/consul/store.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
 #include "coord/kv/kv_executor.h"
@@ -118,6 +119,7 @@ class GroupMachine final : public Machine {
   std::uint64_t size_in_use_bytes() const override {
     return keyspace().size_in_use_bytes() + state_->znodes.bytes() + consul_.bytes();
   }
+  Contents contents() const override;
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
   ZnodeFeed& znodes() override { return znodes_; }
@@ -472,6 +474,18 @@ Accounts GroupMachine::accounts() const {
   Accounts all = watches_.accounts();
   all["who await tickets"] = locks_.listeners();
   return all;
+}
+
+Contents GroupMachine::contents() const {
+  constexpr std::uint64_t kBuiltInZnodes = 4;  // A tree has all of them, or is empty.
+  return {.keys = keyspace().stats().live_keys,
+          .znodes = std::max(state_->znodes.size(), kBuiltInZnodes) - kBuiltInZnodes,
+          .consul_keys = consul_.store().count<consul::Entry>(),
+          .consul_services = consul_.store().count<consul::Service>(),
+          .locks = locks_.holders(),
+          .key_bytes = keyspace().size_in_use_bytes(),
+          .znode_bytes = state_->znodes.bytes(),
+          .consul_bytes = consul_.bytes()};
 }
 
 MachineStats GroupMachine::stats() const {

@@ -130,6 +130,7 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const = 0;
   virtual std::uint64_t size_bytes() const = 0;         // of keys and znodes, retained history included
   virtual std::uint64_t size_in_use_bytes() const = 0;  // of the live keys
+  virtual Contents contents() const = 0;                // Takes constant time.
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
   virtual ZnodeFeed& znodes() = 0;

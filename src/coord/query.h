@@ -17,6 +17,7 @@
 #include "coord/auth/records.h"
 #include "coord/cluster/types.h"
 #include "coord/command.h"
+#include "coord/contents.h"
 #include "coord/kv/types.h"
 #include "coord/lock/types.h"
 #include "coord/session/types.h"
@@ -116,6 +117,7 @@ struct StatusInfo {
   std::vector<Alarm> alarms;
   std::vector<std::string> problems;             // Other problems, as text for operators.
   std::optional<std::int64_t> quota_bytes = {};  // Set for a space, which has its own quota.
+  std::optional<Contents> contents = {};         // Unset if the replica runs an older version.
 };
 struct PasswordInfo {
   std::uint64_t auth_revision = 0;

@@ -15,6 +15,10 @@ inline Status NoSuchSpace(std::string_view name) {
   for (char& c : printable) c = c < ' ' || c > '~' ? '?' : c;
   return Make(Reason::kSpaceUnknown, StatusCode::kNotFound, "quorate: there is no space \"" + printable + "\"");
 }
+inline Status DefaultSpaceIsFixed() {
+  return Status::InvalidArgument(
+      "quorate: the space default is the cluster's own: its flags and members say what it is");
+}
 inline Status SpaceDeleted() {
   return Make(Reason::kSpaceDeleted, StatusCode::kFailedPrecondition, "quorate: the space was deleted");
 }

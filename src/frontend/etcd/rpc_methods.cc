@@ -7,6 +7,7 @@
 #include "frontend/etcd/cluster/snapshot_call.h"
 #include "frontend/etcd/kv/range_stream_call.h"
 #include "frontend/etcd/services.h"
+#include "frontend/etcd/spaces/count_call.h"
 #include "frontend/etcd/spaces/node_call.h"
 #include "frontend/etcd/standard_services.h"
 #include "frontend/etcd/transactions/cross_space_calls.h"
@@ -196,6 +197,7 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Spaces/Describe", "spaces/describe", Rule::kAdmin, kOnNode<coord::NodeMethod::kDescribeSpace>,
      kOnLearner},
     {"/quorate.v1.Spaces/List", "spaces/list", Rule::kAdmin, kOnNode<coord::NodeMethod::kListSpaces>, kOnLearner},
+    {"/quorate.v1.Spaces/Count", "spaces/count", Rule::kUser, kStateless<CountContents>, kOnLearner},
     {"/quorate.v1.Spaces/Balance", "spaces/balance", Rule::kAdmin, kOnNode<coord::NodeMethod::kBalanceSpaces>,
      kOnLearner},
 

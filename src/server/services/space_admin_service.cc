@@ -131,30 +131,40 @@ void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const R
 }
 
 void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  if (request.name() == coord::kDefaultSpace) return DescribeDefault(reply);
   const auto find = [this, name = request.name()](const spaces::Done& found) {
     found(manager_.admin().GetRow(name).status());
   };
   manager_.admin().RunWithLatestTable(find, ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void SpaceAdminService::ReplyFromReports(bool serializable, const ReplyFn& reply,
+void SpaceAdminService::DescribeDefault(const ReplyFn& reply) {
+  ReplyFromReports(coord::kSystemGroup, /*serializable=*/false, reply, [this](const spaces::Reports& reports) {
+    const ReplicaId leader = manager_.context().system_group.backend().cluster().leader;
+    v1::SpaceResponse response;
+    *response.mutable_space() = MakeDefaultSpaceInfo(*NewSpace({}), manager_.repairer().nodes(), leader, reports);
+    return response.SerializeAsString();
+  });
+}
+
+void SpaceAdminService::ReplyFromReports(GroupId group_filter, bool serializable, const ReplyFn& reply,
                                          std::function<std::string(const spaces::Reports&)> encode) {
-  const spaces::Done collect = [this, reply, encode = std::move(encode)](const Status& barrier_status) {
+  const spaces::Done collect = [this, group_filter, reply, encode = std::move(encode)](const Status& barrier_status) {
     if (!barrier_status.ok()) return reply(barrier_status);
-    manager_.status_collector().Collect({},
+    manager_.status_collector().Collect(group_filter,
                                         [reply, encode](const spaces::Reports& reports) { reply(encode(reports)); });
   };
   serializable ? collect({}) : manager_.context().system_group.backend().ReadBarrier({}, collect);
 }
 
 void SpaceAdminService::List(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
-  ReplyFromReports(request.serializable(), reply, [this](const spaces::Reports& reports) {
+  ReplyFromReports({}, request.serializable(), reply, [this](const spaces::Reports& reports) {
     return MakeSpaceList(table(), manager_.repairer().nodes(), reports).SerializeAsString();
   });
 }
 
 void SpaceAdminService::Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply) {
-  ReplyFromReports(request.serializable(), reply, [this](const spaces::Reports& reports) {
+  ReplyFromReports({}, request.serializable(), reply, [this](const spaces::Reports& reports) {
     const spaces::Nodes nodes = manager_.repairer().nodes();
     v1::BalanceResponse response;
     for (const spaces::PlannedMove& planned : spaces::PlanBalance(table().all(), nodes, reports)) {

@@ -38,11 +38,12 @@ class SpaceAdminService {
   void Move(const v1::SpaceMove& request, const ReplyFn& reply);
   void SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply);
   void Describe(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void DescribeDefault(const ReplyFn& reply);
   void List(const v1::ListSpacesRequest& request, const ReplyFn& reply);
   void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
 
   spaces::Done ReplyWithSpaceInfo(std::string name, ReplyFn reply);
-  void ReplyFromReports(bool serializable, const ReplyFn& reply,
+  void ReplyFromReports(GroupId group_filter, bool serializable, const ReplyFn& reply,
                         std::function<std::string(const spaces::Reports&)> encode);
   const coord::SpaceTable& table() const { return manager_.context().table(); }
 

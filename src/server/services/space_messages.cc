@@ -4,6 +4,7 @@
 
 #include "base/quantities.h"
 #include "env/posix/host_port.h"
+#include "frontend/etcd/spaces/count_call.h"
 
 namespace quorate::server {
 namespace {
@@ -119,6 +120,7 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
     info.set_size_bytes(best_report->size_bytes);
     info.set_revision(best_report->revision);
     info.set_alarmed(best_report->alarmed);
+    if (best_report->contents) *info.mutable_contents() = frontend::etcd::ToMessage(*best_report->contents);
   }
   if (leader) info.set_leader(NameOfNode(nodes, leader));
   std::vector<ReplicaId> replicas = space.placed();
@@ -138,6 +140,30 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
     voting += report->is_serving ? 1 : 0;
   }
   info.set_state(StateOfSpace(space, nodes, bool(leader), voting));
+  return info;
+}
+
+v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& nodes, ReplicaId leader,
+                                   spaces::Reports reports) {
+  space.group = coord::kSystemGroup;
+  space.name = coord::kDefaultSpace;
+  space.replica_count = nodes.size();
+  for (const spaces::NodeInfo& node : nodes) space.desired.push_back(MemberIdOf(node.id));
+  std::ranges::sort(space.desired);
+  space.voters = space.desired;
+  // An older node sends no report of the system group. Its role follows from what this node knows.
+  const spaces::ReplicaReport* best_report = spaces::MostAuthoritativeReport(reports, space.group);
+  spaces::ReplicaReport assumed = best_report != nullptr ? *best_report : spaces::ReplicaReport();
+  assumed.is_serving = true;
+  assumed.applied = {};
+  for (const spaces::NodeInfo& node : nodes) {
+    assumed.replica = MemberIdOf(node.id);
+    assumed.is_leader = assumed.replica == leader;
+    if (node.reachable && FindReplicaReport(reports, space.group, assumed.replica) == nullptr)
+      reports[space.group].push_back(assumed);
+  }
+  v1::SpaceInfo info = MakeSpaceInfo(space, nodes, reports);
+  if (info.state() == "moving") info.set_state("serving");  // A draining node keeps its replica of `default`.
   return info;
 }
 

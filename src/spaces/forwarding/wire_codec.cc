@@ -210,8 +210,13 @@ static void Serialize(WireCodec& wire, coord::LeaseQuery& query) {
 static void Serialize(WireCodec& wire, coord::LeaseInfo& lease) {
   wire(lease.id, lease.granted_ttl, lease.remaining_ttl, lease.keys);
 }
+static void Serialize(WireCodec& wire, coord::Contents& contents) {
+  wire.decoding() ? coord::DecodeFields(wire.in(), &contents) : coord::EncodeFields(contents, wire.out());
+}
 static void Serialize(WireCodec& wire, coord::StatusInfo& status) {
   wire(status.size_bytes, status.alarms, status.problems, status.quota_bytes);
+  // An older node ends its message here, and ignores what follows.
+  if (!wire.decoding() || !wire.in()->AtEnd()) wire(status.contents);
 }
 static void Serialize(WireCodec& wire, coord::AuthState& auth) {
   wire(auth.enabled, auth.revision);

@@ -91,10 +91,7 @@ void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done
 }
 
 Result<coord::Space> SpaceAdmin::GetRow(const std::string& name) const {
-  if (name == coord::kDefaultSpace) {
-    return Status::InvalidArgument(
-        "quorate: the space default is the cluster's own: its flags and members say what it is");
-  }
+  if (name == coord::kDefaultSpace) return coord::errors::DefaultSpaceIsFixed();
   const coord::Space* space = context_.table().FindByName(name);
   if (space == nullptr) return coord::errors::NoSuchSpace(name);
   return *space;

@@ -18,7 +18,8 @@ namespace {
 constexpr std::uint64_t kStatusTimeoutNs = kSecond;
 
 // A frame holds a message type, a group id and a number. The number is the round, or for kTransferLeadership the target
-// node. In a kResponse frame the reports follow.
+// node. In a kResponse frame the reports follow, and then the contents of each replica. An older node neither sends nor
+// reads the contents.
 enum class StatusMessage : std::uint8_t { kRequest = 1, kResponse = 2, kTransferLeadership = 3 };
 
 Writer StatusFrame(StatusMessage type, GroupId group, std::uint64_t number) {
@@ -27,6 +28,32 @@ Writer StatusFrame(StatusMessage type, GroupId group, std::uint64_t number) {
   out.PutId(group);
   out.PutVarint(number);
   return out;
+}
+
+void EncodeReports(const std::vector<ReplicaReport>& reports, Writer* out) {
+  coord::EncodeField(reports, out);
+  for (const ReplicaReport& report : reports) coord::EncodeField(report.contents.value_or(coord::Contents()), out);
+}
+
+void DecodeReports(coord::BodyReader* in, std::vector<ReplicaReport>* reports) {
+  coord::DecodeField(in, reports);
+  if (in->AtEnd()) return;
+  for (ReplicaReport& report : *reports) coord::DecodeField(in, &report.contents.emplace());
+}
+
+ReplicaReport SystemGroupReport(const SpaceContext& context) {
+  const coord::ClusterView view = context.system_group.backend().cluster();
+  const coord::Machine& machine = context.system_group.machine();
+  return {.group = coord::kSystemGroup,
+          .replica = view.self,
+          .is_leader = view.leader == view.self,
+          .is_serving = !view.self_is_learner && !context.system_group.group().installing(),
+          .alarmed = !machine.alarms().empty(),
+          .term = view.term,
+          .applied = view.applied,
+          .revision = machine.revision(),
+          .size_bytes = machine.size_bytes(),
+          .contents = machine.contents()};
 }
 
 }  // namespace
@@ -42,6 +69,7 @@ StatusCollector::~StatusCollector() {
 }
 
 std::vector<ReplicaReport> StatusCollector::LocalReports(GroupId group_filter) const {
+  if (group_filter == coord::kSystemGroup) return {SystemGroupReport(context_)};
   std::vector<ReplicaReport> reports;
   for (const auto& [group, replica] : replicas_.all()) {
     if (!group_filter || group == group_filter) reports.push_back(replica->stats());
@@ -54,7 +82,7 @@ std::vector<ReplicaReport> StatusCollector::LocalReports(GroupId group_filter) c
 }
 
 void StatusCollector::Collect(GroupId group_filter, std::function<void(Reports)> done) {
-  if (context_.table().all().empty()) return done({});
+  if (context_.table().all().empty() && group_filter != coord::kSystemGroup) return done({});
   const std::uint64_t number = ++last_round_;
   Round& round = rounds_[number];
   round.done = std::move(done);
@@ -90,12 +118,12 @@ void StatusCollector::OnFrame(NodeId node, Bytes body) {
   const auto group = in.GetId<GroupId>();
   const std::uint64_t number = in.GetVarint();
   std::vector<ReplicaReport> reports;
-  if (type == StatusMessage::kResponse) coord::DecodeField(&in, &reports);
+  if (type == StatusMessage::kResponse) DecodeReports(&in, &reports);
   if (!in.ok()) return;
   switch (type) {
     case StatusMessage::kRequest: {
       Writer out = StatusFrame(StatusMessage::kResponse, group, number);
-      coord::EncodeField(LocalReports(group), &out);
+      EncodeReports(LocalReports(group), &out);
       return context_.router.Send(node, std::move(out));
     }
     case StatusMessage::kResponse:

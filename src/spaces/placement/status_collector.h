@@ -21,7 +21,7 @@ class StatusCollector final : private ChannelListener {
   StatusCollector(const StatusCollector&) = delete;
   StatusCollector& operator=(const StatusCollector&) = delete;
 
-  // Returns the reports of this node's replicas. A `group_filter` of 0 selects all spaces.
+  // Returns the reports of this node's replicas. A `group_filter` of 0 selects all spaces but `default`.
   std::vector<ReplicaReport> LocalReports(GroupId group_filter = {}) const;
   // Collects the reports of all nodes that reply within a second. `done` may run before Collect returns.
   void Collect(GroupId group_filter, std::function<void(Reports)> done);

@@ -3,10 +3,12 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
+#include "coord/contents.h"
 
 namespace quorate::spaces {
 
@@ -21,8 +23,9 @@ struct ReplicaReport {
   LogIndex applied = {};
   Revision revision = 0;
   std::uint64_t size_bytes = 0;
-  std::uint64_t load = 0;    // Entries and read barriers per second.
-  std::string problem = {};  // Why the replica does not run or serve; empty if it is healthy.
+  std::uint64_t load = 0;                        // Entries and read barriers per second.
+  std::string problem = {};                      // Why the replica does not run or serve; empty if it is healthy.
+  std::optional<coord::Contents> contents = {};  // Unset if the node runs an older version.
 };
 
 using Reports = std::map<GroupId, std::vector<ReplicaReport>>;

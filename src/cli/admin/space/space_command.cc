@@ -27,7 +27,7 @@ Status UpdateSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
 }
 
 Status DescribeSpace(const v1::SpaceRequest& request, SpacesClient& spaces) {
-  const Result<v1::SpaceInfo> space = spaces.Describe(request.name());
+  const Result<v1::SpaceInfo> space = spaces.DescribeAny(request.name());
   return space.ok() ? spaces.Print(*space, SpaceText(*space)) : space.status();
 }
 
@@ -41,7 +41,7 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
   if (!space.ok()) return space.status();
   if (request.confirm().empty()) {
     std::fprintf(stderr,
-                 "%s\nThis deletes the space with all its keys and users. Type its name: ", SpaceText(*space).c_str());
+                 "%s\nThis deletes the space with all its data and users. Type its name: ", SpaceText(*space).c_str());
     const std::optional<Result<std::string>> input = ReadStdinLine();
     if (input && input->ok()) request.set_confirm(std::string(Trim(**input)));
     const Result<v1::SpaceInfo> current = spaces.Describe(request.name());
@@ -78,7 +78,7 @@ void AddSpace(CLI::App& app, Action* action) {
   };
   AddSettingsOptions(add_named_command("create", "Create a space.", CreateSpace), request.get());
   AddCommand(space, "list", "List all spaces with their leader, replicas, size and load.", action, ListSpaces);
-  add_named_command("describe", "Show a space and each of its replicas.", DescribeSpace);
+  add_named_command("describe", "Show a space, what it holds, and each of its replicas.", DescribeSpace);
   AddSettingsOptions(
       add_named_command("update", "Change a space's replicas, quota or ports while it is running.", UpdateSpace),
       request.get());

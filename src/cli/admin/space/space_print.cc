@@ -5,6 +5,7 @@
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/common/table.h"
+#include "coord/space/types.h"
 
 namespace quorate::cli::space {
 namespace {
@@ -44,8 +45,9 @@ std::string SpaceText(const v1::SpaceInfo& space) {
   const auto add = [&properties](const char* name, const std::string& value) {
     if (!value.empty()) properties.Add({name, Printable(value)});
   };
+  const bool is_default = settings.name() == coord::kDefaultSpace;
   add("id", Hex(space.id()));
-  add("created", FormatTime(MsToNs(space.created_unix_ms())));
+  if (!is_default) add("created", FormatTime(MsToNs(space.created_unix_ms())));
   add("state", StateText(space));
   add("protocol", settings.protocol());
   add("copies", std::to_string(settings.copies()) + (settings.across_zones() ? ", each in another zone" : ""));
@@ -53,11 +55,18 @@ std::string SpaceText(const v1::SpaceInfo& space) {
   add("size", FormatBinarySize(space.size_bytes()));
   add("quota", QuotaText(space));
   add("revision", std::to_string(space.revision()));
-  add("load", std::to_string(space.load()) + " a second");
+  if (!is_default) add("load", std::to_string(space.load()) + " a second");
   add("etcd port", settings.listen());
   add("ZooKeeper port", settings.listen_zookeeper());
   add("Consul port", settings.listen_consul());
   add("DNS port", settings.listen_dns());
+  if (space.has_contents()) {
+    add("keys", std::to_string(space.contents().keys()));
+    add("znodes", std::to_string(space.contents().znodes()));
+    add("Consul keys", std::to_string(space.contents().consul_keys()));
+    add("services", std::to_string(space.contents().consul_services()));
+    add("locks", std::to_string(space.contents().locks()));
+  }
   Table replicas({"NODE", "ROLE", "APPLIED", ""});
   for (const auto& replica : space.copies()) {
     replicas.Add({OrDash(replica.node()), replica.role(), std::to_string(replica.applied()),

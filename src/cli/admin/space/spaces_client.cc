@@ -7,6 +7,8 @@
 #include <thread>
 #include <utility>
 
+#include "coord/space/errors.h"
+#include "coord/space/types.h"
 #include "frontend/json/writer.h"
 
 namespace quorate::cli::space {
@@ -37,6 +39,10 @@ Status SpacesClient::Write(const char* method, const google::protobuf::Message& 
 }
 
 Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
+  return name == coord::kDefaultSpace ? coord::errors::DefaultSpaceIsFixed() : DescribeAny(name);
+}
+
+Result<v1::SpaceInfo> SpacesClient::DescribeAny(const std::string& name) {
   v1::SpaceRequest request;
   request.set_name(name);
   v1::SpaceResponse response;

@@ -20,7 +20,9 @@ class SpacesClient {
   // spaces need a newer version or a client port.
   Status Read(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   Status Write(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
+  // Describe is for commands that go on to change the space, so it refuses `default`. DescribeAny accepts that name.
   Result<v1::SpaceInfo> Describe(const std::string& name);
+  Result<v1::SpaceInfo> DescribeAny(const std::string& name);
   // If the cluster has no leader, List returns one member's possibly stale view and prints a warning.
   Result<v1::ListSpacesResponse> List();
   // Waits until `name` no longer refers to the space `id`. Returns false after about ten seconds, or if a poll fails.
