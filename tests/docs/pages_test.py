@@ -205,7 +205,8 @@ def matches(expected, output):
     pattern = ""
     for line in expected:
         pattern += "(?:.*\n)*" if line.strip() == "..." else ".*".join(re.escape(plain(part)) for part in line.split("...")) + " ?\n"
-    return re.fullmatch(pattern, "".join(plain(line) + "\n" for line in output.splitlines())) is not None
+    lines = [line for line in output.splitlines() if not line.endswith(" s so far")]  # A busy machine shows progress for quick commands too.
+    return re.fullmatch(pattern, "".join(plain(line) + "\n" for line in lines)) is not None
 
 
 def run_page(page):

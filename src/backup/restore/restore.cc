@@ -12,6 +12,7 @@
 #include "backup/etcd/etcd_database_lock.h"
 #include "backup/etcd/etcd_missing_writes.h"
 #include "backup/etcd/state.h"
+#include "backup/restore/progress.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_rows.h"
@@ -48,6 +49,12 @@ constexpr std::uint64_t kLogReadBytes = 4 << 20;
 
 SpaceFilePart WholeFile() {
   return {std::nullopt, 0, UINT64_MAX};
+}
+
+std::uint64_t SizeOfRows(const std::vector<SnapshotRow>& rows) {
+  std::uint64_t bytes = 0;
+  for (const SnapshotRow& row : rows) bytes += row.key.size() + row.value.size();
+  return bytes;
 }
 
 // A snapshot file, read from its beginning as often as it is wanted.
@@ -445,6 +452,14 @@ std::int64_t WallOf(const consensus::Entry& entry) {
   return command.ok() ? command->envelope.wall_time_ns : 0;
 }
 
+Status SourceState::WalkWithProgress(const std::string& verb, const Visit& visit) const {
+  ProgressStep step(verb + " " + title, row_bytes);
+  return walk([&](std::vector<SnapshotRow> rows) {
+    step.Advance(SizeOfRows(rows));
+    return visit(std::move(rows));
+  });
+}
+
 Result<SourceState> FromFile(const RestoreOptions& options) {
   const std::string& path = options.file;
   const Result<std::vector<SpaceFilePart>> parts = ReadSpaceFileParts(path);
@@ -470,11 +485,19 @@ Result<SourceState> FromFile(const RestoreOptions& options) {
 
 Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch) {
   const auto file = std::make_shared<FileRows>(path, part);
-  // All of it is read before anything is made of it.
-  RETURN_IF_ERROR(file->Walk([](const auto&) { return Status::Ok(); }));
   SourceState old;
-  old.header = file->header();
   old.walk = [file](const Visit& visit) { return file->Walk(visit); };
+  if (part.snapshot_bytes != WholeFile().snapshot_bytes) old.title = "space " + part.name();
+  // All of it is read before anything is made of it. Until then, the size of the file stands in for that of the rows.
+  std::error_code ignored;
+  old.row_bytes = std::min<std::uint64_t>(part.snapshot_bytes, fs::file_size(path, ignored));
+  std::uint64_t row_bytes = 0;
+  RETURN_IF_ERROR(old.WalkWithProgress("Checking", [&row_bytes](const std::vector<SnapshotRow>& rows) {
+    row_bytes += SizeOfRows(rows);
+    return Status::Ok();
+  }));
+  old.row_bytes = row_bytes;
+  old.header = file->header();
   if (part.log_bytes == 0) return old;
   const auto replayed = std::make_shared<std::pair<ScratchDirectory, std::unique_ptr<ReplayMachine>>>(scratch, nullptr);
   Result<std::unique_ptr<ReplayMachine>> opened = ReplayMachine::Open(scratch, old.header.group);
@@ -502,7 +525,7 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
   }
   header.revision += bump;
   RestoreRows counting(header.revision, bump != 0, spaces);
-  RETURN_IF_ERROR(old.walk([&](std::vector<SnapshotRow> some) {
+  RETURN_IF_ERROR(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
     counting.Pass(std::move(some));
     return Status::Ok();
   }));
@@ -517,8 +540,8 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
   RestoreRows rows(header.revision, bump != 0, spaces);
   replica::SnapshotWriter writer;
   RETURN_IF_ERROR(write(writer.Header(header)));
-  RETURN_IF_ERROR(
-      old.walk([&](std::vector<SnapshotRow> some) { return write(writer.Rows(rows.Pass(std::move(some)))); }));
+  RETURN_IF_ERROR(old.WalkWithProgress(
+      "Restoring", [&](std::vector<SnapshotRow> some) { return write(writer.Rows(rows.Pass(std::move(some)))); }));
   RETURN_IF_ERROR(write(writer.Rows(rows.End())));
   RETURN_IF_ERROR(write(writer.End()));
   return writer.rows();

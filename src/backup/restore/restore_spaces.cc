@@ -29,7 +29,7 @@ Result<SourceSpaceTable> ReadSpaceTable(const SourceState& old) {
   if (old.header.feature_level < coord::kSpacesLevel) return table;
   std::set<GroupId> included;
   for (const SourceSpace& space : old.spaces) included.insert(space.row.group);
-  const Status walked = old.walk([&](const std::vector<replica::SnapshotRow>& rows) {
+  const Status walked = old.WalkWithProgress("Reading", [&](const std::vector<replica::SnapshotRow>& rows) {
     for (const replica::SnapshotRow& row : rows) {
       if (row.table > kSpaceTable) return Status(StatusCode::kCancelled, "far enough");
       if (row.table < kSpaceTable) continue;

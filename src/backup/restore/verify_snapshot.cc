@@ -4,6 +4,7 @@
 #include <memory>
 #include <system_error>
 
+#include "backup/restore/progress.h"
 #include "backup/restore/restore_source.h"
 #include "backup/restore/scratch_directory.h"
 #include "coord/space/space_table.h"
@@ -17,7 +18,8 @@ namespace {
 constexpr std::size_t kPageKeys = 10'000;
 constexpr std::uint64_t kPageBytes = 8 << 20;
 
-Status ReadEveryKey(const coord::Machine& machine, VerifiedSnapshot* summary) {
+Status ReadEveryKey(const std::string& title, const coord::Machine& machine, VerifiedSnapshot* summary) {
+  ProgressStep step("Reading the keys of " + title);
   const std::string range_all(1, '\0');
   coord::RangeRequest page;
   for (page.key = range_all;; page.key = page.end) {
@@ -26,20 +28,35 @@ Status ReadEveryKey(const coord::Machine& machine, VerifiedSnapshot* summary) {
     const Result<coord::RangeResponse> read = machine.Range(page);
     if (!read.ok()) return read.status();
     summary->keys += read->kvs.size();
-    for (const store::KeyValue& kv : read->kvs) summary->value_bytes += kv.value.size();
+    std::uint64_t value_bytes = 0;
+    for (const store::KeyValue& kv : read->kvs) value_bytes += kv.value.size();
+    summary->value_bytes += value_bytes;
+    step.Advance(value_bytes);
     if (page.end == range_all) return Status::Ok();
   }
 }
 
-Status ReadSpace(const RestoreOptions& options, const ReplayMachine& system_machine, VerifiedSnapshot* summary) {
-  const Result<SourceState> state = FromFile(options);
+// Loads `state` into `machine`, and adds its contents to `summary`.
+Status LoadAndRead(const SourceState& state, ReplayMachine& machine, VerifiedSnapshot* summary) {
+  RETURN_IF_ERROR(machine.Install(state.header.meta.last, state.header.state_hash, [&](const Visit& visit) {
+    return state.WalkWithProgress("Loading", [&](std::vector<replica::SnapshotRow> rows) {
+      summary->others.Add(rows);
+      return visit(std::move(rows));
+    });
+  }));
+  summary->leases += machine.machine().Leases().size();
+  return ReadEveryKey(state.title, machine.machine(), summary);
+}
+
+Status ReadSpace(const std::string& name, const RestoreOptions& options, const ReplayMachine& system_machine,
+                 VerifiedSnapshot* summary) {
+  Result<SourceState> state = FromFile(options);
   if (!state.ok()) return state.status();
+  state->title = "space " + name;
   const Result<std::unique_ptr<ReplayMachine>> loaded = system_machine.Beside(state->header.group);
   if (!loaded.ok()) return loaded.status();
-  RETURN_IF_ERROR((*loaded)->Install(state->header.meta.last, state->header.state_hash, state->walk));
   ++summary->spaces;
-  summary->leases += (*loaded)->machine().Leases().size();
-  return ReadEveryKey((*loaded)->machine(), summary);
+  return LoadAndRead(*state, **loaded, summary);
 }
 
 }  // namespace
@@ -67,14 +84,12 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
   if (!state.ok()) return state.status();
   const Result<std::unique_ptr<ReplayMachine>> loaded = ReplayMachine::Open(scratch.path() + "/keyspace");
   if (!loaded.ok()) return loaded.status();
-  RETURN_IF_ERROR((*loaded)->Install(state->header.meta.last, state->header.state_hash, state->walk));
   VerifiedSnapshot summary{report->old_revision, state->header.created_wall_ns};
-  summary.leases = (*loaded)->machine().Leases().size();
-  RETURN_IF_ERROR(ReadEveryKey((*loaded)->machine(), &summary));
+  RETURN_IF_ERROR(LoadAndRead(*state, **loaded, &summary));
   for (const auto& [group, space] : (*loaded)->machine().spaces().all()) {
     for (const std::uint64_t id : replica::ListSnapshots(**disk, group)) {
       options.file = options.config.data_dir + "/" + replica::SnapshotPath(id, group);
-      RETURN_IF_ERROR(ReadSpace(options, **loaded, &summary));
+      RETURN_IF_ERROR(ReadSpace(space.name, options, **loaded, &summary));
     }
   }
   return summary;

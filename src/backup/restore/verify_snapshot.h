@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "backup/restore/content_counts.h"
 #include "base/ids.h"
 #include "base/result.h"
 
@@ -16,6 +17,7 @@ struct VerifiedSnapshot {
   std::uint64_t keys = 0;
   std::uint64_t value_bytes = 0;
   std::uint64_t leases = 0;
+  ContentCounts others = {};
   std::uint64_t spaces = 0;  // Excludes the first space. The totals above cover all spaces.
 };
 

@@ -2,7 +2,6 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <ctime>
@@ -15,10 +14,12 @@
 #include <vector>
 
 #include "backup/etcd/state.h"
+#include "backup/restore/progress.h"
 #include "backup/restore/restore_spaces.h"
 #include "base/hex.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/snapshot/backup_folder.h"
+#include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/space/transfer.h"
 #include "cli/common/connection.h"
@@ -35,7 +36,6 @@
 namespace quorate::cli {
 namespace {
 
-constexpr double kMebibyte = 1024.0 * 1024.0;
 constexpr double kPinningSeconds = 60;
 constexpr std::size_t kReadBytes = 1 << 20;
 
@@ -49,24 +49,6 @@ struct SaveArguments {
 struct StatusArguments {
   std::string file;
   bool json = false;
-};
-
-// One line on standard error, about twice a second.
-class Progress {
- public:
-  void Show(std::uint64_t done, std::uint64_t remaining) {
-    const auto now = std::chrono::steady_clock::now();
-    if (now < next_) return;
-    next_ = now + std::chrono::milliseconds(500);
-    const double seconds = std::chrono::duration<double>(now - begun_).count();
-    const double total = static_cast<double>(done + remaining);
-    std::fprintf(stderr, "%.1f of about %.1f MiB, %.1f MiB/s\n", static_cast<double>(done) / kMebibyte,
-                 total / kMebibyte, seconds > 0 ? static_cast<double>(done) / kMebibyte / seconds : 0.0);
-  }
-
- private:
-  const std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point next_ = begun_;
 };
 
 // Those that the table of a saved `default` names.
@@ -96,19 +78,20 @@ std::optional<int> SaveOneTo(const std::string& path, client::EtcdClient& client
   IncomingFile file(path);
   const Status opened = file.Open();
   if (!opened.ok()) return FailToRun("snapshot save", opened.message());
-  Progress progress;
   replica::SnapshotReader saved({.content = host::MakeStateHashCheck});  // checks it on the way
   std::vector<std::string> others;
   const auto too_little = [&] { return !others.empty() && !arguments.plan.folder.empty(); };
+  std::optional<server::ProgressStep> step(std::in_place, "Saving the snapshot");
   Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
     if (Interrupted() != 0) return Status(StatusCode::kCancelled, "interrupted");
     RETURN_IF_ERROR(saved.Add(piece.blob()));
     NoteSpaces(saved.TakeRows(), &others);
     if (too_little()) return Status(StatusCode::kCancelled, "there are other spaces");
-    const Status added = file.Append(piece.blob());
-    if (added.ok() && arguments.plan.folder.empty()) progress.Show(saved.offset(), piece.remaining_bytes());
-    return added;
+    step->set_remaining_bytes(piece.blob().size() + piece.remaining_bytes());
+    step->Advance(piece.blob().size());
+    return file.Append(piece.blob());
   });
+  step.reset();
   if (too_little()) return std::nullopt;
   if (status.ok()) status = saved.Finish();
   if (status.ok()) status = file.Commit();
@@ -166,7 +149,10 @@ int Save(const SaveArguments& arguments) {
     return FailToRun("snapshot save", "say where to: FILE, or --to FOLDER");
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments.connection);
   if (!client.ok()) return FailToRun("snapshot save", client.status().message());
-  if (!arguments.file.empty()) return SaveTo(arguments.file, **client, arguments);
+  if (!arguments.file.empty()) {
+    server::ProgressDisplay progress;
+    return SaveTo(arguments.file, **client, arguments);
+  }
   return SaveBackups(arguments.plan, [&arguments](const std::string& path) { return SaveCurrent(path, arguments); });
 }
 
@@ -175,6 +161,7 @@ int Save(const SaveArguments& arguments) {
 class KeyCount {
  public:
   void Add(const std::vector<replica::SnapshotRow>& rows) {
+    others_.Add(rows);
     for (const replica::SnapshotRow& row : rows) {
       if (row.table != static_cast<std::uint8_t>(store::Table::kKv)) continue;
       ++records_;
@@ -189,10 +176,12 @@ class KeyCount {
   }
   std::uint64_t records() const { return records_; }
   std::uint64_t keys() const { return live_.size(); }
+  const server::ContentCounts& others() const { return others_; }
 
  private:
   std::uint64_t records_ = 0;
   std::unordered_set<std::string> live_;
+  server::ContentCounts others_;
 };
 
 struct SeenFile {
@@ -232,7 +221,7 @@ Result<SeenFile> ReadOurFile(const std::string& path, KeyCount* count) {
 }
 
 int ShowParts(const StatusArguments& arguments, const std::vector<server::SpaceFilePart>& parts) {
-  Table table({"SPACE", "REVISION", "KEYS", "BYTES", "LOG ENTRIES", "TIME"});
+  Table table(WithContentTitles({"SPACE", "REVISION", "KEYS", "BYTES", "LOG ENTRIES", "TIME"}));
   std::vector<JsonObject> spaces;
   for (server::SpaceFilePart part : parts) {
     std::uint64_t entries = 0;
@@ -250,10 +239,12 @@ int ShowParts(const StatusArguments& arguments, const std::vector<server::SpaceF
     });
     if (!read.ok()) return Fail("snapshot status", read);
     const std::string made = FormatTime(state->header.created_wall_ns);
-    table.Add({part.name(), std::to_string(state->header.revision), std::to_string(count.keys()), std::to_string(bytes),
-               std::to_string(entries), made});
+    table.Add(WithContentCells({part.name(), std::to_string(state->header.revision), std::to_string(count.keys()),
+                                std::to_string(bytes), std::to_string(entries), made},
+                               count.others()));
     JsonObject& one = spaces.emplace_back().Add("name", part.name()).Add("revision", state->header.revision);
     one.Add("keys", count.keys()).Add("bytes", bytes).Add("log_entries", entries).Add("time", made);
+    AddContentCounts(count.others(), one);
   }
   std::fputs((arguments.json ? JsonObject().Add("spaces", spaces).Line() + "\n" : table.Text()).c_str(), stdout);
   return kExitGood;
@@ -278,12 +269,14 @@ int ShowStatus(const StatusArguments& arguments) {
     line.Add("applied_index", header.meta.last.value).Add("term", header.meta.ballot.number);
     line.Add("members", std::uint64_t{header.meta.members.voters.size()}).AddHex("state_hash", header.state_hash);
     line.Add("feature_level", header.feature_level).Add("time", made);
-    std::puts(line.Line().c_str());
+    std::puts(AddContentCounts(count.others(), line).Line().c_str());
     return kExitGood;
   }
-  Table table({"REVISION", "KEYS", "RECORDS", "BYTES", "CLUSTER", "APPLIED", "TIME"});
-  table.Add({std::to_string(header.revision), std::to_string(count.keys()), std::to_string(count.records()),
-             std::to_string(seen->bytes), Hex(header.cluster.value), std::to_string(header.meta.last.value), made});
+  Table table(WithContentTitles({"REVISION", "KEYS", "RECORDS", "BYTES", "CLUSTER", "APPLIED", "TIME"}));
+  table.Add(WithContentCells(
+      {std::to_string(header.revision), std::to_string(count.keys()), std::to_string(count.records()),
+       std::to_string(seen->bytes), Hex(header.cluster.value), std::to_string(header.meta.last.value), made},
+      count.others()));
   std::fputs(table.Text().c_str(), stdout);
   std::printf("SHA-256 %s\n", hash.c_str());
   return kExitGood;

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <vector>
 
+#include "backup/restore/progress.h"
 #include "backup/restore/restore.h"
 #include "backup/restore/restore_spaces.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
@@ -158,6 +159,7 @@ int RunRestore(const RestoreArguments& arguments) {
   Result<server::ServeConfig> config = server::Validate(arguments.flags);
   if (!config.ok()) return FailRestore(config.status());
   options.config = *std::move(config);
+  server::ProgressDisplay progress;
   const Result<server::RestoreReport> report = server::Restore(options);
   if (!report.ok()) return FailRestore(report.status());
   PrintReport(*report, arguments, StartCommands(options.config));

@@ -6,8 +6,10 @@
 #include <system_error>
 #include <vector>
 
+#include "backup/restore/progress.h"
 #include "backup/restore/verify_snapshot.h"
 #include "cli/admin/snapshot/backup_folder.h"
+#include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
@@ -22,6 +24,15 @@ struct VerifyArguments {
   bool json = false;
 };
 
+// Omits counts of zero, so that the line for a backup with only etcd's keys stays as it was released.
+std::string DescribeOthers(const server::ContentCounts& counts) {
+  const auto item = [](const std::string& name, std::uint64_t count) {
+    return count == 0 ? "" : ", " + name + " " + std::to_string(count);
+  };
+  return item("znodes", counts.znodes) + item("Consul keys", counts.consul_keys) +
+         item("services", counts.consul_services) + item("locks", counts.locks);
+}
+
 int RunVerify(const VerifyArguments& arguments) {
   std::string file = arguments.file;
   if (std::error_code ignored; std::filesystem::is_directory(file, ignored)) {
@@ -29,6 +40,7 @@ int RunVerify(const VerifyArguments& arguments) {
     if (backups.empty()) return Fail("snapshot verify", Status::NotFound("there is no backup in " + file));
     file = backups.back();
   }
+  server::ProgressDisplay progress;
   const Result<server::VerifiedSnapshot> verified = server::VerifySnapshot(file, arguments.scratch);
   if (!verified.ok()) return Fail("snapshot verify", verified.status());
   const std::string created_at = verified->created_wall_ns == 0 ? "-" : FormatTime(verified->created_wall_ns);
@@ -36,15 +48,14 @@ int RunVerify(const VerifyArguments& arguments) {
     JsonObject line;
     line.AddBytes("file", file).Add("revision", std::int64_t{verified->revision}).Add("time", created_at);
     if (verified->spaces != 0) line.Add("spaces", verified->spaces);
-    PrintLine(line.Add("keys", verified->keys)
-                  .Add("value_bytes", verified->value_bytes)
-                  .Add("leases", verified->leases)
-                  .Line());
+    line.Add("keys", verified->keys).Add("value_bytes", verified->value_bytes).Add("leases", verified->leases);
+    PrintLine(AddContentCounts(verified->others, line).Line());
   } else {
     PrintLine(file + " was restored and read: revision " + std::to_string(verified->revision) + ", keys " +
               std::to_string(verified->keys) + ", bytes of values " + std::to_string(verified->value_bytes) +
               ", leases " + std::to_string(verified->leases) + ", made " + created_at +
-              (verified->spaces == 0 ? "" : ", spaces " + std::to_string(verified->spaces)));
+              (verified->spaces == 0 ? "" : ", spaces " + std::to_string(verified->spaces)) +
+              DescribeOthers(verified->others));
   }
   return kExitGood;
 }

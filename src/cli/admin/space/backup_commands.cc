@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "backup/restore/progress.h"
 #include "backup/restore/recover.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_spaces.h"
@@ -287,6 +288,7 @@ void AddBackupCommands(CLI::App& space, Action* action) {
   const auto add = [&](const char* name, const char* help, Status (BackupCommand::*run)()) -> CLI::App& {
     CLI::App& command = AddCommand(space, name, help, action, [arguments, run](SpacesClient& spaces) {
       CatchInterrupts();
+      server::ProgressDisplay progress;
       return (BackupCommand(*arguments, spaces).*run)();
     });
     command.get_option("--timeout")->default_val(kBackupTimeoutSeconds);

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "backup/restore/progress.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/incoming_file.h"
 #include "cli/common/interrupt.h"
@@ -34,7 +35,9 @@ Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& n
   using std::chrono::steady_clock;
   constexpr std::chrono::seconds kServingTimeout(120), kReplicationTimeout(30);
   const auto start = steady_clock::now();
+  server::ProgressStep step("Waiting for the replicas of space " + name);
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(50))) {
+    step.Advance(0);
     Result<v1::SpaceInfo> current = spaces.Describe(name);
     const auto waited = steady_clock::now() - start;
     if (current.ok() && current->id() == id && current->state() != "restoring" && !current->leader().empty()) {
@@ -59,13 +62,17 @@ Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& n
 Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const std::string& path) {
   IncomingFile file(path);
   RETURN_IF_ERROR(file.Open());
+  int number = 0;
   for (const v1::BackupPart& part : parts.parts()) {
+    server::ProgressStep step("Saving space " + part.name() + " (" + std::to_string(++number) + " of " +
+                              std::to_string(parts.parts_size()) + ")");
     v1::ReadPartRequest request;
     *request.mutable_part() = part;
     for (v1::PartPiece chunk; !chunk.last(); request.set_offset(request.offset() + chunk.data().size())) {
       const Status read = CallBackupsService(client, "Read", request, &chunk);
       if (!read.ok()) return {read.code(), "space " + part.name() + ": " + read.message()};
       RETURN_IF_ERROR(file.Append(chunk.data()));
+      step.Advance(chunk.data().size());
     }
   }
   const Result<std::vector<server::SpaceFilePart>> received = server::ReadSpaceFileParts(path + ".part");
