@@ -193,7 +193,7 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   const std::string message = group_id_ == GroupId(1) ? "the keyspace has reached --quota-backend-bytes"
                                                       : "space " + self_.name + " has reached its quota";
   LogWarn(message + " (" + std::to_string(quota_bytes_) +
-          "): raising the alarm NOSPACE. To write again: compact or delete, then quorate alarm disarm");
+          "): raising the alarm NOSPACE. quorate doctor shows which data fills it, and how to write again");
   coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
   raise.envelope.group = group_id_;
   raise.envelope.auth_revision = coord::ServerIdentity().auth_revision;

@@ -15,9 +15,12 @@
 #include "cli/admin/commands.h"
 #include "cli/common/blocking_http.h"
 #include "cli/common/connection.h"
+#include "cli/common/connection_report.h"
 #include "cli/common/json.h"
+#include "cli/common/program_name.h"
 #include "cli/common/table.h"
 #include "monitor/health/diagnosis.h"
+#include "quorate/spaces.pb.h"
 
 namespace quorate::cli {
 namespace {
@@ -32,7 +35,19 @@ struct Report {
   std::string build;                                     // its version of Quorate; empty for an etcd
   std::vector<std::pair<std::string, double>> reactors;  // and the share of the last second that each was busy
   std::vector<server::health::HealthReport> vitals;  // Its own first, then those of its peers. Empty if it gives none.
+  std::optional<v1::Contents> contents;              // Unset for etcd, and for an older version of Quorate.
 };
+
+struct ContentColumn {
+  const char* title;
+  const char* json_key;
+  std::uint64_t (v1::Contents::*count)() const;
+};
+constexpr ContentColumn kContentColumns[] = {{"KEYS", "keys", &v1::Contents::keys},
+                                             {"ZNODES", "znodes", &v1::Contents::znodes},
+                                             {"CONSUL KEYS", "consul_keys", &v1::Contents::consul_keys},
+                                             {"SERVICES", "consul_services", &v1::Contents::consul_services},
+                                             {"LOCKS", "locks", &v1::Contents::locks}};
 
 // A member that refuses the caller's credentials, or their absence, has answered.
 std::string FailureWord(const Report& report) {
@@ -71,6 +86,13 @@ std::vector<server::health::HealthReport> AskVitals(const client::Endpoint& endp
   return server::health::DecodeHealthReports(answer).value_or(std::vector<server::health::HealthReport>());
 }
 
+std::optional<v1::Contents> FetchContents(client::EtcdClient& client) {
+  v1::Contents contents;
+  const Status status =
+      client.Invoke("/quorate.v1.Spaces/Count", v1::CountRequest(), &contents, client::EtcdClient::Effect::kRead);
+  return status.ok() ? std::optional(contents) : std::nullopt;
+}
+
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {
   Report report;
   report.endpoint = endpoint;
@@ -83,6 +105,7 @@ Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& ar
   Result<etcdserverpb::StatusResponse> status = report.client->MemberStatus();
   if (status.ok()) {
     report.status = *std::move(status);
+    report.contents = FetchContents(*report.client);
     report.build = AskBuild(endpoint);
     if (report.build.empty()) return report;
     report.reactors = AskReactors(endpoint);
@@ -195,6 +218,9 @@ void PrintJson(const Report& report, const std::map<std::uint64_t, std::string>&
       reactors.emplace_back().AddBytes("name", reactor).Add("busy", busy);
     line.Add("reactors", reactors);
     line.Add("errors", std::vector<std::string>(status.errors().begin(), status.errors().end()));
+    for (const ContentColumn& column : kContentColumns) {
+      if (report.contents) line.Add(column.json_key, (*report.contents.*column.count)());
+    }
   }
   std::puts(line.Line().c_str());
 }
@@ -232,19 +258,33 @@ std::vector<std::string> Row(const Report& report, const std::map<std::uint64_t,
   if (status.islearner()) leader += " (this learns)";
   std::string hash = "?";
   if (report.hash) hash = Hex(report.hash->hash()) + "@" + std::to_string(report.hash->hash_revision());
-  return {report.endpoint.ToString(),
-          name_of(self),
-          Hex(self),
-          status.version(),
-          leader,
-          std::to_string(status.raftterm()),
-          std::to_string(status.header().revision()),
-          std::to_string(status.raftindex()) + "/" + std::to_string(status.raftappliedindex()),
-          Size(status.dbsize()) + (status.dbsizequota() > 0 ? " of " + Size(status.dbsizequota()) : ""),
-          hash,
-          report.build.empty() ? "none" : report.build,
-          Busy(report),
-          std::string(StateVerdict(report))};
+  std::vector<std::string> row{
+      report.endpoint.ToString(),
+      name_of(self),
+      Hex(self),
+      status.version(),
+      leader,
+      std::to_string(status.raftterm()),
+      std::to_string(status.header().revision()),
+      std::to_string(status.raftindex()) + "/" + std::to_string(status.raftappliedindex()),
+      Size(status.dbsize()) + (status.dbsizequota() > 0 ? " of " + Size(status.dbsizequota()) : ""),
+      hash,
+      report.build.empty() ? "none" : report.build,
+      Busy(report),
+      std::string(StateVerdict(report))};
+  for (const ContentColumn& column : kContentColumns)
+    row.push_back(report.contents ? std::to_string((*report.contents.*column.count)()) : "?");
+  return row;
+}
+
+// With users and without a leader, the login times out, so running members look unreachable.
+void ExplainTotalFailure(const std::vector<Report>& reports, const ConnectionArguments& arguments) {
+  if (reports.empty() || std::ranges::any_of(reports, [](const Report& report) { return report.failure.ok(); })) return;
+  const bool timed_out = std::ranges::any_of(
+      reports, [](const Report& report) { return report.failure.code() == StatusCode::kDeadlineExceeded; });
+  const std::string advice =
+      timed_out ? DiagnoseConnectionFailure({arguments}) : AdviceForError(reports.front().failure, {arguments});
+  std::fputs(WithProgramName(advice).c_str(), stderr);
 }
 
 }  // namespace
@@ -256,8 +296,10 @@ int RunStatus(const ConnectionArguments& arguments) {
   for (const client::Endpoint& endpoint : *endpoints) reports.push_back(AskStatus(endpoint, arguments));
   AskHashes(&reports);
   const std::map<std::uint64_t, std::string> names = AskNames(reports);
-  Table table({"ENDPOINT", "NAME", "ID", "VERSION", "LEADER", "TERM", "REVISION", "COMMIT/APPLIED", "DB SIZE",
-               "HASH@REV", "QUORATE", "BUSY%", "STATE"});
+  std::vector<std::string> titles{"ENDPOINT",       "NAME",    "ID",       "VERSION", "LEADER", "TERM", "REVISION",
+                                  "COMMIT/APPLIED", "DB SIZE", "HASH@REV", "QUORATE", "BUSY%",  "STATE"};
+  for (const ContentColumn& column : kContentColumns) titles.emplace_back(column.title);
+  Table table(std::move(titles));
   bool good = true;
   for (const Report& report : reports) {
     good = good && report.failure.ok();
@@ -284,6 +326,7 @@ int RunStatus(const ConnectionArguments& arguments) {
                    report.hash_failure.message().c_str());
     }
   }
+  ExplainTotalFailure(reports, arguments);
   if (!HashesAgree(reports)) {
     std::fprintf(stderr, "quorate status: the members hold different content at the same revision\n");
     good = false;
@@ -307,6 +350,8 @@ void AddStatus(CLI::App& app, Action* action) {
       "VERSION is the etcd version that a member reports. QUORATE is its own version.\n"
       "BUSY% is each thread's load in the last second: the main thread, then the worker\n"
       "threads (--reactors).\n"
+      "KEYS to LOCKS count the etcd keys, znodes, Consul keys, Consul service instances\n"
+      "and held locks in the space (--space).\n"
       "Exit status is 1 if an endpoint is unreachable or members hold different data.\n"
       "Examples:\n"
       "  quorate status --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579\n"

@@ -187,14 +187,9 @@ int Fail(const std::string& command, const Status& status) {
   std::fprintf(stderr, "quorate %s: %s%s\n", command.c_str(),
                nobody ? "no member could be reached; the last failure was: " : "",
                WithProgramName(status.message()).c_str());
-  if (status.message().find("etcdserver: not capable") != std::string::npos) {
-    std::fputs(
-        WithProgramName("The cluster's feature level is too low for this. After an upgrade: quorate upgrade finish\n")
-            .c_str(),
-        stderr);
-  }
   const bool silence = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
   const std::vector<ConnectionArguments> asked = std::exchange(Asked(), {});
+  std::fputs(WithProgramName(AdviceForError(status, asked)).c_str(), stderr);
   if (silence && !asked.empty()) std::fputs(WithProgramName(DiagnoseConnectionFailure(asked)).c_str(), stderr);
   return nobody ? kExitCouldNotRun : kExitRefused;
 }

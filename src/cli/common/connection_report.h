@@ -1,5 +1,5 @@
-// Explains why a command got no response, by probing each of its endpoints again. The call blocks, and each endpoint is
-// probed on its own thread.
+// Explains why a command failed. If it got no response, each of its endpoints is probed again. That call blocks, and
+// each endpoint is probed on its own thread.
 #pragma once
 
 #include <string>
@@ -11,5 +11,11 @@ namespace quorate::cli {
 
 // Returns text for standard error: one line per endpoint and one line of advice. Each request times out after a second.
 std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& connections);
+
+// Returns a line of advice for an error that a server has returned, or an empty string if the error needs none.
+std::string AdviceForError(const Status& error, const std::vector<ConnectionArguments>& connections);
+
+// Whether a connection error says that the server accepted the connection and then closed it.
+bool IsClosedByServer(const std::string& error);
 
 }  // namespace quorate::cli

@@ -27,7 +27,7 @@ constexpr std::pair<Code, const char*> kErrorMessages[] = {
     {Code::kNodeExists, "the znode already exists"},
     {Code::kNotEmpty, "the znode has children"},
     {Code::kNoChildrenForEphemerals, "its parent is ephemeral"},
-    {Code::kQuotaExceeded, "quota exceeded"},
+    {Code::kQuotaExceeded, "quota exceeded: that of a path in /zookeeper/quota, or the space's (see quorate doctor)"},
     {Code::kBadArguments, "the server does not allow this operation on this znode"},
     {Code::kAuthRequired, "the server requires authentication"},
     {Code::kUnimplemented, "the server does not support this operation"}};
@@ -201,6 +201,16 @@ Status RunVerb(const ZnodeArguments& arguments, const std::string& data, Client&
   return arguments.verb == "stat" ? StatZnode(arguments, client) : WatchZnodes(arguments, client);
 }
 
+// A ZooKeeper server gives no reason when it opens no session.
+std::string LikelyCause(const std::string& failures) {
+  const auto has = [&failures](std::string_view part) { return failures.find(part) != std::string::npos; };
+  if (has("certificate") || has("TLS") || has("credentials")) return "";
+  if (!has("no answer in time") && !has("closed the connection"))
+    return "; is that a ZooKeeper port (--listen-zookeeper)?";
+  return "; a ZooKeeper port opens no session while its space has no leader (see quorate doctor), and a secure port "
+         "needs --cacert";
+}
+
 }  // namespace
 
 int RunZnode(const ZnodeArguments& arguments) {
@@ -214,8 +224,7 @@ int RunZnode(const ZnodeArguments& arguments) {
       arguments.verb == "set" && !arguments.value ? ReadAllStdin() : arguments.value.value_or("");
   if (!data.ok()) return FailToRun(command, data.status().message());
   const Result<std::unique_ptr<Client>> client = Client::Open(*ensemble);
-  if (!client.ok())
-    return FailToRun(command, client.status().message() + "; is that a ZooKeeper port (--listen-zookeeper)?");
+  if (!client.ok()) return FailToRun(command, client.status().message() + LikelyCause(client.status().message()));
   const Status status = RunVerb(arguments, *data, **client);
   return status.ok() ? kExitGood : Fail(command, status);
 }

@@ -20,7 +20,7 @@ Status ToConsulError(const Status& status) {
     case coord::Reason::kFenced:
       return {StatusCode::kAborted, status.message()};
     case coord::Reason::kNoSpace:
-      return Error("quorate: database space exceeded: delete something, then `quorate alarm disarm`");
+      return Error("quorate: database space exceeded: `quorate doctor` shows which data fills the quota");
     case coord::Reason::kNotCapable:
       return Error("quorate: not all members know Consul's API yet: see `quorate upgrade`");
     default:

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "monitor/health/diagnosis.h"
+#include "monitor/health/quota_advice.h"
 
 namespace quorate::server::health {
 namespace {
 
-constexpr std::int64_t kQuotaNearPercent = 80;
 constexpr std::int64_t kUncompactedRevisions = 100'000;
 constexpr std::int64_t kInDoubtSeconds = 60;
 constexpr std::int64_t kClockSkewMaxMs = 1'000;
@@ -21,33 +21,28 @@ std::int64_t MaxOverMembers(const ClusterHealth& cluster, std::int64_t HealthRep
   return max;
 }
 
-Remedy CompactRemedy(const HealthReport& report) {
-  return {Concat("Compact old revisions (", FormatBytes(report.size_bytes - report.in_use_bytes),
-                 "); watchers that are behind must then read their keys again"),
-          Concat("quorate compact ", report.revision)};
-}
-
 void CheckData(const ClusterHealth& cluster, Findings* out) {
   const HealthReport& best = cluster.best_report();
   std::int64_t quota = 0;  // Each member has its own quota. The smallest one raises the alarm for all.
   for (const HealthReport& member : cluster.reports()) {
     if (member.quota_bytes > 0 && (quota == 0 || member.quota_bytes < quota)) quota = member.quota_bytes;
   }
-  const auto near_quota = [quota](std::int64_t bytes) { return quota > 0 && 100 * bytes >= kQuotaNearPercent * quota; };
+  const auto history = best.size_bytes - best.in_use_bytes;  // Znodes and locks use revisions but leave no history.
+  const QuotaUsage parts{.space = "",
+                         .revision = best.revision,
+                         .quota_bytes = quota,
+                         .key_bytes = best.in_use_bytes - best.znode_bytes - best.consul_bytes,
+                         .history_bytes = best.compact_revision < best.revision ? history : 0,
+                         .znode_bytes = best.znode_bytes,
+                         .consul_bytes = best.consul_bytes};
   const std::string usage =
       Concat("the keyspace uses ", FormatBytes(best.size_bytes), quota > 0 ? Concat(" of ", FormatBytes(quota)) : "");
-  std::vector<Remedy> fixes;
-  if (near_quota(best.in_use_bytes)) {
-    fixes.push_back({"Raise --quota-backend-bytes on every member; or delete keys and run the doctor again",
-                     "quorate del --prefix PREFIX"});
-  } else if (best.compact_revision < best.revision && best.size_bytes > best.in_use_bytes) {
-    fixes.push_back(CompactRemedy(best));
-  }
+  std::vector<Remedy> fixes = FreeQuotaRemedies(parts);
   if (best.alarm_no_space) {
-    fixes.push_back({"When space has been freed, disarm the alarm", "quorate alarm disarm"});
+    fixes.push_back(DisarmRemedy(parts));
     out->push_back({Severity::kCritical, Check::kAlarm, "",
                     Concat("writes are refused because of the NOSPACE alarm: ", usage), fixes});
-  } else if (near_quota(best.size_bytes)) {
+  } else if (parts.IsNearQuota(best.size_bytes)) {
     out->push_back({Severity::kWarning, Check::kQuota, "",
                     Concat("the quota is almost used up, and writes are refused when it is reached: ", usage), fixes});
   }
@@ -60,7 +55,6 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
                      ReplaceRemedy("If one differs", ""),
                      {"Then disarm the alarm", "quorate alarm disarm"}}});
   }
-  const auto history = best.size_bytes - best.in_use_bytes;  // Znodes and locks use revisions but leave no history.
   const bool large_history =
       (best.revision >= kUncompactedRevisions && history > 0) || (quota > 0 && 4 * history > quota);
   if (large_history && best.compact_revision <= 0 && !best.auto_compaction) {
@@ -69,7 +63,7 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
          Check::kCompaction,
          "",
          Concat("nothing was ever compacted: all ", best.revision, " revisions are kept and count towards the quota"),
-         {CompactRemedy(best), {"Start every member with --auto-compaction-retention 1h"}}});
+         {CompactRemedy(parts), {"Start every member with --auto-compaction-retention 1h"}}});
   }
 }
 

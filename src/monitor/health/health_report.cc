@@ -9,6 +9,8 @@
 namespace quorate::server::health {
 namespace {
 
+constexpr std::string_view kRejectionPrefix = "it refused this node: ";  // An env::PeerRejectionName follows.
+
 namespace json = boost::json;
 
 constexpr std::int64_t kNumberMax = std::int64_t{1} << 53;
@@ -99,6 +101,8 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("compact_revision", record.compact_revision);
   visit("size_bytes", record.size_bytes);
   visit("in_use_bytes", record.in_use_bytes);
+  visit("znode_bytes", record.znode_bytes);
+  visit("consul_bytes", record.consul_bytes);
   visit("quota_bytes", record.quota_bytes);
   visit("compacts", record.auto_compaction);
   visit("alarm_no_space", record.alarm_no_space);
@@ -198,6 +202,18 @@ std::optional<std::vector<HealthReport>> DecodeHealthReports(std::string_view te
   return reports;
 }
 
+bool IsTlsProblem(const std::string& problem) {
+  const bool peer_rejected_tls = problem.starts_with(kRejectionPrefix) && problem.ends_with("tls");
+  return peer_rejected_tls || problem.find("certificate") != std::string::npos ||
+         problem.find("TLS") != std::string::npos;
+}
+
+bool IsConfigurationProblem(const std::string& problem) {
+  constexpr std::string_view kReasons[] = {"wrong_cluster", "wrong_receiver", "other_protocol", "no_common_version"};
+  return problem.starts_with(kRejectionPrefix) &&
+         std::ranges::count(kReasons, std::string_view(problem).substr(kRejectionPrefix.size())) > 0;
+}
+
 void RedactReport(HealthReport* report) {
   report->data_dir.clear();
   report->port_problem.clear();
@@ -205,7 +221,12 @@ void RedactReport(HealthReport* report) {
     if (divergence.space != "default") divergence.space.clear();
   }
   report->access.Redact();
-  for (MemberStatus& peer : report->members) peer.peer_url = peer.client_url = peer.problem = "";
+  for (MemberStatus& peer : report->members) {
+    peer.peer_url = peer.client_url = "";
+    // Keep the kind of failure. Without it, the doctor would blame the network for a bad certificate.
+    const bool is_fixed_text = peer.problem == kSilentPeerProblem || IsConfigurationProblem(peer.problem);
+    if (!is_fixed_text) peer.problem = IsTlsProblem(peer.problem) ? "TLS failed" : "";
+  }
   for (Certificate& certificate : report->certificates) {
     certificate.file.clear();
     if (!certificate.problem.empty()) certificate.problem = "its status page says why";

@@ -20,6 +20,10 @@ namespace quorate::server::health {
 
 // A value of MemberStatus::problem.
 inline constexpr std::string_view kSilentPeerProblem = "connected, but says nothing";
+// Whether a MemberStatus::problem is a failure of TLS.
+bool IsTlsProblem(const std::string& problem);
+// Whether it says that the peer is running, but rejects the handshake because of its flags or its version.
+bool IsConfigurationProblem(const std::string& problem);
 
 // A row of the member table, with what the reporting member knows about that member.
 struct MemberStatus {
@@ -88,7 +92,9 @@ struct HealthReport {
   std::int64_t compact_revision = 0;
   std::int64_t size_bytes = 0;
   std::int64_t in_use_bytes = 0;
-  std::int64_t quota_bytes = 0;  // Zero means no limit.
+  std::int64_t znode_bytes = 0;   // Part of in_use_bytes.
+  std::int64_t consul_bytes = 0;  // Part of in_use_bytes.
+  std::int64_t quota_bytes = 0;   // Zero means no limit.
   bool auto_compaction = false;
   bool alarm_no_space = false;
   bool alarm_corrupt = false;

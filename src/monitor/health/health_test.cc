@@ -65,6 +65,41 @@ TEST_F(DiagnosisTest, FullQuotaAdvisesCompactionOrDeletionDependingOnUsage) {
   EXPECT_EQ(AdvisedCommands(), "quorate del --prefix PREFIX;quorate alarm disarm;");
 }
 
+TEST_F(DiagnosisTest, FullQuotaAdvisesDeletingFromTheLargestDataModel) {
+  reports[0].size_bytes = reports[0].in_use_bytes = 900;
+  reports[0].znode_bytes = 500;
+  reports[0].consul_bytes = 300;
+  reports = DecodeHealthReports(EncodeHealthReports(reports)).value();
+  EXPECT_EQ(AdvisedCommands(), "quorate znode rm PATH --servers HOST:PORT;");
+  std::swap(reports[0].znode_bytes, reports[0].consul_bytes);
+  EXPECT_EQ(AdvisedCommands(), "curl -X DELETE 'http://HOST:PORT/v1/kv/PREFIX?recurse';");
+  reports[0].consul_bytes = 200;
+  EXPECT_EQ(AdvisedCommands(), "quorate del --prefix PREFIX;");
+}
+
+TEST_F(DiagnosisTest, RedactedReportsStillTellWhyALinkIsDown) {
+  const auto first_advice = [](const std::string& problem, std::size_t reporting) {
+    std::vector<HealthReport> cut = HealthyMembers(3);
+    PartitionAfter(2, &cut);
+    cut.resize(reporting);
+    for (HealthReport& report : cut) {
+      for (MemberStatus& peer : report.members) peer.problem = peer.reachable ? "" : problem;
+      RedactReport(&report);
+    }
+    EXPECT_EQ(EncodeHealthReports(cut).find("secret"), std::string::npos);
+    return Diagnose(ClusterHealth(cut)).at(0).fixes.at(0).text;
+  };
+  for (const std::size_t reporting : {2, 3}) {  // n3 looks down, or is known to run.
+    for (const char* problem : {"/secret/ca.pem has no CA for this certificate", "it refused this node: needs_tls"})
+      EXPECT_TRUE(first_advice(problem, reporting).starts_with("Fix the members' peer certificates")) << problem;
+    EXPECT_TRUE(
+        first_advice("it refused this node: other_protocol", reporting).starts_with("A running member rejects"));
+  }
+  EXPECT_TRUE(first_advice(std::string(kSilentPeerProblem), 2).starts_with("Check whether its process"));
+  EXPECT_TRUE(first_advice("secret.example: Connection refused", 2).starts_with("Start it"));
+  EXPECT_TRUE(first_advice("secret.example: No route to host", 3).starts_with("Repair the network"));
+}
+
 TEST_F(DiagnosisTest, LostQuorumAdvisesRecoveryFromTheHighestCommitIndex) {
   reports = HealthyMembers(5);
   PartitionAfter(2, &reports);

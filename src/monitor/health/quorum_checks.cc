@@ -7,10 +7,6 @@
 namespace quorate::server::health {
 namespace {
 
-bool IsTlsProblem(const std::string& problem) {
-  return problem.find("certificate") != std::string::npos || problem.find("TLS") != std::string::npos;
-}
-
 bool HasExpiredPeerCertificate(const HealthReport& member) {
   return std::any_of(member.certificates.begin(), member.certificates.end(), [&](const Certificate& certificate) {
     return certificate.flag.starts_with("--peer") && certificate.problem.empty() &&
@@ -18,21 +14,40 @@ bool HasExpiredPeerCertificate(const HealthReport& member) {
   });
 }
 
-bool HasTlsFailure(const ClusterHealth& cluster) {
-  const auto refused = [](const MemberStatus& peer) { return IsTlsProblem(peer.problem); };
-  return std::any_of(cluster.reports().begin(), cluster.reports().end(), [&](const HealthReport& member) {
-    return HasExpiredPeerCertificate(member) || std::any_of(member.members.begin(), member.members.end(), refused);
+bool AnyPeerHas(const ClusterHealth& cluster, bool (*is_problem)(const std::string&)) {
+  return std::ranges::any_of(cluster.reports(), [&](const HealthReport& member) {
+    return std::ranges::any_of(member.members,
+                               [&](const MemberStatus& peer) { return !peer.reachable && is_problem(peer.problem); });
   });
+}
+
+bool HasTlsFailure(const ClusterHealth& cluster) {
+  return std::ranges::any_of(cluster.reports(), HasExpiredPeerCertificate) || AnyPeerHas(cluster, IsTlsProblem);
 }
 
 // Returns text such as " (http://10.0.0.2:2380: connection refused)".
 std::string FormatUrlAndProblem(const MemberStatus& peer) {
-  if (peer.peer_url.empty()) return "";
+  if (peer.peer_url.empty()) return peer.problem.empty() ? "" : Concat(" (", peer.problem, ")");
   return Concat(" (", peer.peer_url, peer.problem.empty() ? "" : ": ", peer.problem, ")");
 }
 
-Remedy RenewRemedy() {
-  return {"Fix the members' certificates (docs/guide/troubleshoot.md); new files are loaded without a restart"};
+Remedy PeerTlsRemedy() {
+  return {
+      "Fix the members' peer certificates: each must be unexpired, name its host, and be signed by a CA in every "
+      "--peer-trusted-ca-file. The logs give the reason (docs/guide/troubleshoot.md). New files are loaded without a "
+      "restart"};
+}
+
+Remedy ConfigurationRemedy() {
+  return {
+      "A running member rejects the connection, and its log says what to correct: compare --initial-cluster, "
+      "--cluster-token, --protocol and the versions (docs/guide/troubleshoot.md)"};
+}
+
+Remedy BrokenLinkRemedy(const ClusterHealth& cluster) {
+  if (HasTlsFailure(cluster)) return PeerTlsRemedy();
+  if (AnyPeerHas(cluster, IsConfigurationProblem)) return ConfigurationRemedy();
+  return {"Repair the network between their peer ports, in both directions: check routes, firewalls and DNS"};
 }
 
 Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& peer) {
@@ -64,13 +79,14 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
     finding.message += "; one more failure stops the cluster";
   }
   if (IsTlsProblem(peer.problem) || HasExpiredPeerCertificate(cluster.best_report())) {
-    finding.fixes = {RenewRemedy()};
+    finding.fixes = {PeerTlsRemedy()};
     return finding;
   }
   finding.fixes = {
       {"Start it. If it does not start, read its log and run this on its machine", "quorate doctor --data-dir DIR"}};
   if (peer.problem == kSilentPeerProblem)
     finding.fixes = {{"Check whether its process or machine is frozen, or the network drops all packets"}};
+  if (IsConfigurationProblem(peer.problem)) finding.fixes = {ConfigurationRemedy()};
   if (has_leader) finding.fixes.push_back(ReplaceRemedy("If its machine or disk is gone", name));
   return finding;
 }
@@ -90,17 +106,13 @@ void CheckLinks(const ClusterHealth& cluster, Findings* out) {
   }
   if (broken_links.empty()) return;
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
-  Finding finding{
-      has_leader ? Severity::kWarning : Severity::kCritical,
-      Check::kSplit,
-      "",
-      Concat(has_leader ? "members are running but cut off from each other: "
-                        : "the members are split, and nothing is written: ",
-             broken_links),
-      {HasTlsFailure(cluster)
-           ? RenewRemedy()
-           : Remedy{
-                 "Repair the network between their peer ports, in both directions: check routes, firewalls and DNS"}}};
+  Finding finding{has_leader ? Severity::kWarning : Severity::kCritical,
+                  Check::kSplit,
+                  "",
+                  Concat(has_leader ? "members are running but cut off from each other: "
+                                    : "the members are split, and nothing is written: ",
+                         broken_links),
+                  {BrokenLinkRemedy(cluster)}};
   if (!has_leader)
     finding.fixes.push_back(
         {"The cluster then resumes automatically. Do not recover or replace any member: nothing is lost "
@@ -119,9 +131,10 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
                          best.VoterCount(), " voters ", up == 1 ? "is" : "are", " up, ", needed, " are needed"),
                   {}};
   if (HasTlsFailure(cluster)) {
-    finding.fixes = {RenewRemedy()};  // A member that fails the handshake is running, so do not advise recovery.
+    finding.fixes = {PeerTlsRemedy()};  // A member that fails the handshake is running, so do not advise recovery.
     return finding;
   }
+  if (AnyPeerHas(cluster, IsConfigurationProblem)) finding.fixes.push_back(ConfigurationRemedy());
   std::vector<std::string> names;
   for (const MemberStatus& peer : down_voters) {
     if (!peer.rolled_back) names.push_back(cluster.NameOf(peer.id));

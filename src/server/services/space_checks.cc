@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "monitor/health/quota_advice.h"
 #include "quorate/spaces.pb.h"
 #include "server/services/space_overview.h"
 
@@ -20,8 +21,8 @@ struct SpaceProblem {
   health::Severity severity;
   bool (*matches)(const v1::SpaceInfo&);
   const char* description;
-  const char* remedy;
-  const char* command;  // The space's name is appended.
+  const char* remedy = nullptr;   // Null selects QuotaRemedies.
+  const char* command = nullptr;  // The space's name is appended.
 };
 // A space is reported only under the first problem that matches.
 constexpr SpaceProblem kSpaceProblems[] = {
@@ -33,8 +34,7 @@ constexpr SpaceProblem kSpaceProblems[] = {
      "Bring back the nodes that have its replicas; if they are permanently lost, see quorate space recover --help",
      "quorate space describe "},
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.alarmed(); },
-     "writes are refused because of an alarm", "Compact it, or raise its quota with quorate space update; then",
-     "quorate alarm disarm --space "},
+     "writes are refused because of an alarm"},
     {health::Severity::kWarning, [](const v1::SpaceInfo& space) { return HasReplicaWithRole(space, "broken"); },
      "a replica cannot be opened or has diverged",
      "A damaged replica is rebuilt if the others form a majority. To see the cause", "quorate space describe "},
@@ -51,19 +51,46 @@ constexpr SpaceProblem kSpaceProblems[] = {
        const auto quota = static_cast<std::uint64_t>(space.settings().quota_bytes());
        return quota != 0 && space.size_bytes() >= quota / 5 * 4;
      },
-     "over 80 % of the quota is used", "Compact it, or raise its quota", "quorate space update --quota SIZE "},
+     "over 80 % of the quota is used"},
 };
+
+std::vector<health::Remedy> QuotaRemedies(const v1::SpaceInfo& space) {
+  // The doctor receives these numbers from a server, so they are limited to keep their sum from overflowing.
+  const auto bytes = [](std::uint64_t count) { return static_cast<std::int64_t>(std::min(count, UINT64_MAX / 8)); };
+  health::QuotaUsage usage{.space = space.settings().name(),
+                           .revision = space.revision(),
+                           .quota_bytes = space.settings().quota_bytes(),
+                           .key_bytes = bytes(space.contents().key_bytes()),
+                           .znode_bytes = bytes(space.contents().znode_bytes()),
+                           .consul_bytes = bytes(space.contents().consul_bytes())};
+  usage.history_bytes = bytes(space.size_bytes()) - usage.key_bytes - usage.znode_bytes - usage.consul_bytes;
+  std::vector<health::Remedy> fixes = health::FreeQuotaRemedies(usage);
+  if (!space.has_contents()) {  // An older version does not report what fills the quota.
+    fixes = {{"Compact it, delete data, or raise its quota",
+              "quorate space update --quota SIZE " + ShellQuote(usage.space)}};
+  }
+  if (space.alarmed()) fixes.push_back(health::DisarmRemedy(usage));
+  return fixes;
+}
+
+std::vector<health::Remedy> RemediesFor(const SpaceProblem& problem, const v1::SpaceInfo& space) {
+  if (problem.remedy == nullptr) return QuotaRemedies(space);
+  return {{problem.remedy, problem.command + ShellQuote(space.settings().name())}};
+}
 
 }  // namespace
 
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms) {
   std::map<const SpaceProblem*, std::vector<std::string>> names_by_problem;
+  std::map<const SpaceProblem*, const v1::SpaceInfo*> examples;  // The remedies are those of the first space.
   for (const v1::SpaceInfo& space : list.spaces()) {
     const bool just_created = std::abs(wall_ms - space.created_unix_ms()) < kFirstElectionMs;
     if (just_created && space.state() == "leaderless") continue;
     const auto* problem =
         std::ranges::find_if(kSpaceProblems, [&](const SpaceProblem& candidate) { return candidate.matches(space); });
-    if (problem != std::end(kSpaceProblems)) names_by_problem[problem].push_back(space.settings().name());
+    if (problem == std::end(kSpaceProblems)) continue;
+    names_by_problem[problem].push_back(space.settings().name());
+    examples.emplace(problem, &space);
   }
   health::Findings findings;
   for (auto& [problem, names] : names_by_problem) {
@@ -71,12 +98,10 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
       names.resize(kListedSpacesMax);
       names.push_back(health::Concat(total - kListedSpacesMax, " more"));
     }
-    findings.push_back({problem->severity,
-                        health::Check::kSpaces,
-                        "",
+    findings.push_back({problem->severity, health::Check::kSpaces, "",
                         health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ",
                                        problem->description),
-                        {{problem->remedy, problem->command + ShellQuote(names.front())}}});
+                        RemediesFor(*problem, *examples.at(problem))});
   }
   return findings;
 }

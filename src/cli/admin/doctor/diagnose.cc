@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "cli/common/connection_report.h"
 #include "cli/common/json.h"
 
 namespace quorate::cli::doctor {
@@ -57,21 +58,32 @@ std::vector<Remedy> TlsRemedies(const ProbeResult& probe) {
           use_admin_port};
 }
 
+Remedy UseOwnPortRemedy() {
+  return {
+      "Use a member's --listen-etcd or --listen-admin address, and --space for one space. The doctor cannot use a "
+      "ZooKeeper, Consul or peer port, or the port of a space"};
+}
+
 Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
   const auto make_finding = [&](const char* description, std::vector<Remedy> fixes) {
     return Finding{severity, Check::kUnreachable, "", Concat(probe.url, description, probe.error), std::move(fixes)};
   };
   switch (probe.kind) {
     case ProbeResult::Kind::kTlsError:
+      if (probe.error.find("--require-auth") != std::string::npos) {
+        return make_finding(" is running, but refuses the doctor: ",
+                            {{"Pass an etcd port in --endpoints, and a certificate for default in --cert and --key"}});
+      }
       return make_finding(" is running, but the TLS connection to it fails: ", TlsRemedies(probe));
     case ProbeResult::Kind::kStarting:
       return make_finding(
           " is not serving yet: ",
           {{"Wait for it to start. A member that is joining needs the other members to have a leader"}});
     case ProbeResult::Kind::kUnknownServer:
-      return make_finding(" is etcd, an older version of Quorate, or another kind of server: ",
-                          {{"For etcd or an older version of Quorate, run", "quorate status"}});
+      return make_finding(" answers, but gives no health report: ",
+                          {UseOwnPortRemedy(), {"For etcd or an older version of Quorate, run", "quorate status"}});
     default:
+      if (IsClosedByServer(probe.error)) return make_finding(" does not answer HTTP: ", {UseOwnPortRemedy()});
       return make_finding(" does not answer: ",
                           {{"Check the address and the network, or pass other members in --endpoints"},
                            {"On a member's machine, you can check its data directory even if the member is stopped",
@@ -109,7 +121,9 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
   if (down && probe.kind == ProbeResult::Kind::kNoResponse) return;  // Already reported as a down member.
   if (member != members.end() && !down && probe.kind == ProbeResult::Kind::kUnknownServer)
     return;  // Already reported as running an older version.
-  if (down && probe.kind != ProbeResult::Kind::kStarting) RemoveRecoverAdvice(out);
+  // If users are enabled, the reports have no URLs, so a server whose TLS fails may be any of the down members.
+  const bool may_be_down = member == members.end() && probe.kind == ProbeResult::Kind::kTlsError;
+  if (may_be_down || (down && probe.kind != ProbeResult::Kind::kStarting)) RemoveRecoverAdvice(out);
   // A user who connects through a tunnel or an admin port cannot reach the other members directly, but still gets their
   // relayed reports. A failed probe therefore matters only if the user gave the URL or the member is down.
   if (probe.user_specified || down) out->push_back(UnreachableFinding(probe, Severity::kWarning));

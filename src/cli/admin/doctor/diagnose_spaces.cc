@@ -3,6 +3,7 @@
 #include "cli/admin/space/spaces_client.h"
 #include "coord/space/errors.h"
 #include "coord/space/types.h"
+#include "monitor/health/diagnosis.h"
 #include "server/services/space_overview.h"
 
 namespace quorate::cli::doctor {
@@ -16,6 +17,13 @@ Result<v1::ListSpacesResponse> FetchSpaceList(const ConnectionArguments& connect
   v1::ListSpacesResponse list;
   RETURN_IF_ERROR(space::SpacesClient(**client, false).Read("List", request, &list));
   return list;
+}
+
+health::Remedy ListFailureRemedy(const Status& failure, const ProbeResult& probe) {
+  const bool timed_out = failure.code() == StatusCode::kDeadlineExceeded || failure.code() == StatusCode::kUnavailable;
+  if (timed_out && !health::ClusterHealth(probe.reports).best_report().leader)
+    return {"Logging in needs a leader. Run the doctor again when the cluster has one"};
+  return {"Connect to a client port, as the user root of the space default", "quorate doctor --user root"};
 }
 
 }  // namespace
@@ -33,7 +41,8 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
   connection.endpoints = best->url;
   // A URL that the user did not give may be the admin port, so use the member's client URL instead.
   for (const health::MemberStatus& member : best->reports.front().members) {
-    if (member.id == best->reports.front().id && !best->user_specified) connection.endpoints = member.client_url;
+    if (member.id == best->reports.front().id && !best->user_specified && !member.client_url.empty())
+      connection.endpoints = member.client_url;
   }
   Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
   if (!list.ok()) {
@@ -41,7 +50,7 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
                              health::Check::kSpaces,
                              "",
                              "the spaces were not checked: " + list.status().message(),
-                             {{"Connect to a client port, as the user root", "quorate doctor --user root"}}}};
+                             {ListFailureRemedy(list.status(), *best)}}};
   }
   if (selected_space.empty()) return server::CheckSpaces(*list, facts.wall_ms);
   v1::ListSpacesResponse selected;

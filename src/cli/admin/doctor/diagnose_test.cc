@@ -51,6 +51,14 @@ TEST_F(DoctorTest, TlsErrorFromMemberSuppressesRecoverAdvice) {
   EXPECT_EQ(AdvisedCommands(), "");
 }
 
+TEST_F(DoctorTest, TlsErrorSuppressesRecoverAdviceEvenIfReportsHaveNoUrls) {
+  KeepFirstMembers(1);
+  RedactReport(&Reports()[0]);
+  EXPECT_EQ(AdvisedCommands(), "quorate recover --data-dir DIR;");
+  facts.probes.push_back({"https://n2:2379", true, ProbeResult::Kind::kTlsError});
+  EXPECT_EQ(AdvisedCommands(), "");
+}
+
 TEST_F(DoctorTest, MemberOfPreRecoveryClusterIsReportedAsMismatchOnly) {
   KeepFirstMembers(1);
   facts.probes.push_back({"http://n2:2379", true, ProbeResult::Kind::kHealthReport, "", health::HealthyMembers(1)});
