@@ -71,5 +71,17 @@ TEST_F(HelpTest, ManPageShowsDefaultsUnitsAndEnvVariables) {
   EXPECT_NE(page.find("\\fB\\-\\-join\\fR\n"), std::string::npos) << "a switch takes nothing";
 }
 
+TEST_F(HelpTest, EveryListCommandAcceptsLsAndList) {
+  int found = 0;
+  for (std::vector<const CLI::App*> pending{&app}; !pending.empty();) {
+    const CLI::App* const command = pending.back();
+    pending.pop_back();
+    for (const CLI::App* inner : command->get_subcommands({})) pending.push_back(inner);
+    EXPECT_EQ(command->check_name("ls"), command->check_name("list")) << command->get_description();
+    found += command->check_name("ls") ? 1 : 0;
+  }
+  EXPECT_GE(found, 9);
+}
+
 }  // namespace
 }  // namespace quorate::cli

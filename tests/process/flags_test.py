@@ -198,8 +198,10 @@ def who_gets_no_answer_is_told_which_members_give_one():
 
 def serve(*flags, environment=None):
     """`quorate serve` with flags that end it at once."""
+    # --check-config would warn about the variables of the test harness, such as QUORATE_BINARY.
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
     return subprocess.run([QUORATE, "serve", *map(str, flags)], capture_output=True, text=True, timeout=PATIENCE_SECONDS,
-                          env={**os.environ, **(environment or {})})
+                          env={**inherited, **(environment or {})})
 
 
 def a_server_starts_from_the_example_file():

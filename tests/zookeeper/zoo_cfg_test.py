@@ -97,6 +97,11 @@ def expect(outcome, status, *words):
     assert outcome[0] == status and all(word in outcome[1] for word in words), f"{words}: {outcome}"
 
 
+def effect(outcome):
+    """Returns the outcome of --check-config without its last section, which quotes the file's lines."""
+    return outcome[0], outcome[1].partition("---- ZooKeeper's settings")[0]
+
+
 def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
     with ZooCfgEnsemble(1, start=False) as servers:
         member = servers.members[0]
@@ -111,7 +116,13 @@ def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
                      plain.replace("3888", "3888|[::1]:2889:3889"), "dataDir=DIR\ndynamicConfigFile=DIR/dynamic",
                      plain + "group.1=1\ngroup.2=2\ngroup.3=3\nweight.1=9", plain + "group.1=1:2:3\nweight.1=3\nweight.2=2\nweight.3=2",
                      plain + "server.4=[::1]:1:2\ngroup.1=1:2:3:4\nweight.4=0", plain + "snapCount=5\naudit.enable=false"]:
-            same((text, member.check(text)), (text, expected))
+            same((text, effect(member.check(text))), (text, effect(expected)))
+        text = plain + "tickTime=500\nDigestAuthenticationProvider.superDigest=super:sesame"
+        shown = " ".join(member.check(text, "--zookeeper", "maxCnxns=7")[1].split())
+        expect((0, shown), 0, 'listen-zookeeper = "0.0.0.0:2181" # DIR/zoo.cfg', 'data-dir = "DIR/quorate" # DIR/zoo.cfg',
+               'initial-cluster = "n1=127.0.0.1:2888,n2=127.0.0.2:2888,n3=127.0.0.3:2888" # DIR/zoo.cfg', "tickTime=500 # DIR/zoo.cfg:6",
+               "maxCnxns=7 # --zookeeper", "maxClientCnxns=60 # default", "myid=1 # DIR/myid", "superDigest=(hidden) # DIR/zoo.cfg:7")
+        assert "sesame" not in shown
         expect(member.check(plain, "--zookeeper", "clientPort=7,myid=2,peerPortOffset=10"), 0, "member n2", "0.0.0.0:7", "127.0.0.2:2898")
         expect(member.check(plain, "--data-dir", "quorate.data", "--listen-zookeeper", "[::1]:9"), 0, " quorate.data", "on [::1]:9")
         expect(member.check(plain, "--initial-cluster", "n1=127.0.0.1:5,n2=127.0.0.1:6"), 0, "peers on 127.0.0.1:5")

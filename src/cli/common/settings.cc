@@ -9,8 +9,10 @@
 
 #include "base/time_units.h"
 #include "cli/common/json.h"
+#include "cli/common/output.h"
 #include "node/config/config_file.h"
 #include "node/config/secrets.h"
+#include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/directory/etcd_migration_advice.h"
 
@@ -90,6 +92,17 @@ std::string DescribeInitialMembers(const server::ServeConfig& config) {
   return names;
 }
 
+// The properties are comments, so that the output of --check-config remains a valid --config file.
+std::string DescribeZooCfg(const std::string& path, const server::zookeeper::Properties& properties) {
+  std::string out = "\n# ---- ZooKeeper's settings\n";
+  for (const auto& [key, value] : properties.all()) {
+    const std::string text = server::zookeeper::IsSecretKey(key) ? "(hidden)" : value.text;
+    // An origin without a line number is the default that applies when there is a zoo.cfg.
+    out += LineWithOrigin("# " + Printable(key + "=" + text), value.origin == path ? "default" : value.origin);
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string EnvVariableName(std::string_view flag) {
@@ -102,6 +115,10 @@ Status LoadSettings(const std::string& file, Settings* settings) {
   std::map<std::string, std::string> file_values;
   if (!file.empty()) {
     Result<std::map<std::string, std::string>> loaded = server::LoadConfigFile(file);
+    if (!loaded.ok() && (file.ends_with(".yml") || file.ends_with(".yaml"))) {
+      return Status::InvalidArgument(loaded.status().message() + ". --config reads TOML. For etcd's YAML, run " +
+                                     "quorate etcd --config-file " + file + ", which also takes --check-config");
+    }
     if (!loaded.ok()) return loaded.status();
     file_values = *std::move(loaded);
   }
@@ -141,32 +158,46 @@ std::string ExampleConfigFile(const Settings& settings) {
   return out;
 }
 
+Result<std::string> CheckAndDescribeMember(const server::ServeConfig& config) {
+  const bool has_data = HasNonEmptyEntry(config.data_dir, "cluster");
+  if (!has_data && HasNonEmptyEntry(config.data_dir, "member")) {
+    return Status::FailedPrecondition(server::etcd_file::MigrationAdvice(config));
+  }
+  if (!has_data && !config.join) RETURN_IF_ERROR(server::CheckSelf(config));
+  RETURN_IF_ERROR(server::CheckSecrets(config));
+  return TomlComment("member " + config.name + (has_data ? "" : DescribeInitialMembers(config)) +
+                     DescribePorts(config)) +
+         TomlComment(has_data ? "It goes on with the data in " + config.data_dir + ", which knows the members."
+                              : "It begins with a new data directory, " + config.data_dir + ".");
+}
+
+std::string LineWithOrigin(std::string setting, const std::string& origin) {
+  setting.resize(std::max(setting.size() + 1, kOriginColumn), ' ');
+  return setting + "# " + origin + "\n";
+}
+
 Result<std::string> CheckSettings(const Settings& settings) {
   const Result<server::ServeConfig> config = server::Validate(settings.flags);
   if (!config.ok()) return config.status();
-  const bool has_data = HasNonEmptyEntry(config->data_dir, "cluster");
-  if (!has_data && HasNonEmptyEntry(config->data_dir, "member")) {
-    return Status::FailedPrecondition(server::etcd_file::MigrationAdvice(*config));
-  }
-  if (!has_data && !config->join) RETURN_IF_ERROR(server::CheckSelf(*config));
-  RETURN_IF_ERROR(server::CheckSecrets(*config));
-  std::string out = TomlComment("member " + config->name + (has_data ? "" : DescribeInitialMembers(*config)) +
-                                DescribePorts(*config));
-  out += TomlComment(has_data ? "It goes on with the data in " + config->data_dir + ", which knows the members."
-                              : "It begins with a new data directory, " + config->data_dir + ".");
+  Result<std::string> out = CheckAndDescribeMember(*config);
+  if (!out.ok()) return out;
+  server::ServeFlags flags = settings.flags;  // A zoo.cfg fills in some of those that were not given.
+  const Result<server::zookeeper::Properties> properties = server::zookeeper::LoadProperties(&flags);
+  if (!properties.ok()) return properties.status();
+  if (flags.initial_cluster != settings.flags.initial_cluster) flags.initial_cluster.pop_back();  // The last comma.
   std::string_view group;
   for (const FlagSpec& spec : server::ServeFlagSpecs()) {
-    const auto origin = settings.origins.find(spec.name);
-    const bool given = origin != settings.origins.end();
-    const std::string value = given ? settings.flags.*spec.field : EffectiveDefault(spec, *config);
+    const auto given = settings.origins.find(spec.name);
+    std::string origin = given != settings.origins.end() ? given->second : "";
+    if (flags.*spec.field != settings.flags.*spec.field) origin = flags.zoo_cfg;
+    const std::string value = origin.empty() ? EffectiveDefault(spec, *config) : flags.*spec.field;
     if (value.empty()) continue;
-    AppendGroupHeading(spec, &group, &out);
+    AppendGroupHeading(spec, &group, &*out);
     const bool is_key_value_list = spec.value_name == "KEY=VALUE,...";
-    std::string line = TomlAssignment(spec, is_key_value_list ? server::zookeeper::RedactSecrets(value) : value);
-    line.resize(std::max(line.size() + 1, kOriginColumn), ' ');
-    out += line + "# " + (given ? origin->second : "default") + "\n";
+    *out += LineWithOrigin(TomlAssignment(spec, is_key_value_list ? server::zookeeper::RedactSecrets(value) : value),
+                           origin.empty() ? "default" : origin);
   }
-  return out;
+  return flags.zoo_cfg.empty() ? *out : *out + DescribeZooCfg(flags.zoo_cfg, *properties);
 }
 
 }  // namespace quorate::cli

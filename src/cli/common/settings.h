@@ -32,4 +32,9 @@ std::string ExampleConfigFile(const Settings& settings);
 // run, followed by the effective settings in --config format with their origins. Opens no port and writes nothing.
 Result<std::string> CheckSettings(const Settings& settings);
 
+// The parts of CheckSettings that `quorate etcd --check-config` uses too. The first makes the checks, and returns the
+// summary. The second returns `setting` as a line that ends with its origin.
+Result<std::string> CheckAndDescribeMember(const server::ServeConfig& config);
+std::string LineWithOrigin(std::string setting, const std::string& origin);
+
 }  // namespace quorate::cli

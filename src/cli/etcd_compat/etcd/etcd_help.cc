@@ -48,7 +48,7 @@ std::string EtcdHelp() {
               DescribeEtcdOption(option) + "\n";
     }
   }
-  return help;
+  return help + "\nOnly in Quorate:\n  --check-config\n    print the settings and the source of each, then exit\n";
 }
 
 std::string EtcdVersionText() {
@@ -67,7 +67,8 @@ std::string EtcdFlagsPage() {
       "has no effect is accepted, and a warning is logged if its value is not etcd's default. A refused flag makes the "
       "server exit with status 1, and the error says what to do instead. Use environment variables for the settings "
       "that only Quorate has: `QUORATE_PROTOCOL`, `QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, "
-      "`QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, `QUORATE_SNAPSHOT_RATE` "
+      "`QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, `QUORATE_SNAPSHOT_RATE`, "
+      "`QUORATE_REQUIRE_AUTH` "
       "([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | in Quorate |\n|---|---|---|\n";

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/log_setup.h"
 #include "base/quantities.h"
+#include "cli/etcd_compat/etcd/etcd_check.h"
 #include "cli/etcd_compat/etcd/etcd_help.h"
 #include "cli/etcd_compat/etcd/etcd_member.h"
 #include "cli/etcd_compat/etcd/etcd_settings.h"
@@ -96,6 +97,7 @@ int EtcdMain(int argc, char** argv) {
   }
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable) environment.emplace_back(*variable);
+  if (arguments->check_config) return CheckEtcdConfig(*arguments, environment);
   const Result<EtcdSettings> settings = GatherEtcdSettings(*arguments, environment);
   if (!settings.ok()) return RejectEtcdFlags(settings.status().message());
   const Result<EtcdMember> member = ConfigureEtcdMember(*settings);

@@ -12,8 +12,9 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kEtcdEnvPrefix = "ETCD_";
-constexpr std::array<std::string_view, 7> kQuorateOnlyFlags{
-    "protocol", "memory", "snapshot-rate", "log-retention", "log-keep", "listen-admin", "insecure-admin-gateway"};
+constexpr std::array<std::string_view, 8> kQuorateOnlyFlags{
+    "protocol", "memory",       "snapshot-rate",          "log-retention",
+    "log-keep", "listen-admin", "insecure-admin-gateway", "require-auth"};
 
 std::string EtcdEnvVariableName(std::string_view flag, std::string_view prefix = kEtcdEnvPrefix) {
   std::string variable(prefix);
@@ -34,6 +35,10 @@ Status ParseEtcdFlag(const std::vector<std::string>& args, std::size_t* pos, Etc
   const std::string name = body.substr(0, equals);
   std::optional<std::string> value;
   if (equals != std::string::npos) value = body.substr(equals + 1);
+  if (body == "check-config") {
+    arguments->check_config = true;
+    return Status::Ok();
+  }
   const EtcdOption* const option = FindEtcdOption(name);
   if (option == nullptr) {
     arguments->help = name == "help" || name == "h";
@@ -127,9 +132,15 @@ Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const st
     settings->warnings.push_back("using only the settings in " + file +
                                  ": other flags and ETCD_ variables are ignored");
   }
+  for (const auto& [name, value] : settings->etcd_flags) {
+    const bool typed = arguments.flags.contains(name);
+    settings->origins[name] = settings->from_file ? file : typed ? "--" + name : EtcdEnvVariableName(name);
+  }
   for (const std::string_view name : kQuorateOnlyFlags) {
     const std::string value = FindEnvValue(environment, EtcdEnvVariableName(name, "QUORATE_"));
-    if (!value.empty()) settings->quorate_flags[std::string(name)] = value;
+    if (value.empty()) continue;
+    settings->quorate_flags[std::string(name)] = value;
+    settings->origins[std::string(name)] = EtcdEnvVariableName(name, "QUORATE_");
   }
   return settings;
 }

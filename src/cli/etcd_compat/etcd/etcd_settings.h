@@ -18,6 +18,7 @@ struct EtcdSettings {
   std::map<std::string, std::string, std::less<>> quorate_flags;
   std::vector<std::string> warnings;  // To be logged.
   bool from_file = false;
+  std::map<std::string, std::string, std::less<>> origins;  // For flags of both kinds: the file, variable or flag.
 
   bool Has(std::string_view name) const { return etcd_flags.find(name) != etcd_flags.end(); }
   // Returns the value that was given, or else etcd's default. REQUIRES: `name` is an etcd flag.
@@ -28,6 +29,7 @@ struct EtcdArguments {
   std::map<std::string, std::string, std::less<>> flags;
   std::vector<std::string> positional;  // The first argument that is not a flag, and all after it.
   bool help = false;
+  bool check_config = false;  // --check-config, which etcd does not have.
 };
 // Parses the arguments after the program name like Go's flag package. Returns INVALID_ARGUMENT with Go's message.
 Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args);
