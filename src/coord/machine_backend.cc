@@ -109,11 +109,18 @@ MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credent
   const auto* token = std::get_if<TokenCredential>(&credential);
   const bool token_not_applied =
       token != nullptr && token->index > machine().applied();  // The token was issued very recently.
+  const bool strict = right == Privilege::kStrictUser || right == Privilege::kStrictAdmin;
+  if (strict && !machine().auth().enabled()) {
+    return {{StatusCode::kPermissionDenied,
+             "quorate: permission denied: this space has no users yet, so it admits only the certificate of root"},
+            /*is_final=*/false};
+  }
   if (right == Privilege::kNone || !machine().auth().enabled()) return {{}, !token_not_applied};
   const Result<Identity> identity = Identify(credential);
   if (!identity.ok()) return {identity.status(), !token_not_applied};
   const Access& access = machine().access();
-  const Status permission = right == Privilege::kUser ? access.CheckUser(*identity) : access.CheckAdmin(*identity);
+  const bool any_user = right == Privilege::kUser || right == Privilege::kStrictUser;
+  const Status permission = any_user ? access.CheckUser(*identity) : access.CheckAdmin(*identity);
   return {permission, permission.ok() && !token_not_applied};
 }
 
@@ -289,7 +296,7 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const MembersQ
 }
 
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const StatusQuery&) {
-  return AnswerBody(StatusInfo{machine().size_bytes(), machine().alarms(), problems()});
+  return AnswerBody(StatusInfo{machine().size_bytes(), machine().alarms(), problems(), {}, machine().contents()});
 }
 
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const AuthQuery&) {

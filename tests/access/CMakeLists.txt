@@ -2,3 +2,4 @@
 quorate_process_test(access.flags_and_check access_test.py)
 quorate_labelled_test(access.routes process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/routes_test.py)
 quorate_labelled_test(access.routes_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/routes_test.py --slow)
+quorate_labelled_test(access.require_auth process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/require_auth_test.py)

@@ -30,6 +30,9 @@ enum class Privilege : std::uint8_t {
   kNone,   // Any caller, once this replica has applied the entry that issued the caller's token.
   kUser,   // Any valid user. The command or the read checks key permissions separately.
   kAdmin,  // A user with the root role.
+  // The levels above admit anyone while auth is disabled. These two then admit nobody.
+  kStrictUser,
+  kStrictAdmin,
 };
 
 }  // namespace quorate::coord

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "base/time_units.h"
+#include "coord/auth/certificate_scope.h"
 #include "frontend/consul/call.h"
 #include "frontend/etcd/http/query.h"
 
@@ -97,6 +98,7 @@ void Api::Tick() {
   } else if (isolated() && !std::exchange(isolation_notified_, true)) {
     blocking_queries_.WakeAll();
   }
+  if (group_.requests != nullptr) group_.requests->watches = static_cast<std::int64_t>(blocked_count());
   group_.After(registrar_.registered() ? kTickNs : kStartupTickNs, [this] { Tick(); });
 }
 
@@ -115,7 +117,7 @@ bool Api::TestAndSetCached(std::string_view path) {
   return !cached_paths_.insert(std::hash<std::string_view>()(path)).second;
 }
 
-std::unique_ptr<net::HttpHandler> Api::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
+std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::HttpExchange& exchange, bool as_root) {
   ++counts_.requests;
   const std::optional<std::string> path = PathOf(request.target);
   const Routes* routes = path && IsCleanPath(*path) ? RoutesAt(*path) : nullptr;
@@ -129,6 +131,10 @@ std::unique_ptr<net::HttpHandler> Api::OpenHttp(net::HttpRequest& request, net::
   if (request.method != "GET") parsed.body = std::move(request.body);
   const std::string_view query = QueryOf(request.target);
   const Status parse_status = parsed.Parse(query.substr(query.empty() ? 0 : 1), request.headers);
+  // An agent forwards the requests of others, so its certificate does not identify the caller.
+  parsed.from_administrator =
+      parsed.node.empty() && coord::IsAdministrator(request.certificate_name, options_.acl.space);
+  parsed.from_root = as_root;
   parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
   call->Start(parse_status, parsed.cached && TestAndSetCached(*path));
   return std::make_unique<CallHandler>(std::move(call));

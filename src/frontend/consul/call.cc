@@ -63,6 +63,8 @@ void Call::Start(const Status& parse_status, bool cache_hit) {
 }
 
 Status Call::Validate() const {
+  // A token that this member does not know may be new. RunHandler checks it again after a read barrier.
+  if (!options().acl.enabled || request.token.empty()) RETURN_IF_ERROR(CheckRequiredCredentials());
   if (route_.Is(Route::kNeedsAcls) && !options().acl.enabled)
     return {StatusCode::kUnauthenticated, "ACL support disabled"};
   if (route_.missing_name_error != nullptr && request.name.empty()) return BadRequest(route_.missing_name_error);
@@ -70,6 +72,19 @@ Status Call::Validate() const {
   if (!datacenter.empty() && datacenter != options().datacenter && !route_.path.starts_with("/v1/agent/"))
     return Error("No path to datacenter");
   return route_.Is(Route::kLargeBody) ? Status() : CheckBodySize(kJsonBytesMax, nullptr);
+}
+
+// Enforces --require-auth.
+Status Call::CheckRequiredCredentials() const {
+  if (!options().acl.required || request.from_administrator || request.from_root) return {};
+  if (!options().acl.enabled)
+    return Denied("ACLs are disabled, so this server admits only the certificate of root (--require-auth)");
+  if (!request.token.empty()) {
+    const Token* token = api.acl_resolver().TokenOf(store(), request.token);
+    if (token == nullptr) return AclNotFound();
+    if (token->id != kAnonymousToken) return {};
+  }
+  return Denied("this server requires a token or the certificate of root (--require-auth)");
 }
 
 Status Call::CheckBodySize(std::uint64_t bytes_max, const char* setting) const {
@@ -117,10 +132,16 @@ Status Call::Run() {
 
 Status Call::RunHandler() {
   headers_.clear();
-  if (!route_.Is(Route::kNoToken)) {
+  // The token may just have been created through another member, so retry after a read barrier.
+  const auto refuse = [this](const Status& error) {
+    return barrier_requested_ || api.leaderless_ns() != 0 ? error : RunAfterBarrier();
+  };
+  if (const Status admitted = CheckRequiredCredentials(); !admitted.ok()) return refuse(admitted);
+  if (request.from_root) {
+    rights_ = api.acl_resolver().full_rights();
+  } else if (!route_.Is(Route::kNoToken)) {
     auto found = api.acl_resolver().RightsOf(store(), request.token);
-    // The token may just have been created through another member, so retry after a read barrier.
-    if (!found.ok()) return barrier_requested_ || api.leaderless_ns() != 0 ? found.status() : RunAfterBarrier();
+    if (!found.ok()) return refuse(found.status());
     rights_ = *std::move(found);
   }
   return route_.handler(*this);
@@ -308,14 +329,25 @@ Status Call::Send(int status, const char* type, std::string body) {
       !exchange_.HasRoom(net::AnswerSize::kLarge)) {
     exchange_.WhenRoom(net::AnswerSize::kLarge, [retry = BindCallback(&Call::Run)] { retry({}); });
   } else {
+    CountRequest(StatusCode::kOk);
     exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});
   }
   return {};
 }
 
+void Call::CountRequest(StatusCode code) const {
+  if (api.group().requests == nullptr) return;
+  const bool write = !route_.method.empty() && route_.method != "GET";
+  const bool blocked = timer_ != 0;
+  api.group()
+      .requests->Get(write ? RequestCounters::kWrite : RequestCounters::kRead)
+      .CountEnd(code, blocked ? std::nullopt : std::optional(api.group().clock.MonotonicNs() - start_ns_));
+}
+
 void Call::Finish(const Status& status) {
   if (status.ok()) return;
   const int code = HttpStatusOf(status.code());
+  CountRequest(code == 404 ? StatusCode::kOk : status.code());
   api.counts().denied += code == 403 ? 1 : 0;
   api.counts().failed += code == 500 ? 1 : 0;
   AddHeader("X-Content-Type-Options", "nosniff");

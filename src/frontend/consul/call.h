@@ -104,6 +104,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
  private:
   void OnWoken() override;
   Status Validate() const;
+  Status CheckRequiredCredentials() const;
   bool MayBeStale() const;
   Status Dispatch();
   bool IsSmall() const;
@@ -113,11 +114,13 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
   void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
+  void CountRequest(StatusCode code) const;
 
   const Route& route_;
   net::HttpExchange& exchange_;
   std::shared_ptr<const Rights> rights_;
   net::HttpHeaders headers_;
+  const std::uint64_t start_ns_ = api.group().clock.MonotonicNs();
   env::TimerId timer_ = 0;
   std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
   bool has_turn_ = false, reserved_ = false;

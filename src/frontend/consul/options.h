@@ -21,6 +21,9 @@ struct AclOptions {
   bool default_allow = true;  // Applies if no rule matches.
   bool key_list_policy = false;
   std::string master_token, default_token;
+  // Set by --require-auth. A request then needs its own token, or the certificate of an administrator of `space`.
+  bool required = false;
+  std::string space = "default";
 };
 
 struct Options {

@@ -38,7 +38,8 @@ std::unique_ptr<TokenProvider> MakeTokens(const Wiring& wiring) {
 EtcdFrontend::EtcdFrontend(coord::Backend& backend, env::Executor& executor, env::Random& random, Options options)
     : services_(std::make_unique<Services>(Wiring{backend, executor, random, std::move(options)})),
       gateway_(std::make_unique<Gateway>(
-          executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); })) {
+          executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); },
+          services_->wiring.options.auth.required)) {
   const OpenCall open = [this](std::string_view path, net::ServerCall& call) { return Open(path, call); };
   services_->recipes = std::make_unique<RecipesService>(executor, open);
   services_->transactions = std::make_unique<TransactionsService>(executor, random, open);
@@ -49,6 +50,8 @@ EtcdFrontend::~EtcdFrontend() = default;
 std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net::ServerCall& call) {
   const RpcMethod* method = FindRpcMethod(path);
   if (method == nullptr) return nullptr;
+  if (const auto& requests = services_->wiring.options.requests)
+    call.CountIn({requests, &requests->Get(IndexOf(*method))});
   const auto refuse = [this, method, &call](Status status) {
     auto handler = std::make_unique<RefusingHandler>(std::move(status), call);
     if (std::holds_alternative<StreamMethod>(method->handler)) handler->Soon(services_->wiring.executor);

@@ -67,6 +67,7 @@ std::unique_ptr<net::HttpHandler> Gateway::OpenHttp(net::HttpRequest& request, n
     exchange.Respond(std::move(refusal));
     return nullptr;
   }
+  if (!uses_certificates_) request.certificate_name.clear();
   auto call = std::make_unique<GatewayCall>(*method, request, exchange, executor_, open_);
   call->Start();
   return call;

@@ -25,7 +25,9 @@ class Gateway {
  public:
   using Open = OpenCall;
 
-  Gateway(env::Executor& executor, Open open) : executor_(executor), open_(std::move(open)) {}
+  // As in etcd, a client certificate names no user in the gateway, unless `uses_certificates` is set.
+  Gateway(env::Executor& executor, Open open, bool uses_certificates = false)
+      : executor_(executor), open_(std::move(open)), uses_certificates_(uses_certificates) {}
 
   static bool IsPath(std::string_view target);
   // Of every path below /v3/ the gRPC method that it stands for, as "/package.Service/Method".
@@ -37,6 +39,7 @@ class Gateway {
 
   env::Executor& executor_;
   const Open open_;
+  const bool uses_certificates_;
   std::unordered_map<std::string_view, GatewayMethod> methods_;  // filled at the first request
 };
 

@@ -11,9 +11,9 @@ namespace {
 using Port = ListenerAccess;
 
 constexpr std::size_t kAccessNamesMax = 5;
-constexpr std::string_view kKnownProtections[] = {Port::kOpen,     Port::kCertificate, Port::kSocketFile,
-                                                  Port::kLoopback, Port::kMonitoring,  Port::kLogin,
-                                                  Port::kSkipAcls, Port::kAclAllow,    Port::kAclDeny};
+constexpr std::string_view kKnownProtections[] = {
+    Port::kOpen,     Port::kCertificate, Port::kSocketFile, Port::kLoopback,    Port::kMonitoring, Port::kLogin,
+    Port::kSkipAcls, Port::kAclAllow,    Port::kAclDeny,    Port::kCredentials, Port::kExempt};
 
 // What a listener can protect or expose.
 enum Asset : unsigned {
@@ -106,12 +106,16 @@ std::optional<Grant> GrantForPort(const Port& port, const SpaceAccess& space, bo
   if (protocol == Port::kPeer) return GrantForPeerPort(port);
   if (port.protection == Port::kSocketFile) return Grant{"the permissions of the socket file decide who connects"};
   if (port.protection == Port::kMonitoring) return Grant{"anyone can read health and metrics only"};
-  if (port.protection == Port::kCertificate) {
+  if (port.protection == Port::kExempt)
+    return Grant{"anyone can look up services and nodes, as --allow-anonymous-dns permits"};
+  if (port.protection == Port::kCertificate || port.protection == Port::kCredentials) {
     const unsigned assets = protocol == Port::kZooKeeper ? kZnodes | kZnodePaths
                             : protocol == Port::kConsul  ? kConsulData | kConsulTokens
                             : protocol == Port::kEtcd    ? unsigned{kAllAssets}
                                                          : 0U;
-    return Grant{"a client certificate is required", assets};
+    return Grant{
+        port.protection == Port::kCertificate ? "a client certificate is required" : "credentials are required",
+        assets};
   }
   if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantForEtcdApi(space, anyone_is_root);
   if (protocol == Port::kZooKeeper) return GrantForZooKeeper(port, space);

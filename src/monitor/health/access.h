@@ -30,6 +30,8 @@ struct ListenerAccess {
   static constexpr char kSkipAcls[] = "skip-acls";       // ZooKeeper's ACLs are ignored.
   static constexpr char kAclAllow[] = "acl-allow";       // Consul's ACLs are enabled, and allow by default.
   static constexpr char kAclDeny[] = "acl-deny";         // Consul's ACLs are enabled, and deny by default.
+  static constexpr char kCredentials[] = "credentials";  // --require-auth closes it.
+  static constexpr char kExempt[] = "exempt";            // It is a DNS port that --allow-anonymous-dns opens.
 
   std::string protocol;
   std::string protection;

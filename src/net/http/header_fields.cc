@@ -37,4 +37,9 @@ bool HasElement(const HttpHeaders& headers, std::string_view lower_case_name, st
   return std::find(elements.begin(), elements.end(), lower_case_element) != elements.end();
 }
 
+bool IsCrossOrigin(const HttpHeaders& headers, std::string_view host) {
+  const std::string* origin = FindHeader(headers, "origin");
+  return origin != nullptr && *origin != "https://" + std::string(host);
+}
+
 }  // namespace quorate::net

@@ -17,4 +17,7 @@ std::string LowerCase(std::string_view text);            // Converts only ASCII 
 std::vector<std::string> ListElements(const HttpHeaders& headers, std::string_view lower_case_name);
 bool HasElement(const HttpHeaders& headers, std::string_view lower_case_name, std::string_view lower_case_element);
 
+// Returns true if a browser made the request for a page that does not come from https://`host`.
+bool IsCrossOrigin(const HttpHeaders& headers, std::string_view host);
+
 }  // namespace quorate::net

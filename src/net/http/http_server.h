@@ -37,6 +37,9 @@ struct HttpRequest {
   std::string body;
   HttpHeaders headers = {};  // names in lower case
   bool goes_on = false;      // more of the body comes by HttpHandler::OnBody
+  // The common name of the client's verified certificate. Empty if there is none, or if a page of another origin made
+  // the request: a browser presents its user's certificate on behalf of any page.
+  std::string certificate_name = {};
 };
 // Null if it has none of that name.
 inline const std::string* FindHeader(const HttpHeaders& headers, std::string_view lower_case_name) {

@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "net/http/header_fields.h"
+
 namespace quorate::net {
 
 namespace {
@@ -104,6 +106,8 @@ void H1ServerSession::Dispatch() {
   exchange_ = std::make_unique<H1Exchange>(*this, parser->http10(), request.method == "HEAD");
   if (request.target == "*") return exchange_->Respond({.content_type = ""});  // OPTIONS: of the server as such
   if (context_.http == nullptr) return exchange_->Respond({.status = 404, .body = "404 page not found\n"});
+  const std::string* host = FindHeader(request.headers, "host");
+  if (host != nullptr && !IsCrossOrigin(request.headers, *host)) request.certificate_name = stream_->certificate_name();
   if (const HttpFilter& filter = context_.limits.http_filter) {
     HttpFilterResult result = filter(request, stream_->encrypted());
     exchange_->EditHeadersWith(std::move(result.edit_headers));

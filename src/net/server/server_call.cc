@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "net/http/header_fields.h"
 #include "net/http/nghttp2_fields.h"
 #include "net/server/h2_exchange.h"
 #include "net/server/h2_server_session.h"
@@ -178,6 +179,7 @@ void ServerCallImpl::OpenPlain(RequestHead& head) {
   HttpRequest request{.method = head.method, .target = head.path, .body = {}, .headers = std::move(head.metadata)};
   if (!head.content_type.empty()) request.headers.emplace_back("content-type", head.content_type);
   if (!head.timeout.empty()) request.headers.emplace_back("grpc-timeout", head.timeout);
+  if (!IsCrossOrigin(request.headers, head.authority)) request.certificate_name = certificate_name();
   HttpFilterResult filtered;
   if (const HttpFilter& filter = session_.context_.limits.http_filter) {
     if (!head.authority.empty()) request.headers.emplace(request.headers.begin(), "host", head.authority);
@@ -243,6 +245,7 @@ void ServerCallImpl::Release() {
 }
 
 void ServerCallImpl::CountEnd(StatusCode code) {
+  counted_.End(code);
   if (method_ == nullptr) return;
   ++method_->ended.at(static_cast<std::size_t>(code));
   method_->times.Add(Reactor::CoarseNowNs() - began_ns_);

@@ -19,6 +19,7 @@ bool ClientsNeedCertificates(const ServeConfig& config) {
 }  // namespace
 
 bool AdminServesGateway(const ServeConfig& config) {
+  if (config.require_auth) return false;
   return config.http.gateway && (config.http.insecure_admin_gateway || !ClientsNeedCertificates(config));
 }
 

@@ -11,6 +11,7 @@
 #include "base/time_units.h"
 #include "node/config/compaction_flags.h"
 #include "node/config/consul_settings.h"
+#include "node/config/require_auth.h"
 #include "node/config/space_flags.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/settings.h"
@@ -169,6 +170,22 @@ Status SetTls(const ServeFlags& flags, ServeConfig* config) {
   return SetCertificateRules(flags, config);
 }
 
+// `flags` are as the user gave them, without the files of --tls-dir.
+Status SetRequireAuth(const ServeFlags& flags, ServeConfig* config) {
+  const Result<bool> required = SwitchOf("require-auth", flags.require_auth);
+  if (!required.ok()) return required.status();
+  const Result<bool> dns = SwitchOf("allow-anonymous-dns", flags.allow_anonymous_dns);
+  if (!dns.ok()) return dns.status();
+  config->require_auth = *required;
+  config->anonymous_dns = *dns;
+  if (!*required) return Status::Ok();
+  // A client without a certificate may connect and log in, unless one of etcd's flags demands a certificate.
+  env::TlsOptions& tls = config->etcd_tls;
+  if (!tls.client_cert_auth && flags.trusted_ca_file.empty()) tls.asks = env::TlsOptions::Asks::kPolitely;
+  tls.client_cert_auth = true;
+  return Status::Ok();
+}
+
 Result<std::vector<Member>> ParseInitialCluster(const ServeFlags& flags, const ServeConfig& config) {
   std::vector<Member> members;
   for (const std::string_view item : SplitList(flags.initial_cluster)) {
@@ -281,7 +298,10 @@ Status SetSpaceAddresses(const ServeFlags& flags, ServeConfig* config) {
       const Result<std::vector<ClientAddress>> parsed = ParseClientUrls(flag, text, tls, mixed);
       if (!parsed.ok()) return parsed.status();
       if (parsed->empty()) return FlagError(flag, std::string(item) + " is not HOST:PORT=SPACE");
-      config->listen_spaces.push_back({std::string(space), wire, parsed->front()});
+      ClientAddress address = parsed->front();
+      if (wire == kZooKeeper && config->require_auth)
+        address.tls = config->zookeeper && config->zookeeper->auth.listen_secure;
+      config->listen_spaces.push_back({std::string(space), wire, std::move(address)});
     }
   }
   return SetSpaceDomains(flags, config);
@@ -700,8 +720,12 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
   for (std::string* list : {&whole.listen_zookeeper, &whole.listen_consul, &whole.listen_dns}) {
     *list = UnlessClosed(*list);
   }
+  ApplyTlsDir(&whole, &*properties);
   Result<ServeConfig> config = ValidateWhole(whole, *std::move(properties));
-  if (config.ok()) RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
+  if (!config.ok()) return config;
+  RETURN_IF_ERROR(SetRequireAuth(flags, &*config));
+  RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
+  RETURN_IF_ERROR(CheckRequireAuth(*config));
   return config;
 }
 

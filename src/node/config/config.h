@@ -110,6 +110,9 @@ struct ServeFlags {
   std::string reactors;
   std::string main_thread_connections = "1";
   std::string watch_progress_interval = "10m";
+  std::string require_auth;
+  std::string allow_anonymous_dns;
+  std::string tls_dir;
   std::string cert_file;
   std::string key_file;
   std::string trusted_ca_file;
@@ -223,6 +226,8 @@ struct ServeConfig {
   std::vector<SpaceAddress> listen_spaces;
   std::vector<std::string> space_domains;  // In lower case.
   HttpAccess http;
+  bool require_auth = false;   // No listener serves data without credentials. See node/config/require_auth.h.
+  bool anonymous_dns = false;  // DNS ports are exempt from require_auth.
   LogSetup log;
   std::shared_ptr<const zookeeper::Settings> zookeeper;  // Null if the ZooKeeper port is not configured.
   std::shared_ptr<const consul::Settings> consul;

@@ -101,6 +101,12 @@ const std::vector<FlagSpec>& ClientFlags() {
 
 const std::vector<FlagSpec>& TlsFlags() {
   static const std::vector<FlagSpec> flags{
+      {"require-auth", &Flags::require_auth, Kind::kSwitch, Group::kTls, "", "false", "",
+       "serve no data without credentials, on any port and in any space; set it on all members", kCommon},
+      {"tls-dir", &Flags::tls_dir, Kind::kText, Group::kTls, "DIR", "", "",
+       "this member's folder from `quorate tls`; supplies the certificate files of all ports", kCommon},
+      {"allow-anonymous-dns", &Flags::allow_anonymous_dns, Kind::kSwitch, Group::kTls, "", "false", "",
+       "open DNS ports despite --require-auth; DNS queries carry no credentials"},
       {"cert-file", &Flags::cert_file, Kind::kText, Group::kTls, "FILE", "", "",
        "PEM certificate (and chain) for the client port; enables TLS", kCommon},
       {"key-file", &Flags::key_file, Kind::kText, Group::kTls, "FILE", "", "", "private key for --cert-file", kCommon},

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/config/consul_settings.h"
+#include "node/config/require_auth.h"
 #include "node/config/zookeeper/settings.h"
 
 namespace quorate::server {
@@ -52,6 +53,8 @@ bool UsesTls(const ServeConfig& config, const coord::SpacePort& port) {
 }
 
 Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord::SpacePort>& ports) {
+  for (const coord::SpacePort& port : ports)
+    RETURN_IF_ERROR(CheckSpacePortRequiresAuth(config, port.wire, UsesTls(config, port)));
   for (const auto& [flag, reserved] : ReservedPorts(config)) {
     const auto overlaps = [&reserved_host = reserved.host](const std::string& host) {
       return host == reserved_host || IsWildcard(host) || IsWildcard(reserved_host);

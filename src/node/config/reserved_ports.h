@@ -17,8 +17,8 @@ std::vector<std::string> ListenHosts(const ServeConfig& config, const coord::Spa
 // A space's port uses TLS if TLS is configured for the node's own port of the same protocol.
 bool UsesTls(const ServeConfig& config, const coord::SpacePort& port);
 
-// Returns INVALID_ARGUMENT, with the name of the flag, if one of `ports` collides with a port of this node. A collision
-// on another node is reported only when that node fails to open the port.
+// Returns INVALID_ARGUMENT, with the name of the flag, if one of `ports` collides with a port of this node, or if
+// --require-auth forbids it. A problem on another node is reported only when that node fails to open the port.
 Status CheckPortsNotReserved(const ServeConfig& config, const std::vector<coord::SpacePort>& ports);
 
 }  // namespace quorate::server

@@ -13,6 +13,8 @@
 #include "node/config/secrets.h"
 #include "server/consul/check_runner.h"
 #include "server/consul/dns_port.h"
+#include "server/consul/local_requests.h"
+#include "server/consul/ui_redirect.h"
 #include "store/engine_rocksdb/work_pool.h"
 
 namespace quorate::server::consul {
@@ -55,11 +57,11 @@ class PortImpl final : public Port {
       : context_(context),
         api_(std::move(options),
              {context.backend, context.host.machine().consul(), context.executor, context.clock, context.random,
-              [this] { return Members(); }, [this] { return Metrics(); }, RunLongRead}),
+              [this] { return Members(); }, [this] { return Metrics(); }, RunLongRead, context.requests}),
         listener_(context.reactor,
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
-                   .http1_body_bytes = frontend::consul::kBodyBytesMax},
+                   .http1_body_bytes = frontend::consul::kBodyBytesMax, .http_filter = UiRedirectFilter(context.config, context.space, context.space_ports)},
                   nullptr, &api_),
         checks_(context, api_.options(), context.config.consul->check_networks, shares.checks) {}
   ~PortImpl() override { listener_.Close(); }
@@ -91,6 +93,11 @@ class PortImpl final : public Port {
   }
   std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) override {
     return GetDnsPort().AnswerDatagram(query, from);
+  }
+
+  void ServeLocal(net::HttpRequest request, const std::string& peer, bool as_root,
+                  std::function<void(net::HttpResponse)> done) override {
+    local_requests_.Start(std::move(request), peer, as_root, std::move(done));
   }
 
   std::string Metrics() const override {
@@ -136,6 +143,7 @@ class PortImpl final : public Port {
 
   const Context context_;
   frontend::consul::Api api_;
+  LocalRequests local_requests_{api_, context_.executor};
   net::Listener listener_;
   CheckRunner checks_;
   std::optional<DnsPort> dns_;
@@ -147,6 +155,8 @@ Result<std::unique_ptr<Port>> OpenAt(const Port::Context& context, const std::ve
   options.node = context.config.name;
   options.address = AdvertisedAddress(context.config, http);
   options.can_remove_members = removes_members;
+  options.acl.required = context.config.require_auth;
+  options.acl.space = context.space;
   const DescriptorShares shares(context, !dns.empty());
   auto port = std::make_unique<PortImpl>(context, std::move(options), shares);
   RETURN_IF_ERROR(port->Listen(http));

@@ -12,10 +12,12 @@
 #include <string>
 #include <vector>
 
+#include "base/request_counters.h"
 #include "base/result.h"
 #include "coord/backend.h"
 #include "env/random.h"
 #include "host/group_host.h"
+#include "net/http/http_server.h"
 #include "net/ip_address.h"
 #include "net/reactor.h"
 #include "net/stream.h"
@@ -35,7 +37,10 @@ class Port {
     env::Random& random;
     std::size_t descriptors = 0;                           // The file descriptors available for connections.
     std::function<std::set<ReplicaId>()> connected_peers;  // Returns replica ids of this group.
+    std::shared_ptr<RequestCounters> requests = nullptr;
     std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // Set for a space, which has no member table.
+    std::string space = "default";
+    std::function<std::vector<coord::SpacePort>()> space_ports = nullptr;  // Set for a space.
   };
 
   static bool IsEnabled(const ServeConfig& config);
@@ -50,6 +55,10 @@ class Port {
   virtual void Serve(std::unique_ptr<net::Stream> stream) = 0;
   virtual void ServeDns(std::unique_ptr<net::Stream> stream) = 0;
   virtual std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) = 0;
+
+  // Serves a request of the console. With `as_root`, no ACL applies. Calls `done` once, from the executor.
+  virtual void ServeLocal(net::HttpRequest request, const std::string& peer, bool as_root,
+                          std::function<void(net::HttpResponse)> done) = 0;
 
   virtual std::string Metrics() const = 0;  // In Prometheus format.
 };

@@ -26,6 +26,9 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
   const auto make_listener = [&](const char* protocol, const char* protection) {
     return ListenerAccess{protocol, protection, address.host_port.ToString()};
   };
+  if (config.require_auth && protocol_kind == PortProtocol::kDns)  // Without the exemption, the port stays closed.
+    return make_listener(ListenerAccess::kDns,
+                         config.anonymous_dns ? ListenerAccess::kExempt : ListenerAccess::kCredentials);
   if (protocol_kind == PortProtocol::kDns) {
     const bool denies =
         config.consul != nullptr && config.consul->api.acl.enabled && !config.consul->api.acl.default_allow;
@@ -36,10 +39,12 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
     const char* protection = ListenerAccess::kOpen;
     if (settings != nullptr && settings->service.skip_acls) protection = ListenerAccess::kSkipAcls;
     if (settings != nullptr && !settings->service.required_schemes.empty()) protection = ListenerAccess::kLogin;
-    if (address.tls && RequiresCertificate(settings->auth.tls->options())) protection = ListenerAccess::kCertificate;
+    if (config.require_auth || (address.tls && RequiresCertificate(settings->auth.tls->options())))
+      protection = ListenerAccess::kCertificate;
     return make_listener(ListenerAccess::kZooKeeper, protection);
   }
   const char* protocol = protocol_kind == PortProtocol::kEtcd ? ListenerAccess::kEtcd : ListenerAccess::kConsul;
+  if (config.require_auth) return make_listener(protocol, ListenerAccess::kCredentials);
   if (address.tls && RequiresCertificate(config.etcd_tls)) return make_listener(protocol, ListenerAccess::kCertificate);
   if (address.host_port.host.starts_with(env::kSocketFileScheme))
     return make_listener(protocol, ListenerAccess::kSocketFile);

@@ -37,6 +37,9 @@ Status ClientEndpoints::LoadFlagFiles() {
 }
 
 Status ClientEndpoints::Bind() {
+  if (config_.require_auth) {
+    for (Front* front : {&fronts_.etcd, &fronts_.admin, &fronts_.probes}) front->HideNamesInMetrics();
+  }
   net::ServerLimits limits = ServerLimitsFor(config_.max_request_bytes);
   limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
   limits.connections_kept = config_.main_thread_connections;
@@ -128,18 +131,23 @@ void ClientEndpoints::StartFrontends() {
   frontend_options.auth.bcrypt_cost = config_.bcrypt_cost;
   frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
   frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
+  frontend_options.auth.required = config_.require_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
   cross_space_service_.emplace(deps_->spaces.manager(), deps_->spaces.backends(), deps_->spaces.transactions(),
                                frontend_options);
-  metered_.emplace(deps_->host.backend(), clock_, meter_, [this] { return machine().spaces().all().empty(); });
-  deps_->spaces.backups().SetFullBackupCallback([this] { meter_.Saved(clock_.WallNs()); });
-  frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*metered_, executor_, random_, frontend_options);
+  const auto record_backup = [this] { backup_wall_ns_ = clock_.WallNs(); };
+  backend_.emplace(
+      deps_->host.backend(), [this] { return machine().spaces().all().empty(); }, record_backup);
+  deps_->spaces.backups().SetFullBackupCallback(record_backup);
+  frontend_options.requests = NewCounters(ClientProtocol::kEtcd);
+  TickTraffic();
+  frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*backend_, executor_, random_, frontend_options);
   space_endpoints_ = SpaceEndpoints::Make(
-      {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_});
-  space_router_.emplace(*frontend_, frontend::etcd::Wiring{*metered_, executor_, random_, frontend_options},
+      {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_, traffic_});
+  space_router_.emplace(*frontend_, frontend::etcd::Wiring{*backend_, executor_, random_, frontend_options},
                         space_endpoints_->registry(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
-  reactors_.emplace(*metered_, executor_, has_port ? etcd_listener_.get() : nullptr);
+  reactors_.emplace(*backend_, executor_, has_port ? etcd_listener_.get() : nullptr);
   deps_->host.backend().SetWatchBackpressure([this] { return reactors_->HasEventBacklog(); });
   recovery_.emplace(RecoveryReport::MakeLocalReader(machine()));
   recovery_->IncludeSpaces([this] { return deps_->spaces.ledgers().Problems(); });
@@ -147,16 +155,18 @@ void ClientEndpoints::StartFrontends() {
   StartHealthReporter();
   admin_ = std::make_unique<Admin>(
       MakeMetricsSources(),
-      StatusSources{config_, deps_->host.backend(), meter_, *health_reporter_, *recovery_,
+      StatusSources{config_, deps_->host.backend(), traffic_, *health_reporter_, *recovery_,
                     [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
       deps_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
   quarantine_notice_.Say("this member is quarantined because its state has diverged");
   frontend_->ServeMetrics([this] {
-    return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(!machine().auth().enabled());
+    const bool by_name = config_.require_auth || !machine().auth().enabled();
+    return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(by_name) + traffic_.Metrics(by_name);
   });
   const Front::Count count = [this](std::function<void()> done) { reactors_->CollectMetrics(std::move(done)); };
   fronts_.etcd.Become(&*space_router_, *space_router_, count);
   fronts_.admin.Become(nullptr, *admin_, count);
+  StartConsole(frontend_options);
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
@@ -172,8 +182,9 @@ std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
 
 Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
-  Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
-      {config_, deps_->host, *metered_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(), deps_->linked});
+  Result<std::unique_ptr<zookeeper::Port>> port =
+      zookeeper::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_,
+                             ZooKeeperDescriptors(), deps_->linked, NewCounters(ClientProtocol::kZooKeeper)});
   if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();
@@ -186,25 +197,49 @@ std::size_t ClientEndpoints::ConsulDescriptors() const {
 
 Status ClientEndpoints::OpenConsul() {
   if (!consul::Port::IsEnabled(config_)) return Status::Ok();
-  Result<std::unique_ptr<consul::Port>> port = consul::Port::Open(
-      {config_, deps_->host, *metered_, reactor_, executor_, clock_, random_, ConsulDescriptors(), deps_->linked});
+  Result<std::unique_ptr<consul::Port>> port =
+      consul::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_, ConsulDescriptors(),
+                          deps_->linked, NewCounters(ClientProtocol::kConsul)});
   if (!port.ok()) return port.status();
   consul_ = *std::move(port);
   return Status::Ok();
 }
 
+void ClientEndpoints::TickTraffic() {
+  traffic_timer_.Set(traffic_.Tick(clock_.MonotonicNs()), [this] { TickTraffic(); });
+}
+
+std::shared_ptr<RequestCounters> ClientEndpoints::NewCounters(ClientProtocol protocol) {
+  return traffic_.NewCounters(coord::kSystemGroup, coord::kDefaultSpace, protocol);
+}
+
+void ClientEndpoints::StartConsole(const frontend::etcd::Options& options) {
+  const auto status = [this](const std::optional<std::string>& space, console::JsonCallback done) {
+    reactors_->CollectMetrics([this, space, done = std::move(done)] {
+      const Result<std::string> document = admin_->StatusDocument(space);
+      if (!document.ok()) return done(document.status());
+      done(R"({"status":)" + *document + R"(,"vitals":)" + health::EncodeHealthReports(health_reporter_->AllReports()) + "}");
+    });
+  };
+  console_.emplace(console::Console::Dependencies{config_, *space_endpoints_, {*backend_, executor_, random_, options},
+                                                  machine().znodes(), [this] { return consul_.get(); }, status});
+}
+
 void ClientEndpoints::StartHealthReporter() {
   health_reporter_.emplace(health::HealthReporter::Sources{
       config_, deps_->host.group(), deps_->host.backend(), deps_->transport, deps_->node.transport, deps_->peer_memory,
-      deps_->node.disk, clock_, *reactors_, meter_, *recovery_, descriptors_.client_connections, deps_->is_disk_full,
-      [this] { return Problems(); }, [this] { return deps_->spaces.integrity().Report(); }, access_->report()});
+      deps_->node.disk, clock_, *reactors_, backup_wall_ns_, *recovery_, descriptors_.client_connections,
+      deps_->is_disk_full, [this] { return Problems(); }, [this] { return deps_->spaces.integrity().Report(); },
+      access_->report()});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
     return health::EncodeHealthReports(health_reporter_->AllReports());
   });
   fronts_.etcd.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
-    return health::EncodeHealthReports(health_reporter_->AllReportsForClients());
+    // With --require-auth, only a caller with a certificate gets here.
+    return health::EncodeHealthReports(config_.require_auth ? health_reporter_->AllReports()
+                                                            : health_reporter_->AllReportsForClients());
   });
 }
 

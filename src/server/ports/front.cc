@@ -1,8 +1,24 @@
 #include "server/ports/front.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "coord/auth/certificate_scope.h"
+
 namespace quorate::server {
+namespace {
+
+std::string WithoutNamedSeries(std::string_view metrics) {
+  std::string kept;
+  while (!metrics.empty()) {
+    const std::string_view line = metrics.substr(0, std::min(metrics.find('\n'), metrics.size() - 1) + 1);
+    if (line.find("space=\"") == line.npos && line.find("database=\"") == line.npos) kept += line;
+    metrics.remove_prefix(line.size());
+  }
+  return kept;
+}
+
+}  // namespace
 
 void Front::Become(net::GrpcService* grpc, net::HttpService& http, Count count) {
   count_ = std::move(count);
@@ -23,7 +39,14 @@ std::optional<bool> Front::MayHaveRun(const Status& failed) const {
 }
 
 void Front::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
-  if (count_ && (request.target.starts_with("/metrics") || request.target == "/status.json")) {
+  if (hides_names_ && request.target.starts_with("/metrics") &&
+      !coord::CertificateBelongsTo(request.certificate_name, "default")) {
+    done = [done = std::move(done)](net::HttpResponse response) {
+      response.body = WithoutNamedSeries(response.body);
+      done(std::move(response));
+    };
+  }
+  if (count_ && (request.target.starts_with("/metrics") || request.target.starts_with("/status.json"))) {
     return count_([this, asked = net::HttpRequest{request.method, request.target, {}}, done = std::move(done)] {
       http_->Handle(asked, done);
     });

@@ -24,6 +24,8 @@ class Front final : public net::GrpcService, public net::HttpService {
   void Say(std::string what) { what_ = std::move(what); }
   // What a GET of /vitals gets from now on.
   void ServeVitals(std::function<std::string()> json) { vitals_ = std::move(json); }
+  // From now on, /metrics omits the series that name a space or a database, unless the caller has a certificate.
+  void HideNamesInMetrics() { hides_names_ = true; }
   void Become(net::GrpcService* grpc, net::HttpService& http, Count count = nullptr);
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
@@ -38,6 +40,7 @@ class Front final : public net::GrpcService, public net::HttpService {
   net::GrpcService* grpc_ = nullptr;
   net::HttpService* http_ = nullptr;
   Count count_;
+  bool hides_names_ = false;
   std::function<std::string()> vitals_;
 };
 

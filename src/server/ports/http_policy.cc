@@ -3,9 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "coord/auth/certificate_scope.h"
 #include "frontend/etcd/gateway.h"
 #include "frontend/etcd/http/gateway_call.h"
+#include "net/http/host_header.h"
 #include "node/config/admin_access.h"
+#include "server/console/browser_policy.h"
+#include "server/console/files.h"
+#include "server/routing/console_request.h"
 
 namespace quorate::server {
 namespace {
@@ -15,12 +20,6 @@ using frontend::etcd::PlainText;
 std::string HeaderOrEmpty(const net::HttpRequest& request, std::string_view name) {
   const std::string* value = net::FindHeader(request.headers, name);
   return value == nullptr ? std::string() : *value;
-}
-
-// Turns "example.com:2379" into "example.com", and "[::1]:2379" into "::1".
-std::string HostWithoutPort(const std::string& host) {
-  if (host.starts_with('[')) return host.substr(1, host.find(']') - 1);
-  return host.substr(0, host.find(':'));
 }
 
 // The frontend allows every origin. This narrows its headers to `origin`, or removes them.
@@ -35,20 +34,40 @@ net::HttpHeaderEdit RestrictOrigin(std::string origin, bool allowed) {
   };
 }
 
-// If `gateway_refusal` is set, it answers all requests for the JSON gateway.
-net::HttpFilter MakeHttpFilter(const HttpAccess& http, std::optional<net::HttpResponse> gateway_refusal) {
-  if (http.hosts.empty() && http.origins.empty() && !gateway_refusal) return nullptr;
-  return [http, gateway_refusal = std::move(gateway_refusal)](const net::HttpRequest& request, bool encrypted) {
+// Returns true if --require-auth lets anyone request `target`. These pages either contain no names, or check the
+// caller's credentials themselves. Any other page is closed, including one that is added later.
+bool IsOpenPage(std::string_view target) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  return path == "/" || path == "/health" || path == "/version" || path == "/metrics" || path.starts_with("/livez") ||
+         path.starts_with("/readyz") || IsConsolePath(path) || frontend::etcd::Gateway::IsPath(path);
+}
+
+// If `gateway_refusal` is set, it answers all requests for the JSON gateway and the console. The admin port's status
+// page is an exception: it is the console's overview, and works without the gateway and under any host name.
+net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
+                               std::optional<net::HttpResponse> gateway_refusal) {
+  return [http = config.http, require_auth = config.require_auth, browser_policy = console::BrowserPolicy(config),
+          has_status_page, gateway_refusal = std::move(gateway_refusal)](const net::HttpRequest& request, bool encrypted) {
+    const bool status_page = has_status_page && (request.target == "/" || request.target.starts_with(console::kFilesPath));
+    const bool for_console = !status_page && IsConsolePath(request.target);
     net::HttpFilterResult result;
     // The whitelist prevents DNS rebinding. TLS prevents it too, because the browser checks the server's name.
-    if (!encrypted && !http.hosts.empty() && !http.hosts.contains(HostWithoutPort(HeaderOrEmpty(request, "host")))) {
+    if (!encrypted && !http.hosts.empty() && !http.hosts.contains(net::HostWithoutPort(HeaderOrEmpty(request, "host")))) {
       result.refusal = PlainText(421, "the Host header was unrecognized: add it to --host-whitelist, or use TLS\n");
+    } else if (for_console) {
+      result.refusal = gateway_refusal ? gateway_refusal : browser_policy.Check(request, encrypted);
     } else if (gateway_refusal && frontend::etcd::Gateway::IsPath(request.target)) {
       result.refusal = gateway_refusal;
       // As in etcd, a browser's preflight request succeeds on every path.
       if (request.method == "OPTIONS") result.refusal = net::HttpResponse{200, "", "", gateway_refusal->headers};
+    } else if (require_auth && !IsOpenPage(request.target) &&
+               !coord::CertificateBelongsTo(request.certificate_name, "default")) {
+      result.refusal =
+          PlainText(403, "permission denied: use the client port with --cert and --key (--require-auth)\n");
     }
-    if (!http.origins.empty()) {
+    if (for_console || status_page) {
+      result.edit_headers = console::BrowserPolicy::EditHeaders;
+    } else if (!http.origins.empty()) {
       const std::string origin = HeaderOrEmpty(request, "origin");
       result.edit_headers = RestrictOrigin(origin, http.origins.contains(origin));
     }
@@ -56,21 +75,28 @@ net::HttpFilter MakeHttpFilter(const HttpAccess& http, std::optional<net::HttpRe
   };
 }
 
+std::optional<net::HttpResponse> RefusalIfGatewayIsOff(const ServeConfig& config) {
+  if (config.http.gateway) return std::nullopt;
+  net::HttpResponse not_found = PlainText(404, "404 page not found\n");
+  frontend::etcd::AddCrossOriginHeaders(&not_found);
+  return not_found;
+}
+
 }  // namespace
 
 net::HttpFilter EtcdPortFilter(const ServeConfig& config) {
-  if (config.http.gateway) return MakeHttpFilter(config.http, std::nullopt);
-  net::HttpResponse not_found = PlainText(404, "404 page not found\n");
-  frontend::etcd::AddCrossOriginHeaders(&not_found);
-  return MakeHttpFilter(config.http, std::move(not_found));
+  return MakeHttpFilter(config, /*has_status_page=*/false, RefusalIfGatewayIsOff(config));
 }
 
 net::HttpFilter AdminPortFilter(const ServeConfig& config) {
-  if (!config.http.gateway || AdminServesGateway(config)) return EtcdPortFilter(config);
-  const Status refusal(StatusCode::kPermissionDenied,
-                       "quorate: the admin port serves no data, because clients need certificates: use the client "
-                       "port, or start the member with --insecure-admin-gateway");
-  return MakeHttpFilter(config.http, frontend::etcd::ErrorResponse(refusal));
+  if (!config.http.gateway || AdminServesGateway(config))
+    return MakeHttpFilter(config, /*has_status_page=*/true, RefusalIfGatewayIsOff(config));
+  const Status refusal(
+      StatusCode::kPermissionDenied,
+      config.require_auth ? "quorate: the admin port serves no data with --require-auth: use the client port"
+                          : "quorate: the admin port serves no data, because clients need certificates: use the client "
+                            "port, or start the member with --insecure-admin-gateway");
+  return MakeHttpFilter(config, /*has_status_page=*/true, frontend::etcd::ErrorResponse(refusal));
 }
 
 }  // namespace quorate::server

@@ -58,8 +58,9 @@ void WorkerThread::CollectMetrics(std::function<void(const net::ServerMetrics&)>
 }
 
 void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
-  http_calls_.Start({request.method, request.target, {}}, std::move(done),
-                    [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
+  http_calls_.Start(
+      {.method = request.method, .target = request.target, .body = {}, .certificate_name = request.certificate_name},
+      std::move(done), [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
 }
 
 std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {

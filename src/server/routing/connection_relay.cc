@@ -1,6 +1,7 @@
 #include "server/routing/connection_relay.h"
 
 #include "base/time_units.h"
+#include "coord/auth/certificate_scope.h"
 #include "spaces/forwarding/wire_codec.h"
 
 namespace quorate::server {
@@ -8,14 +9,17 @@ namespace {
 
 // A message consists of its type, an id, and the fields listed here, encoded by spaces/forwarding/wire_codec.h.
 enum class RelayMessage : std::uint8_t {
-  kOpen = 1,            // SpacePort::Wire, the client's address, its certificate's subject
+  kOpen = 1,            // SpacePort::Wire, the client's address, its certificate's subject (Consul: common name)
   kStream = 2,          // RelayedStream::MessageType, data
   kDnsQuery = 3,        // a datagram, its sender's address
   kDnsReply = 4,        // a datagram
   kAdvertisedUrls = 5,  // AdvertisedUrls::local()
+  kCall = 6,  // a request
+  kCallReply = 7,  // Status, the response
 };
 
 constexpr std::uint64_t kDnsQueryTimeoutNs = 2 * kSecond;
+constexpr std::uint64_t kCallTimeoutNs = 12 * kSecond;
 
 }  // namespace
 
@@ -34,6 +38,9 @@ void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire pr
                                                             [this](const auto& closed) { connections_.erase(closed); });
   connections_.insert(accepted);
   accepted->AwaitHandshake([this, space, protocol](const std::shared_ptr<SplicedConnection>& connection) {
+    if (deps_.require_auth && protocol == coord::SpacePort::Wire::kZooKeeper &&
+        !coord::CertificateBelongsTo(connection->common_name(), space))
+      return connection->Close();
     deps_.registry.Resolve(space, [this, protocol, connection](const SpaceRegistry::ResolveResult& handle) {
       if (connection->open())
         handle.ok() ? RouteConnection(*connection, (*handle)->group, protocol) : connection->Close();
@@ -43,7 +50,8 @@ void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire pr
 
 void ConnectionRelay::RouteConnection(SplicedConnection& connection, GroupId group, coord::SpacePort::Wire protocol) {
   const NodeId node = deps_.backends.ServedBy(group);
-  const std::string subject = connection.subject();
+  const std::string subject =
+      protocol == coord::SpacePort::Wire::kConsul ? connection.common_name() : connection.subject();
   if (node == deps_.context.self) return deps_.services.Serve(group, protocol, connection.Release(), subject);
   if (!deps_.context.router.IsReachable(node) || !mux_.HasCapacity(node, group)) return connection.Close();
   last_id_ += 2;
@@ -90,6 +98,25 @@ std::string ConnectionRelay::AnswerDnsQuery(GroupId group, std::string_view quer
   return port != nullptr && sender ? port->AnswerDatagram(query, *sender) : "";
 }
 
+// ---- calls
+
+void ConnectionRelay::Call(GroupId group, const std::string& request, CallDone done) {
+  const NodeId node = deps_.backends.ServedBy(group);
+  if (node == deps_.context.self) return call_handler_(group, request, std::move(done));
+  if (!deps_.context.router.IsReachable(node) || !mux_.HasCapacity(node, group))
+    return done(Status::Unavailable("quorate: no replica of the space can be reached"));
+  pending_calls_[last_id_ += 2] = {deps_.context.now_ns(), std::move(done)};
+  mux_.Send(node, group, Encode(RelayMessage::kCall, last_id_, request));
+}
+
+void ConnectionRelay::ServeCall(NodeId node, GroupId group, std::uint64_t id, const std::string& request) {
+  if (!call_handler_ || !mux_.HasCapacity(node, group)) return;
+  call_handler_(group, request, lifetime_.Guard([this, node, group, id](const Result<std::string>& response) {
+    const Status status = response.ok() ? Status::Ok() : response.status();
+    mux_.Send(node, group, Encode(RelayMessage::kCallReply, id, status, response.ok() ? *response : std::string()));
+  }));
+}
+
 // ---- links
 
 void ConnectionRelay::OnMessage(NodeId node, GroupId group, const Bytes& message) {
@@ -100,14 +127,21 @@ void ConnectionRelay::OnMessage(NodeId node, GroupId group, const Bytes& message
   const StreamId stream_id(node, id ^ 1);
   std::string from, payload;
   if (auto protocol = coord::SpacePort::Wire::kDns; kind == RelayMessage::kOpen && in.Get(&protocol, &from, &payload)) {
-    if (id % 2 == 0 && !streams_.contains(stream_id))
-      deps_.services.Serve(group, protocol, MakeStream(stream_id, group, from), payload);
+    if (id % 2 != 0 || streams_.contains(stream_id)) return;
+    std::unique_ptr<RelayedStream> stream = MakeStream(stream_id, group, from);
+    if (protocol == coord::SpacePort::Wire::kConsul) stream->set_certificate_name(payload);
+    deps_.services.Serve(group, protocol, std::move(stream), payload);
   } else if (auto type = RelayedStream::MessageType::kClose; kind == RelayMessage::kStream && in.Get(&type)) {
     DeliverToStream(stream_id, type, in.in()->rest());
   } else if (kind == RelayMessage::kDnsQuery && in.Get(&payload, &from) && mux_.HasCapacity(node, group)) {
     mux_.Send(node, group, Encode(RelayMessage::kDnsReply, id, AnswerDnsQuery(group, payload, from)));
   } else if (kind == RelayMessage::kDnsReply && in.Get(&payload)) {
     if (const auto query = pending_queries_.extract(id)) query.mapped().reply(payload);
+  } else if (kind == RelayMessage::kCall && in.Get(&payload)) {
+    ServeCall(node, group, id, payload);
+  } else if (Status status; kind == RelayMessage::kCallReply && in.Get(&status, &payload)) {
+    if (const auto call = pending_calls_.extract(id))
+      status.ok() ? call.mapped().done(std::move(payload)) : call.mapped().done(status);
   } else if (std::vector<std::string> urls; kind == RelayMessage::kAdvertisedUrls && in.Get(&urls)) {
     deps_.advertised_urls.SetForNode(node, std::move(urls));
   }
@@ -133,6 +167,11 @@ void ConnectionRelay::Poll() {
   while (!pending_queries_.empty() &&
          pending_queries_.begin()->second.sent_ns + kDnsQueryTimeoutNs < context.now_ns()) {
     pending_queries_.erase(pending_queries_.begin());
+  }
+  while (!pending_calls_.empty() && pending_calls_.begin()->second.sent_ns + kCallTimeoutNs < context.now_ns()) {
+    pending_calls_.extract(pending_calls_.begin())
+        .mapped()
+        .done(Status::Unavailable("quorate: the space's replica did not respond, or runs an older version"));
   }
   if (context.table().all().empty()) return;  // Without spaces, a peer may run a build that lacks this channel.
   for (const auto& [node_tag, peer] : context.router.peers()) {

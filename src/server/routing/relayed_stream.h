@@ -27,6 +27,7 @@ class RelayedStream final : public net::Stream {
 
   // Handles a message from the other end. After kClose, the stream sends no further message.
   void OnMessage(MessageType type, std::string_view data);
+  void set_certificate_name(std::string name) { certificate_name_ = std::move(name); }
   bool broken() const { return !send_; }
 
   net::IoResult Read(std::span<char> into) override;
@@ -36,6 +37,7 @@ class RelayedStream final : public net::Stream {
   void Close() override;
   bool EndWrites() override;
   std::string peer() const override { return peer_; }
+  std::string certificate_name() const override { return certificate_name_; }
 
  private:
   static constexpr std::size_t kAckBytes = 32 << 10;  // Each kAck acknowledges this many bytes.
@@ -46,6 +48,7 @@ class RelayedStream final : public net::Stream {
 
   env::Executor& executor_;
   const std::string peer_;
+  std::string certificate_name_;
   SendFn send_;
   std::string input_;
   bool input_ended_ = false;

@@ -24,6 +24,9 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   }
 
   SpaceRegistry& registry() override { return registry_; }
+  ConnectionRelay& relay() override { return relay_; }
+  SpaceServices& services() override { return services_; }
+  std::vector<SpaceAddress> open_addresses() const override { return ports_.open_addresses(); }
 
   Status Open() override {
     RETURN_IF_ERROR(ports_.OpenConfiguredPorts());
@@ -68,6 +71,10 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   void OnTableChanged() override {
     registry_.Sweep();
+    deps_.traffic.RemoveDeletedSpaces([this](GroupId group) {
+      const coord::Space* row = context_.table().Find(group);
+      return row != nullptr && row->phase <= coord::Space::Phase::kServing;
+    });
     ports_.Reconcile(context_.table());
     OnPortsChanged();
   }
@@ -90,11 +97,13 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   const Dependencies deps_;
   spaces::SpaceContext& context_ = deps_.manager.context();
-  SpaceRegistry registry_{context_, deps_.backends, deps_.config.space_domains};
+  SpaceMetricsPage metrics_page_{deps_.manager, deps_.backends, deps_.traffic, deps_.config.quota_bytes};
+  SpaceRegistry registry_{context_, deps_.backends, deps_.traffic, metrics_page_, deps_.config.space_domains};
   AdvertisedUrls advertised_urls_{deps_.config};
-  SpaceServices services_{deps_.config, deps_.manager, deps_.backends, deps_.reactor,
-                          deps_.listener.limits().max_connections};
-  ConnectionRelay relay_{{context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_}};
+  SpaceServices services_{deps_.config,  deps_.manager, deps_.backends,
+                          deps_.reactor, deps_.traffic, deps_.listener.limits().max_connections};
+  ConnectionRelay relay_{
+      {context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_, deps_.config.require_auth}};
   SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, relay_};
   std::vector<GroupId> consul_spaces_;
   std::uint64_t ticks_ = 0;

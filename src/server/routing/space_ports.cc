@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/config/require_auth.h"
 #include "node/config/reserved_ports.h"
 #include "node/config/zookeeper/settings.h"
 
@@ -71,6 +72,8 @@ Status SpacePorts::Open(Port& port) {
     port.datagrams.reset();
     return Status(error.code(), "space " + port.target.space + ": " + error.message());
   };
+  if (const Status allowed = CheckSpacePortRequiresAuth(config_, protocol, address.tls); !allowed.ok())
+    return failed(allowed);
   if (protocol == PortProtocol::kDns) {
     port.datagrams = std::make_unique<consul::DnsUdpServer>(
         reactor_, std::bind_front(&ConnectionRelay::ForwardDnsQuery, &relay_, space));

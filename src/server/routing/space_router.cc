@@ -47,8 +47,13 @@ SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, fronten
       window_(bridge == nullptr ? nullptr : bridge->window()),
       reactor_(reactor),
       passwords_(wiring_.executor, wiring_.random, wiring_.options.auth.bcrypt_cost, true),
-      gateway_(wiring_.executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); }) {
-  if (bridge != nullptr) resolve_calls_.emplace(*bridge);
+      gateway_(
+          wiring_.executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); },
+          wiring_.options.auth.required) {
+  if (bridge == nullptr) return;
+  resolve_calls_.emplace(*bridge);
+  metrics_calls_.emplace(*bridge);
+  console_calls_.emplace(*bridge);
 }
 
 SpaceRouter::~SpaceRouter() {
@@ -69,24 +74,56 @@ std::unique_ptr<net::CallHandler> SpaceRouter::Open(std::string_view path, net::
 
 std::unique_ptr<net::HttpHandler> SpaceRouter::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
   namespace etcd = frontend::etcd;
+  if (IsConsolePath(request.target)) return OpenConsole(request, exchange);
   const Result<SpaceFrontend*> space =
       Route(exchange.entrance(), etcd::OwnMetadata(request.headers, etcd::kSpaceMetadata));
   if (space.ok() && *space == nullptr) return default_frontend_.OpenHttp(request, exchange);
   const std::string_view path = std::string_view(request.target).substr(0, request.target.find('?'));
   auto handler = std::make_unique<PlainHttpHandler>();
+  auto respond =
+      handler->lifetime.Guard([&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
   if (!space.ok()) {
     exchange.Respond(etcd::ErrorResponse(space.status()));
   } else if (request.method != "OPTIONS" && etcd::Gateway::IsPath(path) && etcd::CleanPath(path) == path) {
     return gateway_.OpenHttp(request, exchange);
+  } else if (path == "/metrics" && exchange.entrance() != nullptr && exchange.entrance()->address != nullptr) {
+    // Only the space's own port serves its metrics. On a shared port, any client could choose the space.
+    ServeMetrics(exchange.entrance()->address->label, std::move(respond));
   } else {
-    (*space)->Handle(request, handler->lifetime.Guard(
-                                  [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); }));
+    (*space)->Handle(request, std::move(respond));
   }
   return handler;
 }
 
-Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
-                                          const std::optional<std::string>& requested) {
+void SpaceRouter::ServeMetrics(const std::string& space, std::function<void(net::HttpResponse)> done) {
+  auto respond = [done = std::move(done)](Result<std::string> page) {
+    if (!page.ok()) return done(frontend::etcd::ErrorResponse(page.status()));
+    done({.content_type = "text/plain; version=0.0.4; charset=utf-8", .body = *std::move(page)});
+  };
+  if (!metrics_calls_) return registry_.metrics_page().Render(space, std::move(respond));
+  metrics_calls_->Start(std::string(space), std::move(respond),
+                        [this](auto& call) { registry_.metrics_page().Render(call.request, call.ReplyCallback()); });
+}
+
+std::unique_ptr<net::HttpHandler> SpaceRouter::OpenConsole(net::HttpRequest& request, net::HttpExchange& exchange) {
+  auto handler = std::make_unique<PlainHttpHandler>();
+  auto respond =
+      handler->lifetime.Guard([&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
+  const Result<std::optional<std::string>> bound = BoundSpace(exchange.entrance(), std::nullopt);
+  if (!bound.ok()) {
+    exchange.Respond(frontend::etcd::ErrorResponse(bound.status()));
+  } else if (ConsoleRequest call{request, exchange.peer(), *bound}; console_calls_) {
+    console_calls_->Start(std::move(call), std::move(respond), [this](auto& pending) {
+      registry_.console(std::move(pending.request), pending.ReplyCallback());
+    });
+  } else {
+    registry_.console(std::move(call), std::move(respond));
+  }
+  return handler;
+}
+
+Result<std::optional<std::string>> SpaceRouter::BoundSpace(const net::ConnectionOrigin* entrance,
+                                                           const std::optional<std::string>& requested) const {
   const net::ListenAddress* address = entrance == nullptr ? nullptr : entrance->address.get();
   const std::optional<std::string> host_space =
       entrance == nullptr ? std::nullopt : SpaceOfHost(entrance->server_name, registry_.domains());
@@ -94,11 +131,18 @@ Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
     if (address->removed) return Status::Unavailable("quorate: this port was closed");
     if (host_space && *host_space != address->label) return ConflictingSpaceError("this port", "the server name");
     if (requested && *requested != address->label) return ConflictingSpaceError("this port", "quorate-space");
-    return GetOrCreateFrontend(address->label);
+    return std::optional(address->label);
   }
   if (host_space && requested && *requested != *host_space)
     return ConflictingSpaceError("the server name", "quorate-space");
-  if (host_space) return GetOrCreateFrontend(*host_space);
+  return host_space;
+}
+
+Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
+                                          const std::optional<std::string>& requested) {
+  const Result<std::optional<std::string>> bound = BoundSpace(entrance, requested);
+  if (!bound.ok()) return bound.status();
+  if (const std::optional<std::string>& name = *bound) return GetOrCreateFrontend(*name);
   if (requested && *requested != coord::kDefaultSpace) return GetOrCreateFrontend(*requested);
   return {nullptr};
 }

@@ -29,11 +29,12 @@ ServeConfig ConfigForSpaces(ServeConfig config) {
 }  // namespace
 
 SpaceServices::SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends,
-                             net::Reactor& reactor, std::size_t connections_max)
+                             net::Reactor& reactor, TrafficMeter& traffic, std::size_t connections_max)
     : config_(ConfigForSpaces(config)),
       manager_(manager),
       backends_(backends),
       reactor_(reactor),
+      traffic_(traffic),
       connections_max_(connections_max) {}
 
 bool SpaceServices::IsServedLocally(GroupId group) const {
@@ -55,9 +56,10 @@ void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire protocol, std::u
   if (protocol == coord::SpacePort::Wire::kConsul) return GetOrStartConsul(group)->Serve(std::move(stream));
   if (protocol == coord::SpacePort::Wire::kDns) return GetOrStartConsul(group)->ServeDns(std::move(stream));
   if (services->zookeeper == nullptr) {  // Open cannot fail, because there is no address to bind.
-    services->zookeeper = *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend,
-                                                  reactor_, context_.node.executor, context_.node.clock,
-                                                  context_.random, connections_max_, [this] { return LinkedNodes(); }});
+    services->zookeeper =
+        *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
+                                context_.node.executor, context_.node.clock, context_.random, connections_max_,
+                                [this] { return LinkedNodes(); }, NewCounters(group, ClientProtocol::kZooKeeper)});
   }
   services->zookeeper->Serve(std::move(stream), subject);
 }
@@ -69,10 +71,25 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
     services->consul =
         *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
                              context_.node.executor, context_.node.clock, context_.random, connections_max_,
-                             [this] { return LinkedNodes(); }, [this, group] { return ReplicaNodes(group); }},
+                             [this] { return LinkedNodes(); }, NewCounters(group, ClientProtocol::kConsul),
+                             [this, group] { return ReplicaNodes(group); }, context_.table().Find(group)->name, [this, group] { return PortsOf(group); }},
                             {}, {});
   }
   return services->consul.get();
+}
+
+std::shared_ptr<coord::Backend> SpaceServices::LocalBackend(GroupId group) {
+  const Services* services = Open(group);
+  return services == nullptr ? nullptr : services->backend;
+}
+
+const coord::ZnodeFeed* SpaceServices::LocalZnodes(GroupId group) {
+  return Open(group) == nullptr ? nullptr : &manager_.replicas().Find(group)->host().machine().znodes();
+}
+
+std::vector<coord::SpacePort> SpaceServices::PortsOf(GroupId group) const {
+  const coord::Space* row = context_.table().Find(group);
+  return row == nullptr ? std::vector<coord::SpacePort>() : row->ports;
 }
 
 void SpaceServices::OnRouteChanged(GroupId group) {
@@ -87,6 +104,10 @@ void SpaceServices::Sweep() {
     const bool keep = IsServedLocally(at->first) && (services.zookeeper != nullptr || services.consul != nullptr);
     at = keep ? std::next(at) : services_.erase(at);
   }
+}
+
+std::shared_ptr<RequestCounters> SpaceServices::NewCounters(GroupId group, ClientProtocol protocol) {
+  return traffic_.NewCounters(group, context_.table().Find(group)->name, protocol);
 }
 
 std::set<ReplicaId> SpaceServices::LinkedNodes() const {

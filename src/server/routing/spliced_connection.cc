@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "env/posix/certificate_names.h"
 #include "net/tls_stream.h"
 #include "server/zookeeper/x509_subject.h"
 
@@ -11,6 +12,11 @@ namespace {
 
 // Limits the handshake and routing. It also limits how long a client may stay after the remote end has closed.
 constexpr std::uint64_t kSpliceTimeoutNs = 10 * kSecond;
+
+const X509* CertificateOf(const net::Stream* stream) {
+  const auto* tls = dynamic_cast<const net::TlsStream*>(stream);
+  return tls == nullptr ? nullptr : tls->certificate();
+}
 
 }  // namespace
 
@@ -27,8 +33,13 @@ void SplicedConnection::OnReadable() {
 }
 
 std::string SplicedConnection::subject() const {
-  const auto* tls = dynamic_cast<const net::TlsStream*>(client_.get());
-  return tls == nullptr || tls->certificate() == nullptr ? "" : zookeeper::FormatJavaSubject(tls->certificate());
+  const X509* const certificate = CertificateOf(client_.get());
+  return certificate == nullptr ? "" : zookeeper::FormatJavaSubject(certificate);
+}
+
+std::string SplicedConnection::common_name() const {
+  const X509* const certificate = CertificateOf(client_.get());
+  return certificate == nullptr ? "" : env::CommonName(certificate);
 }
 
 void SplicedConnection::OnTimer() {

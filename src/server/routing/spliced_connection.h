@@ -30,6 +30,7 @@ class SplicedConnection final : public std::enable_shared_from_this<SplicedConne
   std::string peer() const { return client_->peer(); }
   // Returns the subject of the client's certificate in Java's format, or an empty string if there is no certificate.
   std::string subject() const;
+  std::string common_name() const;  // Empty if there is no certificate.
 
   // Calls `on_done` and returns the client's stream, which stays open.
   std::unique_ptr<net::Stream> Release();

@@ -172,10 +172,27 @@ class CrossSpaceService::Impl {
         part->credential = CredentialFor(*call, *part, wire.token());
         parts.push_back(*std::move(part));
       }
-      transactions_.Precheck(call->transaction, [this, call, next = std::move(next)](const Status& allowed) mutable {
-        allowed.ok() ? ReserveResponseSpace(call, std::move(next)) : call->reply(allowed);
-      });
+      AuthorizeParts(call, 0, std::move(next));
     });
+  }
+
+  // Authorizes the parts from `index` on, and then runs `next`. The precheck and apply admit anyone to a space without
+  // users, so --require-auth is enforced first.
+  void AuthorizeParts(const Call& call, std::size_t index, std::function<void()> next) {
+    const std::vector<txn::Part>& parts = call->transaction.parts;
+    while (index < parts.size() && !frontend::etcd::NeedsEnabledUsers(wiring_.options.auth, parts[index].credential))
+      ++index;
+    if (index == parts.size()) {
+      return transactions_.Precheck(call->transaction,
+                                    [this, call, next = std::move(next)](const Status& allowed) mutable {
+                                      allowed.ok() ? ReserveResponseSpace(call, std::move(next)) : call->reply(allowed);
+                                    });
+    }
+    const std::shared_ptr<coord::Backend> backend = spaces_.Find(parts[index].group);
+    backend->Admit({call->transaction.deadline_ns, parts[index].credential}, coord::Privilege::kStrictUser,
+                   lifetime_.Guard([this, call, index, backend, next = std::move(next)](const Status& admitted) {
+                     admitted.ok() ? AuthorizeParts(call, index + 1, next) : call->reply(admitted);
+                   }));
   }
 
   void ReserveResponseSpace(const Call& call, std::function<void()> next) {
@@ -197,8 +214,7 @@ class CrossSpaceService::Impl {
       return !token_group || token_group == part.group ? who : coord::InvalidToken();
     }
     if (part.group == call.own_space.group) return call.context.who;
-    std::string user = frontend::etcd::UserOfCertificate(call.certificate, part.space);
-    return user.empty() ? coord::Credential() : coord::UserCredential{std::move(user)};
+    return frontend::etcd::CredentialOfCertificate(wiring_.options.auth, call.certificate, part.space);
   }
 
   std::uint64_t DeadlineOf(const CrossSpaceRpc& call) const {

@@ -26,7 +26,8 @@ class PortImpl final : public Port {
       : context_(context),
         settings_(*context.config.zookeeper),
         service_(ServiceOptions(), MakeHooks(),
-                 {context.backend, context.host.machine().znodes(), context.executor, context.clock, context.random}) {}
+                 {context.backend, context.host.machine().znodes(), context.executor, context.clock, context.random,
+                  context.requests}) {}
   ~PortImpl() override {
     for (const auto& acceptor : acceptors_) acceptor->Close();
   }
@@ -76,6 +77,7 @@ class PortImpl final : public Port {
           auto stream = std::make_unique<net::TcpStream>(context_.reactor, std::move(socket));
           const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
           if (secure) client->RequireTls(*settings_.auth.tls);
+          if (context_.config.require_auth) client->RequireCertificateOfDefault();
           if (!secure && settings_.auth.port_unification) client->OfferTls(settings_.auth.tls);
           client->Serve(service_);
         });

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "coord/auth/certificate_scope.h"
+#include "env/posix/certificate_names.h"
 #include "server/zookeeper/x509_subject.h"
 
 namespace quorate::server::zookeeper {
@@ -43,6 +45,9 @@ void Socket::RequireTls(env::TlsContext& context) {
 
 void Socket::IdentifyByCertificate() {
   const X509* const certificate = std::exchange(unidentified_tls_, nullptr)->certificate();
+  if (requires_default_ &&
+      (certificate == nullptr || !coord::CertificateBelongsTo(env::CommonName(certificate), "default")))
+    return connection_->Close("its certificate is not for the space default");
   if (certificate != nullptr) SetSubject(FormatJavaSubject(certificate));
 }
 

@@ -20,6 +20,8 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   // byte. The subject of a client certificate becomes the client's id in the scheme x509.
   void RequireTls(env::TlsContext& context);
   void OfferTls(std::shared_ptr<env::TlsContext> context) { optional_tls_ = std::move(context); }
+  // Closes the connection unless its certificate was issued for `default`. Call this after RequireTls().
+  void RequireCertificateOfDefault() { requires_default_ = true; }
   void Serve(frontend::zookeeper::Service& service);
   // Sets the x509 id of a client whose TLS was terminated elsewhere. Call this after Serve().
   void SetSubject(const std::string& subject);
@@ -38,6 +40,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   std::shared_ptr<env::TlsContext> optional_tls_;                // Set until the first byte arrives.
   const net::TlsStream* unidentified_tls_ = nullptr;             // Points to stream_ until its certificate is read.
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // Owns this socket in turn. Null once dropped.
+  bool requires_default_ = false;
   bool awaits_readable_ = false, awaits_writable_ = false;
   bool input_ended_ = false, output_ended_ = false;
 };

@@ -68,7 +68,7 @@ class InternalCall final : public net::ServerCall {
   void Reserve(std::size_t) override {}
   std::optional<std::string> metadata(std::string_view) const override { return std::nullopt; }
   std::uint64_t deadline_ns() const override { return 0; }
-  std::string peer() const override { return "this process"; }
+  std::string peer() const override { return RemoteStore::kOwnPeer; }
 };
 
 }  // namespace

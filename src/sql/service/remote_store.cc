@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "frontend/etcd/common/call_auth.h"
 
 namespace quorate::server {
 namespace {
@@ -21,6 +22,7 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
     for (const char* name : {"token", "authorization"}) {
       if (std::optional<std::string> value = call.metadata(name)) metadata_.emplace_back(name, *std::move(value));
     }
+    if (call.peer() != kOwnPeer) metadata_.emplace_back(frontend::etcd::kForwardedMetadata, "true");
   }
 
   // Returns false if the channel is not ready.

@@ -29,6 +29,9 @@ struct StoreAddress {
 
 class RemoteStore {
  public:
+  // The peer of calls that this process makes itself. All other calls are marked as forwarded.
+  static constexpr char kOwnPeer[] = "this process";
+
   RemoteStore(net::Reactor& reactor, env::Executor& executor, std::vector<StoreAddress> addresses);
   RemoteStore(const RemoteStore&) = delete;
   RemoteStore& operator=(const RemoteStore&) = delete;

@@ -35,6 +35,8 @@ ProbeResult FetchHealthReports(const std::string& url, bool user_specified, Conn
   if (status_line.starts_with("HTTP/1.1 503")) return {url, user_specified, Kind::kStarting, excerpt};
   if (status_line.starts_with("HTTP/1.1 421"))
     return {url, user_specified, Kind::kUnknownServer, excerpt};  // Rejected by --host-whitelist.
+  if (status_line.starts_with("HTTP/1.1 403"))
+    return {url, user_specified, Kind::kTlsError, excerpt};  // --require-auth demands a certificate.
   if (excerpt.find("HTTPS") != std::string::npos || excerpt.find("TLS") != std::string::npos)
     return {url, user_specified, Kind::kTlsError, excerpt};
   return {url, user_specified, Kind::kUnknownServer, status_line.substr(0, kExcerptBytesMax)};

@@ -148,9 +148,10 @@ Status InitCas(const TlsArguments& arguments) {
   RETURN_IF_ERROR(AddMemberFiles(arguments, ca, peer_ca, &files));
   AddClientFiles(arguments, ca, "root", &files);
   RETURN_IF_ERROR(WriteNewFiles(files));
+  std::fflush(stdout);
   std::fputs(
       "Copy each folder below members/ to its machine, and keep the CA keys off those machines. "
-      "docs/guide/certificates.md has the server's flags.\n",
+      "Start each member with --require-auth --tls-dir FOLDER (docs/guide/security.md).\n",
       stderr);
   return Status::Ok();
 }

@@ -18,6 +18,10 @@ coord::Privilege RightOf(Rule rule) {
   return rule == Rule::kUser || rule == Rule::kKeys ? coord::Privilege::kUser : coord::Privilege::kAdmin;
 }
 
+coord::Privilege StrictRightOf(Rule rule) {
+  return rule == Rule::kAdmin ? coord::Privilege::kStrictAdmin : coord::Privilege::kStrictUser;
+}
+
 // A call until it is admitted: what the client says meanwhile is held back.
 struct Admission {
   Admission(std::shared_ptr<CallAuth> who_in, AuthGate::Open open_in, net::ServerCall& call_in)
@@ -79,7 +83,7 @@ class WaitingHandler final : public net::CallHandler {
 std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open) {
   std::shared_ptr<CallAuth> who;
   if (rule != Rule::kAnyone) who = Identify(call);
-  if (who == nullptr && (!auth_enabled || rule == Rule::kAnyone)) {
+  if (who == nullptr && (!(auth_enabled || wiring_.options.auth.required) || rule == Rule::kAnyone)) {
     return open(call, rule == Rule::kStream ? std::make_shared<CallAuth>() : nullptr);
   }
   if (who == nullptr) who = std::make_shared<CallAuth>();
@@ -87,7 +91,9 @@ std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, n
   context.deadline_ns = call.deadline_ns();
   context.who = who->GetCredential();
   auto admission = std::make_shared<Admission>(std::move(who), std::move(open), call);
-  wiring_.backend.Admit(context, RightOf(rule), [admission](const Status& may) { admission->Answer(may); });
+  const coord::Privilege right =
+      NeedsEnabledUsers(wiring_.options.auth, context.who) ? StrictRightOf(rule) : RightOf(rule);
+  wiring_.backend.Admit(context, right, [admission](const Status& may) { admission->Answer(may); });
   if (admission->handler != nullptr) return std::move(admission->handler);
   return std::make_unique<WaitingHandler>(std::move(admission));
 }
@@ -99,12 +105,11 @@ std::shared_ptr<CallAuth> AuthGate::Identify(const net::ServerCall& call) const 
   if (!token) token = call.metadata("authorization");
   if (token && token->starts_with(kBearer)) token->erase(0, kBearer.size());
   if (token) return std::make_shared<CallAuth>(tokens_, *std::move(token));
-  std::string certificate;
-  if (wiring_.options.auth.certificate_names) {
-    certificate = UserOfCertificate(call.certificate_name(), wiring_.options.space_name);
-  }
-  if (certificate.empty()) return nullptr;
-  return std::make_shared<CallAuth>(coord::UserCredential{std::move(certificate)});
+  const AuthOptions& options = wiring_.options.auth;
+  if (!options.certificate_names || (options.required && call.metadata(kForwardedMetadata))) return nullptr;
+  coord::Credential user = CredentialOfCertificate(options, call.certificate_name(), wiring_.options.space_name);
+  if (!std::holds_alternative<coord::UserCredential>(user)) return nullptr;
+  return std::make_shared<CallAuth>(std::move(user));
 }
 
 }  // namespace quorate::frontend::etcd

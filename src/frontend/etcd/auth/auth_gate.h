@@ -6,6 +6,9 @@
 //
 // Invariant: a refusal for what this member knows is final only behind a read barrier (Backend::Admit). So whoever was
 // just let in by another member is not turned away by one that has not heard of it.
+//
+// With AuthOptions::required, a space without users admits only the administrator's certificate, and a stream needs a
+// user when it opens.
 #pragma once
 
 #include <functional>

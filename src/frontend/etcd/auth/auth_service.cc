@@ -58,6 +58,8 @@ void AuthService::AuthEnable(std::string_view message, const Reply& reply) {
 }
 
 void AuthService::AuthDisable(std::string_view message, const Reply& reply) {
+  if (wiring_.options.auth.required)
+    return reply.Fail(Status::FailedPrecondition("quorate: users cannot be disabled on a member with --require-auth"));
   etcdserverpb::AuthDisableRequest wire;
   if (ParseRequest(message, &wire, reply)) Change<etcdserverpb::AuthDisableResponse>(coord::AuthDisable{}, reply);
 }

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "base/request_counters.h"
 #include "coord/backend.h"
 #include "env/executor.h"
 #include "env/random.h"
@@ -27,6 +28,7 @@ struct AuthOptions {
   int bcrypt_cost = kBcryptCostDefault;
   std::uint64_t token_ttl_ms = 300'000;  // of a simple token, after its last use
   bool certificate_names = false;        // who has a client certificate is the user of its common name
+  bool required = false;                 // --require-auth; see AuthGate
   bool hash_apart = true;                // false: passwords are hashed inside the calls, for tests
   Passwords* hash_with = nullptr;        // on whose thread; null: on one of its own
 };
@@ -49,6 +51,7 @@ struct Options {
   bool bound = false;                     // its clients reach no other space
   coord::Backend* node = nullptr;         // of default, by which transactions reach the node; null: its own
   worker::FastPath* shortcuts = nullptr;  // of a backend whose group is in another thread
+  std::shared_ptr<RequestCounters> requests = nullptr;  // null: requests are not counted
   // That are being read, by all frontends that have a copy of these options.
   std::shared_ptr<std::atomic<std::size_t>> long_ranges = std::make_shared<std::atomic<std::size_t>>(0);
 };
