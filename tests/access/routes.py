@@ -51,7 +51,7 @@ ETCD = {
     "quorate.v1.Spaces": [
         ("Create", ROOT, "spaces/create"), ("Update", ROOT, "spaces/update"), ("Delete", ROOT, "spaces/delete"), ("Move", ROOT, "spaces/move"),
         ("SetPolicy", ROOT, "spaces/set-policy"), ("Describe", ROOT, "spaces/describe"), ("List", ROOT, "spaces/list"),
-        ("Balance", ROOT, "spaces/balance")],
+        ("Balance", ROOT, "spaces/balance"), ("Count", USER, "spaces/count")],
     "quorate.v1.Transactions": [
         ("Run", USER, "dtx/run"), ("ListHeld", USER, "dtx/held"), ("Begin", USER, "dtx/begin"), ("Decide", USER, "dtx/decide"),
         ("Abort", USER, "dtx/abort"), ("Get", USER, "dtx/get"), ("List", USER, "dtx/list"), ("Resolve", USER, "dtx/resolve"),
@@ -86,7 +86,7 @@ ETCD_REQUESTS = {
 
 PAGES = {
     "/health": {"etcd", "admin", "metrics", "own"}, "/livez": {"etcd", "admin", "metrics", "own"}, "/readyz": {"etcd", "admin", "metrics", "own"},
-    "/version": {"etcd", "admin", "metrics", "own"}, "/metrics": {"etcd", "admin", "metrics"}, "/vitals": {"etcd", "admin"},
+    "/version": {"etcd", "admin", "metrics", "own"}, "/metrics": {"etcd", "admin", "metrics", "own"}, "/vitals": {"etcd", "admin"},
     "/status.json": {"admin"}, "/": {"admin"},
 }
 

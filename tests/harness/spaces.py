@@ -24,6 +24,14 @@ class SpacesCluster(Cluster):
         member.host = f"127.0.0.{member.name[1:]}"
         member.etcd = member.etcd.replace("127.0.0.1", member.host)
 
+    @staticmethod
+    def start_with_certificate(member, certificate, key, *flags):
+        """Starts a node whose ports for spaces use TLS. Its own etcd port stays plain, so that the other methods keep working."""
+        plain = member.etcd
+        member.etcd = f"http://{plain},https://{member.host}:{free_ports(1)[0]}"
+        member.start("--cert-file", certificate, "--key-file", key, *flags)
+        member.etcd = plain
+
     def wait_healthy(self):
         """Also waits until every node has published its name, because a node gets no replicas before that."""
         super().wait_healthy()

@@ -5,6 +5,7 @@ import re
 import signal
 import subprocess
 import time
+import urllib.request
 
 from kazoo.client import KazooClient
 
@@ -15,6 +16,7 @@ from space_client import WITH_WORKERS, WORKERS, SpaceClient, Watch, initialize_s
 PROTOCOLS = ("raft", "paxos", "zab")
 SPACES = [f"s{number}" for number in range(6)]
 WORKER_LABELS = [f"edge-{number + 1}" for number in range(WORKERS)]
+PORT_OF_S0, = free_ports(1)
 
 
 @contextlib.contextmanager
@@ -66,7 +68,7 @@ def connections_follow_an_offloaded_space_and_return_when_it_is_reclaimed():
 def busy_spaces_are_spread_over_the_worker_threads():
     """The load keeps running, so the spaces stay offloaded for the cases that follow. n4 has no replica."""
     for number, name in enumerate(SPACES):
-        cluster.create(name, "--on", "n1,n2,n3", "--protocol", PROTOCOLS[number % 3])
+        cluster.create(name, "--on", "n1,n2,n3", "--protocol", PROTOCOLS[number % 3], *([f"--listen=:{PORT_OF_S0}"] if name == "s0" else []))
         initialize_space(cluster, name)
     puts = f"put --space s --spaces {len(SPACES)} --conns {4 * len(SPACES)} --value-bytes 16"
     loads.enter_context(load(cluster.members, puts + ("" if SANITIZER_FLAGS else " --inflight 4")))
@@ -99,6 +101,8 @@ def offloaded_spaces_serve_keys_watches_leases_and_locks():
         wait_for("the lease to end", lambda: cluster.get(name, "leased") is None)
     assert all(int(space["load"]) > 0 and space["leader"] for space in cluster.spaces())
     assert re.search(r'quorate_space_size_bytes{space="s0"} [1-9]', cluster.metrics(replica_nodes[0]))
+    with urllib.request.urlopen(f"http://{replica_nodes[0].host}:{PORT_OF_S0}/metrics", timeout=PATIENCE_SECONDS) as answer:
+        assert re.search(r"^etcd_mvcc_put_total [1-9]", answer.read().decode(), re.MULTILINE)
 
 
 def large_responses_reach_a_node_without_a_replica():

@@ -99,7 +99,7 @@ def a_port_leads_to_its_space_and_no_other():
         for address, other in ((bound, "default"), (bound, "portless"), (f"{node.host}:{ONLY_DEFAULT}", "flagged")):
             refused("PERMISSION_DENIED: quorate: this port has chosen", SpaceClient(address, other).get, b"whose")
         assert SpaceClient(f"{node.host}:{ONLY_DEFAULT}").get(b"whose") is None
-        assert [http_status(bound, path) for path in ("/health", "/readyz", "/version", "/metrics", "/vitals")] == [200, 200, 200, 404, 404]
+        assert [http_status(bound, path) for path in ("/health", "/readyz", "/version", "/metrics", "/vitals")] == [200, 200, 200, 200, 404]
         assert http_status(bound, "/metrics", **{"quorate-space": "default"}) == 403
         refused("through the space default", cluster.call, "spaces/list", space="flagged", at=node)
         wait_for("its member list", lambda: urls_of(SpaceClient(bound)) == [f"http://{each.host}:{BOUND}" for each in cluster.members])

@@ -12,6 +12,7 @@
 
 #include "base/ids.h"
 #include "base/lifetime_guard.h"
+#include "base/request_counters.h"
 #include "base/result.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/operations.h"
@@ -50,6 +51,7 @@ struct ApiContext {
   std::function<void(RenderQueue, std::function<void()>)> run_in_background = [](RenderQueue, const auto& task) {
     task();
   };
+  std::shared_ptr<RequestCounters> requests = nullptr;
 };
 
 class GroupClient : public ApiContext {

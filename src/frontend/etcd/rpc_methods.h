@@ -33,5 +33,8 @@ struct RpcMethod {
 
 std::span<const RpcMethod> RpcMethods();
 const RpcMethod* FindRpcMethod(std::string_view path);  // Returns null if there is no such method.
+inline std::size_t IndexOf(const RpcMethod& method) {
+  return static_cast<std::size_t>(&method - RpcMethods().data());
+}
 
 }  // namespace quorate::frontend::etcd

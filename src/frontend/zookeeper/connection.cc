@@ -185,7 +185,11 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
   const coord::ZnodesWritten quota_exceeded{{}, Code::kQuotaExceeded};
   if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &quota_exceeded;
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
-  if (written == nullptr) return Close("a write failed: " + outcome.status.message());
+  if (written == nullptr) {
+    service_.CountRequest(write.request.op, Code::kSystemError,
+                          service_.context_.clock.MonotonicNs() - write.request.received_ns);
+    return Close("a write failed: " + outcome.status.message());
+  }
   Reply(write.request,
         [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.multi_ops, *written, out); });
   ServeQueuedReads();
@@ -307,6 +311,7 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
                                IsWrite(request.op) ? &port_traffic.write_ns : &port_traffic.read_ns}) {
     latency->Add(traffic_.last_response_ns - request.received_ns);
   }
+  service_.CountRequest(request.op, code, traffic_.last_response_ns - request.received_ns);
   port_traffic.response_bytes.Add(output_.size() - frame - kLengthBytes);
   // The buffer grows by doubling, and its whole capacity counts against the port's memory limit.
   if (output_.capacity() - output_.size() > kSpareOutputBytesMax &&
@@ -359,7 +364,11 @@ void Connection::Close(std::string_view reason) {
   state_ = State::kClosed;
   stalled_ = false;
   last_activity_ns_ = service_.context_.clock.MonotonicNs();
-  while (!queue_.empty()) Dequeue();
+  while (!queue_.empty()) {
+    const QueuedRequest unanswered = Dequeue();
+    service_.CountRequest(unanswered.request.op, Code::kSystemError,
+                          last_activity_ns_ - unanswered.request.received_ns);
+  }
   if (!QUORATE_BUG(zk_watches_outlive_connection)) service_.watches_.data.RemoveAll(id_);
   service_.watches_.children.RemoveAll(id_);
   if (std::exchange(attached_, false)) service_.by_session_.erase(session_.value);

@@ -1,12 +1,14 @@
 #include "frontend/zookeeper/service.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/bug.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "coord/znode/tree.h"
+#include "frontend/zookeeper/writes.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -129,6 +131,8 @@ void Service::OnSnapshotInstalled() {
 void Service::Tick() {
   UpdateMode();
   MaintainWaitingReads();
+  if (context_.requests != nullptr)
+    context_.requests->watches = static_cast<std::int64_t>(watches_.data.size() + watches_.children.size());
   if (ticks_++ % kTicksPerSweep == 0) {
     warnings_left_ = kWarningsPerSweep;
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
@@ -138,6 +142,15 @@ void Service::Tick() {
     }
   }
   timer_ = context_.executor.After(kServiceTickNs, [this] { Tick(); });
+}
+
+// The upkeep of a session is neither a read nor a write. An error that only describes the data is an ordinary answer.
+void Service::CountRequest(Op op, Code code, std::uint64_t duration_ns) const {
+  constexpr std::array kUpkeep{Op::kPing, Op::kAuth, Op::kSasl, Op::kSetWatches, Op::kSetWatches2, Op::kCloseSession};
+  constexpr std::array kAnswers{Code::kOk, Code::kNoNode, Code::kNodeExists, Code::kBadVersion, Code::kNotEmpty};
+  if (context_.requests == nullptr || std::ranges::count(kUpkeep, op) != 0) return;
+  context_.requests->Get(IsWrite(op) ? RequestCounters::kWrite : RequestCounters::kRead)
+      .CountEnd(std::ranges::count(kAnswers, code) != 0 ? StatusCode::kOk : StatusCode::kUnknown, duration_ns);
 }
 
 void Service::MaintainWaitingReads() {

@@ -15,6 +15,7 @@
 
 #include "base/accounts.h"
 #include "base/lifetime_guard.h"
+#include "base/request_counters.h"
 #include "coord/backend.h"
 #include "coord/znode/feed.h"
 #include "env/random.h"
@@ -35,6 +36,7 @@ class Service final : private coord::ZnodeListener {
     env::Executor& executor;
     const env::Clock& clock;
     env::Random& random;  // For session ids and passwords.
+    std::shared_ptr<RequestCounters> requests = nullptr;
   };
   using Connections = std::map<ConnectionId, std::shared_ptr<Connection>>;
 
@@ -62,6 +64,7 @@ class Service final : private coord::ZnodeListener {
   void OnSnapshotInstalled() override;
 
   void Tick();
+  void CountRequest(Op op, Code code, std::uint64_t duration_ns) const;
   void MaintainWaitingReads();
   void UpdateMode();
   std::shared_ptr<Connection> FindConnection(ConnectionId id) const;

@@ -9,7 +9,9 @@
 
 #include "base/time_units.h"
 #include "base/version.h"
+#include "coord/consul/change_feed.h"
 #include "coord/space/space_table.h"
+#include "coord/znode/tree.h"
 #include "env/posix/sync_times.h"
 #include "monitor/health/host_probes.h"
 
@@ -24,12 +26,14 @@ void TrackSince(bool condition, std::uint64_t now_ns, std::optional<std::uint64_
   *since = condition ? std::optional(since->value_or(now_ns)) : std::nullopt;
 }
 
-void FillStoreFields(const coord::Machine& machine, HealthReport* report) {
+void FillStoreFields(coord::Machine& machine, HealthReport* report) {
   report->feature_level = machine.feature_level();
   report->revision = machine.revision();
   report->compact_revision = machine.compact_revision();
   report->size_bytes = machine.size_bytes();
   report->in_use_bytes = machine.size_in_use_bytes();
+  report->znode_bytes = machine.znodes().tree().bytes();
+  report->consul_bytes = machine.consul().bytes();
   for (const coord::Alarm& alarm : machine.alarms()) {
     (alarm.type == coord::AlarmType::kNoSpace ? report->alarm_no_space : report->alarm_corrupt) = true;
   }
@@ -81,7 +85,6 @@ HealthReporter::HealthReporter(Sources sources)
 void HealthReporter::Poll(std::uint64_t now_ns) {
   const std::pair state(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
   TrackSince(!state.first, now_ns, &leaderless_since_ns_);
-  sources_.meter.Watching(now_ns, sources_.backend.machine().watches().size());
   const bool due = now_ns >= next_sample_ns_;
   if (due) SampleMetrics(now_ns);
   if (std::exchange(last_broadcast_state_, state) != state || due) exchange_.Broadcast();
@@ -177,7 +180,7 @@ HealthReport HealthReporter::LocalReport() const {
   report.installing = status.installing;
   report.mixed_versions_seconds = SecondsSince(mixed_versions_since_ns_);
   FillStoreFields(sources_.backend.machine(), &report);
-  report.backup_ms = std::max(backup_ms_, NsToMs(sources_.meter.saved_wall_ns()));
+  report.backup_ms = std::max(backup_ms_, NsToMs(sources_.backup_wall_ns));
   report.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestPreparedAgeSeconds());
   report.recovery_problem = sources_.recovery.RecoveryProblem();
   report.database_problems = sources_.recovery.DatabaseProblems();

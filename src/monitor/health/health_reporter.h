@@ -20,7 +20,6 @@
 #include "host/group_backend.h"
 #include "monitor/health/lag_tracker.h"
 #include "monitor/health/report_exchange.h"
-#include "monitor/metrics/meter.h"
 #include "monitor/metrics/recovery_report.h"
 #include "monitor/metrics/thread_counters.h"
 #include "node/config/config.h"
@@ -40,7 +39,7 @@ class HealthReporter {
     env::Disk& disk;
     const env::Clock& clock;
     ThreadCounters& reactors;
-    Meter& meter;
+    const std::int64_t& backup_wall_ns;  // When a client last saved a backup from this node; 0 if never.
     RecoveryReport& recovery;
     std::size_t connections_max = 0;
     std::function<bool()> is_disk_full;

@@ -46,18 +46,26 @@ class Exposition {
   }
   // As one. REQUIRES one at least, and the same bounds.
   void SamplesOfAll(std::string_view name, const std::string& labels, std::span<const TimeHistogram> parts) {
-    const TimeHistogram& times = parts.front();
     double seconds = 0;
-    for (const TimeHistogram& part : parts) seconds += part.sum_seconds();
+    std::vector<std::uint64_t> counts(parts.front().counts().size());
+    for (const TimeHistogram& part : parts) {
+      seconds += part.sum_seconds();
+      for (std::size_t i = 0; i < counts.size(); ++i) counts[i] += part.counts()[i];
+    }
+    Buckets(name, labels, parts.front().bounds(), counts, seconds);
+  }
+  // Writes one histogram. `counts` is not cumulative, and has one more element than `bounds`.
+  void Buckets(std::string_view name, const std::string& labels, std::span<const double> bounds,
+               std::span<const std::uint64_t> counts, double sum) {
     const std::string bucket = std::string(name) + "_bucket";
     const std::string before = std::string(labels).append(labels.empty() ? "le=\"" : ",le=\"");
     std::uint64_t total = 0;
-    for (std::size_t i = 0; i < times.counts().size(); ++i) {
-      for (const TimeHistogram& part : parts) total += part.counts()[i];
-      const std::string bound = i < times.bounds().size() ? Number(times.bounds()[i]) : "+Inf";
+    for (std::size_t i = 0; i < counts.size(); ++i) {
+      total += counts[i];
+      const std::string bound = i < bounds.size() ? Number(bounds[i]) : "+Inf";
       Sample(bucket, std::string(before).append(bound).append("\""), static_cast<double>(total));
     }
-    Sample(std::string(name) + "_sum", labels, seconds);
+    Sample(std::string(name) + "_sum", labels, sum);
     Sample(std::string(name) + "_count", labels, static_cast<double>(total));
   }
   std::string Take() { return std::move(text_); }

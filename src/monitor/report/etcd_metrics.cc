@@ -51,29 +51,42 @@ std::string LabelOf(const char* name, ReplicaId id) {
   return std::string(name).append("=\"").append(Hex(id.value)).append("\"");
 }
 
-void AddServer(const MetricsSources& sources, Exposition* out) {
+void AddLeader(bool has_leader, bool is_leader, Exposition* out) {
+  out->Gauge("etcd_server_has_leader", "Whether a leader is known: 1 is yes.", has_leader ? 1 : 0);
+  out->Gauge("etcd_server_is_leader", "Whether this member leads: 1 is yes.", is_leader ? 1 : 0);
+}
+
+void AddLeaderChanges(std::uint64_t changes, Exposition* out) {
+  Numbers(out).Counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.", changes);
+}
+
+void AddConsensus(const replica::GroupStatus& status, Exposition* out) {
+  AddLeader(status.leadership.leader.has_value(), status.leadership.role == consensus::Role::kLeader, out);
   Numbers numbers(out);
-  const replica::GroupStatus status = sources.group.status();
-  const bool leads = status.leadership.role == consensus::Role::kLeader;
-  numbers.Gauge("etcd_server_has_leader", "Whether a leader is known: 1 is yes.", status.leadership.leader ? 1 : 0);
-  numbers.Gauge("etcd_server_is_leader", "Whether this member leads: 1 is yes.", leads ? 1 : 0);
-  const std::vector<ReplicaId>& learners = sources.group.membership().learners;
-  numbers.Gauge("etcd_server_is_learner", "Whether this member is a learner: 1 is yes.",
-                std::count(learners.begin(), learners.end(), sources.self));
-  out->Head("etcd_server_id", "The id of this member, in the label server_id.", "gauge");
-  out->Sample("etcd_server_id", LabelOf("server_id", sources.self), 1);
-  numbers.Counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
-                  sources.leaders());
   numbers.Gauge("etcd_server_proposals_committed_total", "Committed proposals.", status.commit.value);
   numbers.Gauge("etcd_server_proposals_applied_total", "Applied proposals.", status.applied.value);
   numbers.Gauge("etcd_server_proposals_pending", "Proposals without an answer yet.", status.proposals_pending);
   numbers.Counter("etcd_server_proposals_failed_total", "Proposals that failed.", status.proposals_failed);
+}
+
+void AddIdAndQuota(ReplicaId self, std::int64_t quota_bytes, Exposition* out) {
+  out->Head("etcd_server_id", "The id of this member, in the label server_id.", "gauge");
+  out->Sample("etcd_server_id", LabelOf("server_id", self), 1);
+  if (quota_bytes > 0)
+    Numbers(out).Gauge("etcd_server_quota_backend_bytes", "The quota of the keyspace, in bytes.", quota_bytes);
+}
+
+void AddServer(const MetricsSources& sources, Exposition* out) {
+  AddConsensus(sources.group.status(), out);
+  AddLeaderChanges(sources.leaders(), out);
+  AddIdAndQuota(sources.self, sources.quota_bytes, out);
+  Numbers numbers(out);
+  const std::vector<ReplicaId>& learners = sources.group.membership().learners;
+  numbers.Gauge("etcd_server_is_learner", "Whether this member is a learner: 1 is yes.",
+                std::count(learners.begin(), learners.end(), sources.self));
   const frontend::etcd::HealthAnswers& health = sources.frontend.health_answers();
   numbers.Counter("etcd_server_health_success", "Successful /health checks.", health.healthy);
   numbers.Counter("etcd_server_health_failures", "Failed /health checks.", health.unhealthy);
-  if (sources.quota_bytes > 0) {
-    numbers.Gauge("etcd_server_quota_backend_bytes", "The quota of the keyspace, in bytes.", sources.quota_bytes);
-  }
 }
 
 // As /version says them; of the cluster's, etcd's metric has the first two numbers.
@@ -86,19 +99,26 @@ void AddVersions(Exposition* out) {
   };
   version("server", speaks.server_version);
   version("cluster", speaks.cluster_version.substr(0, speaks.cluster_version.rfind('.')));
+}
+
+void AddBuild(Exposition* out) {
   out->Head("quorate_build_info", "The version and commit of this build, in the labels. Always 1.", "gauge");
   out->Sample("quorate_build_info",
               "version=\"" + std::string(Version()) + "\",commit=\"" + std::string(Commit()) + "\"", 1);
 }
 
-void AddKeyspace(const MetricsSources& sources, Exposition* out) {
+void AddSize(std::uint64_t bytes, Exposition* out) {
   Numbers numbers(out);
-  coord::Machine& machine = sources.machine;
-  const coord::MachineStats stats = machine.stats();
   constexpr const char* kSize = "The size that the quota counts, in bytes.";
-  numbers.Gauge("etcd_mvcc_db_total_size_in_bytes", kSize, machine.size_bytes());
-  numbers.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", kSize, machine.size_bytes());
-  numbers.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", kSize, machine.size_bytes());
+  numbers.Gauge("etcd_mvcc_db_total_size_in_bytes", kSize, bytes);
+  numbers.Gauge("etcd_debugging_mvcc_db_total_size_in_bytes", kSize, bytes);
+  numbers.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", kSize, bytes);
+}
+
+void AddMvcc(coord::Machine& machine, Exposition* out) {
+  AddSize(machine.size_bytes(), out);
+  Numbers numbers(out);
+  const coord::MachineStats stats = machine.stats();
   numbers.Gauge("etcd_debugging_mvcc_keys_total", "Number of live keys.", stats.keyspace.live_keys);
   numbers.Counter("etcd_mvcc_put_total", "Keys written.", stats.keyspace.puts);
   numbers.Counter("etcd_mvcc_delete_total", "Keys deleted.", stats.keyspace.deletes);
@@ -160,9 +180,15 @@ std::string LabelsOf(const std::string& path) {
   return labels.append("\"");
 }
 
-void AddCalls(const ThreadCounters& reactors, Exposition* out) {
-  std::map<std::string, net::MethodMetrics, std::less<>> methods = reactors.TotalMetrics().methods;
+// Adds all series of gRPC but the samples of the histogram, whose head comes last. `methods` is keyed by path, and its
+// values have the fields `started` and `ended`.
+template <class Methods>
+void AddCallCounts(Methods methods, Exposition* out) {
   for (std::string& path : frontend::etcd::EtcdFrontend::Methods()) methods.try_emplace(std::move(path));
+  const auto& watch = methods["/etcdserverpb.Watch/Watch"];
+  const std::uint64_t ended = std::accumulate(watch.ended.begin(), watch.ended.end(), std::uint64_t{0});
+  Numbers(out).Gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.",
+                     watch.started - std::min(ended, watch.started));
   out->Head("grpc_server_started_total", "Calls begun.", "counter");
   for (const auto& [path, method] : methods) {
     out->Sample("grpc_server_started_total", LabelsOf(path), static_cast<double>(method.started));
@@ -178,14 +204,15 @@ void AddCalls(const ThreadCounters& reactors, Exposition* out) {
     }
   }
   out->Head("grpc_server_handling_seconds", "Duration of completed calls.", "histogram");
+}
+
+void AddCalls(const ThreadCounters& reactors, Exposition* out) {
+  AddCallCounts(reactors.TotalMetrics().methods, out);
   std::map<std::string, std::vector<TimeHistogram>> times;
   for (const ThreadCounters::Thread& thread : reactors.threads()) {
     for (const auto& [path, method] : thread.metrics.methods) times[path].push_back(method.times);
   }
   for (const auto& [path, parts] : times) out->SamplesOfAll("grpc_server_handling_seconds", LabelsOf(path), parts);
-  const net::MethodMetrics& watch = methods["/etcdserverpb.Watch/Watch"];
-  const std::uint64_t open = watch.started - std::accumulate(watch.ended.begin(), watch.ended.end(), std::uint64_t{0});
-  out->Gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", static_cast<double>(open));
 }
 
 void AddProcess(Exposition* out) {
@@ -204,11 +231,39 @@ void AddProcess(Exposition* out) {
 void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
   AddServer(sources, out);
   AddVersions(out);
-  AddKeyspace(sources, out);
+  AddBuild(out);
+  AddMvcc(sources.machine, out);
   AddDiskAndNetwork(sources, out);
   AddPeers(sources, out);
   if (sources.reactors.has_port()) AddCalls(sources.reactors, out);
   AddProcess(out);
+}
+
+void AddEtcdSpaceMetrics(ReplicaId self, std::int64_t quota_bytes, const TrafficMeter::MethodTotals& methods,
+                         Exposition* out) {
+  AddIdAndQuota(self, quota_bytes, out);
+  AddVersions(out);
+  AddCallCounts(methods, out);
+  for (const auto& [path, totals] : methods) totals.AddHistogram("grpc_server_handling_seconds", LabelsOf(path), out);
+}
+
+// Nobody polls the leader of a space, so its term stands in for the number of leader changes.
+std::string EtcdReplicaMetrics(host::GroupHost& host) {
+  Exposition out;
+  const replica::GroupStatus status = host.group().status();
+  AddConsensus(status, &out);
+  AddLeaderChanges(status.leadership.ballot.number, &out);
+  AddMvcc(host.machine(), &out);
+  return out.Take();
+}
+
+std::string EtcdRemoteMetrics(const coord::ClusterView& view, const coord::StatusInfo* status) {
+  Exposition out;
+  AddLeader(status != nullptr && view.leader, false, &out);
+  if (status == nullptr) return out.Take();
+  AddLeaderChanges(view.term, &out);
+  AddSize(status->size_bytes, &out);
+  return out.Take();
 }
 
 }  // namespace quorate::server

@@ -80,26 +80,40 @@ json::value Transactions(RecoveryReport& recovery) {
                       {"databases", std::move(databases)}};
 }
 
-json::object Seconds(Meter& meter, std::uint64_t now_ns) {
-  const auto line = [&](auto of) {
+json::object Seconds(const TrafficMeter& traffic, std::optional<GroupId> space) {
+  const auto line = [seconds = traffic.Seconds(space)](auto of) {
     json::array values;
-    for (const Meter::Second& second : meter.Seconds(now_ns)) values.emplace_back(of(second));
+    for (const TrafficHistory::Second& second : seconds) values.emplace_back(of(second));
     return values;
   };
-  return {{"writes", line([](const auto& second) { return second.writes.count; })},
-          {"reads", line([](const auto& second) { return second.reads.count; })},
+  return {{"writes", line([](const auto& second) { return second.writes.succeeded; })},
+          {"reads", line([](const auto& second) { return second.reads.succeeded; })},
           {"write_p50_us", line([](const auto& second) { return second.writes.p50_us; })},
           {"write_p99_us", line([](const auto& second) { return second.writes.p99_us; })},
           {"read_p50_us", line([](const auto& second) { return second.reads.p50_us; })},
           {"read_p99_us", line([](const auto& second) { return second.reads.p99_us; })},
-          {"watches", line([](const auto& second) { return second.watches; })}};
+          {"watches", line([](const auto& second) { return second.watches; })},
+          {"failed", line([](const auto& second) { return second.failed; })}};
 }
 
 }  // namespace
 
-std::string StatusJson(const StatusSources& sources, const ThreadCounters& reactors, std::uint64_t now_ns) {
+std::string TrafficJson(const TrafficMeter& traffic, std::optional<GroupId> space) {
+  return json::serialize(Seconds(traffic, space));
+}
+
+std::optional<std::string> StatusJson(const StatusSources& sources, const ThreadCounters& reactors,
+                                      std::uint64_t now_ns, const std::optional<std::string>& space) {
   const coord::ClusterView view = sources.backend.cluster();
   coord::Machine& machine = sources.backend.machine();
+  std::optional<GroupId> group;
+  if (space == coord::kDefaultSpace) {
+    group = coord::kSystemGroup;
+  } else if (space) {
+    const coord::Space* row = machine.spaces().FindByName(*space);
+    if (row == nullptr) return std::nullopt;
+    group = row->group;
+  }
   const std::vector<health::HealthReport> vitals = sources.pulse.AllReports();
   const json::object status{
       {"name", sources.config.name},
@@ -127,7 +141,8 @@ std::string StatusJson(const StatusSources& sources, const ThreadCounters& react
       {"spaces", vitals.front().spaces},
       {"alarms", Alarms(machine)},
       {"transactions", Transactions(sources.recovery)},
-      {"seconds", Seconds(sources.meter, now_ns)},
+      {"seconds", Seconds(sources.traffic, group)},
+      {"space", space ? json::value(*space) : json::value()},
   };
   return json::serialize(status);
 }

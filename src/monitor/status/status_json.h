@@ -5,14 +5,15 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "host/group_backend.h"
 #include "monitor/health/finding.h"
 #include "monitor/health/health_reporter.h"
-#include "monitor/metrics/meter.h"
 #include "monitor/metrics/recovery_report.h"
 #include "monitor/metrics/thread_counters.h"
+#include "monitor/metrics/traffic_meter.h"
 #include "node/config/config.h"
 
 namespace quorate::server {
@@ -20,13 +21,18 @@ namespace quorate::server {
 struct StatusSources {
   const ServeConfig& config;
   host::GroupBackend& backend;
-  Meter& meter;
+  TrafficMeter& traffic;
   const health::HealthReporter& pulse;
   RecoveryReport& recovery;
   std::function<health::Findings()> space_findings;
   std::uint64_t began_ns = 0;  // monotonic, of the process
 };
 
-std::string StatusJson(const StatusSources& sources, const ThreadCounters& reactors, std::uint64_t now_ns);
+// The key "seconds" covers only `space` if that is given, and otherwise all spaces. Returns nothing if `space` does not
+// exist.
+std::optional<std::string> StatusJson(const StatusSources& sources, const ThreadCounters& reactors,
+                                      std::uint64_t now_ns, const std::optional<std::string>& space = {});
+// Returns only the value of "seconds", which says nothing about other spaces.
+std::string TrafficJson(const TrafficMeter& traffic, std::optional<GroupId> space);
 
 }  // namespace quorate::server

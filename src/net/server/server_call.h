@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/request_counters.h"
 #include "net/byte_queue.h"
 #include "net/http/grpc.h"
 #include "net/http/grpc_server.h"
@@ -61,6 +62,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   const ConnectionOrigin* entrance() const override;
   std::string certificate_name() const override;
   void Prefer(std::size_t listener) override { preferred_ = static_cast<std::uint16_t>(listener); }
+  void CountIn(std::shared_ptr<RequestCounter>&& counter) override { counted_.Start(std::move(counter)); }
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.
   void BeginPlain(const HttpResponse& head);
   void SendPlain(std::string bytes);
@@ -106,6 +108,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::unique_ptr<CallHandler> handler_;
   MethodMetrics* method_ = nullptr;  // of a call that is begun, until it is counted as ended
   std::uint64_t began_ns_ = 0;       // of the same
+  CountedRequest counted_;
   MessageReader reader_;
   ByteQueue output_;
   Status status_;

@@ -2,16 +2,22 @@
 
 #include <utility>
 
-#include "monitor/status/page.h"
+#include "coord/space/errors.h"
 #include "net/reactor.h"
+#include "server/console/files.h"
 
 namespace quorate::server {
+namespace {
+
+constexpr std::string_view kStatusOfSpace = "/status.json?space=";  // The name of a space never needs escaping.
+
+}  // namespace
 
 Admin::Admin(MetricsSources sources, StatusSources status, const SpaceOverview& overview, net::HttpService& client_port)
     : sources_(std::move(sources)), status_(std::move(status)), overview_(overview), client_port_(client_port) {}
 
 bool Admin::IsOwn(std::string_view target) {
-  return target == "/" || target == "/metrics" || target == "/status.json";
+  return target == "/" || target == "/metrics" || target == "/status.json" || target.starts_with(kStatusOfSpace) || target.starts_with(console::kFilesPath);
 }
 
 void Admin::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
@@ -22,15 +28,24 @@ void Admin::Handle(const net::HttpRequest& request, std::function<void(net::Http
     response.body = "use GET\n";
   } else if (request.target == "/metrics") {
     response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-    response.body = RenderMetrics(sources_) + overview_.Metrics(true);
-  } else if (request.target == "/status.json") {
+    response.body = RenderMetrics(sources_) + overview_.Metrics(true) + status_.traffic.Metrics(true);
+  } else if (request.target.starts_with("/status.json")) {
+    std::optional<std::string> space;
+    if (request.target.starts_with(kStatusOfSpace)) space = request.target.substr(kStatusOfSpace.size());
+    Result<std::string> status = StatusDocument(space);
+    if (!status.ok()) return done({.status = 404, .body = "there is no such space\n"});
     response.content_type = "application/json";
-    response.body = StatusJson(status_, sources_.reactors, net::Reactor::NowNs());
+    response.body = *std::move(status);
   } else {
-    response.content_type = "text/html; charset=utf-8";
-    response.body = kStatusPage;
+    response = console::FileResponse(request.target == "/" ? "index.html" : request.target.substr(console::kFilesPath.size()));
   }
   done(std::move(response));
+}
+
+Result<std::string> Admin::StatusDocument(const std::optional<std::string>& space) const {
+  std::optional<std::string> status = StatusJson(status_, sources_.reactors, net::Reactor::NowNs(), space);
+  if (!status) return coord::errors::NoSuchSpace(space.value_or(""));
+  return *std::move(status);
 }
 
 std::unique_ptr<net::HttpHandler> Admin::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {

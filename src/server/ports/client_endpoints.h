@@ -12,15 +12,18 @@
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
+#include "env/scoped_timer.h"
 #include "frontend/etcd/auth/jwt.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "monitor/health/health_reporter.h"
+#include "monitor/metrics/backup_recorder.h"
 #include "monitor/metrics/leader_count.h"
-#include "monitor/metrics/metered_backend.h"
 #include "monitor/metrics/peer_times.h"
 #include "monitor/metrics/recovery_report.h"
+#include "monitor/metrics/traffic_meter.h"
 #include "net/server/listener.h"
 #include "node/process/descriptors.h"
+#include "server/console/console.h"
 #include "server/consul/port.h"
 #include "server/ports/access_monitor.h"
 #include "server/ports/admin.h"
@@ -84,6 +87,9 @@ class ClientEndpoints {
   std::size_t ZooKeeperDescriptors() const;
   std::size_t ConsulDescriptors() const;
   void StartHealthReporter();
+  void StartConsole(const frontend::etcd::Options& options);
+  void TickTraffic();
+  std::shared_ptr<RequestCounters> NewCounters(ClientProtocol protocol);  // For a frontend of `default`.
   MetricsSources MakeMetricsSources();
   // A quarantined member opens no port for clients, so that they fail over. Its admin port serves no data.
   bool quarantined() const { return deps_->host.group().quarantined(); }
@@ -100,8 +106,10 @@ class ClientEndpoints {
   std::optional<CrossSpaceService> cross_space_service_;
   LeaderCount leaders_;
   PeerTimes peer_times_;
-  Meter meter_{clock_.MonotonicNs()};
-  std::optional<MeteredBackend> metered_;  // The frontends reach the system group through this wrapper.
+  TrafficMeter traffic_{clock_.MonotonicNs()};
+  env::ScopedTimer traffic_timer_{executor_};
+  std::int64_t backup_wall_ns_ = 0;
+  std::optional<BackupRecorder> backend_;  // The frontends reach the system group through this wrapper.
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::shared_ptr<env::TlsContext> client_tls_;
@@ -112,6 +120,7 @@ class ClientEndpoints {
   std::optional<health::HealthReporter> health_reporter_;
   Front quarantine_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
+  std::optional<console::Console> console_;
   std::optional<DriversService> drivers_;
   std::optional<ProbePort> probes_;
   struct {

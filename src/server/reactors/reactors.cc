@@ -46,8 +46,11 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 void Reactors::Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
                      const frontend::etcd::Options& options) {
   if (port_ == nullptr) return;
-  while (workers_.size() < workers)
-    workers_.push_back(std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, registry, options));
+  while (workers_.size() < workers) {
+    frontend::etcd::Options own = options;
+    own.requests = registry.traffic().NewCounters(coord::kSystemGroup, coord::kDefaultSpace, ClientProtocol::kEtcd);
+    workers_.push_back(std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, registry, own));
+  }
   for (const auto& worker : workers_) {
     const std::string name = std::string("edge-").append(std::to_string(threads_.size()));
     AddThread(name, worker->Start(name));

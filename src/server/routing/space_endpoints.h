@@ -8,12 +8,16 @@
 #include <string>
 #include <vector>
 
+#include "monitor/metrics/traffic_meter.h"
 #include "net/server/listener.h"
 #include "node/config/config.h"
 #include "server/routing/space_registry.h"
 #include "spaces/space_backends.h"
 
 namespace quorate::server {
+
+class ConnectionRelay;
+class SpaceServices;
 
 class SpaceEndpoints {
  public:
@@ -24,12 +28,16 @@ class SpaceEndpoints {
     net::Reactor& reactor;
     net::Listener& listener;  // The listener of the etcd port.
     std::shared_ptr<env::TlsContext> tls;
+    TrafficMeter& traffic;
   };
 
   static std::unique_ptr<SpaceEndpoints> Make(const Dependencies& deps);
   virtual ~SpaceEndpoints() = default;
 
   virtual SpaceRegistry& registry() = 0;
+  virtual ConnectionRelay& relay() = 0;
+  virtual SpaceServices& services() = 0;
+  virtual std::vector<SpaceAddress> open_addresses() const = 0;  // The spaces' own ports on this node.
   // Opens the spaces' ports. Call it once the listener accepts and the node's own ports are bound.
   virtual Status Open() = 0;
   virtual void Tick() = 0;  // Call about every 100 ms.

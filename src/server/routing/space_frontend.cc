@@ -112,6 +112,7 @@ void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceReg
   if (handle_ != nullptr) {
     wiring.options.space = handle_->group;
     wiring.options.node = &wiring.backend;
+    wiring.options.requests = handle_->requests;
     wiring.options.shortcuts = &handle_->access.fast_path;
   }
   if (handle_ != nullptr && handle_->access.hub != nullptr) {

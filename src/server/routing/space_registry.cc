@@ -13,10 +13,11 @@ constexpr std::uint64_t kHandleRetentionNs = 5 * kSecond;
 }  // namespace
 
 void SpaceRegistry::Resolve(const std::string& name, std::function<void(ResolveResult)> done) {
-  backends_.Resolve(name, [this, done = std::move(done)](const Result<GroupId>& group) {
+  backends_.Resolve(name, [this, name, done = std::move(done)](const Result<GroupId>& group) {
     if (!group.ok()) return done(group.status());
     if (!handles_.contains(*group)) {
-      handles_.emplace(*group, std::make_shared<Handle>(*group, backends_.OpenHandle(*group)));
+      handles_.emplace(*group, std::make_shared<Handle>(*group, backends_.OpenHandle(*group),
+                                                        traffic_.NewCounters(*group, name, ClientProtocol::kEtcd)));
     }
     const std::shared_ptr<Handle> handle = handles_.at(*group);
     handle->last_resolved_ns = context_.now_ns();

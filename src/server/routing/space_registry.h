@@ -1,8 +1,8 @@
 // SpaceRegistry resolves a space name to a Handle, which gives access to the space's backend. All threads of a node
 // share one Handle per space.
 //
-// Runs on the main thread. Any thread may hold a Handle and read its `group`, `access` and `deleted` fields. The
-// registry keeps the last reference, so a Handle is destroyed on the main thread.
+// Runs on the main thread. Any thread may hold a Handle and use its `group`, `access`, `requests` and `deleted` fields.
+// The registry keeps the last reference, so a Handle is destroyed on the main thread.
 #pragma once
 
 #include <atomic>
@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "server/routing/console_request.h"
+#include "server/routing/space_metrics_page.h"
 #include "spaces/space_backends.h"
 
 namespace quorate::spaces {
@@ -25,29 +27,42 @@ namespace quorate::server {
 class SpaceRegistry {
  public:
   struct Handle {
-    Handle(GroupId id, spaces::SpaceBackends::Handle space_access) : group(id), access(std::move(space_access)) {}
+    Handle(GroupId id, spaces::SpaceBackends::Handle space_access, std::shared_ptr<RequestCounters> counters)
+        : group(id), access(std::move(space_access)), requests(std::move(counters)) {}
 
     const GroupId group;
     const spaces::SpaceBackends::Handle access;
+    const std::shared_ptr<RequestCounters> requests;
     std::atomic<bool> deleted = false;
     std::uint64_t last_resolved_ns = 0;
   };
   using ResolveResult = Result<std::shared_ptr<Handle>>;
 
-  SpaceRegistry(spaces::SpaceContext& context, spaces::SpaceBackends& backends, std::vector<std::string> domains)
-      : context_(context), backends_(backends), domains_(std::move(domains)) {}
+  SpaceRegistry(spaces::SpaceContext& context, spaces::SpaceBackends& backends, TrafficMeter& traffic,
+                SpaceMetricsPage& metrics_page, std::vector<std::string> domains)
+      : context_(context),
+        backends_(backends),
+        traffic_(traffic),
+        metrics_page_(metrics_page),
+        domains_(std::move(domains)) {}
 
   // Calls `done` with the space's Handle once a replica has been chosen to serve it, or the attempt to reach one has
   // failed. If the space is already being served, `done` runs before Resolve returns. `name` must not be `default`.
   void Resolve(const std::string& name, std::function<void(ResolveResult)> done);
   // Marks the handles of deleted spaces, and drops unused handles that were last resolved more than 5 s ago.
   void Sweep();
+  TrafficMeter& traffic() { return traffic_; }
+  SpaceMetricsPage& metrics_page() { return metrics_page_; }
   std::size_t size() const { return handles_.size(); }
   const std::vector<std::string>& domains() const { return domains_; }  // From --space-domain. Any thread.
+
+  ConsoleHandler console;  // Set before the first request arrives.
 
  private:
   spaces::SpaceContext& context_;
   spaces::SpaceBackends& backends_;
+  TrafficMeter& traffic_;
+  SpaceMetricsPage& metrics_page_;
   const std::vector<std::string> domains_;
   std::map<GroupId, std::shared_ptr<Handle>> handles_;
 };

@@ -46,9 +46,14 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
  private:
   using FrontendMap = std::map<std::string, std::unique_ptr<SpaceFrontend>>;
 
+  // Returns the space that the port or the TLS server name selects, if any. Fails if they or `requested` disagree.
+  Result<std::optional<std::string>> BoundSpace(const net::ConnectionOrigin* entrance,
+                                                const std::optional<std::string>& requested) const;
   // Returns null if the request is for default_frontend_.
   Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested);
   Result<SpaceFrontend*> GetOrCreateFrontend(const std::string& name);
+  void ServeMetrics(const std::string& space, std::function<void(net::HttpResponse)> done);
+  std::unique_ptr<net::HttpHandler> OpenConsole(net::HttpRequest& request, net::HttpExchange& exchange);
   void OnResolved(const std::string& name, SpaceRegistry::ResolveResult resolved);
   FrontendMap::iterator Close(FrontendMap::iterator space);
   void ScheduleSweep();
@@ -60,6 +65,8 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
   worker::SendWindow* const window_;
   const std::size_t reactor_;
   std::optional<worker::PendingCalls<std::string, SpaceRegistry::ResolveResult>> resolve_calls_;
+  std::optional<worker::PendingCalls<std::string, Result<std::string>>> metrics_calls_;
+  std::optional<worker::PendingCalls<ConsoleRequest, net::HttpResponse>> console_calls_;
   frontend::etcd::Passwords passwords_;  // All spaces share this hashing thread.
   frontend::etcd::Gateway gateway_;      // Shared by all spaces. It routes its calls through Open.
   FrontendMap frontends_;

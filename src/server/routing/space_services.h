@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "monitor/metrics/traffic_meter.h"
 #include "net/stream.h"
 #include "server/consul/port.h"
 #include "server/zookeeper/port.h"
@@ -24,13 +25,18 @@ namespace quorate::server {
 class SpaceServices {
  public:
   SpaceServices(const ServeConfig& config, spaces::SpaceManager& manager, spaces::SpaceBackends& backends,
-                net::Reactor& reactor, std::size_t connections_max);
+                net::Reactor& reactor, TrafficMeter& traffic, std::size_t connections_max);
 
   // Passes `stream` to the space's service for `protocol`, starting the service if needed. Closes the stream if the
   // local replica does not serve the space. `subject` is the subject of the client's certificate.
   void Serve(GroupId group, coord::SpacePort::Wire protocol, std::unique_ptr<net::Stream> stream,
              const std::string& subject);
   consul::Port* GetOrStartConsul(GroupId group);  // Returns null unless the local replica serves the space.
+  // These two also return null unless the local replica serves the space. The znodes may be read only until control
+  // returns to the event loop.
+  std::shared_ptr<coord::Backend> LocalBackend(GroupId group);
+  const coord::ZnodeFeed* LocalZnodes(GroupId group);
+  const ServeConfig& config() const { return config_; }
   void OnRouteChanged(GroupId group);             // Stops the services if the route has left this node.
   void Sweep();                                   // Stops the services that are unused or no longer local.
 
@@ -44,7 +50,9 @@ class SpaceServices {
 
   bool IsServedLocally(GroupId group) const;
   Services* Open(GroupId group);
+  std::shared_ptr<RequestCounters> NewCounters(GroupId group, ClientProtocol protocol);
   std::set<ReplicaId> LinkedNodes() const;
+  std::vector<coord::SpacePort> PortsOf(GroupId group) const;
   std::vector<coord::MemberInfo> ReplicaNodes(GroupId group) const;
 
   const ServeConfig config_;  // Without the settings that apply only to `default`.
@@ -52,6 +60,7 @@ class SpaceServices {
   spaces::SpaceContext& context_ = manager_.context();
   spaces::SpaceBackends& backends_;
   net::Reactor& reactor_;
+  TrafficMeter& traffic_;
   const std::size_t connections_max_;
   std::map<GroupId, Services> services_;
 };

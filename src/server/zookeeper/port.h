@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 
+#include "base/request_counters.h"
 #include "base/result.h"
 #include "coord/backend.h"
 #include "env/random.h"
@@ -32,6 +33,7 @@ class Port {
     env::Random& random;
     std::size_t descriptors = 0;  // The file descriptors available for connections.
     std::function<std::set<ReplicaId>()> connected_peers;
+    std::shared_ptr<RequestCounters> requests = nullptr;
   };
 
   // Starts serving, until the Port is destroyed. REQUIRES: config.zookeeper is set.

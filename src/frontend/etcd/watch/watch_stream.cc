@@ -121,6 +121,7 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
   watch.start_revision = coord_request.start_revision;
   coord_request.id = id;
   watches_.emplace(id, watch);
+  CountWatches();
   const coord::WatchHandle handle =
       wiring_.backend.Watch(context(), std::move(coord_request), this, [this, id](const Result<Revision>& began) {
         OnCreated(id, began);
@@ -132,6 +133,7 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
 void WatchStream::OnCreated(std::int64_t id, const Result<Revision>& began) {
   if (!began.ok()) {
     watches_.erase(id);
+    CountWatches();
     return RefuseCreate(InFull(began.status()));
   }
   etcdserverpb::WatchResponse response;
@@ -162,6 +164,7 @@ void WatchStream::Cancel(std::int64_t id) {
   if (found == watches_.end()) return;
   wiring_.backend.CancelWatch(found->second.handle);
   watches_.erase(found);
+  CountWatches();
   etcdserverpb::WatchResponse response;
   FillResponse(id, revision(), &response);
   response.set_canceled(true);
@@ -259,6 +262,7 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
 
 void WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
   if (call_ == nullptr || watches_.erase(id) == 0) return;
+  CountWatches();
   etcdserverpb::WatchResponse response;
   FillResponse(id, 0, &response);  // as etcd: this reply speaks of no revision of the store
   response.set_canceled(true);
@@ -296,6 +300,13 @@ void WatchStream::Close() {
   if (progress_timer_ != 0) wiring_.executor.Cancel(std::exchange(progress_timer_, 0));
   for (const auto& [id, watch] : watches_) wiring_.backend.CancelWatch(watch.handle);
   watches_.clear();
+  CountWatches();
+}
+
+// Call this after each change of `watches_`.
+void WatchStream::CountWatches() {
+  const std::int64_t change = std::ssize(watches_) - std::exchange(counted_watches_, std::ssize(watches_));
+  if (change != 0 && wiring_.options.requests != nullptr) wiring_.options.requests->watches += change;
 }
 
 }  // namespace quorate::frontend::etcd

@@ -74,6 +74,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   void Send(const etcdserverpb::WatchResponse& response);
   void FillResponse(std::int64_t id, Revision revision, etcdserverpb::WatchResponse* response) const;
   void End(const Status& status);
+  void CountWatches();
   void Close();
   Revision revision() const { return wiring_.backend.cluster().revision; }
   coord::RequestContext context() const;
@@ -83,6 +84,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   const std::shared_ptr<CallAuth> who_;
   net::ServerCall* call_;                         // null once the call is over
   absl::btree_map<std::int64_t, Watch> watches_;  // by the id that the client knows
+  std::int64_t counted_watches_ = 0;              // This stream's share of RequestCounters::watches.
   std::int64_t next_id_ = 0;
   std::size_t asked_ = 0;  // of the backend, and not yet answered
   std::list<std::string> held_;

@@ -1,6 +1,5 @@
-// MeteredBackend wraps a coord::Backend, and records the latency of successful writes and read barriers in a Meter. It
-// also records when a snapshot download completes. Only the frontends use it, so the server's internal requests are not
-// counted. It runs on the main thread.
+// BackupRecorder wraps the system group's backend, and reports each snapshot download that is a complete backup of the
+// cluster. Runs on the main thread.
 #pragma once
 
 #include <functional>
@@ -10,34 +9,22 @@
 #include <vector>
 
 #include "coord/backend.h"
-#include "env/clock.h"
-#include "monitor/metrics/meter.h"
 
 namespace quorate::server {
 
-class MeteredBackend final : public coord::Backend {
+class BackupRecorder final : public coord::Backend {
  public:
   // `is_only_space` returns true if the cluster has no other space. Only then does a snapshot count as a backup of the
   // cluster.
-  MeteredBackend(coord::Backend& backend, const env::Clock& clock, Meter& meter, std::function<bool()> is_only_space)
-      : backend_(backend), clock_(clock), meter_(meter), is_only_space_(std::move(is_only_space)) {}
+  BackupRecorder(coord::Backend& backend, std::function<bool()> is_only_space, std::function<void()> on_backup)
+      : backend_(backend), is_only_space_(std::move(is_only_space)), on_backup_(std::move(on_backup)) {}
 
   void Propose(const coord::RequestContext& context, coord::Command command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
-    backend_.Propose(
-        context, std::move(command),
-        [this, start_ns = clock_.MonotonicNs(), done = std::move(done)](Result<coord::CommandOutcome>&& outcome) {
-          const std::uint64_t now = clock_.MonotonicNs();
-          if (outcome.ok()) meter_.Wrote(now, now - start_ns);
-          done(std::move(outcome));
-        });
+    backend_.Propose(context, std::move(command), std::move(done));
   }
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override {
-    backend_.ReadBarrier(context, [this, start_ns = clock_.MonotonicNs(), done = std::move(done)](Status status) {
-      const std::uint64_t now = clock_.MonotonicNs();
-      if (status.ok()) meter_.Read(now, now - start_ns);
-      done(std::move(status));
-    });
+    backend_.ReadBarrier(context, std::move(done));
   }
   void Read(const coord::RequestContext& context, coord::Query query,
             std::function<void(Result<coord::Answer>)> done) override {
@@ -70,25 +57,24 @@ class MeteredBackend final : public coord::Backend {
   // Records a backup when the last piece of the snapshot has been read.
   class Download final : public coord::SnapshotDownload {
    public:
-    Download(std::unique_ptr<coord::SnapshotDownload> download, MeteredBackend& owner)
+    Download(std::unique_ptr<coord::SnapshotDownload> download, BackupRecorder& owner)
         : download_(std::move(download)), owner_(owner) {}
     std::uint64_t size_estimate_bytes() const override { return download_->size_estimate_bytes(); }
     void Next(std::function<void(Result<Piece>)> done) override {
       download_->Next([&owner = owner_, done = std::move(done)](Result<Piece> chunk) {
-        if (chunk.ok() && chunk->last) owner.meter_.Saved(owner.clock_.WallNs());
+        if (chunk.ok() && chunk->last) owner.on_backup_();
         done(std::move(chunk));
       });
     }
 
    private:
     const std::unique_ptr<coord::SnapshotDownload> download_;
-    MeteredBackend& owner_;
+    BackupRecorder& owner_;
   };
 
   coord::Backend& backend_;
-  const env::Clock& clock_;
-  Meter& meter_;
   const std::function<bool()> is_only_space_;
+  const std::function<void()> on_backup_;
 };
 
 }  // namespace quorate::server
