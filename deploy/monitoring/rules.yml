@@ -186,6 +186,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} is near its quota"
           description: "Compact, delete keys, or raise --quota-backend-bytes. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateSpaceQuotaNear
+        expr: |-
+          max by (job, space) (quorate_space_quota_used_ratio{job=~".*quorate.*"}) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "space {{ $labels.space }} of {{ $labels.job }} is near its quota"
+          description: "Compact the space, delete data, or run quorate space update --quota SIZE NAME. `quorate doctor` shows the state of the cluster."
       - alert: QuorateLittleRoom
         expr: |-
           quorate_disk_free_bytes{job=~".*quorate.*"} < 512 * 2^20 + 2 * quorate_keyspace_bytes{job=~".*quorate.*"}
