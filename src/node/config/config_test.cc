@@ -247,6 +247,7 @@ TEST(ServeConfigTest, EveryFlagTakesWhatProgramsPrintOfItsKind) {
   const auto with = [](const FlagSpec& spec, const char* value) {
     ServeFlags flags;
     flags.*spec.field = value;
+    if (spec.name == "require-auth") flags.tls_dir = "tls";  // The flag needs certificates.
     return Validate(flags).status();
   };
   for (const FlagSpec& spec : ServeFlagSpecs()) {
