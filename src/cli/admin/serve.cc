@@ -1,10 +1,15 @@
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
+#include <cstring>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
+#include "base/closest_match.h"
 #include "cli/admin/commands.h"
 #include "cli/common/program_name.h"
 #include "cli/common/settings.h"
@@ -42,12 +47,35 @@ int PrintOrRefuse(const Result<std::string>& text) {
   return std::fputs(text->c_str(), stdout) < 0 ? 2 : 0;
 }
 
-int Serve(ServeArguments& arguments) {
+void AddEnvVariables(const CLI::App& command, std::set<std::string>* variables) {
+  for (const CLI::Option* option : command.get_options()) variables->insert(option->get_envname());
+  for (const CLI::App* subcommand : command.get_subcommands([](const CLI::App*) { return true; }))
+    AddEnvVariables(*subcommand, variables);
+}
+
+// A misspelt variable is otherwise ignored silently. Variables that any command of `program` reads are not reported.
+void WarnAboutUnknownVariables(const CLI::App& program) {
+  std::set<std::string> known{"QUORATE_FENCING_TOKEN", "QUORATE_LOCK_THREAD"};  // `quorate locks run` sets these.
+  AddEnvVariables(program, &known);
+  for (const server::FlagSpec& spec : server::ServeFlagSpecs()) known.insert(EnvVariableName(spec.name));
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string name(*entry, std::strcspn(*entry, "="));
+    if (!name.starts_with("QUORATE_") || known.contains(name)) continue;
+    const std::string closest(ClosestMatch(name, {known.begin(), known.end()}));
+    std::fprintf(stderr, "quorate serve: warning: %s is not a setting, and is ignored%s\n", name.c_str(),
+                 closest.empty() ? "" : ("; did you mean " + closest + "?").c_str());
+  }
+}
+
+int Serve(const CLI::App& program, ServeArguments& arguments) {
   NoteTyped(&arguments);
   if (arguments.example) return PrintOrRefuse(ExampleConfigFile(arguments.settings));
   const Status filled = LoadSettings(arguments.config_file, &arguments.settings);
   if (!filled.ok()) return Refuse(filled);
-  if (arguments.check) return PrintOrRefuse(CheckSettings(arguments.settings));
+  if (arguments.check) {
+    WarnAboutUnknownVariables(program);
+    return PrintOrRefuse(CheckSettings(arguments.settings));
+  }
   const Result<server::ServeConfig> config = server::Validate(arguments.settings.flags);
   if (!config.ok()) return Refuse(config.status());
   const Status ended = server::RunNode(*config);
@@ -81,7 +109,7 @@ void AddServe(CLI::App& app, Action* action) {
       "override the config file. For a three-node cluster, run on each machine:\n"
       "  quorate serve --name n1 --listen-etcd 10.0.0.1:2379 \\\n"
       "    --initial-cluster n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380");
-  serve->callback([arguments, action] { *action = [arguments] { return Serve(*arguments); }; });
+  serve->callback([&app, arguments, action] { *action = [&app, arguments] { return Serve(app, *arguments); }; });
 }
 
 }  // namespace quorate::cli

@@ -35,6 +35,26 @@ std::string FormatNumber(double number) {
   return digits;
 }
 
+std::optional<std::string> ToFlagValue(const toml::node& value);
+
+// Returns false if `item` is an array or a table.
+bool AppendListItem(const std::string& prefix, const toml::node& item, std::string* list) {
+  const std::optional<std::string> text = item.is_value() ? ToFlagValue(item) : std::nullopt;
+  if (text) list->append(list->empty() ? "" : ",").append(prefix).append(*text);
+  return text.has_value();
+}
+
+// TOML reads the dotted key `acl.enabled = true` as a nested table. This turns it back into "acl.enabled=true".
+bool AppendTableItems(const std::string& prefix, const toml::table& table, std::string* list) {
+  for (const auto& [key, item] : table) {
+    const std::string name = prefix + std::string(key.str());
+    if (!(item.is_table() ? AppendTableItems(name + ".", *item.as_table(), list)
+                          : AppendListItem(name + "=", item, list)))
+      return false;
+  }
+  return true;
+}
+
 // Converts a TOML value to the text of a flag. An array becomes a comma-separated list. A table becomes a list of
 // KEY=VALUE items, as in: initial-cluster = { n1 = "10.0.0.1:2380", n2 = "10.0.0.2:2380" }.
 std::optional<std::string> ToFlagValue(const toml::node& value) {
@@ -43,23 +63,13 @@ std::optional<std::string> ToFlagValue(const toml::node& value) {
   if (const auto* number = value.as_integer()) return std::to_string(number->get());
   if (const auto* number = value.as_floating_point()) return FormatNumber(number->get());
   std::string list;
-  const auto add = [&list](const std::string& name, const toml::node& part) {
-    const std::optional<std::string> text = part.is_value() ? ToFlagValue(part) : std::nullopt;
-    if (text) list.append(list.empty() ? "" : ",").append(name).append(*text);
-    return text.has_value();
-  };
   if (const toml::array* const parts = value.as_array()) {
     for (const toml::node& part : *parts) {
-      if (!add("", part)) return std::nullopt;
+      if (!AppendListItem("", part, &list)) return std::nullopt;
     }
     return list;
   }
-  const toml::table* const entries = value.as_table();
-  if (entries == nullptr) return std::nullopt;
-  for (const auto& [name, part] : *entries) {
-    if (!add(std::string(name.str()) + "=", part)) return std::nullopt;
-  }
-  return list;
+  return value.is_table() && AppendTableItems("", *value.as_table(), &list) ? std::optional(list) : std::nullopt;
 }
 
 // Returns a hint if the line has an unquoted value, such as `name = n1` or `memory = 8GiB`, because the TOML parser's

@@ -12,6 +12,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::size_t kNamedSpacesMax = 20;
+constexpr double kQuotaNearRatio = 0.8;
 constexpr std::uint64_t kRefreshIntervalNs = 2 * kSecond;
 
 using ReplicaStats = spaces::Replica::Stats;
@@ -35,6 +36,21 @@ constexpr SpaceMetric kSpaceMetrics[] = {
 bool HasCaughtUp(const spaces::Replica* replica) {
   const ReplicaStats stats = replica == nullptr ? ReplicaStats() : replica->stats();
   return stats.is_serving && stats.caught_up;
+}
+
+// Every replica that is near its quota gets a series, however many there are, so that an alert can name its space.
+void AddQuotaSeries(const spaces::ReplicaSet& replicas, bool by_name, Exposition* out) {
+  constexpr char kName[] = "quorate_space_quota_used_ratio";
+  std::map<std::string, double> ratios{{"_others", 0}};
+  for (const auto& [group, replica] : replicas.all()) {
+    if (replica->quota_bytes() <= 0) continue;
+    const double ratio = static_cast<double>(replica->stats().size_bytes) / static_cast<double>(replica->quota_bytes());
+    double& series = ratios[by_name && ratio >= kQuotaNearRatio ? replica->spec().name : "_others"];
+    series = std::max(series, ratio);
+  }
+  out->Head(kName, "share of its quota that a space uses; a space below 0.8 counts only towards the maximum in _others",
+            "gauge");
+  for (const auto& [name, ratio] : ratios) out->Sample(kName, "space=\"" + name + "\"", ratio);
 }
 
 }  // namespace
@@ -67,6 +83,7 @@ std::string SpaceOverview::Metrics(bool by_name) const {
   out.Gauge("quorate_spaces_alarmed", "replicas on this node that have an active alarm", count(&ReplicaStats::alarmed));
   out.Gauge("quorate_upgrade_spaces_behind", "spaces whose replica on this node has not caught up", behind);
   out.Gauge("quorate_upgrade_spaces_depending", "spaces that are unavailable while this node is down", dependent);
+  AddQuotaSeries(manager_.replicas(), by_name, &out);
   if (replicas.empty()) return out.Take();
 
   std::ranges::stable_sort(replicas, std::greater(),
