@@ -12,6 +12,7 @@
 #include "backup/etcd/etcd_database_lock.h"
 #include "backup/etcd/etcd_missing_writes.h"
 #include "backup/etcd/state.h"
+#include "backup/restore/content_counts.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore_etcd.h"
@@ -313,13 +314,23 @@ Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const Sourc
                  const std::vector<SnapshotRow>& spaces, RestoreReport* report) {
   Result<std::unique_ptr<env::File>> file = disk.Create(replica::SnapshotPath(header.meta.id, header.group));
   if (!file.ok()) return file.status();
+  ContentCounts contents;
+  SourceState counted = old;
+  counted.walk = [&](const Visit& visit) {
+    contents = {};  // The rows are walked more than once.
+    return old.walk([&](std::vector<SnapshotRow> some) {
+      contents.Add(some);
+      return visit(std::move(some));
+    });
+  };
   std::uint64_t at = 0;
-  const Result<std::uint64_t> rows = WriteRestored(old, header, bump, spaces, [&](std::string_view bytes) {
+  const Result<std::uint64_t> rows = WriteRestored(counted, header, bump, spaces, [&](std::string_view bytes) {
     return (*file)->Write(std::exchange(at, at + bytes.size()), bytes);
   });
   if (!rows.ok()) return rows.status();
   report->rows += *rows;
   report->bytes += at;
+  report->released_locks += contents.locks;
   return (*file)->Sync();
 }
 

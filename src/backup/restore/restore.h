@@ -44,6 +44,7 @@ struct RestoreReport {
   std::uint64_t bytes = 0;                   // of the state
   std::vector<std::string> spaces;           // that the new cluster has
   std::vector<std::string> spaces_left_out;  // that the old one had besides
+  std::uint64_t released_locks = 0;          // A restore releases every lock that was held.
 };
 
 // FAILED_PRECONDITION: the directory exists, or file and old directory are of different clusters. OUT_OF_RANGE: what

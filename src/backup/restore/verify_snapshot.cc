@@ -85,6 +85,7 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
   const Result<std::unique_ptr<ReplayMachine>> loaded = ReplayMachine::Open(scratch.path() + "/keyspace");
   if (!loaded.ok()) return loaded.status();
   VerifiedSnapshot summary{report->old_revision, state->header.created_wall_ns};
+  summary.others.locks = report->released_locks;  // The restored state has none.
   RETURN_IF_ERROR(LoadAndRead(*state, **loaded, &summary));
   for (const auto& [group, space] : (*loaded)->machine().spaces().all()) {
     for (const std::uint64_t id : replica::ListSnapshots(**disk, group)) {
