@@ -64,7 +64,7 @@ test-sanitize: packages-build packages-test packages-databases packages-npm pack
 test-parts:
 	@tools/run-tests --list
 
-check: packages-build packages-check
+check: packages-build packages-check packages-npm
 	@tools/check
 
 format: packages-check

@@ -103,9 +103,11 @@ quorate_protocol_test(process.lock_clients raft process/lock_clients_test.py)
 
 # Tests the simulator's trace page, the status page and WebSockets in a real browser. Skipped if no browser is installed.
 quorate_process_test(browser.trace_page browser/trace_page_test.py $<TARGET_FILE:quorate>)
-quorate_process_test(browser.status_page browser/status_page_test.py)
+quorate_process_test(browser.overview browser/overview_test.py)
+quorate_process_test(browser.console browser/console_test.py)
+quorate_process_test(access.console access/console_test.py)
 quorate_process_test(browser.websocket browser/websocket_test.py)
-set_tests_properties(browser.trace_page browser.status_page browser.websocket PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(browser.trace_page browser.overview browser.console browser.websocket PROPERTIES SKIP_RETURN_CODE 77)
 
 include(fuzz/mutations.cmake)
 add_subdirectory(crash_lab)

@@ -1,2 +1,15 @@
 quorate_library(server DEPS quorate_node quorate_backup quorate_monitor quorate_sql quorate_spaces quorate_worker)
 quorate_tests(server)
+
+# Embeds the console's files in the program as strings.
+file(GLOB console_files CONFIGURE_DEPENDS console/static/*)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${console_files})
+set(CONSOLE_FILES "")
+foreach(file ${console_files})
+  get_filename_component(name ${file} NAME)
+  file(READ ${file} text)
+  string(REPLACE "\n" ")file\"\nR\"file(\n" text "${text}")
+  string(APPEND CONSOLE_FILES "{\"${name}\", R\"file(${text})file\"},\n")
+endforeach()
+configure_file(console/embedded_files.cc.in ${CMAKE_CURRENT_BINARY_DIR}/console_files.cc @ONLY)
+target_sources(quorate_server PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/console_files.cc)

@@ -16,6 +16,7 @@ import grpc
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, run, wait_for
 from harness.consul import dns_wire
 from harness.zookeeper import wire as zk
+from console_test import READS as CONSOLE_READS
 import routes
 from routes import KEY, PUBLIC, SECRET
 from routes_test import DENIED, NO_CONNECTION, first_response, outcome, refuses_connections
@@ -183,6 +184,15 @@ def served_by_zookeeper(cluster, space, wrap):
                 yield word, text
 
 
+def served_by_console(cluster, listener, space, certificate, token=None):
+    request = {"space": space, "path": routes.ZNODE, "digest": "made:up", "method": "GET", "target": f"/v1/kv/{SECRET}", "token": token}
+    with cluster.http(listener, certificate) as connection:
+        for route in CONSOLE_READS:
+            status, text = exchange(connection, "POST", f"/console/api/{route}", request, {"authorization": token} if token else {})
+            if status == 200 and json.loads(text).get("status") != 403:
+                yield route
+
+
 def served_by_pages(cluster, listener, certificate):
     with cluster.http(listener, certificate) as connection:
         for page in routes.PAGES:
@@ -201,6 +211,8 @@ def assert_closed(cluster):
                                              ("etcd", "root@other", None)):
             served[listener, space, certificate, token] = served_by_etcd(cluster, listener, space, certificate, token)
         for certificate, token in ((None, None), (None, "anonymous"), (None, routes.NO_ID), ("root@other", None)):
+            for listener in ("etcd", "admin", ("own", space)):
+                served["console", listener, space, certificate, token] = served_by_console(cluster, listener, space, certificate, token)
             served["consul", space, certificate, token] = served_by_consul(cluster, space, certificate, token)
         for name, wrap in (("plain", None), ("TLS", cluster.wrapper(None)), ("root@other", cluster.wrapper("root@other"))):
             served["zookeeper", space, name] = served_by_zookeeper(cluster, space, wrap)
@@ -233,6 +245,8 @@ def spaces_without_users_admit_only_the_administrator():
             assert [cluster.reads(space, user) for space in SPACES] == [{"zookeeper"}, set(), set()]
         assert "permission denied" in cluster.quorate("user", "add", "root", "--no-password", certificate="app", check=False).stderr
         assert KEY in run_across(cluster, SPACES, "root")
+        assert [tuple(served_by_console(cluster, "etcd", "tenant", user)) for user in ("root", "root@tenant", "app@tenant")] == [
+            CONSOLE_READS, CONSOLE_READS[1:], ()]
         assert outcome(200, run_across(cluster, ["tenant", "restored"])) == DENIED
 
         # A browser presents its user's certificate for any page, so the certificate counts only for the server's own pages.

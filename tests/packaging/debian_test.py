@@ -28,6 +28,8 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
 
     machine.run("dpkg", "-i", old["quorate"])
     machine.wait_until_ready("quorate.service")
+    for name in ("docs/guide/security.md", "proto/quorate/locks.proto", "deploy/monitoring/rules.yml", "deploy/monitoring/dashboard.json"):
+        assert machine.path(f"/usr/share/doc/quorate/{name}").exists(), name
     assert machine.run("stat", "-c", "%U %a", DATA) == "quorate 700\n"
     assert machine.run("stat", "-c", "%U", f"/proc/{server()}") == "quorate\n"
     machine.run("quorate", "kv", "put", "greeting", "hello")

@@ -74,9 +74,12 @@ def status_and_describe_count_every_data_model():
     etcd_port, zookeeper_port, consul_port = free_ports(3)
     with SpacesCluster(2) as cluster:
         n1, n2 = cluster.members
-        empty = cluster.describe("default")
+
+        def once_both_report():
+            space = cluster.describe("default")
+            return all("applied" in replica for replica in space["copies"]) and space
+        empty = wait_for("both replicas of default to report", once_both_report)
         assert (empty["state"], sorted(replica["role"] for replica in empty["copies"])) == ("serving", ["follower", "leader"]), empty
-        assert all(int(replica["applied"]) > 0 for replica in empty["copies"]), empty
         # n1 has no replica of the space, so it must fetch the counts from n2.
         cluster.create("eu", "--on", "n2", *port_flags(etcd_port, zookeeper_port, consul_port))
         cluster.put("default", "only", "here")

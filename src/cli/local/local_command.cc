@@ -46,7 +46,7 @@ std::string LocalNodeJson(const LocalCluster& cluster, const LocalNode& node) {
 }
 
 std::string LocalNodeText(const LocalCluster& cluster, const LocalNode& node) {
-  std::string text = "  " + node.name + "  etcd " + cluster.Address(node.etcd_port) + "  status page http://" +
+  std::string text = "  " + node.name + "  etcd " + cluster.Address(node.etcd_port) + "  console http://" +
                      cluster.Address(node.admin_port) + "/  pid " + std::to_string(node.pid);
   std::string others;
   for (const OptionalProtocol& protocol : kOptionalProtocols) {

@@ -30,7 +30,11 @@ class Api final : public net::HttpService {
   Api(Options options, ApiContext context);
 
   // Starts a Call for the request. Returns null if no route matches.
-  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override {
+    return Open(request, exchange, /*as_root=*/false);
+  }
+  // With `as_root`, the caller has been authenticated as root of the space, and has all rights without a token.
+  std::unique_ptr<net::HttpHandler> Open(net::HttpRequest& request, net::HttpExchange& exchange, bool as_root);
   // Answers a request that matches no route, for example with a redirect, 404 or 405.
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
 

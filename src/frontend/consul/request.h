@@ -22,7 +22,7 @@ struct Request {
   Pairs parameters;  // In request order.
   std::string token, node;
   bool from_administrator = false;  // The client presented the certificate of an administrator of the space.
-  bool from_root = false;  // The console has authenticated the caller as root of the space.
+  bool from_root = false;           // The console has authenticated the caller as root of the space.
   bool wants_text = false;
   bool stale = false, consistent = false, cached = false;
   std::uint64_t stale_ns_max = 0;  // Zero means no limit.

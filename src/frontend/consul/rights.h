@@ -76,6 +76,7 @@ class AclResolver {
   // Returns the rights of the token with this secret, or AclNotFound. An empty secret means the default token if there
   // is one, and otherwise the anonymous token. If ACLs are disabled, everything is allowed.
   Result<std::shared_ptr<const Rights>> RightsOf(const Store& store, std::string_view secret);
+  std::shared_ptr<const Rights> full_rights() const { return full_rights_; }
   const Token* TokenOf(const Store& store, std::string_view secret) const;  // Returns null if unknown or expired.
   bool IsExpired(const Token& token) const;
   void SetDefaultToken(std::string secret) { default_token_ = std::move(secret); }

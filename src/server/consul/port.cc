@@ -61,7 +61,8 @@ class PortImpl final : public Port {
         listener_(context.reactor,
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
-                   .http1_body_bytes = frontend::consul::kBodyBytesMax, .http_filter = UiRedirectFilter(context.config, context.space, context.space_ports)},
+                   .http1_body_bytes = frontend::consul::kBodyBytesMax,
+                   .http_filter = UiRedirectFilter(context.config, context.space, context.space_ports)},
                   nullptr, &api_),
         checks_(context, api_.options(), context.config.consul->check_networks, shares.checks) {}
   ~PortImpl() override { listener_.Close(); }

@@ -17,7 +17,8 @@ Admin::Admin(MetricsSources sources, StatusSources status, const SpaceOverview& 
     : sources_(std::move(sources)), status_(std::move(status)), overview_(overview), client_port_(client_port) {}
 
 bool Admin::IsOwn(std::string_view target) {
-  return target == "/" || target == "/metrics" || target == "/status.json" || target.starts_with(kStatusOfSpace) || target.starts_with(console::kFilesPath);
+  return target == "/" || target == "/metrics" || target == "/status.json" || target.starts_with(kStatusOfSpace) ||
+         target.starts_with(console::kFilesPath);
 }
 
 void Admin::Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) {
@@ -37,7 +38,8 @@ void Admin::Handle(const net::HttpRequest& request, std::function<void(net::Http
     response.content_type = "application/json";
     response.body = *std::move(status);
   } else {
-    response = console::FileResponse(request.target == "/" ? "index.html" : request.target.substr(console::kFilesPath.size()));
+    response =
+        console::FileResponse(request.target == "/" ? "index.html" : request.target.substr(console::kFilesPath.size()));
   }
   done(std::move(response));
 }

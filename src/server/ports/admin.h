@@ -21,6 +21,8 @@ class Admin final : public net::HttpService {
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  // Returns /status.json, with the traffic of `space` or of all spaces.
+  Result<std::string> StatusDocument(const std::optional<std::string>& space) const;
 
  private:
   static bool IsOwn(std::string_view target);  // the rest is the client port's

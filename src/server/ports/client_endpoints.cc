@@ -218,11 +218,16 @@ void ClientEndpoints::StartConsole(const frontend::etcd::Options& options) {
     reactors_->CollectMetrics([this, space, done = std::move(done)] {
       const Result<std::string> document = admin_->StatusDocument(space);
       if (!document.ok()) return done(document.status());
-      done(R"({"status":)" + *document + R"(,"vitals":)" + health::EncodeHealthReports(health_reporter_->AllReports()) + "}");
+      done(R"({"status":)" + *document + R"(,"vitals":)" + health::EncodeHealthReports(health_reporter_->AllReports()) +
+           "}");
     });
   };
-  console_.emplace(console::Console::Dependencies{config_, *space_endpoints_, {*backend_, executor_, random_, options},
-                                                  machine().znodes(), [this] { return consul_.get(); }, status});
+  console_.emplace(console::Console::Dependencies{config_,
+                                                  *space_endpoints_,
+                                                  {*backend_, executor_, random_, options},
+                                                  machine().znodes(),
+                                                  [this] { return consul_.get(); },
+                                                  status});
 }
 
 void ClientEndpoints::StartHealthReporter() {

@@ -46,33 +46,36 @@ bool IsOpenPage(std::string_view target) {
 // page is an exception: it is the console's overview, and works without the gateway and under any host name.
 net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
                                std::optional<net::HttpResponse> gateway_refusal) {
-  return [http = config.http, require_auth = config.require_auth, browser_policy = console::BrowserPolicy(config),
-          has_status_page, gateway_refusal = std::move(gateway_refusal)](const net::HttpRequest& request, bool encrypted) {
-    const bool status_page = has_status_page && (request.target == "/" || request.target.starts_with(console::kFilesPath));
-    const bool for_console = !status_page && IsConsolePath(request.target);
-    net::HttpFilterResult result;
-    // The whitelist prevents DNS rebinding. TLS prevents it too, because the browser checks the server's name.
-    if (!encrypted && !http.hosts.empty() && !http.hosts.contains(net::HostWithoutPort(HeaderOrEmpty(request, "host")))) {
-      result.refusal = PlainText(421, "the Host header was unrecognized: add it to --host-whitelist, or use TLS\n");
-    } else if (for_console) {
-      result.refusal = gateway_refusal ? gateway_refusal : browser_policy.Check(request, encrypted);
-    } else if (gateway_refusal && frontend::etcd::Gateway::IsPath(request.target)) {
-      result.refusal = gateway_refusal;
-      // As in etcd, a browser's preflight request succeeds on every path.
-      if (request.method == "OPTIONS") result.refusal = net::HttpResponse{200, "", "", gateway_refusal->headers};
-    } else if (require_auth && !IsOpenPage(request.target) &&
-               !coord::CertificateBelongsTo(request.certificate_name, "default")) {
-      result.refusal =
-          PlainText(403, "permission denied: use the client port with --cert and --key (--require-auth)\n");
-    }
-    if (for_console || status_page) {
-      result.edit_headers = console::BrowserPolicy::EditHeaders;
-    } else if (!http.origins.empty()) {
-      const std::string origin = HeaderOrEmpty(request, "origin");
-      result.edit_headers = RestrictOrigin(origin, http.origins.contains(origin));
-    }
-    return result;
-  };
+  return
+      [http = config.http, require_auth = config.require_auth, browser_policy = console::BrowserPolicy(config),
+       has_status_page, gateway_refusal = std::move(gateway_refusal)](const net::HttpRequest& request, bool encrypted) {
+        const bool status_page =
+            has_status_page && (request.target == "/" || request.target.starts_with(console::kFilesPath));
+        const bool for_console = !status_page && IsConsolePath(request.target);
+        net::HttpFilterResult result;
+        // The whitelist prevents DNS rebinding. TLS prevents it too, because the browser checks the server's name.
+        if (!encrypted && !http.hosts.empty() &&
+            !http.hosts.contains(net::HostWithoutPort(HeaderOrEmpty(request, "host")))) {
+          result.refusal = PlainText(421, "the Host header was unrecognized: add it to --host-whitelist, or use TLS\n");
+        } else if (for_console) {
+          result.refusal = gateway_refusal ? gateway_refusal : browser_policy.Check(request, encrypted);
+        } else if (gateway_refusal && frontend::etcd::Gateway::IsPath(request.target)) {
+          result.refusal = gateway_refusal;
+          // As in etcd, a browser's preflight request succeeds on every path.
+          if (request.method == "OPTIONS") result.refusal = net::HttpResponse{200, "", "", gateway_refusal->headers};
+        } else if (require_auth && !IsOpenPage(request.target) &&
+                   !coord::CertificateBelongsTo(request.certificate_name, "default")) {
+          result.refusal =
+              PlainText(403, "permission denied: use the client port with --cert and --key (--require-auth)\n");
+        }
+        if (for_console || status_page) {
+          result.edit_headers = console::BrowserPolicy::EditHeaders;
+        } else if (!http.origins.empty()) {
+          const std::string origin = HeaderOrEmpty(request, "origin");
+          result.edit_headers = RestrictOrigin(origin, http.origins.contains(origin));
+        }
+        return result;
+      };
 }
 
 std::optional<net::HttpResponse> RefusalIfGatewayIsOff(const ServeConfig& config) {

@@ -14,8 +14,8 @@ enum class RelayMessage : std::uint8_t {
   kDnsQuery = 3,        // a datagram, its sender's address
   kDnsReply = 4,        // a datagram
   kAdvertisedUrls = 5,  // AdvertisedUrls::local()
-  kCall = 6,  // a request
-  kCallReply = 7,  // Status, the response
+  kCall = 6,            // a request
+  kCallReply = 7,       // Status, the response
 };
 
 constexpr std::uint64_t kDnsQueryTimeoutNs = 2 * kSecond;

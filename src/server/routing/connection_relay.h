@@ -1,6 +1,7 @@
 // ConnectionRelay delivers the ZooKeeper, Consul and DNS traffic of a space's ports to that space's SpaceServices, on
 // this node or on a node that has a replica. Relayed traffic uses the peer links and carries the client's address and
-// certificate subject, so the other node does not need to open the port. Nodes also exchange their AdvertisedUrls here, and forward the console's calls.
+// certificate subject, so the other node does not need to open the port. Nodes also exchange their AdvertisedUrls
+// here, and forward the console's calls.
 //
 // Runs on the main thread. If a peer link is lost or falls silent, all connections relayed over it are closed.
 #pragma once

@@ -68,12 +68,12 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
   Services* services = Open(group);
   if (services == nullptr) return nullptr;
   if (services->consul == nullptr) {
-    services->consul =
-        *consul::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
-                             context_.node.executor, context_.node.clock, context_.random, connections_max_,
-                             [this] { return LinkedNodes(); }, NewCounters(group, ClientProtocol::kConsul),
-                             [this, group] { return ReplicaNodes(group); }, context_.table().Find(group)->name, [this, group] { return PortsOf(group); }},
-                            {}, {});
+    services->consul = *consul::Port::Open(
+        {config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_, context_.node.executor,
+         context_.node.clock, context_.random, connections_max_, [this] { return LinkedNodes(); },
+         NewCounters(group, ClientProtocol::kConsul), [this, group] { return ReplicaNodes(group); },
+         context_.table().Find(group)->name, [this, group] { return PortsOf(group); }},
+        {}, {});
   }
   return services->consul.get();
 }

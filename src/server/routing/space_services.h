@@ -37,8 +37,8 @@ class SpaceServices {
   std::shared_ptr<coord::Backend> LocalBackend(GroupId group);
   const coord::ZnodeFeed* LocalZnodes(GroupId group);
   const ServeConfig& config() const { return config_; }
-  void OnRouteChanged(GroupId group);             // Stops the services if the route has left this node.
-  void Sweep();                                   // Stops the services that are unused or no longer local.
+  void OnRouteChanged(GroupId group);  // Stops the services if the route has left this node.
+  void Sweep();                        // Stops the services that are unused or no longer local.
 
  private:
   struct Services {

@@ -1,0 +1,222 @@
+#include "server/console/console.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/json_string.h"
+#include "frontend/consul/input.h"
+#include "frontend/etcd/common/call_auth.h"
+#include "frontend/etcd/http/gateway_call.h"
+#include "frontend/etcd/services.h"
+#include "monitor/status/status_json.h"
+#include "net/http/host_header.h"
+#include "net/ip_address.h"
+#include "node/config/consul_settings.h"
+#include "node/config/zookeeper/settings.h"
+#include "server/console/consul_route.h"
+#include "server/console/files.h"
+#include "server/console/znode_routes.h"
+#include "server/routing/connection_relay.h"
+#include "spaces/forwarding/wire_codec.h"
+
+namespace quorate::server::console {
+namespace {
+
+using Protocol = coord::SpacePort::Wire;
+
+constexpr char kStatusRoute[] = "status", kTrafficRoute[] = "traffic", kConsulRoute[] = "consul";
+
+bool IsLoopbackHost(const std::string& host) {
+  const std::optional<net::IpAddress> address = net::IpAddress::Parse(host);
+  const std::string text = address ? address->ToString() : "";
+  return host == "localhost" || text.starts_with("127.") || text == "::1";
+}
+
+// Returns the addresses on which this node serves `protocol` for the space `default` without naming the space.
+std::vector<ClientAddress> NodeAddresses(const ServeConfig& config, Protocol protocol) {
+  if (protocol == Protocol::kConsul) return config.consul ? config.consul->listen : std::vector<ClientAddress>();
+  std::vector<ClientAddress> all;
+  if (config.zookeeper == nullptr) return all;
+  for (const HostPort& address : config.zookeeper->listen) all.push_back({address});
+  if (const auto& address = config.zookeeper->auth.listen_secure) all.push_back({*address, true});
+  return all;
+}
+
+}  // namespace
+
+struct Console::Call {
+  DataRequest request;
+  std::optional<std::string> token;  // From etcd's Authenticate.
+  std::string certificate_name;
+  std::string space;
+  std::optional<std::string> traffic_of;  // For the status route, whose space is always `default`.
+  std::string consul_token;
+  JsonCallback done;
+  GroupId group = coord::kSystemGroup;
+  std::shared_ptr<coord::Backend> backend;
+  coord::RequestContext context;
+};
+
+Console::Console(Dependencies deps) : deps_(std::move(deps)) {
+  deps_.spaces.registry().console = std::bind_front(&Console::Handle, this);
+  deps_.spaces.relay().SetCallHandler([this](GroupId group, const std::string& encoded, JsonCallback done) {
+    DataRequest request;
+    const Bytes message{std::string(encoded)};
+    if (!spaces::forwarding::WireCodec(message).Get(&request.route, &request.body, &request.peer, &request.root))
+      return done(Status::InvalidArgument("a forwarded console request is malformed"));
+    ServeData(group, request, std::move(done));
+  });
+}
+
+Console::~Console() {
+  deps_.spaces.registry().console = nullptr;
+  deps_.spaces.relay().SetCallHandler(nullptr);
+}
+
+void Console::Handle(ConsoleRequest request, std::function<void(net::HttpResponse)> done) {
+  net::HttpRequest& http = request.http;
+  const std::string path = http.target.substr(0, http.target.find('?'));
+  const char* method = path.starts_with(kApiPath) ? "POST" : "GET";
+  if (http.method != method) return done({.status = 405, .body = std::string("use ") + method + "\n"});
+  if (path == "/console") return done({.status = 301, .headers = {{"Location", "/console/"}}});
+  if (path == "/console/") return done(FileResponse("index.html"));
+  if (!path.starts_with(kApiPath))
+    return done(FileResponse(path.starts_with(kFilesPath) ? path.substr(kFilesPath.size()) : ""));
+
+  const auto call = std::make_shared<Call>();
+  call->done = [done = std::move(done)](Result<std::string> json) {
+    if (!json.ok()) return done(frontend::etcd::ErrorResponse(json.status()));
+    done({.content_type = "application/json", .body = *std::move(json)});
+  };
+  call->request = {path.substr(kApiPath.size()), std::move(http.body), std::move(request.peer)};
+  const std::optional<std::string>& bound = request.bound_space;
+  if (call->request.route == "port") return call->done("{\"space\":" + (bound ? JsonString(*bound) : "null") + "}");
+
+  frontend::consul::Input in(call->request.body);
+  const std::string space = in["space"].Text();
+  call->consul_token = in["token"].Text();
+  if (const Status parsed = in.status(""); !parsed.ok()) return call->done(parsed);
+  call->space = space.empty() ? bound.value_or(std::string(coord::kDefaultSpace)) : space;
+  if (bound && (call->space != *bound || call->request.route == kStatusRoute))
+    return call->done(Status(StatusCode::kPermissionDenied, "this port shows only the space " + *bound));
+  if (call->request.route == kStatusRoute) {
+    if (!space.empty()) call->traffic_of = space;
+    call->space = coord::kDefaultSpace;
+  }
+  if (const std::string* token = net::FindHeader(http.headers, "authorization")) call->token = *token;
+  call->certificate_name = http.certificate_name;
+  ResolveSpace(call);
+}
+
+void Console::ResolveSpace(const SharedCall& call) {
+  if (call->space == coord::kDefaultSpace) {
+    call->backend = {std::shared_ptr<void>(), &deps_.wiring.backend};
+    return Identify(call);
+  }
+  deps_.spaces.registry().Resolve(call->space, lifetime_.Guard([this, call](const SpaceRegistry::ResolveResult& space) {
+    if (!space.ok()) return call->done(space.status());
+    call->group = (*space)->group;
+    call->backend = {*space, (*space)->access.backend.get()};
+    Identify(call);
+  }));
+}
+
+// Finds out whether the caller is root. As on the etcd port, a token takes precedence over a certificate.
+void Console::Identify(const SharedCall& call) {
+  frontend::etcd::Wiring wiring{*call->backend, deps_.wiring.executor, deps_.wiring.random, deps_.wiring.options};
+  if (call->group != coord::kSystemGroup) wiring.options.space = call->group;
+  const frontend::etcd::AuthOptions& auth = wiring.options.auth;
+  if (call->token) {
+    call->context.who = frontend::etcd::MakeTokens(wiring)->Show(*call->token);
+  } else if (auth.certificate_names && !call->certificate_name.empty()) {
+    call->context.who = frontend::etcd::CredentialOfCertificate(auth, call->certificate_name, call->space);
+  } else {
+    return Admit(call);
+  }
+  const bool is_administrator = auth.required && !frontend::etcd::NeedsEnabledUsers(auth, call->context.who);
+  const auto privilege = is_administrator ? coord::Privilege::kAdmin : coord::Privilege::kStrictAdmin;
+  call->backend->Admit(
+      call->context, privilege, lifetime_.Guard([this, call, is_administrator](const Status& admitted) {
+        // A replica of an older version admits anyone to a space without users, even with kStrictAdmin.
+        call->request.root = admitted.ok() && (is_administrator || call->backend->cluster().auth_enabled);
+        Admit(call);
+      }));
+}
+
+void Console::Admit(const SharedCall& call) {
+  using enum coord::Privilege;
+  if (call->request.root || HasConsulToken(*call)) return Dispatch(call);
+  const bool strict = deps_.config.require_auth;
+  const coord::Privilege privilege =
+      call->request.route == kStatusRoute ? (strict ? kStrictAdmin : kAdmin) : (strict ? kStrictUser : kUser);
+  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call](const Status& admitted) {
+    admitted.ok() ? Dispatch(call) : call->done(admitted);
+  }));
+}
+
+// Consul's API verifies the token later. The secret of the anonymous token is public, so it does not count.
+bool Console::HasConsulToken(const Call& call) const {
+  return call.request.route == kConsulRoute && deps_.config.consul && deps_.config.consul->api.acl.enabled &&
+         !call.consul_token.empty() && call.consul_token != "anonymous";
+}
+
+void Console::Dispatch(const SharedCall& call) {
+  const DataRequest& request = call->request;
+  if (request.route == kStatusRoute) return deps_.status(call->traffic_of, call->done);
+  if (request.route == kTrafficRoute) return call->done(TrafficJson(deps_.spaces.registry().traffic(), call->group));
+  const Status reachable =
+      CheckPortIsReachable(*call, request.route == kConsulRoute ? Protocol::kConsul : Protocol::kZooKeeper);
+  if (!reachable.ok()) return call->done(reachable);
+  if (call->group == coord::kSystemGroup) return ServeData(call->group, request, call->done);
+  deps_.spaces.relay().Call(
+      call->group, spaces::forwarding::Encode(request.route, request.body, request.peer, request.root), call->done);
+}
+
+Status Console::CheckPortIsReachable(const Call& call, Protocol protocol) const {
+  const ServeConfig& config = deps_.config;
+  const bool consul = protocol == Protocol::kConsul;
+  std::vector<ClientAddress> ports;
+  if (call.group == coord::kSystemGroup) ports = NodeAddresses(config, protocol);
+  for (const SpaceAddress& port : deps_.spaces.open_addresses()) {
+    if (port.space == call.space && port.protocol == protocol) ports.push_back(port.address);
+  }
+  // A space's Consul service registers nodes in the catalog when it starts, so even root cannot start it by looking.
+  if (call.request.root && (!consul || !ports.empty())) return Status::Ok();
+  const std::string name = consul ? "Consul" : "ZooKeeper";
+  if (ports.empty())
+    return {StatusCode::kUnimplemented, "this member has no " + name + " port for the space " + call.space};
+  const bool caller_is_local = IsLoopbackHost(net::HostWithoutPort(call.request.peer));
+  const auto is_reachable = [&](const ClientAddress& port) {
+    const bool needs_certificate =
+        consul ? port.tls && RequiresCertificate(config.etcd_tls)
+               : config.require_auth || (port.tls && RequiresCertificate(config.zookeeper->auth.tls->options()));
+    return !needs_certificate && port.host_port.port != 0 && (caller_is_local || !IsLoopbackHost(port.host_port.host));
+  };
+  if (std::ranges::any_of(ports, is_reachable)) return Status::Ok();
+  return {StatusCode::kPermissionDenied,
+          "the " + name + " port needs a certificate or is local to its machine: log in as root of the space"};
+}
+
+void Console::ServeData(GroupId group, const DataRequest& request, JsonCallback done) {
+  const Status moved = Status::Unavailable("the space's replica has moved: try again");
+  const bool is_default = group == coord::kSystemGroup;
+  SpaceServices& services = deps_.spaces.services();
+  if (request.route == kConsulRoute) {
+    consul::Port* port = is_default ? deps_.consul() : services.GetOrStartConsul(group);
+    return port == nullptr ? done(moved) : ServeConsulRoute(*port, request, std::move(done));
+  }
+  ZnodeSource source{.random = deps_.wiring.random};
+  source.backend = is_default ? std::shared_ptr<coord::Backend>(std::shared_ptr<void>(), &deps_.wiring.backend)
+                              : services.LocalBackend(group);
+  if (source.backend == nullptr) return done(moved);
+  source.feed = [this, group, alive = lifetime_.token()]() -> const coord::ZnodeFeed* {
+    if (alive.expired()) return nullptr;
+    return group == coord::kSystemGroup ? &deps_.znodes : deps_.spaces.services().LocalZnodes(group);
+  };
+  if (const auto& settings = (is_default ? deps_.config : services.config()).zookeeper)
+    source.options = settings->service;
+  ServeZnodeRoute(std::move(source), request, std::move(done));
+}
+
+}  // namespace quorate::server::console

@@ -1,0 +1,77 @@
+// The data view: the folders of one data model on the left, and the selected entry on the right.
+import {label} from "./bytes.js";
+import {button, h, loadSection, note, styled, table} from "./dom.js";
+import {entryPane, openCreateDialog} from "./entry.js";
+import {count} from "./format.js";
+import {consulStore, etcdStore, znodeStore} from "./stores.js";
+
+/** @typedef {import("./route.js").Route} Route */
+/** @typedef {import("./stores.js").Store} Store */
+
+const MODELS = [["", "etcd keys"], ["zookeeper", "znodes"], ["consul", "Consul keys"]];
+// One page of a search ends after this many matches or keys, so that it takes a bounded time in any keyspace.
+const SEARCH_MATCHES = 100, SEARCH_KEYS = 50_000;
+
+/** @param {Route} route */
+function storeOf(route) {
+  if (route.get("model") === "zookeeper") return znodeStore(route.space);
+  return route.get("model") === "consul" ? consulStore(route.space) : etcdStore(route.space, route.get("ledger") !== "");
+}
+
+/** @param {Store} store @param {string} folder @param {string} after @param {string} text */
+async function search(store, folder, after, text) {
+  /** @type {import("./stores.js").Page} */
+  const found = {items: [], next: after};
+  let searched = 0;
+  while (found.next !== null && searched < SEARCH_KEYS) {
+    const page = await store.scan(folder, found.next);
+    for (const item of page.items) {
+      if (found.items.length === SEARCH_MATCHES) return {...found, next: found.items.at(-1)?.key ?? null, searched};
+      ++searched;
+      if (item.key?.includes(text, folder.length)) found.items.push(item);
+    }
+    found.next = page.next;
+  }
+  return {...found, searched};
+}
+
+/** @param {Route} route @param {Store} store @param {string} folder */
+function breadcrumbs(route, store, folder) {
+  const open = (/** @type {string} */ path) => route.with({folder: path, after: "", search: ""});
+  const links = [open("").link("top")];
+  let path = store.root;
+  for (const part of folder.slice(store.root.length).match(/[^/]*\/|[^/]+/g) ?? []) {
+    links.push(styled("soft", "›"), open(path += part).link(label(part)));
+  }
+  return h("nav", {class: "bar mono", "aria-label": "Folder"}, ...links);
+}
+
+/** @param {Route} route @param {Store} store @param {string} folder */
+async function listing(route, store, folder) {
+  const text = route.get("search"), after = route.get("after");
+  const page = text ? await search(store, folder, after, text) : {...await store.list(folder, after), searched: 0};
+  const start = folder.lastIndexOf("/") + 1;
+  const rows = page.items.map(item => {
+    const target = route.with({key: item.key, revision: "", ...item.folder ? {folder: item.folder, after: ""} : {}});
+    const path = item.folder ?? item.key ?? "";
+    return [styled("mono", target.link(label(path.slice(start) || path), item.key === route.get("key")))];
+  });
+  return [
+    table("Keys", ["name"], rows, text ? "No name matches." : "This folder is empty."),
+    text && note(`Searched ${count(page.searched)} names${page.next === null ? "." : ". There are more on the next page."}`),
+    route.pager(page.next),
+  ];
+}
+
+/** @param {Route} route @returns {Promise<Node[]>} */
+export async function dataView(route) {
+  const store = storeOf(route), folder = route.get("folder") || store.root, ledger = route.get("ledger");
+  const [keys, entry] = await Promise.all([loadSection("Keys", () => listing(route, store, folder)), entryPane(route, store)]);
+  // The controls stay if the listing fails, because a user may be allowed to read only another folder.
+  keys.firstElementChild?.after(
+    route.form("Show", {folder: "Folder or prefix", search: "Search names below it"}), breadcrumbs(route, store, folder));
+  keys.append(h("div", {class: "bar"}, button("Create", () => openCreateDialog(route, store, folder)),
+    !route.get("model") && route.with({ledger: ledger ? "" : "shown"}).link(`${ledger ? "Hide" : "Show"} Quorate's ledger keys`)));
+  const tabs = MODELS.map(([model, title]) => route.to("data", {model}).link(title, model === route.get("model")));
+  return [h("nav", {class: "tabs", "aria-label": "Data model"}, ...tabs), h("div", {class: "columns"}, keys, entry)];
+}

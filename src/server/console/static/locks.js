@@ -1,0 +1,145 @@
+// The view of locks, their incidents, sessions and open transactions in one space.
+import {ApiError, consul, gateway, nameOf, znodes} from "./api.js";
+import {fromText, label} from "./bytes.js";
+import {field, input, openDialog} from "./dialog.js";
+import {button, h, loadSection, note, styled, table} from "./dom.js";
+import {count, duration, hexId, time} from "./format.js";
+
+/** @typedef {import("./route.js").Route} Route */
+
+const LOCKS_SHOWN = 50, TICKETS_SHOWN = 10, INCIDENTS_SHOWN = 20, ROWS_SHOWN = 50;
+
+/** @param {string | undefined} base64 */
+const keyLabel = base64 => label(atob(base64 ?? ""));
+/** A guard for znodes or Consul's keys has a reserved prefix. @param {string} base64 */
+const guardLabel = base64 => label(atob(base64).replace("\0quorate/znode", "znode:").replace("\0quorate/consul/", "consul:"));
+/** @param {number} total @param {number} shown */
+const moreNote = (total, shown) => total > shown && note(`These are the first ${shown} of ${count(total)}.`);
+
+/** Breaks only the ticket that the user has seen, even if the lock has a new holder by now. @param {string} space @param {any} ticket */
+function openBreakDialog(space, ticket) {
+  const content = [
+    note(`${ticket.owner || "The holder"} loses the lock, and may not notice. Only guarded data is safe from its later writes.`),
+    field("Reason", input("why", {required: true, maxlength: 256})),
+    field("Your name", input("who", {maxlength: 256})),
+  ];
+  openDialog(`Break the lock ${ticket.name}?`, content, "Break the lock", async ({why, who}) => {
+    const {broken} = await gateway(space, "locks/break", {name: ticket.name, ticket: ticket.ticket, why, who: who || "console"});
+    if (!broken) throw new Error("This holder has already lost the lock. Nothing was changed.");
+  });
+}
+
+/** @param {string} space @param {any} lock */
+function lockRows(space, lock) {
+  const row = (/** @type {any} */ ticket, /** @type {string} */ state) => [
+    state, ticket.places ? `one of ${ticket.places}` : (ticket.mode ?? "exclusive").toLowerCase(), ticket.owner, ticket.token,
+    hexId(ticket.session), duration(ticket.age_ms, 1000), duration(ticket.ttl_left_ms, 1000),
+    ticket.token && button("Break", () => openBreakDialog(space, {...ticket, name: lock.name})),
+  ];
+  const rest = (/** @type {number} */ total, /** @type {string} */ verb) =>
+    total > TICKETS_SHOWN ? [[`${count(total - TICKETS_SHOWN)} more ${verb}`]] : [];
+  /** @type {{holders?: any[], waiters?: any[], guards?: string[]}} */
+  const {holders = [], waiters = [], guards = []} = lock;
+  const rows = [...holders.map(ticket => row(ticket, "holds")), ...rest(lock.holder_count, "hold"),
+    ...waiters.map((ticket, at) => row(ticket, `waits, no. ${at + 1}`)), ...rest(lock.waiter_count, "wait")];
+  return (rows.length ? rows : [["free"]]).map((cells, at) =>
+    [!at && styled("mono", lock.name), !at && styled("mono", guards.map(guardLabel).join("\n")), ...cells]);
+}
+
+/** @param {Route} route @param {any} list */
+function locks(route, {locks = [], more}) {
+  const columns = ["lock", "guards", "state", "mode", "owner", "token", "session", "since", "TTL left", "action"];
+  return [route.form("Search", {search: "Prefix of the name"}),
+    table("Locks", columns, locks.flatMap((/** @type {any} */ lock) => lockRows(route.space, lock))),
+    route.pager(more ? fromText(locks.at(-1).name) : null)];
+}
+
+/** @param {any} list @param {boolean} deadlocks @returns {any[]} */
+const recentIncidents = ({incidents = []}, deadlocks) =>
+  incidents.filter((/** @type {any} */ one) => (one.kind === "DEADLOCK") === deadlocks).slice(-INCIDENTS_SHOWN).reverse();
+
+/** @param {any} list */
+const waitCycles = list => [
+  note("The server ends each cycle of waiting clients by refusing the youngest request. These are the latest cycles."),
+  table("Wait cycles", ["when", "refused lock", "cycle"],
+    recentIncidents(list, true).map(one => [time(one.time_ms), styled("mono", one.name), one.what])),
+];
+
+/** @param {any} list */
+const incidents = list => [table("Incidents", ["when", "lock", "what", "who", "why"], recentIncidents(list, false).map(one => [
+  time(one.time_ms), styled("mono", one.name), `${one.kind.toLowerCase().replace("_", " ")}: ${one.what}`,
+  [one.who, one.user && `user ${one.user}`].filter(Boolean).join(", "), one.why]))];
+
+/** @param {string} space */
+async function leases(space) {
+  /** @type {{leases?: {ID: string}[]}} */
+  const {leases = []} = await gateway(space, "lease/leases");
+  const rows = await Promise.all(leases.slice(0, ROWS_SHOWN).map(async ({ID}) => {
+    // A user who may not read a lease's keys may still read its TTL.
+    const {grantedTTL, TTL, keys = []} =
+      await gateway(space, "lease/timetolive", {ID, keys: true}).catch(() => gateway(space, "lease/timetolive", {ID}));
+    const shown = keys.slice(0, TICKETS_SHOWN).map(keyLabel).join(" ");
+    return [styled("mono", hexId(ID)), duration(grantedTTL), duration(TTL),
+      styled("mono", shown, keys.length > TICKETS_SHOWN && ` and ${count(keys.length - TICKETS_SHOWN)} more`)];
+  }));
+  return [table("Leases", ["id", "granted", "remaining", "keys"], rows), moreNote(leases.length, ROWS_SHOWN)];
+}
+
+/** @param {string} space */
+async function zookeeperSessions(space) {
+  const {count, sessions} = await znodes(space, "sessions");
+  const rows = sessions.map((/** @type {any} */ one) => [styled("mono", one.id), duration(one.timeout_ms, 1000)]);
+  return [table("ZooKeeper sessions", ["id", "timeout"], rows), moreNote(count, rows.length)];
+}
+
+/** @param {string} space */
+async function consulSessions(space) {
+  /** @type {any[]} */
+  const sessions = await consul(space, "session/list");
+  const rows = sessions.slice(0, ROWS_SHOWN).map(one => [styled("mono", one.ID), one.Name, one.Node, one.TTL, one.Behavior]);
+  return [table("Consul sessions", ["id", "name", "node", "TTL", "behavior"], rows), moreNote(sessions.length, ROWS_SHOWN)];
+}
+
+/** @param {unknown} error */
+function noteIfNotServed(error) {
+  if (error instanceof ApiError && error.notServed) return [note("This space has no port for the protocol.")];
+  throw error;
+}
+
+/** @param {string} space */
+async function crossSpaceTransactions(space) {
+  /** @type {{parts?: any[], unheard?: string[]}} */
+  const {parts = [], unheard = []} = await gateway(space, "dtx/held");
+  const own = parts.filter(part => !space || part.space === nameOf(space));
+  const rows = own.slice(0, ROWS_SHOWN).map(part => [styled("mono", part.id), part.space, (part.spaces ?? []).join(", "), part.commit,
+    part.asked, time(part.since_ms), styled("mono", (part.keys ?? []).map((/** @type {any} */ one) => keyLabel(one.key)).join("\n"))]);
+  return [table("Transactions across spaces", ["id", "space", "participants", "commit", "coordinator", "since", "locked keys"], rows),
+    moreNote(own.length, ROWS_SHOWN), unheard.length > 0 && h("p", {class: "warning"}, `No response from: ${unheard.join(", ")}`)];
+}
+
+/** @param {string} space */
+async function databaseTransactions(space) {
+  /** @type {{transactions?: any[], more?: boolean}} */
+  const {transactions = [], more} = await gateway(space, "dtx/list", {limit: ROWS_SHOWN});
+  const rows = transactions.map(one => [styled("mono", one.id), (one.outcome ?? "open").toLowerCase(),
+    (one.branches ?? []).map((/** @type {any} */ branch) => branch.database).join(", "), time(one.begun_ms), time(one.limit_ms)]);
+  return [table("Transactions with databases", ["id", "state", "databases", "begun", "time limit"], rows),
+    more && note("There are more. Run: quorate dtx ls")];
+}
+
+/** @param {Route} route @returns {Promise<Node[]>} */
+export function locksView(route) {
+  const {space} = route;
+  const list = gateway(space, "locks/list",
+    {prefix: route.text("search"), after: route.text("after"), limit: LOCKS_SHOWN, tickets: TICKETS_SHOWN, incidents: true});
+  return Promise.all([
+    loadSection("Locks", async () => locks(route, await list)),
+    loadSection("Wait cycles", async () => waitCycles(await list)),
+    loadSection("Lock operations without a token", async () => incidents(await list)),
+    loadSection("Open transactions across spaces", () => crossSpaceTransactions(space)),
+    loadSection("Open transactions with databases", () => databaseTransactions(space)),
+    loadSection("Leases", () => leases(space)),
+    loadSection("ZooKeeper sessions", () => zookeeperSessions(space).catch(noteIfNotServed)),
+    loadSection("Consul sessions", () => consulSessions(space).catch(noteIfNotServed)),
+  ]);
+}

@@ -1,0 +1,84 @@
+// The services view: Consul's catalog, as lists of services and nodes, and one page for each of them.
+import {consul} from "./api.js";
+import {escapeUrl, fromText} from "./bytes.js";
+import {facts, h, note, section, styled, table} from "./dom.js";
+import {count} from "./format.js";
+
+/** @typedef {import("./route.js").Route} Route */
+/** @typedef {{Node: string, Name: string, Status: string, Output: string, ServiceName: string, ServiceID: string}} Check */
+
+/** @param {Route} route @param {"service" | "node"} kind @param {string} name */
+const link = (route, kind, name) => route.to("services", {[kind]: fromText(name)}).link(name);
+/** @param {Check[]} checks */
+const worst = checks => ["critical", "warning"].find(status => checks.some(check => check.Status === status)) ?? "passing";
+/** @param {Check[]} checks */
+const health = checks => styled(worst(checks), worst(checks));
+/** @param {{Address: string, Port: number}} service @param {string} nodeAddress */
+const address = (service, nodeAddress) => (service.Address || nodeAddress) + (service.Port ? `:${service.Port}` : "");
+/** @param {Check[]} checks */
+const checkList = checks => h("div", {}, ...checks.map(check =>
+  h("div", {}, styled(check.Status, check.Status), ` ${check.Name}`, check.Output && h("div", {class: "soft mono"}, check.Output))));
+
+/** Returns the checks that do not pass, grouped by one of their fields. @param {Route} route @param {"Node" | "ServiceName"} field */
+async function failingChecks({space}, field) {
+  const lists = await Promise.all(["critical", "warning"].map(status => consul(space, `health/state/${status}`)));
+  /** @type {Map<string, Check[]>} */
+  const groups = new Map();
+  for (const check of lists.flat()) {
+    if (!groups.get(check[field])?.push(check)) groups.set(check[field], [check]);
+  }
+  return groups;
+}
+/** @param {Check[]} failing */
+const summary = (failing = []) => failing.length ? styled(worst(failing), `${count(failing.length)} not passing`) : styled("passing", "all passing");
+
+/** @param {Route} route */
+async function serviceList(route) {
+  const [services, failing] = await Promise.all([consul(route.space, "catalog/services"), failingChecks(route, "ServiceName")]);
+  const [names, pager] = route.page(Object.keys(services), name => name);
+  const rows = names.map(name => [link(route, "service", name), summary(failing.get(name)), services[name].join(", ")]);
+  return section("Services", route.form("Search", {search: "Name"}),
+    table("Services", ["service", "service checks", "tags"], rows, "No service is visible."), pager);
+}
+
+/** @param {Route} route */
+async function nodeList(route) {
+  const [all, failing] = await Promise.all([consul(route.space, "catalog/nodes"), failingChecks(route, "Node")]);
+  const [nodes, pager] = route.page(/** @type {any[]} */ (all), node => node.Node);
+  const rows = nodes.map(node => [link(route, "node", node.Node), summary(failing.get(node.Node)), node.Address]);
+  return section("Nodes", route.form("Search", {search: "Name"}),
+    table("Nodes", ["node", "checks", "address"], rows, "No node is visible."), pager);
+}
+
+/** @param {Route} route */
+async function servicePage(route) {
+  /** @type {any[]} */
+  const all = await consul(route.space, `health/service/${escapeUrl(route.get("service"))}`);
+  const failingFirst = all.sort((a, b) => Number(worst(a.Checks) === "passing") - Number(worst(b.Checks) === "passing"));
+  const [instances, pager] = route.page(failingFirst, one => `${one.Service.ID} ${one.Node.Node}`);
+  const rows = instances.map(({Node, Service, Checks}) => [Service.ID, health(Checks), link(route, "node", Node.Node),
+    address(Service, Node.Address), (Service.Tags ?? []).join(", "), checkList(Checks)]);
+  return section(`Service ${route.text("service")}`, note(`Instances: ${count(all.length)}`), route.form("Search", {search: "Instance or node"}),
+    table("Instances", ["instance", "health", "node", "address", "tags", "checks"], rows), pager);
+}
+
+/** @param {Route} route */
+async function nodePage(route) {
+  const name = escapeUrl(route.get("node")), title = `Node ${route.text("node")}`;
+  const [found, checks] = await Promise.all([consul(route.space, `catalog/node/${name}`), consul(route.space, `health/node/${name}`)]);
+  if (!found) return section(title, note("This node is not visible."));
+  const checksOf = (/** @type {string} */ id) => checks.filter((/** @type {Check} */ check) => check.ServiceID === id);
+  const [services, pager] = route.page(/** @type {any[]} */ (Object.values(found.Services ?? {})), service => service.ID);
+  const rows = services.map(service => [service.ID, health(checksOf(service.ID)), link(route, "service", service.Service),
+    address(service, found.Node.Address), checkList(checksOf(service.ID))]);
+  return section(title, facts([["address", found.Node.Address], ["checks", checkList(checksOf(""))]]), h("h3", {}, "Instances"),
+    table("Instances", ["instance", "health", "service", "address", "checks"], rows), pager);
+}
+
+/** @param {Route} route @returns {Promise<Node[]>} */
+export async function servicesView(route) {
+  const showsNodes = Boolean(route.get("node") || route.get("list"));
+  const page = route.get("service") ? servicePage : route.get("node") ? nodePage : showsNodes ? nodeList : serviceList;
+  const tabs = [route.to("services").link("Services", !showsNodes), route.to("services", {list: "nodes"}).link("Nodes", showsNodes)];
+  return [h("nav", {class: "tabs", "aria-label": "Catalog"}, ...tabs), await page(route)];
+}

@@ -1,0 +1,171 @@
+// The three data models behind one interface. Keys and values are byte strings (bytes.js). Every write is a
+// compare-and-swap against the state that the user has seen.
+import {consul, consulText, gateway, znodes} from "./api.js";
+import {escapeUrl, fromText, toText} from "./bytes.js";
+import {hexId, time} from "./format.js";
+
+/**
+ * @typedef {object} Entry
+ * @property {string} key
+ * @property {string} value
+ * @property {string} version Identifies this state of the entry.
+ * @property {[string, string | undefined][]} facts
+ * @property {string} [flags] Consul's flags, which a write must repeat.
+ * @property {string} [earlier] The revision at which to read the previous version, if there is one.
+ *
+ * @typedef {{key?: string, folder?: string}} Item A znode can be both.
+ * @typedef {{items: Item[], next: string | null}} Page `next` is the position after which the next page starts.
+ *
+ * @typedef {object} Store
+ * @property {string} root The folder that contains everything.
+ * @property {(folder: string, after: string) => Promise<Page>} list Lists the items directly in `folder`.
+ * @property {(folder: string, after: string) => Promise<Page>} scan Lists the keys anywhere below `folder`.
+ * @property {(key: string, revision?: string) => Promise<Entry | null>} get
+ * @property {(key: string, value: string) => Promise<void>} create
+ * @property {(entry: Entry, value: string) => Promise<void>} update
+ * @property {(entry: Entry) => Promise<void>} remove
+ */
+
+const PAGE_ITEMS = 100, SCAN_KEYS = 1000;
+const LEDGER = "quorate/dtx/";
+// Appended to a folder, this is a position after nearly all of the folder's keys.
+const FOLDER_END = "\xff".repeat(8);
+const CHANGED = "Someone else has changed or deleted this key since you opened it. Nothing was written.";
+const EXISTS = "This key exists already. Nothing was written.";
+
+/** @param {boolean} succeeded @param {string} message */
+function expect(succeeded, message) {
+  if (!succeeded) throw new Error(message);
+}
+
+/**
+ * Lists a folder of a flat keyspace. It jumps over the keys of each subfolder, so its cost depends on the number of
+ * items on the page, and not on the number of keys below them.
+ * @param {(prefix: string, after: string, limit: number) => Promise<Page>} scan
+ * @param {string} prefix
+ * @param {string} after
+ * @returns {Promise<Page>}
+ */
+async function listFlat(scan, prefix, after) {
+  /** @type {Item[]} */
+  const items = [];
+  /** @type {string | null} */
+  let next = after;
+  let end = after;  // The position after the last item.
+  while (next !== null) {
+    const page = await scan(prefix, next, PAGE_ITEMS + 1);
+    for (const {key = ""} of page.items) {
+      const folder = key.slice(0, key.indexOf("/", prefix.length) + 1);
+      if (folder && folder === items.at(-1)?.folder) continue;
+      if (items.length === PAGE_ITEMS) return {items, next: end};
+      items.push(folder ? {folder} : {key});
+      end = folder ? folder + FOLDER_END : key;
+    }
+    next = page.next !== null && end > page.next ? end : page.next;
+  }
+  return {items, next};
+}
+
+/** Returns the first key after all keys with this prefix, as etcd expects it. @param {string} prefix */
+function prefixEnd(prefix) {
+  const stem = prefix.replace(/\xff+$/, "");
+  return stem ? stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1) : "\0";
+}
+
+/** @param {string} space @param {boolean} showLedger @returns {Store} */
+export function etcdStore(space, showLedger) {
+  /** @param {string} prefix @param {string} after */
+  async function scan(prefix, after, limit = SCAN_KEYS) {
+    const range = {key: btoa(after ? after + "\0" : prefix || "\0"), range_end: btoa(prefixEnd(prefix))};
+    const {kvs = [], more} = await gateway(space, "kv/range", {...range, limit, keys_only: true});
+    /** @type {string[]} */
+    const keys = kvs.map((/** @type {any} */ kv) => atob(kv.key));
+    const hidden = (/** @type {string} */ key) => !showLedger && key.startsWith(LEDGER), last = keys.at(-1) ?? "";
+    const next = hidden(last) && last < LEDGER + FOLDER_END ? LEDGER + FOLDER_END : last;
+    return {items: keys.filter(key => !hidden(key)).map(key => ({key})), next: more ? next : null};
+  }
+  /** A mod revision of 0 means that the key does not exist. @param {string} key @param {string} revision @param {object} op */
+  async function writeIf(key, revision, op) {
+    const compare = [{key: btoa(key), target: "MOD", result: "EQUAL", mod_revision: revision}];
+    expect((await gateway(space, "kv/txn", {compare, success: [op]})).succeeded, revision === "0" ? EXISTS : CHANGED);
+  }
+  return {
+    root: "", scan, list: (folder, after) => listFlat(scan, folder, after),
+    async get(key, revision) {
+      const kv = (await gateway(space, "kv/range", {key: btoa(key), revision})).kvs?.[0];
+      if (!kv) return null;
+      return {
+        key, value: atob(kv.value ?? ""), version: kv.mod_revision,
+        earlier: kv.version > 1 ? String(BigInt(kv.mod_revision) - 1n) : undefined,
+        facts: [["version", kv.version], ["changed at revision", kv.mod_revision],
+          ["created at revision", kv.create_revision], ["lease", kv.lease && hexId(kv.lease)]],
+      };
+    },
+    create: (key, value) => writeIf(key, "0", {request_put: {key: btoa(key), value: btoa(value)}}),
+    update: ({key, version}, value) => writeIf(key, version, {request_put: {key: btoa(key), value: btoa(value), ignore_lease: true}}),
+    remove: ({key, version}) => writeIf(key, version, {request_delete_range: {key: btoa(key)}}),
+  };
+}
+
+/** @param {string} space @returns {Store} */
+export function consulStore(space) {
+  /** @param {string} prefix @param {string} after */
+  async function scan(prefix, after, limit = SCAN_KEYS) {
+    const target = `kv/${escapeUrl(prefix)}?keys&limit=${limit}${after && `&after=${escapeUrl(after)}`}`;
+    /** @type {string[]} */
+    const keys = (await consul(space, target) ?? []).map(fromText);
+    return {items: keys.map(key => ({key})), next: keys.length === limit ? keys[limit - 1] : null};
+  }
+  /** @param {string} method @param {{key: string, version: string, flags?: string}} entry */
+  async function writeIf(method, {key, version, flags = "0"}, value = "") {
+    const written = await consulText(space, `kv/${escapeUrl(key)}?cas=${version}&flags=${flags}`, method, value);
+    expect(written?.trim() === "true", version === "0" ? EXISTS : CHANGED);
+  }
+  return {
+    root: "", scan, list: (folder, after) => listFlat(scan, folder, after),
+    async get(key) {
+      const json = await consulText(space, `kv/${escapeUrl(key)}`);
+      if (json === null) return null;
+      // The flags have 64 bits, which JSON.parse would round.
+      const [kv] = JSON.parse(json), flags = json.match(/[^\\]"Flags":\s*(\d+)/)?.[1];
+      return {
+        key, value: atob(kv.Value ?? ""), version: String(kv.ModifyIndex), flags,
+        facts: [["modify index", String(kv.ModifyIndex)], ["create index", String(kv.CreateIndex)], ["flags", flags],
+          ["locked by session", kv.Session]],
+      };
+    },
+    create: (key, value) => writeIf("PUT", {key, version: "0"}, value),
+    update: (entry, value) => writeIf("PUT", entry, value),
+    remove: entry => writeIf("DELETE", entry),
+  };
+}
+
+/** @param {string} space @returns {Store} */
+export function znodeStore(space) {
+  /** @param {string} folder @param {string} after @param {boolean} recursive */
+  async function list(folder, after, recursive = false) {
+    const path = toText(folder.replace(/(.)\/$/, "$1"));
+    const page = await znodes(space, "list", {path, after: toText(after), recursive, limit: recursive ? SCAN_KEYS : PAGE_ITEMS});
+    /** @type {Item[]} */
+    const items = page.znodes.map((/** @type {any} */ {path, children}) =>
+      ({key: fromText(path), folder: children && !recursive ? fromText(path) + "/" : undefined}));
+    return {items, next: page.more ? items.at(-1)?.key ?? null : null};
+  }
+  const permissions = (/** @type {number} */ bits) => [..."rwcda"].filter((_, at) => bits & 1 << at).join("");
+  return {
+    root: "/", list, scan: (folder, after) => list(folder, after, true),
+    async get(key) {
+      const node = await znodes(space, "get", {path: toText(key)});
+      if (!node) return null;
+      const acl = node.acl.map((/** @type {any} */ entry) => `${entry.scheme}:${entry.id}:${permissions(entry.permissions)}`);
+      return {
+        key, value: atob(node.data ?? ""), version: node.mzxid,
+        facts: [["version", String(node.version)], ["changed", node.mtime ? time(node.mtime) : undefined],
+          ["children", String(node.children)], ["ephemeral, of session", node.session], ["ACL", acl.join(", ") || "open to anyone"]],
+      };
+    },
+    create: (key, value) => znodes(space, "create", {path: toText(key), data: btoa(value)}),
+    update: ({key, version}, value) => znodes(space, "set", {path: toText(key), mzxid: version, data: btoa(value)}),
+    remove: ({key, version}) => znodes(space, "delete", {path: toText(key), mzxid: version}),
+  };
+}

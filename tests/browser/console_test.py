@@ -1,0 +1,271 @@
+#!/usr/bin/env python3
+"""Tests the console's views of data, services, locks and spaces in Chromium, by keyboard. Exits with 77 (skipped) without Chromium.
+
+Usage: console_test.py [case...]
+
+The cases share one cluster and one browser. The space `shop` has its only replica on n2, and the browser connects to n1.
+"""
+import concurrent.futures
+import contextlib
+import json
+import urllib.request
+
+from console_page import ConsolePage, require_chromium
+from harness.cluster import CommandFailed, free_ports, run, wait_for
+from harness.spaces import SpacesCluster, b64
+from harness.zookeeper import wire as zk
+
+MARKUP = "<img src=x onerror=console.error(1)>"
+OWN_PORT, ZOOKEEPER_PORT, CONSUL_PORT = free_ports(3)
+
+
+def consul(method, path, body=""):
+    body = body if isinstance(body, str) else json.dumps(body)
+    with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{CONSUL_PORT}/v1/{path}", body.encode(), method=method)) as response:
+        return response.read().decode()
+
+
+def zookeeper():
+    return wait_for("a session", lambda: zk.Connection(f"127.0.0.1:{ZOOKEEPER_PORT}"))
+
+
+def put_all(keys):
+    for start in range(0, len(keys), 100):
+        cluster.call("kv/txn", {"success": [{"request_put": {"key": b64(key), "value": "eA=="}} for key in keys[start:start + 100]]}, "shop")
+
+
+def keys_form_a_tree_with_paging_search_and_live_updates():
+    flat = [f"k{number:03}" for number in range(150)]
+    put_all([f"tree/{name}" for name in flat] + [f"tree/big/{number}" for number in range(400)] + ["tree/z/needle", "quorate/dtx/x"])
+    cluster.call("kv/put", {"key": "/wA=", "value": "AAH/"}, "shop")
+    cluster.put("shop", MARKUP, MARKUP)
+    page.open("#/data?space=shop")
+    page.lists("Keys", [MARKUP, "tree/", "0xff00"])
+    page.activate("Show Quorate's ledger keys")
+    page.lists("Keys", [MARKUP, "quorate/", "tree/", "0xff00"])
+    page.activate(MARKUP)
+    page.shows(MARKUP, "#value")
+    page.activate("0xff00")
+    page.shows("00 01 ff", "#value")
+    page.activate("tree/")
+    page.lists("Keys", ["big/", *flat[:99]])
+    page.activate("Next page")
+    page.lists("Keys", [*flat[99:], "z/"])
+    cluster.put("shop", "tree/new", "")
+    page.lists("Keys", [*flat[99:], "new", "z/"])
+    page.fill(search="eed")
+    page.press("Enter")
+    page.lists("Keys", ["z/needle"])
+    assert page.run("location.hash") == "#/data?space=shop&ledger=shown&folder=tree/&search=eed"
+
+
+def check_create_edit_and_delete(model, key, read, write):
+    page.open(f"#/data?space=shop&model={model}")
+    page.shows("Select a key")
+    page.activate("Create")
+    page.fill(key=key, value="één")
+    page.activate("Create")
+    page.shows("één", "#value")
+    assert read() == "één"
+    page.activate("Create")
+    page.fill(key=key, value="a second time")
+    page.activate("Create")
+    page.shows("exists already", "dialog [role=alert]")
+    page.press("Escape")
+    for opener, action in (("Edit", "Save"), ("Delete", "Delete")):
+        page.activate(opener)
+        write(f"before {action}")
+        page.shows(f"before {action}", "#value")
+        page.activate(action)
+        page.shows("has changed", "dialog [role=alert]")
+        assert read() == f"before {action}"
+        page.press("Escape")
+    page.activate("Edit")
+    page.fill(value="edited")
+    page.activate("Save")
+    page.shows("edited", "#value")
+    assert read() == "edited"
+
+
+def delete_selected():
+    page.activate("Delete")
+    page.activate("Delete")
+    page.shows("This key does not exist.")
+
+
+def etcd_edits_never_overwrite_and_keep_the_lease():
+    lease = cluster.call("lease/grant", {"TTL": 3000}, "shop")["ID"]
+    check_create_edit_and_delete("", "app/é", lambda: cluster.get("shop", "app/é"),
+                                 lambda value: cluster.call("kv/put", {"key": b64("app/é"), "value": b64(value), "lease": lease}, "shop"))
+    assert cluster.call("kv/range", {"key": b64("app/é")}, "shop")["kvs"][0]["lease"] == lease
+    delete_selected()
+    cluster.put("shop", "lines", "a\r\nb")
+    page.open("#/data?space=shop&key=lines")
+    page.shows("4 B")
+    page.activate("Edit")
+    page.activate("Save")
+    page.shows("Earlier version")
+    assert cluster.get("shop", "lines") == "a\r\nb"
+
+
+def consul_edits_never_overwrite_and_keep_the_flags():
+    flags = 2**64 - 3
+    check_create_edit_and_delete("consul", "app/a b?", lambda: consul("GET", "kv/app/a%20b%3F?raw"),
+                                 lambda value: consul("PUT", f"kv/app/a%20b%3F?flags={flags}", value))
+    assert json.loads(consul("GET", "kv/app/a%20b%3F"))[0]["Flags"] == flags
+    page.lists("Keys", ["app/"])
+    delete_selected()
+
+
+def znode_edits_never_overwrite():
+    with zookeeper() as session:
+        check_create_edit_and_delete("zookeeper", "/app", lambda: session.current(zk.get_data("/app")).value[0].decode(),
+                                     lambda value: session.ok(zk.set_data("/app", value.encode())))
+        delete_selected()
+        children = [f"c{number:03}" for number in range(120)]
+        session.all_ok([zk.create("/many"), *(zk.create(f"/many/{name}") for name in children), zk.create("/many/c007/needle")])
+    page.activate("many/")
+    page.lists("Keys", [name + "/" * (name == "c007") for name in children[:100]])
+    page.activate("Next page")
+    page.lists("Keys", children[100:])
+    page.fill(search="needle")
+    page.press("Enter")
+    page.lists("Keys", ["c007/needle"])
+
+
+def json_is_indented_and_earlier_versions_are_compared():
+    for name in ("checkout", "search", "features/dark-mode", "limits/orders"):
+        cluster.put("shop", f"config/{name}", "on")
+    for replicas, timeout in ((2, "5s"), (3, "5s"), (5, "2s")):
+        settings = {"account": 2**63 + 1, "replicas": replicas, "regions": ["eu", "us"], "timeout": timeout}
+        revision = cluster.put("shop", "config/billing", json.dumps(settings))["header"]["revision"]
+    page.open("#/data?space=shop&folder=config/&key=config/billing")
+    page.shows(json.dumps(settings, indent=2), "#value")
+    page.activate("Earlier version")
+    page.shows('-   "replicas": 3,\n', "#diff")
+    assert page.text("ins") == '+   "replicas": 5,\n' and '    "regions": [\n' in page.text("#diff")
+    page.check_view("data")
+    page.activate("Earlier version")
+    page.shows('-   "replicas": 2,\n', "#diff")
+    cluster.call("kv/compaction", {"revision": revision}, "shop")
+    page.shows("Earlier versions have been compacted.")
+
+
+def consuls_ui_leads_to_services_with_their_checks():
+    for number, status in enumerate(("passing", "critical")):
+        consul("PUT", "catalog/register", {
+            "Node": f"host{number}", "Address": f"10.0.0.{number}", "Service": {"ID": f"web{number}", "Service": "web", "Port": 80, "Tags": ["v2"]},
+            "Check": {"Name": "http", "ServiceID": f"web{number}", "Status": status, "Output": f"{status}: {MARKUP}"}})
+    with ConsolePage(f"http://127.0.0.1:{CONSUL_PORT}/ui/") as bound:
+        wait_for("the service", lambda: ["web", "1 not passing", "v2"] in bound.rows("Services"))
+        assert bound.run("location.port") == str(OWN_PORT) and "Spaces" not in bound.text("nav")
+        bound.activate("web")
+        bound.lists("Instances", ["web1", "web0"])
+        assert bound.rows("Instances")[0][1:] == ["critical", "host1", "10.0.0.1:80", "v2", f"critical httpcritical: {MARKUP}"]
+        bound.set_dark(True)
+        bound.check_view("services")
+        bound.activate("host0")
+        bound.lists("Instances", ["web0"])
+        bound.activate("Nodes")
+        wait_for("the node", lambda: ["host1", "1 not passing", "10.0.0.1"] in bound.rows("Nodes"))
+        bound.activate("Overview")
+        bound.shows("The space shop")
+        assert not bound.rows("Members") and bound.errors == [], bound.errors
+
+
+def acquire(name, lease):
+    with contextlib.suppress(CommandFailed):
+        return cluster.call("locks/acquire", {"name": name, "session": lease, "wait_ms": 20_000}, "shop")
+
+
+def locks_show_queues_cycles_and_sessions_and_break_with_a_reason():
+    one, two = (cluster.call("lease/grant", {"TTL": 3000}, "shop")["ID"] for _ in range(2))
+    acquire("a", one)
+    acquire("b", two)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waits = [pool.submit(acquire, *request) for request in (("b", one), ("a", two))]
+        page.open("#/locks?space=shop")
+        wait_for("the cycle", lambda: page.rows("Wait cycles"))
+        cluster.call("lease/revoke", {"ID": one}, "shop")
+        cluster.call("lease/revoke", {"ID": two}, "shop")
+    assert None in [wait.result() for wait in waits]
+
+    lease = cluster.call("lease/grant", {"TTL": 3000}, "shop")["ID"]
+    cluster.call("kv/put", {"key": b64("leased/key"), "lease": lease}, "shop")
+    cluster.call("locks/guard", {"name": "<i>deploy</i>", "prefix": b64("g/")}, "shop")
+    consul("PUT", "session/create", {"Name": "worker"})
+    begun = cluster.call("dtx/begin", {"databases": ["orders"]})
+    cluster.call("dtx/prepare", {"id": begun["id"], "parts": [{"space": "shop", "success": [{"request_put": {"key": b64("stock")}}]}]})
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(zookeeper())
+        for owner in ("first", "second", "third"):
+            hold = json.dumps({"name": "<i>deploy</i>", "owner": owner, "session": lease}).encode()
+            stack.enter_context(urllib.request.urlopen(f"http://127.0.0.1:{OWN_PORT}/v3/locks/hold", hold))
+        wait_for("the queue", lambda: [row[4] for row in page.rows("Locks")] == ["first", "second", "third"])
+        page.activate("Break")
+        page.activate("Break the lock")
+        assert page.run("document.querySelector('dialog [name=why]').validity.valueMissing"), "the dialog insists on a reason"
+        page.fill(why="it <b>hangs</b>", who="ann")
+        page.activate("Break the lock")
+        wait_for("the next holder", lambda: len(page.rows("Locks")) == 2)
+        holder, waiter = page.rows("Locks")
+        assert holder[:5] == ["<i>deploy</i>", "g/", "holds", "exclusive", "second"] and waiter[2:5] == ["waits, no. 1", "exclusive", "third"]
+        assert page.rows("Incidents")[0][3:] == ["ann", "it <b>hangs</b>"]
+        assert [f"{int(lease):x}", "leased/key"] in [[row[0], row[3]] for row in page.rows("Leases")]
+        assert page.rows("ZooKeeper sessions") and page.rows("Consul sessions")[0][1] == "worker"
+        assert [[row[0], row[1], row[6]] for row in page.rows("Transactions across spaces")] == [[begun["id"], "shop", "stock"]]
+        page.check_view("locks")
+    page.open("#/locks")
+    wait_for("the open transaction", lambda: [row[:3] for row in page.rows("Transactions with databases")] == [[begun["id"], "open", "orders"]])
+    cluster.call("dtx/abort", {"id": begun["id"]})
+
+
+def spaces_show_replicas_zones_quotas_and_moves():
+    cluster.call("spaces/set-policy", {"node": "n2", "zone": "west"})
+    cluster.create("billing", "--protocol", "paxos", "--quota", "1MiB", "--on", "n2")
+    page.activate("Spaces")
+    page.lists("Spaces", ["default", "billing", "shop"])
+    row = page.rows("Spaces")[1]
+    assert row[1] == "serving" and row[3].endswith(" of 1.0 MiB") and row[4:] == ["n2", "n2 (west)", "paxos"], row
+    assert page.rows("Nodes")[1][:3] == ["n2", "west", "up"]
+    page.check_view("spaces")
+    # A restored space can move only as a snapshot, which takes many minutes at this cluster's snapshot rate.
+    cluster.put("billing", "large", "x" * 900_000)
+    cluster.quorate("space", "save", "billing", cluster.directory / "billing.snap")
+    cluster.quorate("space", "restore", "slow", cluster.directory / "billing.snap", "--on", "n2", at=cluster.members[1])
+    cluster.call("spaces/update", {"name": "slow", "nodes": "n1"})
+    wait_for("the move", lambda: page.rows("Moves") == [["slow", "n2", "n1"]])
+
+
+def with_users_the_console_asks_for_a_login():
+    cluster.put("shop", "secret", "for root")
+    for path, body in (("user/add", {"name": "root", "password": "pw"}), ("role/add", {"name": "root"}),
+                       ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+        cluster.call(f"auth/{path}", body, "shop")
+    page.open("#/data?space=shop&key=secret")
+    page.shows("Log in to see this")
+    page.activate("Log in")
+    page.fill(user="root", password="wrong")
+    page.press("Enter")
+    page.shows("authentication failed", "dialog [role=alert]")
+    page.fill(password="pw")
+    page.press("Enter")
+    page.shows("for root", "#value")
+    assert page.text("#login") == "Logged in as root" and page.run("document.cookie + localStorage.length + sessionStorage.length") == "00"
+
+
+def no_script_has_failed():
+    assert page.script_errors() == [], page.script_errors()
+
+
+if __name__ == "__main__":
+    require_chromium()
+    with SpacesCluster(2, flags=("--bcrypt-cost", "4", "--snapshot-rate", "1KiB")) as cluster:
+        cluster.create("shop", "--on", "n2", "--listen", f":{OWN_PORT}", "--listen-zookeeper", f":{ZOOKEEPER_PORT}",
+                       "--listen-consul", f":{CONSUL_PORT}")
+        wait_for("Consul's port", lambda: consul("GET", "catalog/nodes"))
+        with ConsolePage(f"http://{cluster.members[0].etcd}/console/") as page:
+            run([keys_form_a_tree_with_paging_search_and_live_updates, etcd_edits_never_overwrite_and_keep_the_lease,
+                 consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
+                 consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
+                 spaces_show_replicas_zones_quotas_and_moves, with_users_the_console_asks_for_a_login, no_script_has_failed])
