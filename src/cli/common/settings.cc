@@ -98,7 +98,8 @@ std::string DescribeZooCfg(const std::string& path, const server::zookeeper::Pro
   for (const auto& [key, value] : properties.all()) {
     const std::string text = server::zookeeper::IsSecretKey(key) ? "(hidden)" : value.text;
     // An origin without a line number is the default that applies when there is a zoo.cfg.
-    out += LineWithOrigin("# " + Printable(key + "=" + text), value.origin == path ? "default" : value.origin);
+    out += LineWithOrigin("# " + Printable(std::string(key).append("=").append(text)),
+                          value.origin == path ? "default" : value.origin);
   }
   return out;
 }
