@@ -38,7 +38,7 @@ Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpReque
 
   if (const std::string_view received = call->first_bytes(); !received.empty())
     return Status::DataLoss(std::string(received.substr(0, received.find('\r'))));
-  const std::string& reason = reply->status().message();
+  const std::string reason = reply->status().message();
   const bool tls_failed = *tls != nullptr && call->connected() && reason != net::kHttpTimeoutMessage;
   return Status(tls_failed ? StatusCode::kUnauthenticated : StatusCode::kUnavailable, reason);
 }
