@@ -116,6 +116,10 @@ def a_misspelt_field_is_refused_or_reported():
         for route, body, name in (("dtx/run", {"parts": [{"compares": [{"key": "aw==", "version": 5}], "success": put}]}, "compares"),
                                   ("dtx/run", {"parts": [{"spaces": "eu", "success": put}]}, "spaces"),
                                   ("dtx/run", {"parts": [{"success": [{"request_put": {"key": "aw==", "val": "dg=="}}]}]}, "val"),
+                                  ("dtx/run", {"parts": [{"compare": [{"key": "aw==", "Version": 9}], "success": put}]}, "Version"),
+                                  ("dtx/run", {"conditions": [{"key": "aw=="}], "parts": [{"success": put}]}, "conditions"),
+                                  ("locks/acquire", {"name": "l", "ttl_ms": 9000, "space": "eu"}, "space"),
+                                  ("locks/break", {"name": "l", "why": "stuck", "token": "7"}, "token"),
                                   ("locks/acquire", {"name": "l", "ttl_ms": 9000, "nowait": True}, "nowait"),
                                   ("locks/acquire", {"name": "l", "ttl_ms": 9000, "Shared": True}, "Shared")):
             status, _, text = post(route, **body)

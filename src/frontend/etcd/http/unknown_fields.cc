@@ -18,22 +18,24 @@ constexpr std::size_t kFieldNameBytesMax = 64;
 // A name belongs here only if a request that has it gives a wrong result today. A harmless name would break the
 // clients that send it. tools/api-reference copies this table into docs/reference/api.md.
 constexpr LikelyMistake kLikelyMistakes[] = {
-    {"quorate.v1.AcquireRequest", "mode", "shared,read,read_only,semaphore,lock_mode"},
+    {"quorate.v1.AcquireRequest", "mode", "shared,read,read_only,semaphore,lock_mode,type,kind"},
     {"quorate.v1.AcquireRequest", "places", "permits,capacity,slots"},
     {"quorate.v1.AcquireRequest", "session", "session_id,lease,lease_id"},
     {"quorate.v1.AcquireRequest", "call", "call_id,sequence"},
     {"quorate.v1.AcquireRequest", "no_wait", "try,try_lock,nonblock,non_blocking"},
-    {"quorate.v1.AcquireRequest", "wait_ms", "wait_seconds,timeout,timeout_ms"},
+    {"quorate.v1.AcquireRequest", "wait_ms", "wait,wait_seconds,timeout,timeout_ms"},
     {"quorate.v1.TicketRequest", "ticket", "ticket_id"},
     {"quorate.v1.CheckRequest", "token", "fence,fencing_token"},
-    {"quorate.v1.BreakRequest", "ticket", "ticket_id,tickets,holder"},
+    {"quorate.v1.BreakRequest", "ticket", "ticket_id,tickets,holder,token,session,owner"},
     {"quorate.v1.ListLocksRequest", "name", "lock,names"},
+    {"quorate.v1.ListLocksRequest", "prefix", ""},
     {"quorate.v1.RunRequest", "id", "transaction_id,txn_id,request_id"},
-    {"quorate.v1.RunRequest", "parts", "compare,compares,success,failure,space,spaces,fence"},
-    {"quorate.v1.Part", "compare", "compares,comparisons,condition,conditions,if"},
+    {"quorate.v1.RunRequest", "parts",
+     "compare,compares,condition,conditions,if,unchanged,success,failure,space,spaces,space_name,namespace,fence"},
+    {"quorate.v1.Part", "compare", "compares,comparison,comparisons,cmp,condition,conditions,if,when"},
     {"quorate.v1.Part", "success", "then,on_success,ops,operations,requests"},
     {"quorate.v1.Part", "failure", "else,on_failure,failures"},
-    {"quorate.v1.Part", "space", "spaces,space_name,keyspace,namespace"},
+    {"quorate.v1.Part", "space", "spaces,space_name,name,quorate-space,keyspace,namespace"},
     {"quorate.v1.Part", "fence", "fences,fencing_token"},
     {"quorate.v1.Part", "unchanged", "read_set"},
     {"quorate.v1.Part", "space_id", ""},
@@ -41,9 +43,10 @@ constexpr LikelyMistake kLikelyMistakes[] = {
     {"quorate.v1.BeginRequest", "id", "transaction_id,txn_id,request_id"},
     {"quorate.v1.BeginRequest", "databases", "database,participants"},
     {"quorate.v1.BeginRequest", "limit_ms", "limit,timeout,timeout_ms"},
-    {"quorate.v1.DecideRequest", "compare", "compares,comparisons,condition,conditions,if"},
+    {"quorate.v1.DecideRequest", "compare", "compares,comparison,comparisons,cmp,condition,conditions,if,when"},
     {"quorate.v1.DecideRequest", "success", "then,on_success,ops,operations,requests"},
-    {"quorate.v1.PrepareRequest", "parts", "compare,compares,success,space,fence"},
+    {"quorate.v1.PrepareRequest", "parts",
+     "compare,compares,condition,conditions,if,unchanged,success,space,spaces,fence"},
     {"quorate.v1.SpaceRequest", "protocol", "consensus"},
     {"quorate.v1.SpaceRequest", "copies", "replicas,replica_count,replication_factor"},
     {"quorate.v1.SpaceRequest", "nodes", "node,on,members"},
@@ -56,18 +59,32 @@ constexpr LikelyMistake kLikelyMistakes[] = {
     {"quorate.v1.PinRequest", "name", "space,spaces"},
     // These messages of etcd are checked only where they are nested in Quorate's.
     {"etcdserverpb.Compare", "result", "op,operator"},
+    {"etcdserverpb.Compare", "target", ""},
+    {"etcdserverpb.Compare", "version", "ver"},
+    {"etcdserverpb.Compare", "value", "val"},
+    {"etcdserverpb.Compare", "lease", "lease_id"},
     {"etcdserverpb.Compare", "create_revision", "create_rev"},
     {"etcdserverpb.Compare", "mod_revision", "mod_rev,revision"},
     {"etcdserverpb.Compare", "range_end", "end,prefix"},
     {"etcdserverpb.PutRequest", "value", "val,data"},
     {"etcdserverpb.PutRequest", "lease", "lease_id,ttl"},
+    {"etcdserverpb.PutRequest", "ignore_value", ""},
+    {"etcdserverpb.PutRequest", "ignore_lease", ""},
     {"etcdserverpb.RangeRequest", "range_end", "end,prefix"},
     {"etcdserverpb.RangeRequest", "revision", "rev"},
     {"etcdserverpb.DeleteRangeRequest", "range_end", "end,prefix"},
-    {"etcdserverpb.TxnRequest", "compare", "compares,comparisons,condition,conditions,if"},
+    {"etcdserverpb.TxnRequest", "compare", "compares,comparison,comparisons,cmp,condition,conditions,if,when"},
     {"etcdserverpb.TxnRequest", "success", "then,on_success,ops,operations,requests"},
     {"etcdserverpb.TxnRequest", "failure", "else,on_failure,failures"},
 };
+
+// These requests act on the space that the header quorate-space selects. A space in their body would be ignored.
+constexpr std::string_view kRequestsWithoutSpace[] = {
+    "quorate.v1.AcquireRequest", "quorate.v1.TicketRequest",    "quorate.v1.CheckRequest", "quorate.v1.GuardRequest",
+    "quorate.v1.BreakRequest",   "quorate.v1.ListLocksRequest", "quorate.v1.BeginRequest", "quorate.v1.DecideRequest",
+    "quorate.v1.AbortRequest",   "quorate.v1.GetRequest",       "quorate.v1.ListRequest",  "quorate.v1.ResolveRequest",
+    "quorate.v1.CountRequest"};
+constexpr std::string_view kNamesForSpace[] = {"space", "spacename", "quoratespace", "namespace"};  // Normalized.
 
 std::string NormalizeFieldName(std::string_view name) {
   std::string normalized;
@@ -101,9 +118,15 @@ std::span<const LikelyMistake> LikelyMistakes() {
 
 Status UnknownFields::Add(std::string_view message, std::string_view name, bool value_is_empty) {
   name = name.substr(0, kFieldNameBytesMax);
-  if (const LikelyMistake* mistake = value_is_empty ? nullptr : FindLikelyMistake(message, name)) {
+  const auto refuse = [&](const std::string& right_way) {
     return Status::InvalidArgument("quorate: " + std::string(message) + " has no field " + JsonString(name) + ": use " +
-                                   JsonString(mistake->field) + " (docs/reference/api.md)");
+                                   right_way + " (docs/reference/api.md)");
+  };
+  if (!value_is_empty) {
+    if (const LikelyMistake* mistake = FindLikelyMistake(message, name)) return refuse(JsonString(mistake->field));
+    if (std::ranges::count(kRequestsWithoutSpace, message) > 0 &&
+        std::ranges::count(kNamesForSpace, NormalizeFieldName(name)) > 0)
+      return refuse("the header quorate-space");
   }
   if (names_.size() < kReportedNamesMax && std::ranges::find(names_, name) == names_.end()) names_.emplace_back(name);
   return Status::Ok();

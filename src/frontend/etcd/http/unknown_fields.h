@@ -29,7 +29,7 @@ std::span<const LikelyMistake> LikelyMistakes();
 class UnknownFields {
  public:
   // Records that `message` had the unknown field `name`. Returns INVALID_ARGUMENT if the name is a likely mistake,
-  // unless the value is false, zero or empty, because then leaving the field out changes nothing.
+  // unless the value is false, zero or empty, because many clients send such values for every field.
   Status Add(std::string_view message, std::string_view name, bool value_is_empty);
 
   // Returns the value of kUnknownFieldsHeader: the first few names, percent-encoded. Empty if there were none.
