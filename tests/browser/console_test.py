@@ -81,6 +81,14 @@ def check_create_edit_and_delete(model, key, read, write):
         assert read() == f"before {action}"
         page.press("Escape")
     page.activate("Edit")
+    write("in between")
+    page.shows("in between", "#value")
+    write("before Delete")  # The value is the one in the dialog again, but the version is not.
+    page.shows("before Delete", "#value")
+    page.activate("Save")
+    page.shows("has changed", "dialog [role=alert]")
+    page.press("Escape")
+    page.activate("Edit")
     page.fill(value="edited")
     page.activate("Save")
     page.shows("edited", "#value")
@@ -106,6 +114,30 @@ def etcd_edits_never_overwrite_and_keep_the_lease():
     page.activate("Save")
     page.shows("Earlier version")
     assert cluster.get("shop", "lines") == "a\r\nb"
+    for key, converted in (("lines", ["hexadecimal", "61 0d 0a 62"]), ("tree/k000", ["hexadecimal", "78"])):
+        page.open(f"#/data?space=shop&key={key}")
+        page.shows(key, "section:last-child h2")
+        page.activate("Edit")
+        assert page.run("{ const {encoding, value} = document.querySelector('dialog form').elements; encoding.selectedIndex ^= 1;"
+                        "encoding.dispatchEvent(new Event('change')); [encoding.value, value.value] }") == converted
+        page.press("Escape")
+
+
+def an_edit_does_not_overwrite_a_recreated_space():
+    for value in ("old", "new"):
+        wait_for("the name to be free", lambda: cluster.create("brief"))
+        cluster.put("brief", "k", value)
+        if value == "old":
+            page.open("#/data?space=brief&key=k")
+            page.shows("old", "#value")
+            page.activate("Edit")
+            cluster.quorate("space", "delete", "brief", "--confirm", "brief")
+    page.shows("new", "#value")
+    page.activate("Save")
+    page.shows("has changed", "dialog [role=alert]")
+    page.press("Escape")
+    assert cluster.get("brief", "k") == "new"
+    cluster.quorate("space", "delete", "brief", "--confirm", "brief")
 
 
 def consul_edits_never_overwrite_and_keep_the_flags():
@@ -156,7 +188,9 @@ def consuls_ui_leads_to_services_with_their_checks():
         consul("PUT", "catalog/register", {
             "Node": f"host{number}", "Address": f"10.0.0.{number}", "Service": {"ID": f"web{number}", "Service": "web", "Port": 80, "Tags": ["v2"]},
             "Check": {"Name": "http", "ServiceID": f"web{number}", "Status": status, "Output": f"{status}: {MARKUP}"}})
+    consul("PUT", "catalog/register", {"Node": "dead", "Address": "10.0.0.9", "Service": {"Service": "db"}, "Check": {"Name": "alive"}})
     with ConsolePage(f"http://127.0.0.1:{CONSUL_PORT}/ui/") as bound:
+        wait_for("the service on the failing node", lambda: ["db", "1 not passing", ""] in bound.rows("Services"))
         wait_for("the service", lambda: ["web", "1 not passing", "v2"] in bound.rows("Services"))
         assert bound.run("location.port") == str(OWN_PORT) and "Spaces" not in bound.text("nav")
         bound.activate("web")
@@ -211,7 +245,9 @@ def locks_show_queues_cycles_and_sessions_and_break_with_a_reason():
         holder, waiter = page.rows("Locks")
         assert holder[:5] == ["<i>deploy</i>", "g/", "holds", "exclusive", "second"] and waiter[2:5] == ["waits, no. 1", "exclusive", "third"]
         assert page.rows("Incidents")[0][3:] == ["ann", "it <b>hangs</b>"]
-        assert [f"{int(lease):x}", "leased/key"] in [[row[0], row[3]] for row in page.rows("Leases")]
+        page.open(f"#/locks?space=shop&lease={lease}")
+        wait_for("the lease's keys", lambda: [f"{int(lease):x}", "leased/key"] in [[row[0], row[3]] for row in page.rows("Leases")])
+        assert cluster.get("shop", "quorate/dtx/service") is None, "looking at a space writes nothing"
         assert page.rows("ZooKeeper sessions") and page.rows("Consul sessions")[0][1] == "worker"
         assert [[row[0], row[1], row[6]] for row in page.rows("Transactions across spaces")] == [[begun["id"], "shop", "stock"]]
         page.check_view("locks")
@@ -266,6 +302,7 @@ if __name__ == "__main__":
         wait_for("Consul's port", lambda: consul("GET", "catalog/nodes"))
         with ConsolePage(f"http://{cluster.members[0].etcd}/console/") as page:
             run([keys_form_a_tree_with_paging_search_and_live_updates, etcd_edits_never_overwrite_and_keep_the_lease,
+                 an_edit_does_not_overwrite_a_recreated_space,
                  consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
                  consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
                  spaces_show_replicas_zones_quotas_and_moves, with_users_the_console_asks_for_a_login, no_script_has_failed])

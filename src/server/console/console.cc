@@ -33,6 +33,15 @@ bool IsLoopbackHost(const std::string& host) {
   return host == "localhost" || text.starts_with("127.") || text == "::1";
 }
 
+// Returns true if a caller from another machine who reaches the console can be expected to reach `host` too.
+bool IsAsExposedAsConsole(const ServeConfig& config, const std::string& host) {
+  const auto is_covered = [&host](const HostPort& console) {
+    return console.port == 0 || console.host == host || IsLoopbackHost(console.host);
+  };
+  return IsWildcard(host) || (!IsLoopbackHost(host) && is_covered(config.listen_admin) &&
+                              std::ranges::all_of(config.listen_etcd, is_covered, &ClientAddress::host_port));
+}
+
 // Returns the addresses on which this node serves `protocol` for the space `default` without naming the space.
 std::vector<ClientAddress> NodeAddresses(const ServeConfig& config, Protocol protocol) {
   if (protocol == Protocol::kConsul) return config.consul ? config.consul->listen : std::vector<ClientAddress>();
@@ -132,7 +141,7 @@ void Console::Identify(const SharedCall& call) {
   } else if (auth.certificate_names && !call->certificate_name.empty()) {
     call->context.who = frontend::etcd::CredentialOfCertificate(auth, call->certificate_name, call->space);
   } else {
-    return Admit(call);
+    return Authorize(call);
   }
   const bool is_administrator = auth.required && !frontend::etcd::NeedsEnabledUsers(auth, call->context.who);
   const auto privilege = is_administrator ? coord::Privilege::kAdmin : coord::Privilege::kStrictAdmin;
@@ -140,11 +149,11 @@ void Console::Identify(const SharedCall& call) {
       call->context, privilege, lifetime_.Guard([this, call, is_administrator](const Status& admitted) {
         // A replica of an older version admits anyone to a space without users, even with kStrictAdmin.
         call->request.root = admitted.ok() && (is_administrator || call->backend->cluster().auth_enabled);
-        Admit(call);
+        Authorize(call);
       }));
 }
 
-void Console::Admit(const SharedCall& call) {
+void Console::Authorize(const SharedCall& call) {
   using enum coord::Privilege;
   if (call->request.root || HasConsulToken(*call)) return Dispatch(call);
   const bool strict = deps_.config.require_auth;
@@ -191,11 +200,12 @@ Status Console::CheckPortIsReachable(const Call& call, Protocol protocol) const 
     const bool needs_certificate =
         consul ? port.tls && RequiresCertificate(config.etcd_tls)
                : config.require_auth || (port.tls && RequiresCertificate(config.zookeeper->auth.tls->options()));
-    return !needs_certificate && port.host_port.port != 0 && (caller_is_local || !IsLoopbackHost(port.host_port.host));
+    return !needs_certificate && port.host_port.port != 0 &&
+           (caller_is_local || IsAsExposedAsConsole(config, port.host_port.host));
   };
   if (std::ranges::any_of(ports, is_reachable)) return Status::Ok();
   return {StatusCode::kPermissionDenied,
-          "the " + name + " port needs a certificate or is local to its machine: log in as root of the space"};
+          "the " + name + " port needs a certificate or is on another network: log in as root of the space"};
 }
 
 void Console::ServeData(GroupId group, const DataRequest& request, JsonCallback done) {

@@ -5,7 +5,8 @@
 // the whole space and can change its guards, so root bypasses the ACLs of ZooKeeper and Consul. A space without users
 // has no root. Every other caller must meet three conditions:
 //  1. This node has a port for the protocol in that space, which the caller could connect to. A port does not count if
-//     it demands a client certificate, is a socket file, or listens on loopback while the caller is elsewhere.
+//     it demands a client certificate, or is a socket file. For a caller on another machine, it must also listen on
+//     every address on which the console does.
 //  2. If the space has users, the caller is one of them, or presents a Consul token. A ZooKeeper digest is not enough,
 //     because ZooKeeper accepts any name and password.
 //  3. The protocol's own ACLs allow the request.
@@ -51,7 +52,7 @@ class Console {
   void Handle(ConsoleRequest request, std::function<void(net::HttpResponse)> done);
   void ResolveSpace(const SharedCall& call);
   void Identify(const SharedCall& call);
-  void Admit(const SharedCall& call);
+  void Authorize(const SharedCall& call);
   void Dispatch(const SharedCall& call);
   bool HasConsulToken(const Call& call) const;
   Status CheckPortIsReachable(const Call& call, coord::SpacePort::Wire protocol) const;

@@ -1,6 +1,7 @@
 #include "server/consul/ui_redirect.h"
 
 #include <algorithm>
+#include <cctype>
 #include <optional>
 #include <utility>
 

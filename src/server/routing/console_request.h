@@ -20,7 +20,7 @@ struct ConsoleRequest {
 using ConsoleHandler = std::function<void(ConsoleRequest request, std::function<void(net::HttpResponse)> done)>;
 
 inline bool IsConsolePath(std::string_view target) {
-  return target.starts_with("/console");
+  return target.starts_with("/console/") || target == "/console";
 }
 
 }  // namespace quorate::server

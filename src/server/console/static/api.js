@@ -19,14 +19,13 @@ export function credentials(space) {
   credentialsBySpace.set(nameOf(space), found);
   return found;
 }
-/** @param {string} space */
-export const logOut = space => credentialsBySpace.delete(nameOf(space));
 
 export class ApiError extends Error {
   /** @param {string} message @param {number} code */
   constructor(message, code) {
-    const needsLogin = code === UNAUTHENTICATED || /user name is empty|^etcdserver: permission denied/.test(message);
-    super(needsLogin ? `Log in to see this (${message}).` : message);
+    const needsLogin = code === UNAUTHENTICATED || message.includes("user name is empty");
+    const denied = message.startsWith("etcdserver: permission denied");
+    super(needsLogin ? `Log in to see this (${message}).` : denied ? "Your user has no permission for this, or not for all of it." : message);
     /** True if the space does not serve the protocol. */
     this.notServed = code === UNIMPLEMENTED;
   }
@@ -34,7 +33,9 @@ export class ApiError extends Error {
 
 /** @param {string} path @param {RequestInit} options @returns {Promise<any>} */
 export async function fetchJson(path, options = {}) {
-  const response = await fetch(path, {...options, signal: AbortSignal.timeout(TIMEOUT_MS)});
+  const response = await fetch(path, {...options, signal: AbortSignal.timeout(TIMEOUT_MS)}).catch(cause => {
+    throw new Error("The request to this member failed or timed out", {cause});
+  });
   const text = await response.text();
   if (response.ok) return JSON.parse(text);
   const error = text.startsWith("{") ? JSON.parse(text) : {message: text.trim()};

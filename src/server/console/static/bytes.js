@@ -32,9 +32,16 @@ export function fromHex(hex) {
   return digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)));
 }
 
-/** Returns a short label: the text, or else 0x and the bytes in hexadecimal. @param {string} bytes */
+/**
+ * Returns a short label: the text, or else 0x and the bytes in hexadecimal. Text that could be misread is quoted.
+ * @param {string} bytes
+ */
 export function label(bytes) {
-  const text = toText(bytes) ?? "0x" + Array.from(bytes.slice(0, SHOWN_CHARACTERS), hexByte).join("");
+  let text = toText(bytes);
+  if (text === null) text = "0x" + Array.from(bytes.slice(0, SHOWN_CHARACTERS), hexByte).join("");
+  else if (/^(0x|\s|")|\s$|[\t\n\r\p{Cf}]/u.test(text)) {
+    text = JSON.stringify(text).replace(/\p{Cf}/gu, invisible => `\\u{${invisible.codePointAt(0)?.toString(16)}}`);
+  }
   return text.length > SHOWN_CHARACTERS ? text.slice(0, SHOWN_CHARACTERS) + "…" : text;
 }
 

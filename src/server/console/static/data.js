@@ -11,6 +11,11 @@ import {consulStore, etcdStore, znodeStore} from "./stores.js";
 const MODELS = [["", "etcd keys"], ["zookeeper", "znodes"], ["consul", "Consul keys"]];
 // One page of a search ends after this many matches or keys, so that it takes a bounded time in any keyspace.
 const SEARCH_MATCHES = 100, SEARCH_KEYS = 50_000;
+const REUSE_FACTOR = 8;
+
+/** @type {{id: string, stamp?: string, page: Promise<import("./stores.js").Page & {searched: number}>, reuseUntil: number} | undefined} */
+let last;
+addEventListener("changed", () => { last = undefined; });
 
 /** @param {Route} route */
 function storeOf(route) {
@@ -46,10 +51,30 @@ function breadcrumbs(route, store, folder) {
   return h("nav", {class: "bar mono", "aria-label": "Folder"}, ...links);
 }
 
+/**
+ * Returns the route's page of names. A page can take seconds, so it is reused while nothing has changed, and otherwise
+ * for several times as long as it took. Selecting a key therefore does not wait for it.
+ * @param {Route} route @param {Store} store @param {string} folder
+ */
+async function loadPage(route, store, folder) {
+  const id = route.with({key: "", revision: ""}).url, stamp = await store.stamp?.(folder), start = performance.now();
+  if (last?.id === id && (start < last.reuseUntil || (stamp && stamp === last.stamp))) return last.page;
+  const text = route.get("search"), after = route.get("after");
+  const page = text ? search(store, folder, after, text) : store.list(folder, after).then(found => ({...found, searched: 0}));
+  const loading = last = {id, stamp, page, reuseUntil: Infinity};
+  try {
+    return await page;
+  } catch (error) {
+    loading.id = "";
+    throw error;
+  } finally {
+    loading.reuseUntil = performance.now() + REUSE_FACTOR * (performance.now() - start);
+  }
+}
+
 /** @param {Route} route @param {Store} store @param {string} folder */
 async function listing(route, store, folder) {
-  const text = route.get("search"), after = route.get("after");
-  const page = text ? await search(store, folder, after, text) : {...await store.list(folder, after), searched: 0};
+  const text = route.get("search"), page = await loadPage(route, store, folder);
   const start = folder.lastIndexOf("/") + 1;
   const rows = page.items.map(item => {
     const target = route.with({key: item.key, revision: "", ...item.folder ? {folder: item.folder, after: ""} : {}});
@@ -65,13 +90,16 @@ async function listing(route, store, folder) {
 
 /** @param {Route} route @returns {Promise<Node[]>} */
 export async function dataView(route) {
-  const store = storeOf(route), folder = route.get("folder") || store.root, ledger = route.get("ledger");
+  const store = storeOf(route), ledger = route.get("ledger");
+  // A folder of znodes is a whole path. In the other models, it may be any prefix.
+  const folder = store.root ? `/${route.get("folder")}/`.replace(/\/+/g, "/") : route.get("folder");
   const [keys, entry] = await Promise.all([loadSection("Keys", () => listing(route, store, folder)), entryPane(route, store)]);
   // The controls stay if the listing fails, because a user may be allowed to read only another folder.
   keys.firstElementChild?.after(
-    route.form("Show", {folder: "Folder or prefix", search: "Search names below it"}), breadcrumbs(route, store, folder));
-  keys.append(h("div", {class: "bar"}, button("Create", () => openCreateDialog(route, store, folder)),
-    !route.get("model") && route.with({ledger: ledger ? "" : "shown"}).link(`${ledger ? "Hide" : "Show"} Quorate's ledger keys`)));
+    route.form("Show", {folder: store.root ? "Folder" : "Folder or prefix", search: "Search names below it"}),
+    h("div", {class: "bar"}, button("Create", () => openCreateDialog(route, store, folder)),
+      !route.get("model") && route.with({ledger: ledger ? "" : "shown"}).link(`${ledger ? "Hide" : "Show"} Quorate's ledger keys`)),
+    breadcrumbs(route, store, folder));
   const tabs = MODELS.map(([model, title]) => route.to("data", {model}).link(title, model === route.get("model")));
   return [h("nav", {class: "tabs", "aria-label": "Data model"}, ...tabs), h("div", {class: "columns"}, keys, entry)];
 }

@@ -1,40 +1,67 @@
 // Shows one key or znode, with its earlier versions, and the dialogs that change it.
+import {nameOf} from "./api.js";
 import {fromHex, fromText, label, toHex, toText} from "./bytes.js";
 import {field, input, openDialog} from "./dialog.js";
 import {diff} from "./diff.js";
 import {button, facts, h, loadSection, messageOf, note, section} from "./dom.js";
 import {pretty, size} from "./format.js";
+import {CHANGED} from "./stores.js";
 
 /** @typedef {import("./route.js").Route} Route */
 /** @typedef {import("./stores.js").Store} Store */
 /** @typedef {import("./stores.js").Entry} Entry */
 
-/** A text area turns carriage returns into line feeds, so a value that has one is edited in hexadecimal. */
-function valueFields(value = "") {
-  const text = value.includes("\r") ? null : toText(value);
-  const encodings = ["text", "hexadecimal"].map(name => h("option", {selected: name === "hexadecimal" && text === null}, name));
-  return [
-    field("Value", h("textarea", {name: "value", spellcheck: "false"}, text ?? toHex(value))),
-    field("Read the value as", h("select", {name: "encoding"}, ...encodings)),
-  ];
-}
+/** A text area turns carriage returns into line feeds, so a value with one is no editable text. @param {string} value */
+const editableText = value => value.includes("\r") ? null : toText(value);
+/** @param {string} text @param {string} encoding */
+const parseValue = (text, encoding) => encoding === "text" ? fromText(text) : fromHex(text);
 /** @param {Record<string, string>} values */
-const valueOf = ({value, encoding}) => encoding === "text" ? fromText(value) : fromHex(value);
+const valueOf = ({value, encoding}) => parseValue(value, encoding);
+
+/** Creates the fields for a value. Changing the encoding converts the field, and never changes the value. */
+function valueFields(value = "") {
+  const text = editableText(value), problem = h("p", {class: "bad"});
+  const area = /** @type {HTMLTextAreaElement} */ (h("textarea", {name: "value", spellcheck: "false"}, text ?? toHex(value)));
+  const encoding = /** @type {HTMLSelectElement} */ (h("select", {name: "encoding"}, h("option", {}, "text"), h("option", {}, "hexadecimal")));
+  encoding.value = text === null ? "hexadecimal" : "text";
+  encoding.onchange = () => {
+    const previous = encoding.value === "text" ? "hexadecimal" : "text";
+    try {
+      const bytes = parseValue(area.value, previous), converted = previous === "text" ? toHex(bytes) : editableText(bytes);
+      if (converted === null) throw new Error("This value cannot be edited as text.");
+      [area.value, problem.textContent] = [converted, ""];
+    } catch (error) {
+      [encoding.value, problem.textContent] = [previous, messageOf(error)];
+    }
+  };
+  return [field("Value", area), field("Edit as", encoding), problem];
+}
+
+/** Says where a dialog writes, because all models and spaces may have a key of the same name. @param {Route} route */
+function whereNote(route) {
+  const model = {zookeeper: "A znode", consul: "A Consul key"}[route.get("model")] ?? "An etcd key";
+  return note(`${model} in the space ${nameOf(route.space)}.`);
+}
 
 /** @param {Route} route @param {Store} store @param {string} folder */
 export function openCreateDialog(route, store, folder) {
   const name = field("Name", input("key", {value: toText(folder) ?? "", required: true, class: "mono"}));
-  openDialog("Create", [name, ...valueFields()], "Create", async values => {
+  openDialog("Create", [whereNote(route), name, ...valueFields()], "Create", async values => {
     await store.create(fromText(values.key), valueOf(values));
     route.with({key: fromText(values.key), revision: ""}).go();
   });
 }
 
-/** @param {Store} store @param {Entry} entry */
-function actions(store, entry) {
-  const name = label(entry.key);
-  const edit = () => openDialog(`Edit ${name}`, valueFields(entry.value), "Save", values => store.update(entry, valueOf(values)));
-  const remove = () => openDialog(`Delete ${name}?`, [note("This cannot be undone.")], "Delete", () => store.remove(entry));
+/** @param {Route} route @param {Store} store @param {Entry} entry */
+function actions(route, store, entry) {
+  // If the space has been recreated or restored, an entry with another value may have the same version.
+  async function checkValue() {
+    if ((await store.get(entry.key))?.value !== entry.value) throw new Error(CHANGED);
+  }
+  const edit = () => openDialog(`Edit ${label(entry.key)}`, [whereNote(route), ...valueFields(entry.value)], "Save",
+    values => checkValue().then(() => store.update(entry, valueOf(values))));
+  const remove = () => openDialog(`Delete ${label(entry.key)}?`, [whereNote(route), note("This cannot be undone.")], "Delete",
+    () => checkValue().then(() => store.remove(entry)));
   return h("div", {class: "bar"}, button("Edit", edit), button("Delete", remove));
 }
 
@@ -61,7 +88,7 @@ export function entryPane(route, store) {
     const entry = await store.get(key);
     if (!entry) return [note("This key does not exist.")];
     return [
-      actions(store, entry),
+      actions(route, store, entry),
       entry.value ? h("pre", {id: "value", tabindex: 0}, pretty(entry.value)) : note("The value is empty."),
       facts([["size", size(entry.value.length) + (toText(entry.value) === null ? ", binary" : "")], ...entry.facts]),
       ...await history(route, store, entry),

@@ -8,6 +8,7 @@ import {count, duration, hexId, time} from "./format.js";
 /** @typedef {import("./route.js").Route} Route */
 
 const LOCKS_SHOWN = 50, TICKETS_SHOWN = 10, INCIDENTS_SHOWN = 20, ROWS_SHOWN = 50;
+const LEDGER_KEY = "quorate/dtx/service";
 
 /** @param {string | undefined} base64 */
 const keyLabel = base64 => label(atob(base64 ?? ""));
@@ -70,17 +71,16 @@ const incidents = list => [table("Incidents", ["when", "lock", "what", "who", "w
   time(one.time_ms), styled("mono", one.name), `${one.kind.toLowerCase().replace("_", " ")}: ${one.what}`,
   [one.who, one.user && `user ${one.user}`].filter(Boolean).join(", "), one.why]))];
 
-/** @param {string} space */
-async function leases(space) {
+/** A lease may have very many keys, so they are fetched only for the selected one. @param {Route} route */
+async function leases(route) {
   /** @type {{leases?: {ID: string}[]}} */
-  const {leases = []} = await gateway(space, "lease/leases");
+  const {leases = []} = await gateway(route.space, "lease/leases");
   const rows = await Promise.all(leases.slice(0, ROWS_SHOWN).map(async ({ID}) => {
-    // A user who may not read a lease's keys may still read its TTL.
-    const {grantedTTL, TTL, keys = []} =
-      await gateway(space, "lease/timetolive", {ID, keys: true}).catch(() => gateway(space, "lease/timetolive", {ID}));
-    const shown = keys.slice(0, TICKETS_SHOWN).map(keyLabel).join(" ");
-    return [styled("mono", hexId(ID)), duration(grantedTTL), duration(TTL),
-      styled("mono", shown, keys.length > TICKETS_SHOWN && ` and ${count(keys.length - TICKETS_SHOWN)} more`)];
+    const selected = route.get("lease") === ID;
+    const {grantedTTL, TTL, keys = []} = await gateway(route.space, "lease/timetolive", {ID, keys: selected});
+    const rest = keys.length > ROWS_SHOWN && ` and ${count(keys.length - ROWS_SHOWN)} more`;
+    return [styled("mono", hexId(ID)), duration(grantedTTL), duration(TTL), selected
+      ? styled("mono", keys.slice(0, ROWS_SHOWN).map(keyLabel).join(" ") || "none", rest) : route.with({lease: ID}).link("Show keys")];
   }));
   return [table("Leases", ["id", "granted", "remaining", "keys"], rows), moreNote(leases.length, ROWS_SHOWN)];
 }
@@ -119,6 +119,8 @@ async function crossSpaceTransactions(space) {
 
 /** @param {string} space */
 async function databaseTransactions(space) {
+  // Listing would create the ledger, and a space without one must not get a key from being looked at.
+  if (!(await gateway(space, "kv/range", {key: btoa(LEDGER_KEY), count_only: true})).count) return [note("None.")];
   /** @type {{transactions?: any[], more?: boolean}} */
   const {transactions = [], more} = await gateway(space, "dtx/list", {limit: ROWS_SHOWN});
   const rows = transactions.map(one => [styled("mono", one.id), (one.outcome ?? "open").toLowerCase(),
@@ -135,10 +137,10 @@ export function locksView(route) {
   return Promise.all([
     loadSection("Locks", async () => locks(route, await list)),
     loadSection("Wait cycles", async () => waitCycles(await list)),
-    loadSection("Lock operations without a token", async () => incidents(await list)),
+    loadSection("Broken locks and forced writes", async () => incidents(await list)),
     loadSection("Open transactions across spaces", () => crossSpaceTransactions(space)),
     loadSection("Open transactions with databases", () => databaseTransactions(space)),
-    loadSection("Leases", () => leases(space)),
+    loadSection("Leases", () => leases(route)),
     loadSection("ZooKeeper sessions", () => zookeeperSessions(space).catch(noteIfNotServed)),
     loadSection("Consul sessions", () => consulSessions(space).catch(noteIfNotServed)),
   ]);

@@ -1,5 +1,5 @@
 // The dialog in which the user gives credentials for one space.
-import {credentials, gateway, logOut, nameOf} from "./api.js";
+import {credentials, gateway, nameOf} from "./api.js";
 import {field, input, openDialog} from "./dialog.js";
 import {note} from "./dom.js";
 
@@ -14,7 +14,6 @@ export function openLogin(space) {
     field("ZooKeeper digest, as user:password", input("digest", {type: "password"})),
   ];
   openDialog(`Log in to the space ${nameOf(space)}`, content, "Log in", async ({user, password, consulToken, digest}) => {
-    logOut(space);
     const token = user ? (await gateway(space, "auth/authenticate", {name: user, password})).token : undefined;
     Object.assign(credentials(space), {user, token, consulToken, digest});
   });

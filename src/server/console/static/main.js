@@ -59,6 +59,7 @@ async function refresh() {
   const content = await render(route);
   if (number !== lastRefresh) return;
   patch(byId("view"), content);
+  byId("view").ariaBusy = "false";
   const waitMs = Math.max(VIEWS.get(route.view)?.intervalMs ?? 60_000, IDLE_FACTOR * (performance.now() - start));
   timer = setTimeout(refreshIfWatched, waitMs);
 }
@@ -90,7 +91,10 @@ byId("pause").onclick = () => {
   refreshIfWatched();
 };
 await inspectPort();
-addEventListener("hashchange", refresh);
+addEventListener("hashchange", () => {
+  byId("view").ariaBusy = "true";
+  refresh();
+});
 addEventListener("changed", refresh);
 document.addEventListener("visibilitychange", refreshIfWatched);
 refresh();

@@ -19,7 +19,7 @@ export class Route {
   }
 
   /** The name of the selected space. It is empty for the port's own space, and in the overview for all spaces. */
-  get space() { return this.text("space"); }
+  get space() { return this.get("space").replace(/[^\w-]/g, "?"); }
   /** @param {string} name */
   get(name) { return this.parameters[name] ?? ""; }
   /** @param {string} name */

@@ -7,6 +7,8 @@ import {count} from "./format.js";
 /** @typedef {import("./route.js").Route} Route */
 /** @typedef {{Node: string, Name: string, Status: string, Output: string, ServiceName: string, ServiceID: string}} Check */
 
+const FAILING_NODES_MAX = 50;  // The list of services needs one request for each.
+
 /** @param {Route} route @param {"service" | "node"} kind @param {string} name */
 const link = (route, kind, name) => route.to("services", {[kind]: fromText(name)}).link(name);
 /** @param {Check[]} checks */
@@ -19,33 +21,36 @@ const address = (service, nodeAddress) => (service.Address || nodeAddress) + (se
 const checkList = checks => h("div", {}, ...checks.map(check =>
   h("div", {}, styled(check.Status, check.Status), ` ${check.Name}`, check.Output && h("div", {class: "soft mono"}, check.Output))));
 
-/** Returns the checks that do not pass, grouped by one of their fields. @param {Route} route @param {"Node" | "ServiceName"} field */
-async function failingChecks({space}, field) {
-  const lists = await Promise.all(["critical", "warning"].map(status => consul(space, `health/state/${status}`)));
-  /** @type {Map<string, Check[]>} */
-  const groups = new Map();
-  for (const check of lists.flat()) {
-    if (!groups.get(check[field])?.push(check)) groups.set(check[field], [check]);
-  }
-  return groups;
-}
-/** @param {Check[]} failing */
-const summary = (failing = []) => failing.length ? styled(worst(failing), `${count(failing.length)} not passing`) : styled("passing", "all passing");
+/** @param {Route} route @returns {Promise<Check[]>} */
+const failingChecks = async ({space}) =>
+  (await Promise.all(["critical", "warning"].map(status => consul(space, `health/state/${status}`)))).flat();
 
-/** @param {Route} route */
+/** @param {Check[]} failing */
+const summary = failing => failing.length ? styled(worst(failing), `${count(failing.length)} not passing`) : styled("passing", "all passing");
+
+/** A failing check of a node counts for every service on that node. @param {Route} route */
 async function serviceList(route) {
-  const [services, failing] = await Promise.all([consul(route.space, "catalog/services"), failingChecks(route, "ServiceName")]);
+  const [services, failing] = await Promise.all([consul(route.space, "catalog/services"), failingChecks(route)]);
+  const failingNodes = [...new Set(failing.filter(check => !check.ServiceID).map(check => check.Node))];
+  const servicesOnNode = new Map(await Promise.all(failingNodes.slice(0, FAILING_NODES_MAX).map(async node => {
+    const found = await consul(route.space, `catalog/node/${escapeUrl(fromText(node))}`);
+    return /** @type {const} */ ([node, Object.values(found?.Services ?? {}).map(service => service.Service)]);
+  })));
   const [names, pager] = route.page(Object.keys(services), name => name);
-  const rows = names.map(name => [link(route, "service", name), summary(failing.get(name)), services[name].join(", ")]);
+  const rows = names.map(name => {
+    const own = failing.filter(check => check.ServiceID ? check.ServiceName === name : servicesOnNode.get(check.Node)?.includes(name));
+    const unknown = own.length === 0 && failingNodes.length > FAILING_NODES_MAX;
+    return [link(route, "service", name), unknown ? styled("warning", "many nodes fail: open the service") : summary(own), services[name].join(", ")];
+  });
   return section("Services", route.form("Search", {search: "Name"}),
-    table("Services", ["service", "service checks", "tags"], rows, "No service is visible."), pager);
+    table("Services", ["service", "checks", "tags"], rows, "No service is visible."), pager);
 }
 
 /** @param {Route} route */
 async function nodeList(route) {
-  const [all, failing] = await Promise.all([consul(route.space, "catalog/nodes"), failingChecks(route, "Node")]);
+  const [all, failing] = await Promise.all([consul(route.space, "catalog/nodes"), failingChecks(route)]);
   const [nodes, pager] = route.page(/** @type {any[]} */ (all), node => node.Node);
-  const rows = nodes.map(node => [link(route, "node", node.Node), summary(failing.get(node.Node)), node.Address]);
+  const rows = nodes.map(node => [link(route, "node", node.Node), summary(failing.filter(check => check.Node === node.Node)), node.Address]);
   return section("Nodes", route.form("Search", {search: "Name"}),
     table("Nodes", ["node", "checks", "address"], rows, "No node is visible."), pager);
 }
@@ -69,7 +74,7 @@ async function nodePage(route) {
   if (!found) return section(title, note("This node is not visible."));
   const checksOf = (/** @type {string} */ id) => checks.filter((/** @type {Check} */ check) => check.ServiceID === id);
   const [services, pager] = route.page(/** @type {any[]} */ (Object.values(found.Services ?? {})), service => service.ID);
-  const rows = services.map(service => [service.ID, health(checksOf(service.ID)), link(route, "service", service.Service),
+  const rows = services.map(service => [service.ID, health([...checksOf(""), ...checksOf(service.ID)]), link(route, "service", service.Service),
     address(service, found.Node.Address), checkList(checksOf(service.ID))]);
   return section(title, facts([["address", found.Node.Address], ["checks", checkList(checksOf(""))]]), h("h3", {}, "Instances"),
     table("Instances", ["instance", "health", "service", "address", "checks"], rows), pager);

@@ -20,6 +20,7 @@ import {hexId, time} from "./format.js";
  * @property {string} root The folder that contains everything.
  * @property {(folder: string, after: string) => Promise<Page>} list Lists the items directly in `folder`.
  * @property {(folder: string, after: string) => Promise<Page>} scan Lists the keys anywhere below `folder`.
+ * @property {(folder: string) => Promise<string>} [stamp] Returns a text that differs after any change.
  * @property {(key: string, revision?: string) => Promise<Entry | null>} get
  * @property {(key: string, value: string) => Promise<void>} create
  * @property {(entry: Entry, value: string) => Promise<void>} update
@@ -30,7 +31,7 @@ const PAGE_ITEMS = 100, SCAN_KEYS = 1000;
 const LEDGER = "quorate/dtx/";
 // Appended to a folder, this is a position after nearly all of the folder's keys.
 const FOLDER_END = "\xff".repeat(8);
-const CHANGED = "Someone else has changed or deleted this key since you opened it. Nothing was written.";
+export const CHANGED = "Someone else has changed or deleted this key since you opened it. Nothing was written.";
 const EXISTS = "This key exists already. Nothing was written.";
 
 /** @param {boolean} succeeded @param {string} message */
@@ -39,8 +40,8 @@ function expect(succeeded, message) {
 }
 
 /**
- * Lists a folder of a flat keyspace. It jumps over the keys of each subfolder, so its cost depends on the number of
- * items on the page, and not on the number of keys below them.
+ * Lists a folder of a flat keyspace. It jumps over the keys of each large subfolder, so a page needs at most one request
+ * for each of its items.
  * @param {(prefix: string, after: string, limit: number) => Promise<Page>} scan
  * @param {string} prefix
  * @param {string} after
@@ -53,7 +54,7 @@ async function listFlat(scan, prefix, after) {
   let next = after;
   let end = after;  // The position after the last item.
   while (next !== null) {
-    const page = await scan(prefix, next, PAGE_ITEMS + 1);
+    const page = await scan(prefix, next, items.length ? SCAN_KEYS : PAGE_ITEMS + 1);
     for (const {key = ""} of page.items) {
       const folder = key.slice(0, key.indexOf("/", prefix.length) + 1);
       if (folder && folder === items.at(-1)?.folder) continue;
@@ -91,6 +92,10 @@ export function etcdStore(space, showLedger) {
   }
   return {
     root: "", scan, list: (folder, after) => listFlat(scan, folder, after),
+    async stamp(folder) {
+      const {header} = await gateway(space, "kv/range", {key: btoa(folder || "\0"), count_only: true});
+      return `${header.cluster_id} ${header.revision}`;
+    },
     async get(key, revision) {
       const kv = (await gateway(space, "kv/range", {key: btoa(key), revision})).kvs?.[0];
       if (!kv) return null;
@@ -140,12 +145,19 @@ export function consulStore(space) {
   };
 }
 
+/** @param {string} bytes */
+function pathOf(bytes) {
+  const path = toText(bytes);
+  if (path === null) throw new Error("The path of a znode must be text.");
+  return path;
+}
+
 /** @param {string} space @returns {Store} */
 export function znodeStore(space) {
   /** @param {string} folder @param {string} after @param {boolean} recursive */
   async function list(folder, after, recursive = false) {
-    const path = toText(folder.replace(/(.)\/$/, "$1"));
-    const page = await znodes(space, "list", {path, after: toText(after), recursive, limit: recursive ? SCAN_KEYS : PAGE_ITEMS});
+    const path = pathOf(folder.replace(/(.)\/$/, "$1"));
+    const page = await znodes(space, "list", {path, after: pathOf(after), recursive, limit: recursive ? SCAN_KEYS : PAGE_ITEMS});
     /** @type {Item[]} */
     const items = page.znodes.map((/** @type {any} */ {path, children}) =>
       ({key: fromText(path), folder: children && !recursive ? fromText(path) + "/" : undefined}));
@@ -155,7 +167,7 @@ export function znodeStore(space) {
   return {
     root: "/", list, scan: (folder, after) => list(folder, after, true),
     async get(key) {
-      const node = await znodes(space, "get", {path: toText(key)});
+      const node = await znodes(space, "get", {path: pathOf(key)});
       if (!node) return null;
       const acl = node.acl.map((/** @type {any} */ entry) => `${entry.scheme}:${entry.id}:${permissions(entry.permissions)}`);
       return {
@@ -164,8 +176,8 @@ export function znodeStore(space) {
           ["children", String(node.children)], ["ephemeral, of session", node.session], ["ACL", acl.join(", ") || "open to anyone"]],
       };
     },
-    create: (key, value) => znodes(space, "create", {path: toText(key), data: btoa(value)}),
-    update: ({key, version}, value) => znodes(space, "set", {path: toText(key), mzxid: version, data: btoa(value)}),
-    remove: ({key, version}) => znodes(space, "delete", {path: toText(key), mzxid: version}),
+    create: (key, value) => znodes(space, "create", {path: pathOf(key), data: btoa(value)}),
+    update: ({key, version}, value) => znodes(space, "set", {path: pathOf(key), mzxid: version, data: btoa(value)}),
+    remove: ({key, version}) => znodes(space, "delete", {path: pathOf(key), mzxid: version}),
   };
 }
