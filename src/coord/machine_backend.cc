@@ -111,9 +111,10 @@ MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credent
       token != nullptr && token->index > machine().applied();  // The token was issued very recently.
   const bool strict = right == Privilege::kStrictUser || right == Privilege::kStrictAdmin;
   if (strict && !machine().auth().enabled()) {
-    return {{StatusCode::kPermissionDenied,
-             "quorate: permission denied: this space has no users yet, so it admits only the certificate of root"},
-            /*is_final=*/false};
+    return {
+        {StatusCode::kPermissionDenied,
+         "quorate: permission denied: users are not enabled in this space, so it admits only the certificate of root"},
+        /*is_final=*/false};
   }
   if (right == Privilege::kNone || !machine().auth().enabled()) return {{}, !token_not_applied};
   const Result<Identity> identity = Identify(credential);

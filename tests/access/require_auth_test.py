@@ -259,6 +259,7 @@ def spaces_without_users_admit_only_the_administrator():
 
         wait_for("named series", lambda: 'space="restored"' in cluster.request("etcd", "GET", "/metrics", certificate="app")[1])
         assert "quorate_is_leader" in cluster.request("admin", "GET", "/metrics")[1]
+        assert cluster.members[1].metric('quorate_space_quota_used_ratio{space="_others"}') > 0, "the alert works without names"
         refused = cluster.quorate("space", "update", "tenant", "--listen-dns", ":" + cluster.port("dns"), check=False)
         assert "--allow-anonymous-dns" in refused.stderr, refused
 
@@ -333,7 +334,8 @@ def the_tools_work_with_roots_certificate_and_proxies_do_not_lend_it():
 
         third = Member(cluster, 2, free_ports(3))
         program("tls", "member", "--dir", cluster.tls, "n3=127.0.0.1")
-        wait_for("a new member", lambda: cluster.quorate("member", "add", "n3", "--peer-urls", f"https://{third.peer}"))
+        added = wait_for("a new member", lambda: cluster.quorate("member", "add", "n3", "--peer-urls", f"https://{third.peer}"))
+        assert "--require-auth --tls-dir" in added.stdout, added.stdout
         cluster.members.append(third)
         third.start("--join", "--tls-dir", str(cluster.tls / "members/n3"))
         at_third = ["--endpoints", f"https://{third.etcd}", "--space", "tenant"]
@@ -356,7 +358,7 @@ def an_open_cluster_is_closed_from_the_first_request_after_a_restart():
             with contextlib.closing(http.client.HTTPSConnection(member.etcd, timeout=PATIENCE_SECONDS, context=context)) as connection:
                 status, text = exchange(connection, "POST", "/v3/kv/range", {"key": KEY, "serializable": True}, {"authorization": MADE_UP_TOKEN})
             assert status != 200, text
-            return "has no users" in text
+            return "users are not enabled" in text
         wait_for("the refusal", is_refused_for_want_of_users)
 
         # etcd's flags keep their meaning: they refuse the connection itself.
@@ -410,6 +412,7 @@ def a_setting_that_would_leave_a_port_open_is_refused_by_name():
                 ([*peer_key, "--peer-client-cert-auth"], "--peer-trusted-ca-file"),
                 (["--zookeeper", f"{quorum},ssl.quorum.clientAuth=want"], "ssl.quorum.clientAuth"),
                 (peer, "--trusted-ca-file"), ([*peer, "--auto-tls"], "--trusted-ca-file"),
+                ([*folder, "--peer-trusted-ca-file", files / "ca.crt"], "--peer-cert-allowed-cn"),
                 ([*folder, "--insecure-admin-gateway"], "--insecure-admin-gateway"),
                 ([*folder, "--listen-zookeeper", address], "--listen-zookeeper"),
                 ([*folder, "--listen-zookeeper", f"{address}=tenant"], "secureClientPort"),

@@ -88,6 +88,7 @@ def keys_are_private_and_a_refused_command_changes_nothing():
                                    (["client", "root"], "already exists"), (["client", "../root"], "is not a name"),
                                    (["client", "x" * 60, "--space", "billing"], "is not a name"), (["member", "n2"], "is not NAME=HOST"),
                                    (["member", "n2=10.0.0.2:2380"], "without a port"), (["member", "n2=10.0.0.256"], "is not a host name"),
+                                   (["client", "app", "--space", "shop.eu"], "name of a space"),
                                    (["member", "n2=a", "n2=b"], "twice"), (["renew", tls / "ca.crt"], "is not a member or client certificate"),
                                    (["renew", tls.with_name("other") / "clients/root.crt"], "is not a member or client certificate"),
                                    (["renew", tls / "clients/root.pem"], "also holds a key"),

@@ -12,12 +12,14 @@
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/common/program_name.h"
 #include "cli/common/start_command.h"
 #include "cli/common/table.h"
+#include "monitor/health/health_report.h"
 
 namespace quorate::cli {
 namespace {
@@ -88,6 +90,21 @@ Status Inherit(client::EtcdClient& client, std::uint64_t id, MemberArguments* ar
   return Status::NotFound("etcdserver: member not found");
 }
 
+// A new member must have --require-auth if the others have it, because it would otherwise serve their data to anyone.
+bool ClusterRequiresAuth(const ConnectionArguments& arguments) {
+  constexpr double kTimeoutSeconds = 2;
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments);
+  if (!endpoints.ok()) return false;
+  for (const client::Endpoint& endpoint : *endpoints) {
+    const Result<net::HttpReply> reply = SendHttp(endpoint, {"GET", "/vitals", ""}, kTimeoutSeconds);
+    if (!reply.ok()) continue;
+    if (reply->status_text.starts_with("403")) return true;  // With the flag, the page needs a certificate.
+    const auto reports = server::health::DecodeHealthReports(reply->body);
+    return reports && std::ranges::any_of(*reports, [](const auto& report) { return report.access.RequiresAuth(); });
+  }
+  return false;
+}
+
 // What to run on the new member's machine.
 std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const std::string& name) {
   std::string others;
@@ -104,7 +121,8 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
 }
 
 int PrintAdded(const MemberArguments& arguments, const etcdserverpb::MemberAddResponse& response, const char* done) {
-  const std::string serve = ServeCommand(response, arguments.name);
+  const std::string serve = ServeCommand(response, arguments.name) +
+                            (ClusterRequiresAuth(arguments) ? " --require-auth --tls-dir FOLDER" : "");
   if (arguments.json) {
     JsonObject line;
     line.AddHex("id", response.member().id()).Add("name", arguments.name);

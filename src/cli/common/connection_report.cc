@@ -164,6 +164,9 @@ std::string AdviceForError(const Status& error, const std::vector<ConnectionArgu
   const bool in_space = std::ranges::any_of(connections, [](const auto& one) { return !one.space.empty(); });
   if (in_space && ContainsText(message, "authentication failed"))
     return "Each space has its own users. Those of the space default are unknown in the others.\n";
+  const bool has_certificate = std::ranges::any_of(connections, [](const auto& one) { return !one.cert.empty(); });
+  if (has_certificate && ContainsText(message, "user name is empty"))
+    return "The certificate names no user of this space. Outside default, its name must be USER@SPACE.\n";
   return "";
 }
 

@@ -208,7 +208,7 @@ std::string LikelyCause(const std::string& failures) {
   if (!has("no answer in time") && !has("closed the connection"))
     return "; is that a ZooKeeper port (--listen-zookeeper)?";
   return "; a ZooKeeper port opens no session while its space has no leader (see quorate doctor), and a secure port "
-         "needs --cacert";
+         "needs --cacert, and --cert and --key with a certificate for its space";
 }
 
 }  // namespace

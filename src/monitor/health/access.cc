@@ -219,7 +219,27 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
   return finding;
 }
 
+// Each member guards only its own ports, so one member without the flag opens every space.
+void CheckRequireAuthIsUniform(const std::vector<MemberAccess>& members, Findings* out) {
+  std::vector<std::string> with, without;
+  for (const MemberAccess& member : members) {
+    if (std::ranges::count(member.report->listeners, Port::kEtcd, &Port::protocol) > 0)
+      (member.report->RequiresAuth() ? with : without).emplace_back(member.name);
+  }
+  if (with.empty() || without.empty()) return;
+  out->push_back({Severity::kWarning,
+                  Check::kAccess,
+                  "",
+                  Concat("--require-auth is missing on ", FormatFirstNames(without, false),
+                         ": any client that connects there can use the spaces that have no users"),
+                  {{"Restart every member with --require-auth (docs/guide/security.md)"}}});
+}
+
 }  // namespace
+
+bool AccessReport::RequiresAuth() const {
+  return std::ranges::count(listeners, Port::kCredentials, &Port::protection) > 0;
+}
 
 void AccessReport::Add(const SpaceAccess& group) {
   const auto existing =
@@ -264,6 +284,7 @@ Findings CheckAccess(const std::vector<MemberAccess>& members) {
     const std::vector<GrantedPort> ports = PortsOfGroup(group, members, default_has_users);
     if (!ports.empty()) findings.push_back(FindingOfGroup(group, ports));
   }
+  CheckRequireAuthIsUniform(members, &findings);
   return findings;
 }
 

@@ -53,6 +53,8 @@ struct AccessReport {
   std::vector<ListenerAccess> listeners;  // Listeners that serve every space.
   std::vector<SpaceAccess> spaces;        // `default`, and the spaces of which the member has a replica.
 
+  // Returns true if the member runs with --require-auth. A member without an etcd port counts as one without the flag.
+  bool RequiresAuth() const;
   // Adds `group`, or merges its names into the group that has the same protection.
   void Add(const SpaceAccess& group);
   // Removes addresses and the names of spaces.

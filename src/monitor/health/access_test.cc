@@ -33,6 +33,15 @@ TEST(AccessCheckTest, OneMemberWithoutClientCertificatesIsAWarning) {
   EXPECT_EQ(SeverityOfAccess(secured, ReportOfDefault({{Listener::kEtcd, Listener::kSocketFile}})), Severity::kNote);
 }
 
+TEST(AccessCheckTest, OneMemberWithoutRequireAuthIsAWarning) {
+  const AccessReport with = ReportOfDefault({{Listener::kEtcd, Listener::kCredentials}});
+  const AccessReport without = ReportOfDefault({{Listener::kEtcd, Listener::kCertificate}});
+  const Finding mixed = CheckAccess({{"n1", &with}, {"n2", &without}}).back();
+  EXPECT_EQ(mixed.severity, Severity::kWarning);
+  EXPECT_TRUE(mixed.message.starts_with("--require-auth is missing on n2")) << mixed.message;
+  EXPECT_EQ(CheckAccess({{"n1", &with}, {"n2", &with}}).back().severity, Severity::kNote);
+}
+
 TEST(AccessCheckTest, DnsExposesAProtectedCatalogueUnlessAclsDeny) {
   const auto severity = [](const char* dns) {
     return SeverityOfAccess(ReportOfDefault({{Listener::kConsul, Listener::kCertificate}, {Listener::kDns, dns}}));

@@ -90,7 +90,8 @@ void CheckCertificate(const HealthReport& member, const Certificate& certificate
   const std::string subject = Concat("the certificate in ", certificate.flag, " of ", member.name,
                                      certificate.file.empty() ? "" : Concat(" (", certificate.file, ")"));
   const Remedy renew{
-      "Replace the files with renewed ones; they are reloaded without a restart. To see the names and the issuer",
+      "Replace the files with renewed ones, for example from quorate tls renew; they are reloaded without a restart. "
+      "To see the names and the issuer",
       Concat("openssl x509 -noout -text -in ", ShellQuote(certificate.file, "FILE"))};
   const std::int64_t seconds_left = certificate.not_after - member.wall_ms / 1000;
   if (!certificate.problem.empty()) {
@@ -136,13 +137,15 @@ void CheckDescriptors(const HealthReport& member, Findings* out) {
 void CheckPorts(const HealthReport& member, Findings* out) {
   if (member.ports_failing <= 0) return;
   const std::string ports = member.ports_failing == 1 ? "a port" : Concat(member.ports_failing, " ports");
+  const bool forbidden = member.port_problem.find("--require-auth") != std::string::npos;
   out->push_back({Severity::kWarning,
                   Check::kSpaces,
                   member.name,
                   Concat(member.name, " cannot open ", ports,
                          " of spaces: ", member.port_problem.empty() ? "its log says why" : member.port_problem),
-                  {{"Check on its machine which process uses the port", "ss -lntup"},
-                   {"Or give the space another port", "quorate space update --help"}}});
+                  {forbidden ? Remedy{"Change the members' flags as the message says"}
+                             : Remedy{"Check on its machine which process uses the port", "ss -lntup"},
+                   {"Or change or remove the space's port", "quorate space update --help"}}});
 }
 
 }  // namespace

@@ -20,6 +20,8 @@ Result<std::shared_ptr<const frontend::etcd::JwtKeys>> ReadTokenKeys(const Serve
 
 // Checks that the file of --databases is readable. Its content is validated by quorate-drivers.
 Status CheckDatabases(const ServeConfig& config);
+// With --require-auth, fails if a client certificate would be accepted on the peer port.
+Status CheckSeparateCas(const ServeConfig& config);
 
 // Checks that all of the files above can be read.
 Status CheckSecrets(const ServeConfig& config);

@@ -29,7 +29,8 @@ void Admin::Handle(const net::HttpRequest& request, std::function<void(net::Http
     response.body = "use GET\n";
   } else if (request.target == "/metrics") {
     response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-    response.body = RenderMetrics(sources_) + overview_.Metrics(true) + status_.traffic.Metrics(true);
+    const bool by_name = !status_.config.require_auth;
+    response.body = RenderMetrics(sources_) + overview_.Metrics(by_name) + status_.traffic.Metrics(by_name);
   } else if (request.target.starts_with("/status.json")) {
     std::optional<std::string> space;
     if (request.target.starts_with(kStatusOfSpace)) space = request.target.substr(kStatusOfSpace.size());

@@ -33,6 +33,7 @@ Status ClientEndpoints::LoadFlagFiles() {
   Result<std::shared_ptr<const frontend::etcd::JwtKeys>> keys = ReadTokenKeys(config_);
   if (!keys.ok()) return keys.status();
   jwt_keys_ = *std::move(keys);
+  RETURN_IF_ERROR(CheckSeparateCas(config_));
   return CheckDatabases(config_);
 }
 

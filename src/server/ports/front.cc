@@ -12,7 +12,9 @@ std::string WithoutNamedSeries(std::string_view metrics) {
   std::string kept;
   while (!metrics.empty()) {
     const std::string_view line = metrics.substr(0, std::min(metrics.find('\n'), metrics.size() - 1) + 1);
-    if (line.find("space=\"") == line.npos && line.find("database=\"") == line.npos) kept += line;
+    const auto has = [line](std::string_view text) { return line.find(text) != std::string_view::npos; };
+    const bool names_space = has("space=\"") && !has("space=\"default\"") && !has("space=\"_others\"");
+    if (!names_space && !has("database=\"")) kept += line;
     metrics.remove_prefix(line.size());
   }
   return kept;

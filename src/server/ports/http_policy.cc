@@ -65,8 +65,9 @@ net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
           if (request.method == "OPTIONS") result.refusal = net::HttpResponse{200, "", "", gateway_refusal->headers};
         } else if (require_auth && !IsOpenPage(request.target) &&
                    !coord::CertificateBelongsTo(request.certificate_name, "default")) {
-          result.refusal =
-              PlainText(403, "permission denied: use the client port with --cert and --key (--require-auth)\n");
+          result.refusal = PlainText(403,
+                                     "permission denied (--require-auth): use an etcd port, with a client certificate "
+                                     "or with the console at /console/\n");
         }
         if (for_console || status_page) {
           result.edit_headers = console::BrowserPolicy::EditHeaders;

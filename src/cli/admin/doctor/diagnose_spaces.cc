@@ -23,7 +23,9 @@ health::Remedy ListFailureRemedy(const Status& failure, const ProbeResult& probe
   const bool timed_out = failure.code() == StatusCode::kDeadlineExceeded || failure.code() == StatusCode::kUnavailable;
   if (timed_out && !health::ClusterHealth(probe.reports).best_report().leader)
     return {"Logging in needs a leader. Run the doctor again when the cluster has one"};
-  return {"Connect to a client port, as the user root of the space default", "quorate doctor --user root"};
+  return {
+      "Connect to a client port, as the user root of the space default. With --require-auth, use root's certificate",
+      "quorate doctor --user root"};
 }
 
 }  // namespace

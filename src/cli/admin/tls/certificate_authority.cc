@@ -146,7 +146,9 @@ bool IsIpAddress(const std::string& host) {
 bool IsValidHost(const std::string& host) {
   if (IsIpAddress(host)) return true;
   const std::string_view name = std::string_view(host).substr(host.starts_with("*.") ? 2 : 0);
-  const auto is_name_character = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '.'; };
+  const auto is_name_character = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
+  };
   // A name of only digits and dots is a mistyped IP address.
   return name.find_first_not_of("0123456789.") != std::string_view::npos && host.size() <= kDnsNameBytesMax &&
          std::ranges::all_of(name, is_name_character) && !name.starts_with('.') && !name.ends_with('.') &&

@@ -167,6 +167,9 @@ Status IssueForMembers(const TlsArguments& arguments) {
 
 Status IssueForClient(const TlsArguments& arguments) {
   RETURN_IF_ERROR(CheckName(arguments.user));
+  // A name with a dot after its @ would count as an email address, which is a user of `default`.
+  if (arguments.space.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+    return Status::InvalidArgument("--space: the name of a space has only small letters, digits and dashes");
   const bool in_default = arguments.space.empty() || arguments.space == "default";
   const std::string name = in_default ? arguments.user : arguments.user + "@" + arguments.space;
   RETURN_IF_ERROR(CheckName(name));
