@@ -47,7 +47,8 @@ class ConsolePage(Page):
     def fill(self, **fields):
         for name, value in fields.items():
             wait_for(f"the field {name}", lambda: self.run(
-                f"{{ const found = document.querySelector('[name={name}], input#{name}'); found?.focus(); found?.select(); Boolean(found) }}"))
+                f"{{ const found = (document.querySelector('dialog[open]') ?? document).querySelector('[name={name}], input#{name}');"
+                "found?.focus(); found?.select(); found === document.activeElement }"))
             self.call("Input.insertText", text=value)
 
     def press(self, key):
@@ -55,6 +56,8 @@ class ConsolePage(Page):
         code, text = {"Tab": (9, ""), "Enter": (13, "\r"), "Escape": (27, "")}[key]
         for kind in ("keyDown", "keyUp"):
             self.call("Input.dispatchKeyEvent", type=kind, key=key, windowsVirtualKeyCode=code, text=text)
+        # A closed dialog leaves the page a frame later. Until then, its fields would be found before those of a new one.
+        wait_for("closed dialogs to go", lambda: self.run("!document.querySelector('dialog:not([open])')"))
         return self.run("document.activeElement.ariaLabel || document.activeElement.textContent")
 
     def read_aloud(self):

@@ -92,7 +92,7 @@ def check_create_edit_and_delete(model, key, read, write):
     page.fill(value="edited")
     page.activate("Save")
     page.shows("edited", "#value")
-    assert read() == "edited"
+    assert read() == "edited", read()
 
 
 def delete_selected():

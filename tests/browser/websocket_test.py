@@ -28,7 +28,8 @@ def a_page_watches_with_a_token():
             subprocess.run([QUORATE, *command, "--endpoints", member.etcd], check=True, stdout=subprocess.DEVNULL)
         with urllib.request.urlopen(f"http://{member.etcd}/v3/auth/authenticate", b'{"name":"root","password":"pw"}') as answer:
             token = json.load(answer)["token"]
-        page = Page(f"http://{member.admin}/")  # from elsewhere Chromium lets no script speak to this machine
+        # Chromium lets only a local page connect to this machine, and the console's page may connect only to its own port.
+        page = Page(f"http://{member.admin}/version")
 
         def ask(name, path, protocols, request):
             page.run(ASK % (name, member.etcd, path, json.dumps(protocols), json.dumps(json.dumps(request))))
