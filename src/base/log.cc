@@ -72,13 +72,13 @@ spdlog::level::level_enum ToSpdlog(LogLevel level) {
   return spdlog::level::err;
 }
 
-Result<spdlog::sink_ptr> OpenOutput(const std::string& output, const std::string& journal_socket) {
+Result<spdlog::sink_ptr> OpenOutput(const std::string& output, const LogSetup& setup) {
   // Not as files: what systemd connects cannot be opened by its name.
   if (output == "stderr" || output == "/dev/stderr")
     return spdlog::sink_ptr(std::make_shared<spdlog::sinks::stderr_sink_mt>());
   if (output == "stdout" || output == "/dev/stdout")
     return spdlog::sink_ptr(std::make_shared<spdlog::sinks::stdout_sink_mt>());
-  return output == kJournalOutput ? OpenJournal(journal_socket) : OpenLogFile(output);
+  return output == kJournalOutput ? OpenJournal(setup.journal_socket) : OpenLogFile(output, setup.rotation);
 }
 
 }  // namespace
@@ -86,7 +86,7 @@ Result<spdlog::sink_ptr> OpenOutput(const std::string& output, const std::string
 Status SetUpLog(const LogSetup& setup) {
   std::vector<spdlog::sink_ptr> sinks;
   for (const std::string& output : setup.outputs) {
-    Result<spdlog::sink_ptr> sink = OpenOutput(output, setup.journal_socket);
+    Result<spdlog::sink_ptr> sink = OpenOutput(output, setup);
     if (!sink.ok()) return sink.status();
     sinks.push_back(*std::move(sink));
   }

@@ -2,6 +2,7 @@
 // it starts any other work. By default, messages of level info and above go to standard error.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,13 @@ namespace quorate {
 
 inline constexpr std::string_view kJournalOutput = "systemd/journal";  // The same name as in etcd.
 
+// When a log file would exceed `bytes_max`, it is renamed to NAME-TIME.EXTENSION, as etcd does.
+struct LogRotation {
+  std::uint64_t bytes_max = 0;     // Zero disables rotation.
+  std::uint64_t files_max = 0;     // Limits the renamed files. Zero keeps all.
+  std::uint64_t age_days_max = 0;  // Likewise.
+};
+
 struct LogSetup {
   LogLevel level = LogLevel::kInfo;
   // Each output is "stderr", "stdout", kJournalOutput or a file path. Files are appended to, and SIGHUP reopens them to
@@ -20,6 +28,7 @@ struct LogSetup {
   std::vector<std::string> outputs{"stderr"};
   bool json = false;  // If true, each log line is a JSON object in etcd's format.
   std::string journal_socket = "/run/systemd/journal/socket";
+  LogRotation rotation = {};
 };
 
 // If an output cannot be opened, returns INVALID_ARGUMENT with its name and keeps the previous configuration.

@@ -3,16 +3,22 @@
 #include <fcntl.h>
 #include <spdlog/sinks/base_sink.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstring>
+#include <ctime>
+#include <filesystem>
+#include <functional>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <utility>
 
 namespace quorate {
@@ -43,15 +49,54 @@ void ReopenFiles(int /*signal*/) {
   errno = saved_errno;
 }
 
+constexpr const char* kRotatedTimeFormat = "%Y-%m-%dT%H-%M-%S";
+
+// Renames the log file to NAME-TIME.EXTENSION. Returns false if that fails.
+bool RenameLogFile(const std::filesystem::path& path) {
+  const auto now = std::chrono::system_clock::now();
+  const std::time_t seconds = std::chrono::system_clock::to_time_t(now);
+  std::tm utc{};
+  std::array<char, 32> time{};
+  std::strftime(time.data(), time.size(), kRotatedTimeFormat, ::gmtime_r(&seconds, &utc));
+  const std::string millis = std::to_string(1000 + now.time_since_epoch() / std::chrono::milliseconds(1) % 1000);
+  const std::string name =
+      path.stem().string() + "-" + time.data() + "." + millis.substr(1) + path.extension().string();
+  return std::rename(path.c_str(), (path.parent_path() / name).c_str()) == 0;
+}
+
+void RemoveOldLogFiles(const std::filesystem::path& path, const LogRotation& rotation) {
+  const std::string prefix = path.stem().string() + "-";
+  std::set<std::pair<std::time_t, std::filesystem::path>, std::greater<>> newest_first;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(path.parent_path(), error), end; !error && at != end;
+       at.increment(error)) {
+    const std::string name = at->path().filename();
+    std::tm utc{};
+    const char* rest =
+        name.starts_with(prefix) ? ::strptime(name.c_str() + prefix.size(), kRotatedTimeFormat, &utc) : nullptr;
+    constexpr std::size_t kMillisBytes = 4;  // Such as ".123".
+    if (rest != nullptr && std::strlen(rest) >= kMillisBytes && path.extension() == rest + kMillisBytes)
+      newest_first.emplace(::timegm(&utc), at->path());
+  }
+  const std::time_t oldest = std::time(nullptr) - static_cast<std::time_t>(rotation.age_days_max * 86'400);
+  std::uint64_t count = 0;
+  for (const auto& [time, file] : newest_first) {
+    const bool too_many = rotation.files_max != 0 && ++count > rotation.files_max;
+    if (too_many || (rotation.age_days_max != 0 && time < oldest)) std::filesystem::remove(file, error);
+  }
+}
+
 // Throws on a failed write, which spdlog reports on standard error.
 class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
-  explicit FileSink(int fd) : fd_(fd) {}
+  FileSink(int fd, const std::string& path, LogRotation rotation)
+      : fd_(fd), path_(std::filesystem::absolute(path)), rotation_(rotation) {}
 
  private:
   void sink_it_(const spdlog::details::log_msg& message) override {
     spdlog::memory_buf_t line;
     formatter_->format(message, line);
+    if (rotation_.bytes_max != 0) RotateIfFull(line.size());
     const char* next = line.data();
     for (std::size_t left = line.size(); left > 0;) {
       const ssize_t written = ::write(fd_, next, left);
@@ -63,7 +108,17 @@ class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
   }
   void flush_() override {}
 
+  void RotateIfFull(std::uint64_t line_bytes) {
+    struct stat file {};
+    if (::fstat(fd_, &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) return;
+    if (static_cast<std::uint64_t>(file.st_size) + line_bytes <= rotation_.bytes_max || !RenameLogFile(path_)) return;
+    ReopenFiles(0);
+    RemoveOldLogFiles(path_, rotation_);
+  }
+
   const int fd_;
+  const std::filesystem::path path_;
+  const LogRotation rotation_;
 };
 
 int SyslogPriority(spdlog::level::level_enum level) {
@@ -102,7 +157,7 @@ Status CannotOpen(const std::string& what) {
 
 }  // namespace
 
-Result<spdlog::sink_ptr> OpenLogFile(const std::string& path) {
+Result<spdlog::sink_ptr> OpenLogFile(const std::string& path, const LogRotation& rotation) {
   const std::size_t count = reopened_count;
   if (count == kFilesMax) return Status::InvalidArgument("at most " + std::to_string(kFilesMax) + " files");
   const int fd = ::open(path.c_str(), kFileFlags, kFileMode);
@@ -113,7 +168,7 @@ Result<spdlog::sink_ptr> OpenLogFile(const std::string& path) {
   reopen.sa_handler = ReopenFiles;
   reopen.sa_flags = SA_RESTART;
   ::sigaction(SIGHUP, &reopen, nullptr);
-  return spdlog::sink_ptr(std::make_shared<FileSink>(fd));
+  return spdlog::sink_ptr(std::make_shared<FileSink>(fd, path, rotation));
 }
 
 Result<spdlog::sink_ptr> OpenJournal(const std::string& socket) {

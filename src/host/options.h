@@ -78,6 +78,7 @@ struct HostHooks {
   // Called before a membership change is proposed. An error refuses the change.
   std::function<Status()> before_add_member = [] { return Status::Ok(); };
   std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) { return Status::Ok(); };
+  bool strict_reconfig_check = true;  // If false, a member may be added however many voters are unreachable.
   // Returns the node's problems, which the Status RPC lists as errors.
   std::function<std::vector<std::string>()> problems = [] { return std::vector<std::string>(); };
   std::function<void()> on_applied = [] {};      // Called after each loop iteration that applied entries.

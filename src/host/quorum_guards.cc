@@ -60,15 +60,20 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
   return Status::Ok();
 }
 
-// Every voter except `leaving` must be reachable.
+// As in etcd, the reachable voters must be a majority even if the new member votes and never starts. A lone voter could
+// never meet that rule, so it is also enough that all voters are reachable. `leaving` does not count as a voter.
 Status QuorumGuards::CanAdd(const Members& members, ReplicaId leaving) const {
   RETURN_IF_ERROR(hooks_.before_add_member());
+  if (!hooks_.strict_reconfig_check && !leaving) return Status::Ok();
   const std::set<ReplicaId> linked = hooks_.linked_members();
+  std::size_t voters = 0;
+  std::size_t active = 0;
   for (const coord::MemberInfo& member : members) {
-    if (member.learner || member.id == leaving || member.id == self_) continue;
-    if (!linked.contains(member.id)) return coord::errors::UnhealthyCluster();
+    if (member.learner || member.id == leaving) continue;
+    ++voters;
+    if (member.id == self_ || linked.contains(member.id)) ++active;
   }
-  return Status::Ok();
+  return active == voters || 2 * active > voters + 1 ? Status::Ok() : coord::errors::UnhealthyCluster();
 }
 
 // An unreachable voter is not part of the working quorum, so its removal is safe. A reachable voter may be removed only

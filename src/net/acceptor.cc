@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <chrono>
 #include <utility>
+#include <vector>
 
 #include "env/posix/host_port.h"
 
@@ -105,6 +106,18 @@ void Acceptor::AcceptLater() {
   retry_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
     if (!error && self->socket_.is_open()) self->Accept();
   });
+}
+
+void Acceptor::AcceptQueuedAndClose() {
+  boost::system::error_code error;
+  socket_.non_blocking(true, error);
+  std::vector<Protocol::socket> queued;
+  while (!error && queued.size() < kBacklog) {
+    Protocol::socket socket = socket_.accept(error);
+    if (!error) queued.push_back(std::move(socket));
+  }
+  Close();
+  for (Protocol::socket& socket : queued) on_socket_(std::move(socket));
 }
 
 void Acceptor::Close() {

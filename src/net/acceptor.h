@@ -28,6 +28,8 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
   Result<std::uint16_t> Bind(const std::string& host, std::uint16_t port);
   void Accept();  // once, after Bind
   void Close();
+  // Like Close, but first accepts the connections that the kernel has queued, which closing would reset.
+  void AcceptQueuedAndClose();
 
  private:
   Result<std::uint16_t> BindPort(const std::string& host, std::uint16_t port);

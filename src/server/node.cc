@@ -28,6 +28,7 @@
 #include "node/directory/data_directory.h"
 #include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
+#include "node/directory/log_location.h"
 #include "node/membership/join.h"
 #include "node/membership/join_handler.h"
 #include "node/membership/member_replacer.h"
@@ -38,8 +39,11 @@
 #include "node/process/service_manager.h"
 #include "replica/snapshot_directory.h"
 #include "server/consul/port.h"
+#include "server/etcd_switch/etcd_peer_monitor.h"
+#include "server/etcd_switch/etcd_switch.h"
 #include "server/ports/client_endpoints.h"
 #include "server/ports/startup_probe_server.h"
+#include "server/services/etcd_layout.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/join_detection.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -61,6 +65,11 @@ constexpr std::uint64_t kQueuedBytesMax = 384 << 20;        // that wait for the
 constexpr std::uint64_t kProgressNs = 1'000'000'000;
 constexpr std::uint64_t kWayBackNs = std::uint64_t{86'400} * 1'000'000'000;  // to the former build, after an upgrade
 
+// Start scripts such as Bitnami's wait for one of these two messages of etcd. On the second one they delete the data
+// directory, as they do on "cluster ID mismatch" and on the level "fatal", which therefore must never be logged.
+constexpr const char* kEtcdLinkUp = "established TCP streaming connection with remote peer";
+constexpr const char* kEtcdRemoved = "the member has been permanently removed from the cluster";
+
 class Node {
  public:
   Node(ServeConfig config, NodeParts parts)
@@ -75,6 +84,7 @@ class Node {
     RETURN_IF_ERROR(serving_.LoadFlagFiles());  // before anything is touched
     if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::DetectExistingEnsemble(&config_));
     early_port_.emplace(config_);
+    RETURN_IF_ERROR(PrepareDirectory());
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
     if (!disk.ok()) return disk.status();
     disk_ = *std::move(disk);
@@ -104,7 +114,7 @@ class Node {
       if (parts_.on_signal) parts_.on_signal(signal);
       manager_.NotifyStopping();
       stopping.emplace(manager_);
-      if (!std::exchange(restarts_, false)) Stop();
+      if (!std::exchange(restarts_, false)) DrainAndStop();
     });
     serving_.LogServing();
     leader_report_->Poll(clock_.MonotonicNs());
@@ -129,6 +139,11 @@ class Node {
   bool dismissed() const { return returns_ || leaving_; }
 
  private:
+  void DrainAndStop() {
+    stopping_ = true;
+    serving_.Drain(clock_.MonotonicNs() + config_.drain_timeout_ns, [this] { Stop(); });
+  }
+
   void Stop() {
     stopping_ = true;
     serving_.StopDrivers();
@@ -156,7 +171,17 @@ class Node {
     executor_.Stop();
   }
 
+  Status PrepareDirectory() {
+    etcd_switch_.emplace(config_, [this, first = true](const std::string& status) mutable {
+      if (std::exchange(first, false)) early_port_.emplace(config_, /*switching=*/true);
+      early_port_->SetStatus(status);
+      manager_.NotifyStatus(status);
+    });
+    return etcd_switch_->PrepareDirectory();
+  }
+
   Status OpenLog() {
+    RETURN_IF_ERROR(PlaceLog(*disk_, config_));
     wal::LogOptions options;
     options.identity = {config_.cluster, config_.self, config_.protocol};
     options.alone = config_.members.size() == 1;
@@ -179,6 +204,8 @@ class Node {
     options.incarnation = log_->incarnation();
     options.protocol = consensus::ProtocolName(config_.protocol);
     if (config_.listen_peer.port != 0) options.listen = config_.listen_peer.ToString();
+    options.also_listen = config_.more_listen_peers;
+    if (config_.uses_etcd_flags) options.link_up_message = kEtcdLinkUp;
     options.directory = directory_->id();
     options.known_directories = directory_->peers();
     options.remember_directory = [this](ReplicaId peer, std::uint64_t directory) {
@@ -204,8 +231,9 @@ class Node {
     options.feature_level = config_.feature_level_max;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
-    options.tls = *std::move(tls);
+    options.tls = *tls;
     options.on_join = [this](std::string_view request) {
+      if (std::optional<std::string> answer = etcd_switch::AnswerAsConverted(config_, request)) return *answer;
       const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
       if (joiner) serving_.OnMemberJoining(joiner->peer);
       return reception_->HandleRequest(request);
@@ -214,6 +242,7 @@ class Node {
         env::TcpTransport::Open(executor_, random_, std::move(options));
     if (!transport.ok()) return transport.status();
     transport_ = *std::move(transport);
+    if (SwitchedAt(config_.token)) etcd_peers_.emplace(*transport_, *tls);
     if (parts_.wrap_transport) wrapped_transport_ = parts_.wrap_transport(*transport_, executor_);
     return SetPeers(config_.members);
   }
@@ -254,9 +283,10 @@ class Node {
                                     "Bring the old directory back, or move this one away and start again"));
   }
 
-  // This member was removed from the cluster.
+  // This member was removed from the cluster. The removal is committed, because this member or a peer has applied it.
   void Leave() {
     if (std::exchange(leaving_, true)) return;
+    if (config_.uses_etcd_flags) LogWarn(kEtcdRemoved);
     executor_.After(kLeaveAfterNs, [this] {
       if (parts_.on_dismissed) return executor_.Stop();
       Fail(Status::FailedPrecondition("member " + config_.name + " was removed from the cluster. Its data directory " +
@@ -383,6 +413,7 @@ class Node {
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
+    if (config_.uses_etcd_flags) etcd_layout_.emplace(*disk_, host_->backend());
     RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
                                    [this] { return OutOfRoom(); }}));
     spaces_->manager().context().router.Start(serving_.listener());
@@ -400,7 +431,9 @@ class Node {
     options.phase_ns = random_.Below(config_.heartbeat_ns);
     options.core.heartbeat_ticks = config_.heartbeat_ns / options.tick_ns;
     options.core.election_ticks = (config_.election_ns + options.tick_ns - 1) / options.tick_ns;
-    options.request_timeout_ns = std::max(options.request_timeout_ns, kRequestNs + 2 * config_.election_ns);
+    options.pause_tolerance_ns = config_.zookeeper ? config_.zookeeper->sync_limit_ns : 0;
+    options.request_timeout_ns =
+        std::max(options.request_timeout_ns, kRequestNs + 2 * config_.election_ns + options.pause_tolerance_ns);
     options.log_keep_bytes = config_.log_keep_bytes;
     options.log_keep_always_bytes = std::min(options.log_keep_always_bytes, config_.log_keep_bytes);
     options.log_release_step_bytes =
@@ -426,6 +459,7 @@ class Node {
     host::HostHooks around;
     around.linked_members = [this] { return Linked(); };
     around.max_feature_level = [this](ReplicaId member) { return LevelOf(member); };
+    around.strict_reconfig_check = config_.strict_reconfig_check;
     around.before_add_member = [this] { return ListenToPeers(); };
     around.before_remove_member = [this](ReplicaId member) {
       return spaces_->manager().admin().DrainBeforeRemoval(NodeIdOf(member));
@@ -455,6 +489,8 @@ class Node {
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     set_back_->Tick(now);
     relocation_->Tick();
+    if (etcd_layout_) etcd_layout_->Tick(now);
+    if (etcd_peers_) etcd_peers_->Tick(now, UnmetMembers());
     spaces_->manager().Tick();
     spaces_->backups().Tick();
     spaces_->integrity().Tick();
@@ -464,6 +500,14 @@ class Node {
       memory_->PersistIfChanged();
     }
     transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
+  }
+
+  std::vector<Member> UnmetMembers() const {
+    std::vector<Member> members = AddressesOf(host_->backend().members());
+    std::erase_if(members, [this](const Member& member) {
+      return member.id == config_.self || directory_->peers().contains(member.id);
+    });
+    return members;
   }
 
   // Who the others are, and how they are.
@@ -528,9 +572,12 @@ class Node {
   std::optional<MemberReplacer> set_back_;
   std::optional<JoinHandler> reception_;
   std::optional<PeerUrlUpdater> relocation_;
+  std::optional<EtcdLayout> etcd_layout_;
   std::optional<LeaderReporter> leader_report_;
   std::unique_ptr<members::PeerTable> peer_table_;
   std::optional<StartupProbeServer> early_port_;
+  std::optional<etcd_switch::EtcdSwitch> etcd_switch_;
+  std::optional<etcd_switch::EtcdPeerMonitor> etcd_peers_;
   ClientEndpoints serving_{config_, edges_, descriptors_, executor_, reactor_};  // last: its threads end first
 };
 
@@ -540,7 +587,7 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
   SetUpSignalsIfPid1();
   const Status logs = SetUpLog(config.log);
   if (!logs.ok()) return {logs.code(), "--log-outputs: " + logs.message()};
-  LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + frontend::etcd::Options().server_version +
+  LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + config.etcd_version +
           ", knows feature levels up to " + std::to_string(coord::kFeatureLevelMax));
   for (;;) {
     Node node(config, parts);

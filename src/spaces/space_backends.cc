@@ -193,6 +193,14 @@ void SpaceBackends::SetAddressResolver(AddressResolver resolver) {
   impl_->context.address_resolver = std::move(resolver);
 }
 
+void SpaceBackends::Drain() {
+  impl_->context.draining = true;
+}
+
+bool SpaceBackends::drained() const {
+  return impl_->context.proposal_pool.used == 0;
+}
+
 Accounts SpaceBackends::accounts() const {
   const forwarding::ForwardingContext& context = impl_->context;
   std::uint64_t held_by_servers = 0;

@@ -57,6 +57,9 @@ class SpaceBackends final : public coord::SpaceProvider {
   // `on_change` is called whenever a backend's cluster() or ServedBy() may have changed, before any reply that reflects
   // the change. It is not called while the space is offloaded.
   void SetViewListener(std::function<void(GroupId)> on_change);
+  // From now on, other nodes' requests are refused without effect, so those nodes send them to other replicas.
+  void Drain();
+  bool drained() const;       // No write is pending at a local replica. Interrupted reads are retried by their senders.
   Accounts accounts() const;  // All values are 0 if there is no request or watch.
 
  private:

@@ -4,6 +4,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -70,6 +71,7 @@ struct Peer {
   bool tell_when_up = true;          // the last that the log says is that there is no link
   std::uint64_t frames = 0;          // heard from it
   std::string trouble;               // what the last try to have a link ended with
+  std::string known_problem;         // Overrides `trouble`.
 };
 
 // Lets the same complaint through once per interval.
@@ -119,23 +121,25 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
         start_(random.Next()),
         known_directories_(options_.known_directories),
         memory_(options_.memory == nullptr ? own_memory_ : *options_.memory),
-        complaints_(clock_, options_.log_interval_ns),
-        acceptor_(executor.context()) {}
+        complaints_(clock_, options_.log_interval_ns) {}
 
   Status Bind(const std::string& address);
+  Status BindConfigured();
   Status Listen(const std::string& address);
-  bool listening() const { return acceptor_.is_open(); }
-  const std::string& listen_address() const { return options_.listen; }
+  bool listening() const { return !acceptors_.empty(); }
   Status SetPeers(const std::map<ReplicaId, std::string>& peers);
   void SetRemoved(std::set<ReplicaId> removed) { removed_ = std::move(removed); }
   void AdmitUnknown(bool admit) { admit_unknown_ = admit; }
   std::map<ReplicaId, TcpPeerState> peers() const;
   void Condemn(ReplicaId id);
+  void SetKnownProblem(ReplicaId id, std::string problem) {
+    if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second.known_problem = std::move(problem);
+  }
   void Start(TransportListener* listener);
   void Send(ReplicaId to, Bytes frame);
   void BroadcastOutOfBand(std::string_view frame);
   void Stop();
-  std::uint16_t port() const { return acceptor_.local_endpoint().port(); }
+  std::uint16_t port() const { return acceptors_.front().local_endpoint().port(); }
   TcpTransportCounters counters() const;
 
   void OnFrame(PeerConnection& connection, PeerFrame frame) override;
@@ -162,8 +166,9 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   void TellPosition(Session& session);
   void TellPositions();
 
-  void Accept();
-  void OnAccept(const boost::system::error_code& error, tcp::socket socket);
+  bool ListensOn(const tcp::endpoint& endpoint) const;
+  void Accept(tcp::acceptor& acceptor);
+  void OnAccept(tcp::acceptor& acceptor, const boost::system::error_code& error, tcp::socket socket);
   void MakeRoomForHandshake();
   Session& AddSession(tcp::socket socket, Stage stage, const Peer* dialled);
   void Drop(Session& session);
@@ -197,7 +202,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   bool admit_unknown_ = false;
   PosixClock clock_;
   ComplaintLimiter complaints_;
-  tcp::acceptor acceptor_;
+  std::list<tcp::acceptor> acceptors_;
   TransportListener* listener_ = nullptr;  // set while running
   std::map<ReplicaId, Peer> peers_;        // nodes stay where they are: sessions point at them
   std::map<const PeerConnection*, Session> sessions_;
@@ -221,21 +226,39 @@ Status TcpTransport::Impl::Bind(const std::string& address) {
       resolver.resolve(wanted.value().host, std::to_string(wanted.value().port), tcp::resolver::passive, error);
   if (error) return failed("the host does not resolve", error);
   for (const auto& entry : found) {  // the first that this machine has
-    acceptor_.open(entry.endpoint().protocol(), error);
-    if (!error) acceptor_.set_option(tcp::acceptor::reuse_address(true), error);
-    if (!error) acceptor_.bind(entry.endpoint(), error);
-    if (!error) acceptor_.listen(tcp::acceptor::max_listen_connections, error);
-    if (!error) return Status::Ok();
-    boost::system::error_code ignored;
-    acceptor_.close(ignored);
+    if (ListensOn(entry.endpoint())) return Status::Ok();
+    tcp::acceptor acceptor(executor_.context());
+    acceptor.open(entry.endpoint().protocol(), error);
+    if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
+    if (!error) acceptor.bind(entry.endpoint(), error);
+    if (!error) acceptor.listen(tcp::acceptor::max_listen_connections, error);
+    if (error) continue;
+    acceptors_.push_back(std::move(acceptor));
+    return Status::Ok();
   }
   return failed("cannot listen", error);
+}
+
+// The IPv6 wildcard also covers IPv4.
+bool TcpTransport::Impl::ListensOn(const tcp::endpoint& endpoint) const {
+  return std::ranges::any_of(acceptors_, [&endpoint](const tcp::acceptor& acceptor) {
+    const tcp::endpoint bound = acceptor.local_endpoint();
+    const bool covers = bound.address().is_unspecified() && (bound.address().is_v6() || endpoint.address().is_v4());
+    return bound == endpoint || (covers && bound.port() == endpoint.port());
+  });
+}
+
+Status TcpTransport::Impl::BindConfigured() {
+  if (options_.listen.empty()) return Status::Ok();
+  RETURN_IF_ERROR(Bind(options_.listen));
+  for (const HostPort& address : options_.also_listen) RETURN_IF_ERROR(Bind(address.ToString()));
+  return Status::Ok();
 }
 
 Status TcpTransport::Impl::Listen(const std::string& address) {
   if (listening()) return Status::Ok();
   RETURN_IF_ERROR(Bind(address));
-  if (listener_ != nullptr) Accept();
+  if (listener_ != nullptr) Accept(acceptors_.front());
   return Status::Ok();
 }
 
@@ -247,7 +270,7 @@ std::map<ReplicaId, TcpPeerState> TcpTransport::Impl::peers() const {
     state.failures = peer.failures_total;
     state.frames = peer.frames;
     if (peer.link == nullptr) {
-      state.trouble = peer.trouble;
+      state.trouble = peer.known_problem.empty() ? peer.trouble : peer.known_problem;
       continue;
     }
     state.linked = true;
@@ -298,14 +321,14 @@ Status TcpTransport::Impl::SetPeers(const std::map<ReplicaId, std::string>& peer
 void TcpTransport::Impl::Start(TransportListener* listener) {
   CHECK(listener_ == nullptr && listener != nullptr) << "started twice";
   listener_ = listener;
-  if (listening()) Accept();
+  for (tcp::acceptor& acceptor : acceptors_) Accept(acceptor);
   for (auto& [id, peer] : peers_) Redial(peer);
   if (options_.position) TellPositions();
 }
 
 void TcpTransport::Impl::Stop() {
   boost::system::error_code ignored;
-  acceptor_.close(ignored);
+  for (tcp::acceptor& acceptor : acceptors_) acceptor.close(ignored);
   for (auto& [id, peer] : peers_) StopDialling(peer);
   while (!sessions_.empty()) Drop(sessions_.begin()->second);
 }
@@ -349,21 +372,22 @@ void TcpTransport::Impl::Send(ReplicaId to, Bytes frame) {
 
 // ---- Connections
 
-void TcpTransport::Impl::Accept() {
-  acceptor_.async_accept(Guarded(
-      [this](const boost::system::error_code& error, tcp::socket socket) { OnAccept(error, std::move(socket)); }));
+void TcpTransport::Impl::Accept(tcp::acceptor& acceptor) {
+  acceptor.async_accept(Guarded([this, &acceptor](const boost::system::error_code& error, tcp::socket socket) {
+    OnAccept(acceptor, error, std::move(socket));
+  }));
 }
 
-void TcpTransport::Impl::OnAccept(const boost::system::error_code& error, tcp::socket socket) {
-  if (!acceptor_.is_open()) return;
+void TcpTransport::Impl::OnAccept(tcp::acceptor& acceptor, const boost::system::error_code& error, tcp::socket socket) {
+  if (!acceptor.is_open()) return;
   if (error) {
     if (complaints_.Allow("accept")) LogWarn("peer port: cannot accept a connection: " + error.message());
-    executor_.After(kAcceptPauseNs, Guarded([this] { Accept(); }));
+    executor_.After(kAcceptPauseNs, Guarded([this, &acceptor] { Accept(acceptor); }));
     return;
   }
   MakeRoomForHandshake();
   AddSession(std::move(socket), Stage::kAwaitHello, nullptr);
-  Accept();
+  Accept(acceptor);
 }
 
 void TcpTransport::Impl::MakeRoomForHandshake() {
@@ -701,7 +725,8 @@ void TcpTransport::Impl::Promote(Session& session) {
     const std::lock_guard lock(linked_mutex_);
     linked_.insert(session.connection.get());
   }
-  if (std::exchange(peer.tell_when_up, false)) LogInfo("peer " + peer.address.ToString() + ": link up");
+  if (std::exchange(peer.tell_when_up, false))
+    LogInfo("peer " + peer.address.ToString() + ": " + options_.link_up_message);
   listener_->OnLinkUp(peer.id, link, session.hello.incarnation);
 }
 
@@ -846,7 +871,7 @@ Result<std::unique_ptr<TcpTransport>> TcpTransport::Open(AsioExecutor& executor,
   CHECK(options.cluster && options.self && options.incarnation) << "who this node is";
   CHECK(options.frame_bytes_max <= kPeerFramePayloadMax) << options.frame_bytes_max;
   auto impl = std::make_shared<Impl>(executor, random, std::move(options));
-  if (const std::string& listen = impl->listen_address(); !listen.empty()) RETURN_IF_ERROR(impl->Bind(listen));
+  RETURN_IF_ERROR(impl->BindConfigured());
   return std::unique_ptr<TcpTransport>(new TcpTransport(std::move(impl)));
 }
 
@@ -866,6 +891,9 @@ void TcpTransport::AdmitUnknown(bool admit) {
 }
 void TcpTransport::Condemn(ReplicaId peer) {
   impl_->Condemn(peer);
+}
+void TcpTransport::SetKnownProblem(ReplicaId peer, std::string problem) {
+  impl_->SetKnownProblem(peer, std::move(problem));
 }
 Status TcpTransport::Listen(const std::string& address) {
   return impl_->Listen(address);

@@ -35,6 +35,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
@@ -51,13 +52,15 @@ class AsioExecutor;
 struct TcpTransportOptions {
   ClusterId cluster;
   ReplicaId self;
-  Incarnation incarnation;                    // of this start, from the log
-  std::string protocol;                       // consensus::ProtocolName
-  std::string listen;                         // "host:port"; port 0 takes a free one; empty: nothing before Listen
-  std::shared_ptr<TlsContext> tls;            // for both directions; null: without TLS
-  std::string listen_flag = "--listen-peer";  // named when `listen` cannot be bound
-  std::uint64_t directory = 0;                // this node's data directory, see PeerHello; 0 = none
-  std::map<ReplicaId, std::uint64_t> known_directories;                // of the peers, from earlier lives
+  Incarnation incarnation;            // of this start, from the log
+  std::string protocol;               // consensus::ProtocolName
+  std::string listen;                 // "host:port"; port 0 takes a free one; empty: nothing before Listen
+  std::vector<HostPort> also_listen;  // Further addresses, unless another one covers them.
+  std::string link_up_message = "link up";
+  std::shared_ptr<TlsContext> tls;                       // for both directions; null: without TLS
+  std::string listen_flag = "--listen-peer";             // named when `listen` cannot be bound
+  std::uint64_t directory = 0;                           // this node's data directory, see PeerHello; 0 = none
+  std::map<ReplicaId, std::uint64_t> known_directories;  // of the peers, from earlier lives
   std::function<Status(ReplicaId, std::uint64_t)> remember_directory;  // durably; may be empty
   std::function<void()> on_forgotten;   // a peer knows this node's id with another data directory: stop
   std::function<void()> on_removed;     // a peer says that this node is no member any more: stop
@@ -136,6 +139,8 @@ class TcpTransport final : public Transport {
   void AdmitUnknown(bool admit);
   // It has shown otherwise that it was set back: it is refused from now on.
   void Condemn(ReplicaId peer);
+  // Sets the reason that peers() gives while `peer` has no link. An empty reason restores the transport's own.
+  void SetKnownProblem(ReplicaId peer, std::string problem);
   // Opens the port, when Open did not. Errors as Open's.
   Status Listen(const std::string& address);
   bool listening() const;

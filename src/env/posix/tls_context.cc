@@ -176,6 +176,7 @@ Result<ContextPtr> Load(const TlsOptions& options) {
   CHECK(context != nullptr) << "no TLS context";
   const std::string ciphers = !options.ciphers.empty() ? options.ciphers : options.http ? kHttpCiphers12 : kCiphers12;
   SSL_CTX_set_min_proto_version(context.get(), options.only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
+  if (options.only_tls12) SSL_CTX_set_max_proto_version(context.get(), TLS1_2_VERSION);
   SSL_CTX_set_cipher_list(context.get(), ciphers.c_str());
   SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET |
                                          SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -202,7 +203,9 @@ class FileContext final : public TlsContext {
     Result<ContextPtr> loaded = Load(options_);
     if (!loaded.ok()) return loaded.status();
     context_ = std::move(loaded).value();
-    return Status::Ok();
+    if (options_.dial_certificate_file.empty()) return Status::Ok();
+    dialler_ = std::make_unique<FileContext>(options_.ForDialling());
+    return dialler_->Open();
   }
 
   const TlsOptions& options() const override { return options_; }
@@ -217,6 +220,7 @@ class FileContext final : public TlsContext {
   }
 
   std::unique_ptr<TlsSession> Dial(TlsWire& wire, const std::string& host) override {
+    if (dialler_ != nullptr) return dialler_->Dial(wire, host);
     SSL* const ssl = NewSsl();
     const bool verifies = !options_.skip_verify && !options_.self_signed;
     SSL_set_verify(ssl, verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
@@ -257,12 +261,21 @@ class FileContext final : public TlsContext {
   }
 
   const TlsOptions options_;
+  std::unique_ptr<FileContext> dialler_;  // Set if dialled connections have their own certificate.
   std::mutex mutex_;
   ContextPtr context_;
   std::array<Stamp, 4> tried_;
 };
 
 }  // namespace
+
+TlsOptions TlsOptions::ForDialling() const {
+  TlsOptions dialling = *this;
+  if (dial_certificate_file.empty()) return dialling;
+  dialling.certificate_file = std::exchange(dialling.dial_certificate_file, {});
+  dialling.key_file = std::exchange(dialling.dial_key_file, {});
+  return dialling;
+}
 
 Result<std::string> ParseCipherSuites(std::string_view list) {
   const bool given = !list.empty();

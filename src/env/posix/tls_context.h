@@ -45,6 +45,13 @@ struct TlsOptions {
   enum class Hosts { kDialled, kMembers, kNobody };
   Hosts hosts = Hosts::kDialled;
 
+  // If set, these replace certificate_file and key_file on the connections that this end dials.
+  std::string dial_certificate_file;
+  std::string dial_key_file;
+  bool only_tls12 = false;
+
+  // Returns the options with which this end dials.
+  TlsOptions ForDialling() const;
   bool enabled() const { return self_signed || !certificate_file.empty(); }
 };
 

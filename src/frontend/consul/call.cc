@@ -174,16 +174,18 @@ bool Call::BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes
 // When the wait time expires, the call is dispatched again. Unless stale reads are allowed, it therefore passes a new
 // read barrier before it reports that nothing has changed.
 bool Call::WaitForChange(const Strings& topics, bool as_prefixes) {
-  if (wait_expired_) return false;
+  if (wait_expired_ || !exchange_.WhenDraining([this] { ExpireWait(); })) return false;
   api.blocking_queries().Add(this, topics, as_prefixes);
   rights_.reset();  // Rights can be large, and the next run of the handler resolves them again.
   if (timer_ != 0) return true;
-  timer_ =
-      api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterDivisor), [this] {
-        wait_expired_ = true;
-        if (api.blocking_queries().Remove(this)) Finish(Dispatch());
-      });
+  timer_ = api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterDivisor),
+                                      [this] { ExpireWait(); });
   return true;
+}
+
+void Call::ExpireWait() {
+  wait_expired_ = true;
+  if (api.blocking_queries().Remove(this)) Finish(Dispatch());
 }
 
 void Call::OnWoken() {

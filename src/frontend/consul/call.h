@@ -103,6 +103,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
 
  private:
   void OnWoken() override;
+  void ExpireWait();
   Status Validate() const;
   Status CheckRequiredCredentials() const;
   bool MayBeStale() const;

@@ -57,6 +57,8 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
     if (std::holds_alternative<StreamMethod>(method->handler)) handler->Soon(services_->wiring.executor);
     return handler;
   };
+  if (method->Has(RpcMethod::kOpenEnded) && !call.WhenDraining([&call] { call.Finish(ServerStopped()); }))
+    return refuse(ServerStopped());
   const coord::ClusterView view = services_->wiring.backend.cluster();
   if (view.self_is_learner && !method->Has(RpcMethod::kOnLearner)) return refuse(NotSupportedForLearner());
   if (!view.leader && LeaderMonitor::Requires(call)) return refuse(NoLeader());
@@ -88,6 +90,10 @@ void EtcdFrontend::ServeMetrics(std::function<std::string()> render) {
 
 const HealthAnswers& EtcdFrontend::health_answers() const {
   return services_->http.health_answers();
+}
+
+const Options& EtcdFrontend::options() const {
+  return services_->wiring.options;
 }
 
 std::vector<std::string> EtcdFrontend::Methods() {

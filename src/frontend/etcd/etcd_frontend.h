@@ -31,6 +31,7 @@ class EtcdFrontend final : public net::GrpcService, public net::HttpService {
   // What /metrics answers; without it there is no such path.
   void ServeMetrics(std::function<std::string()> render);
   const HealthAnswers& health_answers() const;
+  const Options& options() const;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
   // The same in the server's own name: for a port that nobody else can reach.

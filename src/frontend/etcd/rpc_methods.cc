@@ -70,7 +70,8 @@ void AnswerHealthCheck(Services&, std::string_view message, const Reply& reply) 
   CheckHealth(message, reply);
 }
 
-constexpr unsigned kOnLearner = RpcMethod::kOnLearner, kPassive = RpcMethod::kPassive;
+constexpr unsigned kOnLearner = RpcMethod::kOnLearner, kPassive = RpcMethod::kPassive,
+                   kOpenEnded = RpcMethod::kOpenEnded;
 
 constexpr RpcMethod kRpcMethods[] = {
     // On a learner, the two range handlers accept only serializable reads.
@@ -81,7 +82,8 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/etcdserverpb.KV/Txn", "kv/txn", Rule::kKeys, kUnary<&Services::kv, &KvService::Txn>},
     {"/etcdserverpb.KV/Compact", "kv/compaction", Rule::kAdmin, kUnary<&Services::kv, &KvService::Compact>},
 
-    {"/etcdserverpb.Watch/Watch", "watch", Rule::kStream, kStream<&Services::watch, &WatchService::Open>, kPassive},
+    {"/etcdserverpb.Watch/Watch", "watch", Rule::kStream, kStream<&Services::watch, &WatchService::Open>,
+     kPassive | kOpenEnded},
 
     {"/etcdserverpb.Lease/LeaseGrant", "lease/grant", Rule::kUser, kUnary<&Services::lease, &LeaseService::Grant>},
     {"/etcdserverpb.Lease/LeaseRevoke", "lease/revoke,kv/lease/revoke", Rule::kKeys,
@@ -91,7 +93,7 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/etcdserverpb.Lease/LeaseLeases", "lease/leases,kv/lease/leases", Rule::kUser,
      kUnary<&Services::lease, &LeaseService::Leases>},
     {"/etcdserverpb.Lease/LeaseKeepAlive", "lease/keepalive", Rule::kStream,
-     kStream<&Services::lease, &LeaseService::OpenKeepAlive>, kPassive},
+     kStream<&Services::lease, &LeaseService::OpenKeepAlive>, kPassive | kOpenEnded},
 
     // MemberList and Status need a user, as in etcd 3.6.12.
     {"/etcdserverpb.Cluster/MemberList", "cluster/member/list", Rule::kUser,
@@ -154,14 +156,15 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/etcdserverpb.Auth/RoleRevokePermission", "auth/role/revoke", Rule::kAdmin,
      kUnary<&Services::auth, &AuthService::RoleRevokePermission>},
 
-    {"/v3lockpb.Lock/Lock", "lock/lock", Rule::kKeys, kRecipe<&RecipesService::OpenLock>},
+    {"/v3lockpb.Lock/Lock", "lock/lock", Rule::kKeys, kRecipe<&RecipesService::OpenLock>, kOpenEnded},
     {"/v3lockpb.Lock/Unlock", "lock/unlock", Rule::kKeys, kRecipe<&RecipesService::OpenUnlock>},
 
-    {"/v3electionpb.Election/Campaign", "election/campaign", Rule::kKeys, kRecipe<&RecipesService::OpenCampaign>},
+    {"/v3electionpb.Election/Campaign", "election/campaign", Rule::kKeys, kRecipe<&RecipesService::OpenCampaign>,
+     kOpenEnded},
     {"/v3electionpb.Election/Proclaim", "election/proclaim", Rule::kKeys, kRecipe<&RecipesService::OpenProclaim>},
     {"/v3electionpb.Election/Leader", "election/leader", Rule::kKeys, kRecipe<&RecipesService::OpenLeader>},
     {"/v3electionpb.Election/Observe", "election/observe", Rule::kKeys, kRecipe<&RecipesService::OpenObserve>,
-     kPassive},
+     kPassive | kOpenEnded},
     {"/v3electionpb.Election/Resign", "election/resign", Rule::kKeys, kRecipe<&RecipesService::OpenResign>},
 
     {"/quorate.v1.Transactions/Begin", "dtx/begin", Rule::kKeys, kTransactions<&TransactionsService::OpenBegin>},
@@ -208,11 +211,11 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Backups/Plant", "backups/plant", Rule::kAdmin, kOnNode<coord::NodeMethod::kRestoreSpace>, kOnLearner},
 
     {"/grpc.health.v1.Health/Check", "", Rule::kAnyone, AnswerHealthCheck, kOnLearner | kPassive},
-    {"/grpc.health.v1.Health/Watch", "", Rule::kAnyone, kStandard<OpenHealthWatch>, kOnLearner | kPassive},
+    {"/grpc.health.v1.Health/Watch", "", Rule::kAnyone, kStandard<OpenHealthWatch>, kOnLearner | kPassive | kOpenEnded},
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "", Rule::kAnyone, kStandard<OpenReflection>,
-     kOnLearner | kPassive},
+     kOnLearner | kPassive | kOpenEnded},
     {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", "", Rule::kAnyone, kStandard<OpenReflection>,
-     kOnLearner | kPassive},
+     kOnLearner | kPassive | kOpenEnded},
 };
 
 }  // namespace

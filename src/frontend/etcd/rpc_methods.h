@@ -20,6 +20,7 @@ struct RpcMethod {
   enum Flag : unsigned {
     kOnLearner = 1,  // A learner also serves the method.
     kPassive = 2,    // The call may stay open for long, and changes nothing that a backup would contain.
+    kOpenEnded = 4,  // The call may wait indefinitely, so a member that stops ends it at once.
   };
 
   std::string_view path;           // For example, "/etcdserverpb.KV/Range".

@@ -10,6 +10,7 @@
 //    queued behind a write is answered before the next write is applied, so it sees all earlier writes of the session
 //    and no later one. A long read may have to wait (read_scheduler.h), so no write is proposed behind one.
 // 3. If the outcome of a write is unknown, the connection closes. A write is never retried.
+// 4. The connection closes before its session can expire (session_deadline.h).
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,9 @@
 #include <vector>
 
 #include "coord/znode/feed.h"
+#include "env/executor.h"
 #include "frontend/zookeeper/identity.h"
+#include "frontend/zookeeper/session_deadline.h"
 #include "frontend/zookeeper/traffic_stats.h"
 #include "frontend/zookeeper/watches.h"
 
@@ -37,13 +40,21 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // ---- For the owner. These remain safe to call after the Service has been destroyed.
   void Receive(std::string_view bytes);
   void ProcessPendingInput() { Receive({}); }  // Retries the input that had to wait.
-  bool wants_input() const { return !stalled_; }
+  bool wants_input() const { return !stalled_ && (!draining_ || closed()); }
   std::string_view output() const { return std::string_view(output_).substr(sent_bytes_); }
   // Reports that the first `bytes` of output() have been sent.
   void OnSent(std::size_t bytes);
   // Stops processing requests, but does not end the session. The owner should still send the remaining output. A
   // non-empty `reason` is logged.
   void Close(std::string_view reason = {});
+  // Stops asking for input. CloseIfDrained then closes the connection once all received requests are answered.
+  void Drain() {
+    draining_ = true;
+    wake_();
+  }
+  void CloseIfDrained() {
+    if (draining_ && queue_.empty() && !stalled_ && state_ != State::kWaiting) Close();
+  }
   bool closed() const { return state_ >= State::kClosed; }
   void Drop();  // Like Close, but also discards the output and removes the connection from the Service.
   bool dropped() const { return state_ == State::kDropped; }
@@ -52,13 +63,14 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // ---- For the Service
   void OnEvent(const coord::ZnodeEvent& event);
   void OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome);
+  void OnRenewed(std::uint64_t proposed_ns) { deadline_.OnRenewed(proposed_ns); }
   void Wake() { wake_(); }
   void ResumeReading();  // Called when the ReadScheduler gives this connection its turn.
   void KeepAlive();      // Counts the client as active while its pings are stuck behind a waiting request.
   // Returns the Service tick at which the output last became non-empty or was partly sent.
   std::uint64_t output_progress_tick() const { return output_progress_tick_; }
-  // Returns true if a connection with no attached session has been idle for too long. Other connections are closed when
-  // their session ends.
+  // Returns true if a connection with no attached session has been idle for too long. Other connections are closed at
+  // their SessionDeadline.
   bool IsTimedOut(std::uint64_t now_ns) const;
   std::uint64_t buffered_bytes() const { return buffered_bytes_; }
 
@@ -133,6 +145,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void SendConnectResponse(const ConnectRequest& handshake);
   void SendSessionExpired(const ConnectRequest& handshake);
   void ScheduleRenewal();
+  bool CloseIfPastDeadline(std::uint64_t now_ns);
+  void WatchDeadline();
   void HandleExclusiveRequest(const Request& request, std::string_view body);
   void Authenticate(const Request& request, JuteReader in);
   void HandleSasl(const Request& request, JuteReader in);
@@ -152,6 +166,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool stalled_ = false;    // A complete frame is waiting in input_.
   bool read_only_ = false;  // Accepted in read-only mode, without writing to the log.
   bool attached_ = false;
+  bool draining_ = false;
+  bool is_clickhouse_ = false;       // See ReadContext.
   bool awaits_turn_ = false;         // Queued in the ReadScheduler.
   bool large_write_queued_ = false;  // Reset when queue_ becomes empty.
   bool long_read_queued_ = false;    // Reset when queue_ becomes empty.
@@ -160,6 +176,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::uint64_t sequence_ = 0;          // The number of the last proposed write.
   std::uint64_t last_activity_ns_ = 0;  // After Close, the time of closing or of the last send.
   std::uint64_t next_renewal_ns_ = 0;   // A scheduled renewal already covers activity before this time.
+  SessionDeadline deadline_;            // Meaningful while attached_.
+  env::TimerId deadline_timer_ = 0;
   Identity identity_;
   std::unique_ptr<SaslExchange> sasl_;
   std::list<QueuedRequest> queue_;  // The first entry is always a write.

@@ -82,6 +82,10 @@ void CertificateScanner::Add(const env::TlsOptions& files, const std::string& ce
 void CertificateScanner::AddMember(const env::TlsOptions& for_clients, const env::TlsOptions& for_peers) {
   Add(for_clients, "--cert-file", "--trusted-ca-file");
   Add(for_peers, "--peer-cert-file", "--peer-trusted-ca-file");
+  if (for_peers.dial_certificate_file.empty()) return;
+  env::TlsOptions dialling = for_peers.ForDialling();
+  dialling.ca_file.clear();
+  Add(dialling, "--peer-client-cert-file", "");
 }
 
 std::vector<Certificate> CertificateScanner::Scan() {

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/etcd_version.h"
 #include "base/hex.h"
 #include "base/version.h"
 #include "env/posix/sync_times.h"
@@ -90,15 +91,14 @@ void AddServer(const MetricsSources& sources, Exposition* out) {
 }
 
 // As /version says them; of the cluster's, etcd's metric has the first two numbers.
-void AddVersions(Exposition* out) {
-  const frontend::etcd::Options speaks;
+void AddVersions(const std::string& etcd_version, Exposition* out) {
   const auto version = [out](const std::string& whose, const std::string& value) {
     const std::string name = "etcd_" + whose + "_version";
     out->Head(name, "The etcd version reported to clients, in the label. Always 1.", "gauge");
     out->Sample(name, whose + "_version=\"" + value + "\"", 1);
   };
-  version("server", speaks.server_version);
-  version("cluster", speaks.cluster_version.substr(0, speaks.cluster_version.rfind('.')));
+  version("server", etcd_version);
+  version("cluster", MajorAndMinor(etcd_version));
 }
 
 void AddBuild(Exposition* out) {
@@ -230,7 +230,7 @@ void AddProcess(Exposition* out) {
 
 void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
   AddServer(sources, out);
-  AddVersions(out);
+  AddVersions(sources.frontend.options().server_version, out);
   AddBuild(out);
   AddMvcc(sources.machine, out);
   AddDiskAndNetwork(sources, out);
@@ -239,10 +239,10 @@ void AddEtcdMetrics(const MetricsSources& sources, Exposition* out) {
   AddProcess(out);
 }
 
-void AddEtcdSpaceMetrics(ReplicaId self, std::int64_t quota_bytes, const TrafficMeter::MethodTotals& methods,
-                         Exposition* out) {
+void AddEtcdSpaceMetrics(ReplicaId self, std::int64_t quota_bytes, const std::string& etcd_version,
+                         const TrafficMeter::MethodTotals& methods, Exposition* out) {
   AddIdAndQuota(self, quota_bytes, out);
-  AddVersions(out);
+  AddVersions(etcd_version, out);
   AddCallCounts(methods, out);
   for (const auto& [path, totals] : methods) totals.AddHistogram("grpc_server_handling_seconds", LabelsOf(path), out);
 }

@@ -14,8 +14,8 @@ namespace quorate::server {
 void AddEtcdMetrics(const MetricsSources& sources, Exposition* out);
 
 // The page of a space consists of AddEtcdSpaceMetrics and one of the two functions that describe a replica.
-void AddEtcdSpaceMetrics(ReplicaId self, std::int64_t quota_bytes, const TrafficMeter::MethodTotals& methods,
-                         Exposition* out);
+void AddEtcdSpaceMetrics(ReplicaId self, std::int64_t quota_bytes, const std::string& etcd_version,
+                         const TrafficMeter::MethodTotals& methods, Exposition* out);
 std::string EtcdReplicaMetrics(host::GroupHost& host);  // Call this on the space's strand.
 // Describes a replica on another node. `status` is null if no replica has answered.
 std::string EtcdRemoteMetrics(const coord::ClusterView& view, const coord::StatusInfo* status);

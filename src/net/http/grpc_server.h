@@ -71,6 +71,8 @@ class ServerCall {
   // From Open: counts the call, its status and its duration in `counter`. Only calls from clients do so; calls that the
   // server makes itself ignore it.
   virtual void CountIn(std::shared_ptr<RequestCounter>&& /*counter*/) {}
+  // As HttpExchange::WhenDraining.
+  virtual bool WhenDraining(std::function<void()>&& /*end*/) { return true; }
 };
 
 class CallHandler {

@@ -71,6 +71,10 @@ class HttpExchange {
   virtual void Reserve(std::size_t bytes) = 0;
   virtual std::string peer() const = 0;
   virtual const ConnectionOrigin* entrance() const { return nullptr; }
+  // For a request that may wait indefinitely, and would so delay a shutdown. If the listener starts to drain before the
+  // request is answered, `end` runs once, from the event loop. A later call replaces `end`. Returns false if the
+  // listener is draining already, in which case the request must not wait.
+  virtual bool WhenDraining(std::function<void()>&& /*end*/) { return true; }
 };
 
 class HttpHandler {

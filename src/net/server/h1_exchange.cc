@@ -118,6 +118,15 @@ const ConnectionOrigin* H1Exchange::entrance() const {
   return session_.entrance();
 }
 
+bool H1Exchange::WhenDraining(std::function<void()>&& end) {
+  end_wait_ = std::move(end);
+  return !session_.ends_waits();
+}
+
+void H1Exchange::EndWait() {
+  if (end_wait_ && !ended_) std::exchange(end_wait_, nullptr)();
+}
+
 std::string H1Exchange::peer() const {
   return session_.peer();
 }

@@ -47,10 +47,13 @@ class H1Exchange : public HttpExchange {
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
   const ConnectionOrigin* entrance() const override;
+  bool WhenDraining(std::function<void()>&& end) override;
 
   void EditHeadersWith(HttpHeaderEdit edit) { edit_headers_ = std::move(edit); }
   void Run(HttpService& service, HttpRequest request);
   bool ended() const { return ended_; }
+  bool head_written() const { return begun_ || ended_; }
+  void EndWait();  // Runs the callback of WhenDraining.
   bool cancellable() const { return handler_ != nullptr; }
   std::size_t held_bytes() const { return output_.size() + reserved_; }
   void PopInto(std::string& out, std::size_t count);
@@ -76,6 +79,7 @@ class H1Exchange : public HttpExchange {
   ByteQueue output_;
   std::size_t reserved_ = 0;
   std::function<void()> start_;  // of WhenRoom, while it waits
+  std::function<void()> end_wait_;
   AnswerSize start_size_ = AnswerSize::kSmall;
   bool begun_ = false;
   bool chunked_ = false;

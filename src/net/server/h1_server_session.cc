@@ -75,7 +75,7 @@ void H1ServerSession::Parse() {
     Expect(context_.limits.http1_idle_timeout_ns);
   } else if (!parser_->started() && input_.empty()) {
     parser_ = nullptr;  // old clients send an empty line after a body
-    Expect(context_.limits.http1_idle_timeout_ns);
+    ExpectIdle(context_.limits.http1_idle_timeout_ns);
   } else if (begins) {
     Expect(context_.limits.header_timeout_ns);
   }
@@ -101,7 +101,7 @@ void H1ServerSession::Dispatch() {
   Disarm();
   ++context_.metrics.http1_requests;
   const std::unique_ptr<H1Parser> parser = std::move(parser_);
-  flags_.keep_alive = flags_.keep_alive && parser->keep_alive();
+  flags_.keep_alive = flags_.keep_alive && parser->keep_alive() && !flags_.draining;
   HttpRequest& request = parser->request();
   exchange_ = std::make_unique<H1Exchange>(*this, parser->http10(), request.method == "HEAD");
   if (request.target == "*") return exchange_->Respond({.content_type = ""});  // OPTIONS: of the server as such
@@ -262,12 +262,12 @@ void H1ServerSession::Answered() {
   exchange_->Done();
   if (websocket_ != nullptr && !websocket_->client_closed()) {
     // Closed at once, what the client is still saying would cost it what it has not read yet.
-    Expect(context_.limits.header_timeout_ns);
+    ExpectIdle(context_.limits.header_timeout_ns);
     ReadWebSocket();
     return ArmRead();
   }
   if (!flags_.keep_alive || (flags_.heard_all && input_.empty())) return Leave();
-  Expect(context_.limits.http1_idle_timeout_ns);
+  ExpectIdle(context_.limits.http1_idle_timeout_ns);
   if (input_.empty()) {
     exchange_ = nullptr;
     std::string().swap(input_);
@@ -283,7 +283,7 @@ void H1ServerSession::Leave() {
   const bool may_say_more = flags_.unread || !input_.empty();
   if (!may_say_more || !stream_->EndWrites()) return Close();
   flags_.unread = flags_.lingering = true;
-  Expect(context_.limits.header_timeout_ns);
+  ExpectIdle(context_.limits.header_timeout_ns);
   ArmRead();
 }
 
@@ -305,9 +305,18 @@ void H1ServerSession::OnTimer() {
   Close();
 }
 
+// The connection closes after the next answer that can still say so. If it closed after an answer that has promised to
+// keep it, the client's next request would be reset.
 void H1ServerSession::Drain() {
-  flags_.keep_alive = false;
-  if ((exchange_ == nullptr && parser_ == nullptr) || flags_.lingering) Close();
+  if (flags_.closed || flags_.draining) return;
+  flags_.draining = true;
+  if (exchange_ != nullptr && !exchange_->head_written()) flags_.keep_alive = false;
+  if ((exchange_ == nullptr && parser_ == nullptr) || flags_.lingering) Expect(kDrainGraceNs);
+}
+
+void H1ServerSession::EndWaits() {
+  flags_.ends_waits = true;
+  if (exchange_ != nullptr) exchange_->EndWait();
 }
 
 void H1ServerSession::Abort() {

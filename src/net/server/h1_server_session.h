@@ -42,11 +42,14 @@ class H1ServerSession final : public StreamEvents,
   void FlushNow() override;
   void OnSent(const IoResult& put, std::string_view bytes) override;
   void Drain() override;
+  void EndWaits() override;
+  std::string client() const override { return peer(); }
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
 
   // For the exchange.
   bool keep_alive() const { return flags_.keep_alive; }
+  bool ends_waits() const { return flags_.ends_waits; }
   void CloseAfterAnswer() { flags_.keep_alive = false; }
   void Touch() { context_.reactor.QueueFlush(shared_from_this()); }
   void AddOutput(std::size_t bytes);
@@ -74,6 +77,8 @@ class H1ServerSession final : public StreamEvents,
   void CountUnsent(std::size_t bytes);
   void Answered();
   void Expect(std::uint64_t within_ns) { context_.reactor.Arm(*this, Reactor::CoarseNowNs() + within_ns); }
+  // Like Expect, for a time in which the client is owed nothing. A drain shortens that time.
+  void ExpectIdle(std::uint64_t within_ns) { Expect(flags_.draining ? kDrainGraceNs : within_ns); }
   void Leave();
   void Close();
   void ArmRead();
@@ -99,6 +104,8 @@ class H1ServerSession final : public StreamEvents,
     bool lingering : 1 = false;  // the last answer has left
     bool next : 1 = false;       // the answer has left: the next request may be looked at
     bool closed : 1 = false;
+    bool draining : 1 = false;
+    bool ends_waits : 1 = false;
   } flags_;
 };
 

@@ -60,6 +60,10 @@ const ConnectionOrigin* H2Exchange::entrance() const {
   return call_.entrance();
 }
 
+bool H2Exchange::WhenDraining(std::function<void()>&& end) {
+  return call_.WhenDraining(std::move(end));
+}
+
 std::string H2Exchange::peer() const {
   return call_.peer();
 }

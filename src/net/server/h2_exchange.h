@@ -34,6 +34,7 @@ class H2Exchange final : public HttpExchange, public CallHandler {
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
   const ConnectionOrigin* entrance() const override;
+  bool WhenDraining(std::function<void()>&& end) override;
 
   void OnMessage(std::string_view body) override { request_.body.assign(body); }  // the whole of it
   void OnHalfClose() override;

@@ -308,20 +308,32 @@ void H2ServerSession::OnPing() {
 }
 
 // Two steps, so that calls on their way when the first GOAWAY is sent are still served: the ping's answer shows that
-// the client has read it.
+// the client has read it. An idle client may not read at all, so the second step does not wait long for that answer.
 void H2ServerSession::Drain() {
   if (closed() || draining_) return;
   Wake();
   draining_ = true;
   nghttp2_submit_shutdown_notice(session());
   nghttp2_submit_ping(session(), NGHTTP2_FLAG_NONE, kDrainPing);
+  reactor().Arm(*this, Reactor::NowNs() + kDrainGraceNs);
   Touch();
 }
 
 void H2ServerSession::OnPingAck() {
-  if (!draining_) return;
+  if (!armed()) return;
+  Disarm();
+  OnTimer();
+}
+
+void H2ServerSession::OnTimer() {
   nghttp2_submit_goaway(session(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session()),
                         NGHTTP2_NO_ERROR, nullptr, 0);
+  Touch();
+}
+
+void H2ServerSession::EndWaits() {
+  ends_waits_ = true;
+  for (const auto& call : calls_) call->EndWait();
 }
 
 void H2ServerSession::Abort() {
@@ -329,6 +341,7 @@ void H2ServerSession::Abort() {
 }
 
 void H2ServerSession::OnClosed(const std::string&) {
+  Disarm();
   // A handler's OnDone may talk to other calls of this connection: they stay until all have heard it.
   const std::vector<std::unique_ptr<ServerCallImpl>> calls = std::exchange(calls_, {});
   for (const auto& call : calls) call->OnStreamClosed();

@@ -19,13 +19,14 @@
 
 #include "net/http/h2_transport.h"
 #include "net/server/listener.h"
+#include "net/timer_wheel.h"
 
 namespace quorate::net {
 
 class ServerCallImpl;
 struct RequestHead;
 
-class H2ServerSession final : public H2Transport, public ServerConnection {
+class H2ServerSession final : public H2Transport, public ServerConnection, private Timer {
  public:
   H2ServerSession(ServerContext& context, std::unique_ptr<Stream> stream);
   ~H2ServerSession() override;
@@ -33,6 +34,8 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
   void Start(std::string_view first_bytes);
   void Continue(nghttp2_session* moved, Whereabouts whereabouts);  // in the place of Start
   void Drain() override;
+  void EndWaits() override;
+  std::string client() const override { return peer(); }
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
   const ConnectionOrigin* entrance() const override { return stream_entrance(); }
@@ -66,6 +69,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
   void Starve();
   void OnPing();
   void OnPingAck();
+  void OnTimer() override;  // Sends the last GOAWAY of a drain.
 
   ServerContext& context_;
   std::unique_ptr<RequestHead> head_;  // of the header block being received
@@ -83,6 +87,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection {
   } pings_;
   Whereabouts whereabouts_;
   bool draining_ = false;
+  bool ends_waits_ = false;
   bool refusing_ = false;  // a last GOAWAY is on its way; close after it
 };
 

@@ -23,6 +23,7 @@ namespace {
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr std::chrono::milliseconds kStuckCheck{500};
 constexpr std::uint64_t kComplaintsEveryNs = 10'000'000'000;
+constexpr std::uint64_t kHandshakeGraceNs = 1'000'000'000;  // Replaces kDrainGraceNs during a TLS handshake.
 constexpr std::size_t kCrowd = 4;   // connections at the others, from which on who accepts has enough to do for them
 constexpr int kComplaintsMax = 10;  // in that time
 
@@ -52,10 +53,11 @@ class NewConnection final : public StreamEvents,
     }
     if (got.state == IoResult::State::kWouldBlock) {
       // A TLS handshake is over, and nothing was said yet.
-      if (seen_.empty()) context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
+      if (seen_.empty() && !draining_)
+        context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.http1_idle_timeout_ns);
       return stream_->WaitReadable(self);
     }
-    if (seen_.empty()) context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.header_timeout_ns);
+    if (seen_.empty() && !draining_) context_.reactor.Arm(*this, Reactor::NowNs() + context_.limits.header_timeout_ns);
     seen_.append(buffer.data(), got.bytes);
     const std::string agreed = stream_->protocol();
     const bool undecided = seen_.size() < kPreface.size() && kPreface.starts_with(seen_);
@@ -72,13 +74,19 @@ class NewConnection final : public StreamEvents,
       stream_->entrance = std::make_shared<ConnectionOrigin>(std::move(named));
     }
     if (agreed == "h2" || (agreed.empty() && std::string_view(seen_).starts_with(kPreface))) {
+      if (!context_.limits.http2) return Abort();
       Become(std::make_shared<H2ServerSession>(context_, std::move(stream_)));
     } else {
       Become(std::make_shared<H1ServerSession>(context_, std::move(stream_)));
     }
   }
   void OnWritable() override {}
-  void Drain() override { Abort(); }
+  void Drain() override {
+    if (std::exchange(draining_, true) || stream_ == nullptr) return;
+    context_.reactor.Arm(*this, Reactor::NowNs() + (stream_->handshaking() ? kHandshakeGraceNs : kDrainGraceNs));
+  }
+  void EndWaits() override { ends_waits_ = true; }
+  std::string client() const override { return stream_->peer(); }
   const ConnectionOrigin* entrance() const override { return stream_->entrance.get(); }
   void Abort() override {
     if (stream_ == nullptr) return;
@@ -91,7 +99,7 @@ class NewConnection final : public StreamEvents,
 
  private:
   void OnTimer() override {
-    if (stream_->handshaking()) Complain("the TLS handshake did not end in time");
+    if (stream_->handshaking() && !draining_) Complain("the TLS handshake did not end in time");
     Abort();
   }
 
@@ -105,12 +113,16 @@ class NewConnection final : public StreamEvents,
   template <class Session>
   void Become(const std::shared_ptr<Session>& session) {
     context_.become(this, session);
+    if (ends_waits_) session->EndWaits();
     session->Start(seen_);
+    if (draining_) session->Drain();
   }
 
   ServerContext& context_;
   std::unique_ptr<Stream> stream_;
   std::string seen_;
+  bool draining_ = false;
+  bool ends_waits_ = false;
 };
 
 }  // namespace
@@ -229,6 +241,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
       const auto session = std::make_shared<H2ServerSession>(taker.context, std::move(moving->stream));
       taker.connections.emplace(session.get(), session);
       session->Continue(std::exchange(moving->session, nullptr), whereabouts);
+      if (taker.draining) DrainFully(*session);
     });
   }
 
@@ -266,12 +279,23 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     if (entrance != nullptr && entrance->address != nullptr && entrance->address->removed) connection.Drain();
   }
 
+  static void DrainFully(ServerConnection& connection) {
+    connection.Drain();
+    connection.EndWaits();
+  }
+
+  void DrainAll() {
+    draining = true;
+    ForEach(DrainFully);
+  }
+
   void Add(std::unique_ptr<Stream> stream) {
     ++metrics.connections_accepted;
     ++metrics.connections_open;
     auto connection = std::make_shared<NewConnection>(context, std::move(stream));
     connections.emplace(connection.get(), connection);
     connection->Start();
+    if (draining) DrainFully(*connection);
   }
 
   void StopAccepting() {
@@ -307,6 +331,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   const std::shared_ptr<const bool> place = std::make_shared<const bool>(true);  // held by each that was given away
   boost::asio::steady_timer stuck_check;
   bool checking = false;
+  bool draining = false;
   struct {
     std::uint64_t since_ns = 0;
     int count = 0;
@@ -368,6 +393,7 @@ Result<std::uint16_t> Listener::Listen(const std::string& host, std::uint16_t po
 Result<std::shared_ptr<ListenAddress>> Listener::Add(const std::string& host, std::uint16_t port,
                                                      std::shared_ptr<env::TlsContext> tls, std::string label,
                                                      Take take) {
+  if (impl_->draining) return Status::Unavailable("the server is stopping");
   if (impl_->added.size() > impl_->limits.max_connections / 4) {
     return Status::Unavailable("cannot listen on port " + std::to_string(port) +
                                ": ports have a quarter of the clients' file descriptors already");
@@ -402,10 +428,27 @@ void Listener::Serve(std::unique_ptr<Stream> stream) {
 }
 
 void Listener::Drain(std::function<void()> done) {
-  impl_->StopAccepting();
+  for (const auto& acceptor : impl_->acceptors) acceptor->AcceptQueuedAndClose();
+  for (const auto& [address, acceptor] : impl_->added) acceptor->AcceptQueuedAndClose();
+  for (Impl* other : *impl_->port) {
+    if (other == impl_.get()) continue;
+    boost::asio::post(other->context.reactor.context(), [weak = other->weak_from_this()] {
+      if (const auto impl = weak.lock()) impl->DrainAll();
+    });
+  }
   impl_->drained = std::move(done);
-  impl_->ForEach([](ServerConnection& connection) { connection.Drain(); });
+  impl_->DrainAll();
   impl_->TellDrained();
+}
+
+void Listener::DrainClients(const std::set<std::string>& clients) {
+  impl_->ForEach([&clients](ServerConnection& connection) {
+    if (clients.contains(connection.client())) Impl::DrainFully(connection);
+  });
+}
+
+std::size_t Listener::open_connections() const {
+  return impl_->assigned + impl_->AtOthers();
 }
 
 void Listener::Close() {

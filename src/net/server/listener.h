@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,9 @@
 #include "net/shared_sum.h"
 
 namespace quorate::net {
+
+// A draining connection that has no open request stays for this long, because a request may be on its way.
+inline constexpr std::uint64_t kDrainGraceNs = 200'000'000;
 
 struct ServerLimits {
   std::size_t max_connections = 16'384;
@@ -55,6 +59,7 @@ struct ServerLimits {
   std::uint64_t http1_idle_timeout_ns = 120'000'000'000;  // also for a connection that never said anything
   std::size_t http1_header_bytes = 16 * 1024;
   std::size_t http1_body_bytes = 4 * 1024 * 1024;
+  bool http2 = true;  // If false, HTTP/2 connections are closed unanswered, so gRPC clients choose another server.
   HttpFilter http_filter = nullptr;  // Null admits every request.
 };
 
@@ -99,8 +104,10 @@ struct ServerMetrics {
 class ServerConnection {
  public:
   virtual ~ServerConnection() = default;
-  virtual void Drain() = 0;  // no new calls; closes by itself when the open ones are done
-  virtual void Abort() = 0;  // at once
+  virtual void Drain() = 0;     // no new calls; closes by itself when the open ones are done
+  virtual void Abort() = 0;     // at once
+  virtual void EndWaits() = 0;  // Ends its present and future requests that wait; see HttpExchange::WhenDraining.
+  virtual std::string client() const = 0;  // The client's address.
   // Closes it when it has taken nothing since `since_ns` of what it is owed.
   virtual void AbortIfStuck(std::uint64_t since_ns) { (void)since_ns; }
   virtual const ConnectionOrigin* entrance() const = 0;
@@ -170,7 +177,7 @@ class Listener {
   // This one keeps connections_kept while the others have few, and shakes no hands for TLS. To keep it so, those of
   // HTTP/2 move either way when no call is open; also to where their calls prefer (ServerCall::Prefer).
   // Before that reactor runs; no reactor of the port runs any more when the first of its listeners is destroyed. Each
-  // is drained and closed by itself.
+  // is closed by itself.
   void ShareWith(Listener& other);
   void Accept();  // once, after Bind
   Result<std::uint16_t> Listen(const std::string& host, std::uint16_t port,
@@ -184,8 +191,12 @@ class Listener {
                                              Take take = nullptr);
   void Remove(const std::shared_ptr<ListenAddress>& address);  // its connections are drained
   void Serve(std::unique_ptr<Stream> stream);                  // that was accepted elsewhere
-  // Graceful: accepts nothing more, tells clients to go elsewhere, calls `done` when the last connection is closed.
-  void Drain(std::function<void()> done);
+  // Stops accepting, tells the clients of all listeners of the port to go elsewhere, and ends the requests that wait
+  // indefinitely. Other requests are answered. Calls `done`, if set, when this listener's last connection is closed.
+  void Drain(std::function<void()> done = nullptr);
+  // Drains only this listener's connections from these addresses.
+  void DrainClients(const std::set<std::string>& clients);
+  std::size_t open_connections() const;  // Of all listeners of the port, without those that a Take has got.
   void Close();                          // at once; every open call gets its OnDone
   const ServerMetrics& metrics() const;  // of its own connections
   const ServerLimits& limits() const;

@@ -228,6 +228,15 @@ void ServerCallImpl::WhenRoom(AnswerSize size, std::function<void()> start) {
   Queue();
 }
 
+bool ServerCallImpl::WhenDraining(std::function<void()>&& end) {
+  end_wait_ = std::move(end);
+  return !session_.ends_waits_;
+}
+
+void ServerCallImpl::EndWait() {
+  if (end_wait_ && !state_.finished) std::exchange(end_wait_, nullptr)();
+}
+
 void ServerCallImpl::Queue() {
   session_.waiting_.push_back(id_);
   session_.AwaitRoom();

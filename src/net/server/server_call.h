@@ -63,6 +63,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::string certificate_name() const override;
   void Prefer(std::size_t listener) override { preferred_ = static_cast<std::uint16_t>(listener); }
   void CountIn(std::shared_ptr<RequestCounter>&& counter) override { counted_.Start(std::move(counter)); }
+  bool WhenDraining(std::function<void()>&& end) override;
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.
   void BeginPlain(const HttpResponse& head);
   void SendPlain(std::string bytes);
@@ -73,6 +74,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void OnStreamClosed();  // the handler's OnDone; the call is deleted by the session afterwards
   bool Resume();          // the connection's output has drained: go on with what waited; false: it goes on waiting
   void OfferWritable();
+  void EndWait();         // Runs the callback of WhenDraining.
   void OnTrailersSent();  // RST_STREAM(NO_ERROR) if the client is still sending
   ssize_t FillData(std::size_t max_bytes, std::uint32_t* flags);
   void WriteData(std::string& out, std::size_t length);
@@ -116,6 +118,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::vector<std::pair<std::string, std::string>> metadata_;
   std::unique_ptr<Waiting> waiting_;  // set while the connection's output is over its cap
   std::function<void()> start_;       // of WhenRoom, while it waits
+  std::function<void()> end_wait_;
   AnswerSize start_size_ = AnswerSize::kSmall;
   std::uint16_t preferred_ = 0;
   std::size_t reserved_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstdio>
 #include <utility>
 
 #include "base/codec.h"
@@ -149,6 +150,18 @@ Status SetCertificateRules(const ServeFlags& flags, ServeConfig* config) {
                                config->peer_tls);
 }
 
+Status SetPeerClientCertificate(const ServeFlags& flags, env::TlsOptions* tls) {
+  if (flags.peer_client_cert_file.empty() != flags.peer_client_key_file.empty()) {
+    return FlagError("peer-client-cert-file", "set both this and --peer-client-key-file, or neither");
+  }
+  if (!flags.peer_client_cert_file.empty() && tls->certificate_file.empty()) {
+    return FlagError("peer-client-cert-file", "needs --peer-cert-file and --peer-key-file");
+  }
+  tls->dial_certificate_file = flags.peer_client_cert_file;
+  tls->dial_key_file = flags.peer_client_key_file;
+  return Status::Ok();
+}
+
 Status SetTls(const ServeFlags& flags, ServeConfig* config) {
   Result<env::TlsOptions> etcd =
       ParseTls("", flags.cert_file, flags.key_file, flags.trusted_ca_file, flags.client_cert_auth);
@@ -167,6 +180,12 @@ Status SetTls(const ServeFlags& flags, ServeConfig* config) {
   const bool only_tls13 = flags.tls_min_version == "TLS1.3";
   if (!only_tls13 && flags.tls_min_version != "TLS1.2") return FlagError("tls-min-version", "say TLS1.2 or TLS1.3");
   config->etcd_tls.only_tls13 = config->peer_tls.only_tls13 = only_tls13;
+  const bool only_tls12 = flags.tls_max_version == "TLS1.2";
+  if (!only_tls12 && !flags.tls_max_version.empty() && flags.tls_max_version != "TLS1.3")
+    return FlagError("tls-max-version", "must be TLS1.2 or TLS1.3");
+  if (only_tls12 && only_tls13) return FlagError("tls-max-version", "must not be below --tls-min-version");
+  config->etcd_tls.only_tls12 = config->peer_tls.only_tls12 = only_tls12;
+  RETURN_IF_ERROR(SetPeerClientCertificate(flags, &config->peer_tls));
   return SetCertificateRules(flags, config);
 }
 
@@ -503,6 +522,30 @@ Status SetRequestLimits(const ServeFlags& flags, ServeConfig* config) {
   return Status::Ok();
 }
 
+Status SetClientHandling(const ServeFlags& flags, ServeConfig* config) {
+  const Result<std::uint64_t> drain = TimeOf("drain-timeout", flags.drain_timeout);
+  if (!drain.ok()) return drain.status();
+  config->drain_timeout_ns = *drain;
+  const Result<std::uint64_t> ping = TimeOf("grpc-keepalive-min-time", flags.grpc_keepalive_min_time);
+  if (!ping.ok()) return ping.status();
+  config->ping_min_interval_ns = *ping;
+  unsigned minor_number = 0, patch_number = 0;
+  std::sscanf(flags.etcd_version.c_str(), "3.%3u.%3u", &minor_number, &patch_number);
+  config->etcd_version = "3." + std::to_string(minor_number) + "." + std::to_string(patch_number);
+  if (config->etcd_version == flags.etcd_version) return Status::Ok();
+  return FlagError("etcd-version", "\"" + flags.etcd_version + "\" is not a version like " + std::string(kEtcdVersion));
+}
+
+Status SetMembershipRules(const ServeFlags& flags, ServeConfig* config) {
+  const Result<int> learners = ParseNumber("max-learners", flags.max_learners, 0, INT32_MAX);
+  if (!learners.ok()) return learners.status();
+  config->max_learners = static_cast<std::size_t>(*learners);
+  const Result<bool> strict = SwitchOf("strict-reconfig-check", flags.strict_reconfig_check);
+  if (!strict.ok()) return strict.status();
+  config->strict_reconfig_check = *strict;
+  return Status::Ok();
+}
+
 Status SetAuth(const ServeFlags& flags, ServeConfig* config) {
   const Result<std::uint64_t> ttl = TimeOf("auth-token-ttl", flags.auth_token_ttl, kSecond);
   if (!ttl.ok()) return ttl.status();
@@ -677,6 +720,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   if (flags.data_dir.empty()) return FlagError("data-dir", "must not be empty");
   config.name = flags.name;
   config.data_dir = flags.data_dir;
+  config.wal_dir = flags.wal_dir;
   config.token = flags.cluster_token;
   config.databases = flags.databases;
   const Result<consensus::Protocol> protocol = consensus::ParseProtocol(flags.protocol);
@@ -701,6 +745,8 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   RETURN_IF_ERROR(SetLimits(flags, &config));
   RETURN_IF_ERROR(SetFeatureLevel(flags, &config));
   RETURN_IF_ERROR(SetRequestLimits(flags, &config));
+  RETURN_IF_ERROR(SetClientHandling(flags, &config));
+  RETURN_IF_ERROR(SetMembershipRules(flags, &config));
   RETURN_IF_ERROR(SetAuth(flags, &config));
   RETURN_IF_ERROR(SetTiming(flags, &config));
   RETURN_IF_ERROR(SetLog(flags, &config));

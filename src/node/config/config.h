@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/etcd_version.h"
 #include "base/ids.h"
 #include "base/log_setup.h"
 #include "base/result.h"
@@ -92,6 +93,12 @@ struct ServeFlags {
   std::string listen_dns;
   std::string dns;
   std::string check_networks;
+  std::string wal_dir;
+  std::string etcd_version{kEtcdVersion};
+  std::string drain_timeout = "5s";
+  std::string max_learners = "1";
+  std::string strict_reconfig_check = "true";
+  std::string grpc_keepalive_min_time = "5s";
   std::string snapshot_rate;
   std::string log_retention;
   std::string log_keep;
@@ -122,6 +129,8 @@ struct ServeFlags {
   std::string client_cert_allowed_hostname;
   std::string peer_cert_file;
   std::string peer_key_file;
+  std::string peer_client_cert_file;
+  std::string peer_client_key_file;
   std::string peer_trusted_ca_file;
   std::string peer_client_cert_auth;
   std::string peer_auto_tls;
@@ -130,6 +139,7 @@ struct ServeFlags {
   std::string peer_cert_allowed_hostname;
   std::string cipher_suites;
   std::string tls_min_version = "TLS1.2";
+  std::string tls_max_version;
   std::string join;
   std::string databases;
   std::string heartbeat_interval;  // A duration, or milliseconds as in etcd.
@@ -200,6 +210,7 @@ struct ServeConfig {
   std::vector<ClientAddress> listen_etcd;  // Empty if the port is closed.
   HostPort listen_admin;                   // Port 0 if the port is closed.
   bool uses_etcd_flags = false;            // Started with etcd's flags, so the log suggests no `quorate serve` flags.
+  bool force_new_cluster = false;          // etcd's --force-new-cluster.
   std::vector<ClientAddress> listen_metrics;      // These addresses serve only /metrics and health checks.
   std::vector<std::string> advertise_etcd;        // URLs.
   env::TlsOptions etcd_tls;                       // For the client port.
@@ -224,7 +235,14 @@ struct ServeConfig {
   std::uint64_t election_ns = kDefaultElectionNs;  // The actual timeout is between this and twice this.
   std::string databases;                           // The file that lists SQL databases for transactions. May be empty.
   std::vector<SpaceAddress> listen_spaces;
-  std::vector<std::string> space_domains;  // In lower case.
+  std::vector<std::string> space_domains;   // In lower case.
+  std::vector<HostPort> more_listen_peers;  // Further addresses of the peer port, from etcd's --listen-peer-urls.
+  std::string wal_dir;  // Empty if the log belongs in `data_dir`. See node/directory/log_location.h.
+  std::string etcd_version{kEtcdVersion};
+  std::uint64_t drain_timeout_ns = 5 * kSecond;
+  std::uint64_t ping_min_interval_ns = 5 * kSecond;
+  std::size_t max_learners = 1;
+  bool strict_reconfig_check = true;
   HttpAccess http;
   bool require_auth = false;   // No listener serves data without credentials. See node/config/require_auth.h.
   bool anonymous_dns = false;  // DNS ports are exempt from require_auth.

@@ -60,6 +60,12 @@ const std::vector<FlagSpec>& MemberFlags() {
       {"election-timeout", &Flags::election_timeout, Kind::kTime, Group::kCluster, "TIME", "300ms", "ms",
        "time without a leader before a member starts an election, at most 50s; must be at least 5 times "
        "--heartbeat-interval and match on all members"},
+      {"max-learners", &Flags::max_learners, Kind::kNumber, Group::kCluster, "NUMBER", "1", "",
+       "maximum number of learners, checked by the member that is asked to add one; a cluster with spaces has no "
+       "limit"},
+      {"strict-reconfig-check", &Flags::strict_reconfig_check, Kind::kSwitch, Group::kCluster, "", "true", "",
+       "refuse to add a member unless the reachable voters are a majority of the larger cluster; removals are always "
+       "checked"},
       {"feature-level-max", &Flags::feature_level_max, Kind::kNumber, Group::kCluster, "NUMBER", "", "",
        "maximum feature level of the cluster, to keep downgrades possible; defaults to the highest level that all "
        "members support"},
@@ -95,6 +101,12 @@ const std::vector<FlagSpec>& ClientFlags() {
        "cost of hashing a password, 4 to 31; each step doubles it"},
       {"watch-progress-notify-interval", &Flags::watch_progress_interval, Kind::kTime, Group::kClients, "TIME", "10m",
        "", "time between progress notifications to idle watches that request them"},
+      {"grpc-keepalive-min-time", &Flags::grpc_keepalive_min_time, Kind::kTime, Group::kClients, "TIME", "5s", "",
+       "shortest time between a gRPC client's pings; a client that keeps pinging faster is disconnected"},
+      {"drain-timeout", &Flags::drain_timeout, Kind::kTime, Group::kClients, "TIME", "5s", "",
+       "how long to wait for requests in flight after SIGTERM or SIGINT"},
+      {"etcd-version", &Flags::etcd_version, Kind::kText, Group::kClients, "VERSION", kEtcdVersion, "",
+       "etcd version to report to clients and installers; changes nothing else"},
   };
   return flags;
 }
@@ -126,6 +138,10 @@ const std::vector<FlagSpec>& TlsFlags() {
        "PEM certificate for peer connections; enables peer TLS; set it on all members or none", kCommon},
       {"peer-key-file", &Flags::peer_key_file, Kind::kText, Group::kTls, "FILE", "", "",
        "private key for --peer-cert-file", kCommon},
+      {"peer-client-cert-file", &Flags::peer_client_cert_file, Kind::kText, Group::kTls, "FILE", "", "",
+       "PEM certificate for the peer connections that this member opens; defaults to --peer-cert-file"},
+      {"peer-client-key-file", &Flags::peer_client_key_file, Kind::kText, Group::kTls, "FILE", "", "",
+       "private key for --peer-client-cert-file"},
       {"peer-trusted-ca-file", &Flags::peer_trusted_ca_file, Kind::kText, Group::kTls, "FILE", "", "",
        "PEM CA certificates used to verify peers", kCommon},
       {"peer-client-cert-auth", &Flags::peer_client_cert_auth, Kind::kSwitch, Group::kTls, "", "false", "",
@@ -140,6 +156,8 @@ const std::vector<FlagSpec>& TlsFlags() {
        "host name that every peer certificate must be valid for; an alternative to --peer-cert-allowed-cn"},
       {"tls-min-version", &Flags::tls_min_version, Kind::kText, Group::kTls, "VERSION", "TLS1.2", "",
        "minimum TLS version on the client and peer ports: TLS1.2 or TLS1.3"},
+      {"tls-max-version", &Flags::tls_max_version, Kind::kText, Group::kTls, "VERSION", "", "",
+       "maximum TLS version on the client and peer ports: TLS1.2 or TLS1.3; no limit if unset"},
       {"cipher-suites", &Flags::cipher_suites, Kind::kList, Group::kTls, "NAME,...", "", "",
        "TLS 1.2 cipher suites for the client and peer ports, like TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"},
   };
@@ -151,11 +169,14 @@ const std::vector<FlagSpec>& StorageFlags() {
       {"memory", &Flags::memory, Kind::kSize, Group::kStorage, "SIZE", "512MiB", "bytes",
        "memory limit for the keyspace, at least 64MiB; values that do not fit stay on disk", kCommon},
       {"quota-backend-bytes", &Flags::quota_backend_bytes, Kind::kSize, Group::kStorage, "SIZE", "2GiB", "bytes",
-       "size of the keyspace at which writes are refused; negative = no limit", kCommon},
+       "size of the keyspace at which writes are refused; negative = no limit, the default with --zoo-cfg", kCommon},
       {"auto-compaction-retention", &Flags::auto_compaction_retention, Kind::kTime, Group::kStorage, "TIME", "0", "h",
        "how long to keep old revisions, like 30m; 0 = no automatic compaction", kCommon},
       {"auto-compaction-mode", &Flags::auto_compaction_mode, Kind::kText, Group::kStorage, "MODE", "periodic", "",
        "periodic or revision; with revision, --auto-compaction-retention is the number of revisions to keep"},
+      {"wal-dir", &Flags::wal_dir, Kind::kText, Group::kStorage, "DIR", "", "",
+       "directory for the log, such as a dedicated disk; a data directory that has been used keeps its log where it "
+       "is"},
       {"log-keep", &Flags::log_keep, Kind::kSize, Group::kStorage, "SIZE", "256MiB", "bytes",
        "amount of log to keep for lagging members; a member that is further behind gets a snapshot"},
       {"log-retention", &Flags::log_retention, Kind::kTime, Group::kStorage, "TIME", "0", "",
@@ -216,7 +237,6 @@ constexpr EtcdFlag kEtcdFlags[] = {
     {"log-package-levels", "log-level"},
     {"log-format", "logger"},
     {"experimental-watch-progress-notify-interval", "watch-progress-notify-interval"},
-    {"wal-dir", ""},
     {"snapshot-count", ""},
     {"max-snapshots", ""},
     {"max-wals", ""},
@@ -228,7 +248,6 @@ constexpr EtcdFlag kEtcdFlags[] = {
     {"metrics", ""},
     {"pre-vote", ""},
     {"proxy", ""},
-    {"strict-reconfig-check", ""},
     {"unsafe-no-fsync", ""},
 };
 

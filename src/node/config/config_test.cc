@@ -404,8 +404,8 @@ TEST(FlagSpecTest, WhoWritesAnotherNameIsToldOurs) {
   EXPECT_EQ(SuggestFlag("-listen-client-urls=http://0.0.0.0:2379", "--"),
             "--listen-client-urls is an etcd flag: the equivalent here is --listen-etcd. `quorate etcd` accepts all "
             "etcd flags unchanged");
-  EXPECT_EQ(SuggestFlag("--wal-dir", "--"),
-            "--wal-dir is an etcd flag that has no equivalent here. `quorate etcd` accepts all etcd flags unchanged");
+  EXPECT_EQ(SuggestFlag("--max-wals", "--"),
+            "--max-wals is an etcd flag that has no equivalent here. `quorate etcd` accepts all etcd flags unchanged");
   EXPECT_EQ(SuggestFlag("--data-dri", "--"), "did you mean --data-dir?");
   EXPECT_EQ(SuggestFlag("--colour", "--"), "");
 }

@@ -6,11 +6,10 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "base/crc32c.h"
 #include "base/log.h"
 #include "node/directory/data_archive.h"
-#include "node/directory/etcd_migration_advice.h"
 #include "node/directory/lineage.h"
+#include "node/directory/sealed_file.h"
 
 namespace quorate::server {
 namespace {
@@ -24,50 +23,6 @@ constexpr std::string_view kLivesMagic = "QRTLIVE1";
 const std::string kLivesName = "lives";
 const std::string kLogName = "wal";
 const std::string kEtcdName = "member";  // what an etcd makes in its own
-
-std::string Seal(Writer w) {
-  w.Put32(Crc32c(w.str()));
-  return std::move(w).Take();
-}
-
-// What stands between magic and checksum, or why it cannot be believed.
-Result<std::string_view> Unseal(std::string_view content, std::string_view magic, const std::string& name) {
-  const Status damaged =
-      Status::DataLoss("the file \"" + name + "\" in the data directory is damaged (" + std::to_string(content.size()) +
-                       " bytes, wrong checksum). Bring it back from a backup, or move the data "
-                       "directory away and replace this member by one with a new id");
-  if (content.size() < magic.size() + 4) return damaged;
-  Reader tail(content.substr(content.size() - 4));
-  content.remove_suffix(4);
-  if (tail.Get32() != Crc32c(content)) return damaged;
-  if (!content.starts_with(magic)) {
-    return Status::DataLoss(
-        "the file \"" + name + "\" in the data directory has a format that this build does not know (" +
-        std::string(content.substr(0, magic.size())) + "): use the build that wrote it, or a newer one");
-  }
-  return content.substr(magic.size());
-}
-
-Status WriteWhole(env::Disk& disk, const std::string& name, std::string_view content) {
-  const std::string temporary = name + ".new";
-  if (disk.Exists(temporary)) RETURN_IF_ERROR(disk.Remove(temporary));
-  {
-    Result<std::unique_ptr<env::File>> file = disk.Create(temporary);
-    if (!file.ok()) return file.status();
-    RETURN_IF_ERROR((*file)->Write(0, content));
-    RETURN_IF_ERROR((*file)->Sync());
-  }
-  RETURN_IF_ERROR(disk.Rename(temporary, name));
-  return disk.SyncDirectory("");
-}
-
-Result<std::string> ReadWhole(env::Disk& disk, const std::string& name) {
-  const Result<std::unique_ptr<env::File>> file = disk.Open(name);
-  if (!file.ok()) return file.status();
-  const Result<std::uint64_t> size = (*file)->Size();
-  if (!size.ok()) return size.status();
-  return (*file)->Read(0, *size);
-}
 
 // Scripts that were written for an etcd make its empty folders beforehand.
 bool HoldsFiles(const env::Disk& disk, const std::string& path) {
@@ -92,6 +47,10 @@ void SetIdentitiesOfVersionOne(ClusterFile* file, const std::string& name) {
 }
 
 }  // namespace
+
+bool HoldsEtcdData(const env::Disk& disk) {
+  return HoldsFiles(disk, kEtcdName) && !disk.Exists(kImitationMarker);
+}
 
 std::string EncodeClusterFile(const ClusterFile& file) {
   Writer w;
@@ -189,9 +148,6 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
                                           const std::function<Status(ServeConfig*)>& join) {
   DataDirectory directory(disk);
   directory.path_ = config->data_dir;
-  if (HoldsFiles(disk, kEtcdName) && !disk.Exists(kClusterName)) {  // not even a lock is written there
-    return Status::FailedPrecondition(etcd_file::MigrationAdvice(*config));
-  }
   RETURN_IF_ERROR(disk.Lock("lock"));
   RETURN_IF_ERROR(FinishRecovery(disk).status());
   if (disk.Exists(kClusterName)) {

@@ -48,6 +48,11 @@ Result<PeerDirectories> DecodePeersFile(std::string_view content);
 std::string EncodeLivesFile(const env::KnownPeers& peers);
 Result<env::KnownPeers> DecodeLivesFile(std::string_view content);
 
+// Returns true if the directory has files of etcd. server/etcd_switch handles those before DataDirectory::Open.
+bool HoldsEtcdData(const env::Disk& disk);
+// If this file exists, member/ only imitates etcd's files (server/services/etcd_layout.h).
+inline constexpr const char* kImitationMarker = "member/quorate.txt";
+
 class DataDirectory {
  public:
   // Locks it. A new one gets its cluster file, after `join` has filled in who this member is unless it is alone; an

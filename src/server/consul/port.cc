@@ -101,6 +101,10 @@ class PortImpl final : public Port {
     local_requests_.Start(std::move(request), peer, as_root, std::move(done));
   }
 
+  void Drain() override { listener_.Drain(); }
+  void DrainClients(const std::set<std::string>& clients) override { listener_.DrainClients(clients); }
+  bool drained() const override { return listener_.open_connections() == 0; }
+
   std::string Metrics() const override {
     const coord::consul::Store& store = context_.host.machine().consul().store();
     Exposition out;

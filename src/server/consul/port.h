@@ -60,6 +60,11 @@ class Port {
   virtual void ServeLocal(net::HttpRequest request, const std::string& peer, bool as_root,
                           std::function<void(net::HttpResponse)> done) = 0;
 
+  // These drain the HTTP connections, as net::Listener does. DNS is served until the Port is destroyed.
+  virtual void Drain() = 0;
+  virtual void DrainClients(const std::set<std::string>& clients) = 0;
+  virtual bool drained() const = 0;
+
   virtual std::string Metrics() const = 0;  // In Prometheus format.
 };
 

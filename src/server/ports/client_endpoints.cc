@@ -4,15 +4,18 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 #include "monitor/metrics/exposition.h"
 #include "node/config/secrets.h"
 #include "node/process/cores.h"
 #include "server/ports/http_policy.h"
+#include "server/routing/connection_relay.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for message overhead.
+constexpr std::uint64_t kDrainPollNs = 5 * kMillisecond;
 
 // Returns limits that admit a request of `bytes`, even when it is sent as JSON with base64 values.
 net::ServerLimits ServerLimitsFor(std::size_t bytes) {
@@ -45,11 +48,12 @@ Status ClientEndpoints::Bind() {
   limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
   limits.connections_kept = config_.main_thread_connections;
   limits.max_streams_per_connection = config_.max_streams;
+  limits.ping_min_interval_ns = config_.ping_min_interval_ns;
   limits.http_filter = EtcdPortFilter(config_);
   Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
   if (!tls.ok()) return tls.status();
-  RETURN_IF_ERROR(
-      Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_, *tls));
+  RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_,
+                       space_cas_.ForServerNames(config_.space_domains, *tls)));
   if (!etcd_listener_)
     // For the spaces' ports.
     etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);
@@ -109,6 +113,33 @@ void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
   if (zookeeper_) zookeeper_->RecordJoinRequest(peer);
 }
 
+void ClientEndpoints::Drain(std::uint64_t deadline_ns, std::function<void()> done) {
+  etcd_listener_->Drain();
+  if (admin_listener_) admin_listener_->Drain();
+  if (zookeeper_) zookeeper_->Drain();
+  if (consul_) consul_->Drain();
+  space_endpoints_->services().Drain();
+  space_endpoints_->relay().Drain();
+  deps_->spaces.backends().Drain();
+  AwaitDrained(deadline_ns, std::move(done));
+}
+
+bool ClientEndpoints::IsDrained() const {
+  return etcd_listener_->open_connections() == 0 && (!admin_listener_ || admin_listener_->open_connections() == 0) &&
+         (!zookeeper_ || zookeeper_->drained()) && (!consul_ || consul_->drained()) &&
+         space_endpoints_->services().drained() && space_endpoints_->relay().drained() &&
+         deps_->spaces.backends().drained();
+}
+
+void ClientEndpoints::AwaitDrained(std::uint64_t deadline_ns, std::function<void()> done) {
+  if (IsDrained()) return done();
+  if (clock_.MonotonicNs() >= deadline_ns) {
+    LogWarn("--drain-timeout has passed: closing the connections that still have open requests");
+    return done();
+  }
+  drain_timer_.Set(kDrainPollNs, [this, deadline_ns, done = std::move(done)] { AwaitDrained(deadline_ns, done); });
+}
+
 void ClientEndpoints::StopDrivers() {
   if (drivers_) drivers_->Stop();
 }
@@ -117,6 +148,7 @@ void ClientEndpoints::Close() {
   etcd_listener_->Close();
   if (admin_listener_) admin_listener_->Close();
   if (probe_listener_) probe_listener_->Close();
+  admin_socket_->Close();
   zookeeper_.reset();
   consul_.reset();
   drivers_.reset();
@@ -125,13 +157,16 @@ void ClientEndpoints::Close() {
 void ClientEndpoints::StartFrontends() {
   frontend::etcd::Options frontend_options;
   frontend_options.election_timeout_ns = std::max(frontend_options.election_timeout_ns, config_.election_ns);
+  frontend_options.server_version = config_.etcd_version;
+  frontend_options.max_learners = config_.max_learners;
   frontend_options.quota_bytes = config_.quota_bytes;
   frontend_options.max_request_bytes = config_.max_request_bytes;
   frontend_options.max_txn_operations = config_.max_txn_operations;
   frontend_options.progress_interval_ns = config_.watch_progress_interval_ns;
   frontend_options.auth.bcrypt_cost = config_.bcrypt_cost;
   frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
-  frontend_options.auth.certificate_names = config_.etcd_tls.client_cert_auth;
+  // A stream reports a name only with --client-cert-auth, or if a space's own CA verified the certificate.
+  frontend_options.auth.certificate_names = config_.etcd_tls.enabled();
   frontend_options.auth.required = config_.require_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
   cross_space_service_.emplace(deps_->spaces.manager(), deps_->spaces.backends(), deps_->spaces.transactions(),
@@ -143,8 +178,8 @@ void ClientEndpoints::StartFrontends() {
   frontend_options.requests = NewCounters(ClientProtocol::kEtcd);
   TickTraffic();
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*backend_, executor_, random_, frontend_options);
-  space_endpoints_ = SpaceEndpoints::Make(
-      {config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_, client_tls_, traffic_});
+  space_endpoints_ = SpaceEndpoints::Make({config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_,
+                                           *etcd_listener_, client_tls_, traffic_, space_cas_});
   space_router_.emplace(*frontend_, frontend::etcd::Wiring{*backend_, executor_, random_, frontend_options},
                         space_endpoints_->registry(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
@@ -168,6 +203,7 @@ void ClientEndpoints::StartFrontends() {
   fronts_.etcd.Become(&*space_router_, *space_router_, count);
   fronts_.admin.Become(nullptr, *admin_, count);
   StartConsole(frontend_options);
+  OpenAdminSocket(frontend_options);
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
@@ -229,6 +265,16 @@ void ClientEndpoints::StartConsole(const frontend::etcd::Options& options) {
                                                   machine().znodes(),
                                                   [this] { return consul_.get(); },
                                                   status});
+}
+
+void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {
+  admin_socket_.emplace(config_.data_dir, AdminSocket::Dependencies{reactor_,
+                                                                    etcd_listener_->limits(),
+                                                                    {*backend_, executor_, random_, options},
+                                                                    space_endpoints_->registry(),
+                                                                    fronts_.admin,
+                                                                    !quarantined()});
+  admin_socket_->Open();
 }
 
 void ClientEndpoints::StartHealthReporter() {

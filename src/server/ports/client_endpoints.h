@@ -27,6 +27,7 @@
 #include "server/consul/port.h"
 #include "server/ports/access_monitor.h"
 #include "server/ports/admin.h"
+#include "server/ports/admin_socket.h"
 #include "server/ports/front.h"
 #include "server/ports/probe_port.h"
 #include "server/reactors/reactors.h"
@@ -74,6 +75,9 @@ class ClientEndpoints {
   void OnMemberJoining(const HostPort& peer);
   std::vector<std::string> Problems() const { return space_endpoints_->Problems(); }
 
+  // Stops accepting clients on all ports, and calls `done` once their requests are answered, or at `deadline_ns`.
+  // Requests that wait indefinitely, such as watches, are ended at once. The metrics port keeps answering probes.
+  void Drain(std::uint64_t deadline_ns, std::function<void()> done);
   void StopDrivers();
   void Close();  // Requires that reactors().Stop() was called.
 
@@ -81,6 +85,8 @@ class ClientEndpoints {
   Status Bind(const std::vector<ClientAddress>& addresses, const char* flag, const net::ServerLimits& limits,
               net::HttpService* http, net::GrpcService* grpc, std::unique_ptr<net::Listener>* out,
               const std::shared_ptr<env::TlsContext>& tls = nullptr);
+  bool IsDrained() const;
+  void AwaitDrained(std::uint64_t deadline_ns, std::function<void()> done);
   void StartFrontends();
   Status OpenZooKeeper();
   Status OpenConsul();
@@ -88,6 +94,7 @@ class ClientEndpoints {
   std::size_t ConsulDescriptors() const;
   void StartHealthReporter();
   void StartConsole(const frontend::etcd::Options& options);
+  void OpenAdminSocket(const frontend::etcd::Options& options);
   void TickTraffic();
   std::shared_ptr<RequestCounters> NewCounters(ClientProtocol protocol);  // For a frontend of `default`.
   MetricsSources MakeMetricsSources();
@@ -108,11 +115,13 @@ class ClientEndpoints {
   PeerTimes peer_times_;
   TrafficMeter traffic_{clock_.MonotonicNs()};
   env::ScopedTimer traffic_timer_{executor_};
+  env::ScopedTimer drain_timer_{executor_};
   std::int64_t backup_wall_ns_ = 0;
   std::optional<BackupRecorder> backend_;  // The frontends reach the system group through this wrapper.
   std::shared_ptr<const frontend::etcd::JwtKeys> jwt_keys_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::shared_ptr<env::TlsContext> client_tls_;
+  SpaceCas space_cas_;
   std::unique_ptr<SpaceEndpoints> space_endpoints_;
   std::optional<SpaceRouter> space_router_;
   std::optional<RecoveryReport> recovery_;
@@ -131,6 +140,7 @@ class ClientEndpoints {
   std::unique_ptr<net::Listener> etcd_listener_;
   std::unique_ptr<net::Listener> admin_listener_;
   std::unique_ptr<net::Listener> probe_listener_;
+  std::optional<AdminSocket> admin_socket_;
   std::unique_ptr<zookeeper::Port> zookeeper_;
   std::unique_ptr<consul::Port> consul_;
   std::optional<Reactors> reactors_;  // Declared last, so that the worker threads stop first.

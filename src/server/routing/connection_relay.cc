@@ -1,5 +1,7 @@
 #include "server/routing/connection_relay.h"
 
+#include <algorithm>
+
 #include "base/time_units.h"
 #include "coord/auth/certificate_scope.h"
 #include "spaces/forwarding/wire_codec.h"
@@ -16,6 +18,7 @@ enum class RelayMessage : std::uint8_t {
   kAdvertisedUrls = 5,  // AdvertisedUrls::local()
   kCall = 6,            // a request
   kCallReply = 7,       // Status, the response
+  kDrain = 8,           // no fields
 };
 
 constexpr std::uint64_t kDnsQueryTimeoutNs = 2 * kSecond;
@@ -26,7 +29,7 @@ constexpr std::uint64_t kCallTimeoutNs = 12 * kSecond;
 using spaces::forwarding::Encode;
 
 ConnectionRelay::~ConnectionRelay() {
-  while (!connections_.empty()) (*connections_.begin())->Close();
+  while (!connections_.empty()) connections_.begin()->first->Close();
   while (!streams_.empty()) DeliverToStream(streams_.begin()->first, RelayedStream::MessageType::kClose, {});
 }
 
@@ -36,7 +39,7 @@ void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire pr
                              std::unique_ptr<net::Stream> client) {
   const auto accepted = std::make_shared<SplicedConnection>(deps_.reactor, std::move(client),
                                                             [this](const auto& closed) { connections_.erase(closed); });
-  connections_.insert(accepted);
+  connections_.emplace(accepted, protocol);
   accepted->AwaitHandshake([this, space, protocol](const std::shared_ptr<SplicedConnection>& connection) {
     if (deps_.require_auth && protocol == coord::SpacePort::Wire::kZooKeeper &&
         !coord::CertificateBelongsTo(connection->common_name(), space))
@@ -57,6 +60,7 @@ void ConnectionRelay::RouteConnection(SplicedConnection& connection, GroupId gro
   last_id_ += 2;
   mux_.Send(node, group, Encode(RelayMessage::kOpen, last_id_, protocol, connection.peer(), subject));
   connection.SpliceTo(MakeStream({node, last_id_}, group, {}));
+  if (draining_) mux_.Send(node, group, Encode(RelayMessage::kDrain, spaces::forwarding::kNoId));
 }
 
 std::unique_ptr<RelayedStream> ConnectionRelay::MakeStream(StreamId stream_id, GroupId group, std::string peer) {
@@ -74,6 +78,30 @@ void ConnectionRelay::DeliverToStream(StreamId stream_id, RelayedStream::Message
   if (found == streams_.end()) return;
   found->second.second->OnMessage(type, data);
   if (type == RelayedStream::MessageType::kClose) streams_.erase(found);
+}
+
+void ConnectionRelay::Drain() {
+  draining_ = true;
+  std::set<std::pair<NodeId, GroupId>> servers;
+  for (const auto& [stream_id, stream] : streams_) {
+    if (stream_id.second % 2 == 0) servers.emplace(stream_id.first, stream.first);
+  }
+  for (const auto& [node, group] : servers)
+    mux_.Send(node, group, Encode(RelayMessage::kDrain, spaces::forwarding::kNoId));
+}
+
+bool ConnectionRelay::drained() const {
+  return std::ranges::all_of(connections_, [](const auto& entry) {
+    return entry.second == coord::SpacePort::Wire::kDns || entry.first->output_ended();
+  });
+}
+
+void ConnectionRelay::DrainStreamsOf(NodeId node, GroupId group) {
+  std::set<std::string> clients;
+  for (auto at = streams_.lower_bound({node, 0}); at != streams_.end() && at->first.first == node; ++at) {
+    if (at->first.second % 2 != 0 && at->second.first == group) clients.insert(at->second.second->peer());
+  }
+  deps_.services.DrainClients(group, clients);
 }
 
 // ---- datagrams
@@ -133,6 +161,8 @@ void ConnectionRelay::OnMessage(NodeId node, GroupId group, const Bytes& message
     deps_.services.Serve(group, protocol, std::move(stream), payload);
   } else if (auto type = RelayedStream::MessageType::kClose; kind == RelayMessage::kStream && in.Get(&type)) {
     DeliverToStream(stream_id, type, in.in()->rest());
+  } else if (kind == RelayMessage::kDrain) {
+    DrainStreamsOf(node, group);
   } else if (kind == RelayMessage::kDnsQuery && in.Get(&payload, &from) && mux_.HasCapacity(node, group)) {
     mux_.Send(node, group, Encode(RelayMessage::kDnsReply, id, AnswerDnsQuery(group, payload, from)));
   } else if (kind == RelayMessage::kDnsReply && in.Get(&payload)) {

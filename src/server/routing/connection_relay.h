@@ -51,6 +51,9 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
   // Fails overdue calls, drops overdue DNS queries, and sends the local URLs to the peers that do not have them yet.
   void Poll();
   void ReannounceUrls() { announced_to_.clear(); }
+  // Asks the nodes that serve this node's relayed connections to drain them. Only they know where a response ends.
+  void Drain();
+  bool drained() const;
 
  private:
   // The peer and a number. The number is even on the node that opened the stream, and one higher on the other node.
@@ -70,18 +73,20 @@ class ConnectionRelay final : private spaces::forwarding::FairMux::Receiver {
   void RouteConnection(SplicedConnection& connection, GroupId group, coord::SpacePort::Wire protocol);
   std::unique_ptr<RelayedStream> MakeStream(StreamId stream_id, GroupId group, std::string peer);
   void DeliverToStream(StreamId stream_id, RelayedStream::MessageType type, std::string_view data);
+  void DrainStreamsOf(NodeId node, GroupId group);
   void ServeCall(NodeId node, GroupId group, std::uint64_t id, const std::string& request);
   std::string AnswerDnsQuery(GroupId group, std::string_view query, std::string_view from) const;
 
   const Dependencies deps_;
   spaces::forwarding::FairMux mux_{deps_.context.router, spaces::Channel::kRelay, deps_.context.node.executor, *this};
-  std::set<std::shared_ptr<SplicedConnection>> connections_;
+  std::map<std::shared_ptr<SplicedConnection>, coord::SpacePort::Wire> connections_;
   std::map<StreamId, std::pair<GroupId, RelayedStream*>> streams_;
   std::map<std::uint64_t, PendingQuery> pending_queries_;
   std::map<std::uint64_t, PendingCall> pending_calls_;
   CallHandler call_handler_;
   std::set<NodeId> announced_to_;  // The peers that have been sent this node's current URLs.
   std::uint64_t last_id_ = 0;
+  bool draining_ = false;
   LifetimeGuard lifetime_;
 };
 

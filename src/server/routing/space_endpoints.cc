@@ -70,6 +70,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   }
 
   void OnTableChanged() override {
+    deps_.cas.Update(context_.table());
     registry_.Sweep();
     deps_.traffic.RemoveDeletedSpaces([this](GroupId group) {
       const coord::Space* row = context_.table().Find(group);
@@ -97,14 +98,14 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   const Dependencies deps_;
   spaces::SpaceContext& context_ = deps_.manager.context();
-  SpaceMetricsPage metrics_page_{deps_.manager, deps_.backends, deps_.traffic, deps_.config.quota_bytes};
+  SpaceMetricsPage metrics_page_{deps_.manager, deps_.backends, deps_.traffic, deps_.config};
   SpaceRegistry registry_{context_, deps_.backends, deps_.traffic, metrics_page_, deps_.config.space_domains};
   AdvertisedUrls advertised_urls_{deps_.config};
   SpaceServices services_{deps_.config,  deps_.manager, deps_.backends,
                           deps_.reactor, deps_.traffic, deps_.listener.limits().max_connections};
   ConnectionRelay relay_{
       {context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_, deps_.config.require_auth}};
-  SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, relay_};
+  SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, deps_.cas, relay_};
   std::vector<GroupId> consul_spaces_;
   std::uint64_t ticks_ = 0;
 };

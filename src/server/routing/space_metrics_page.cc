@@ -61,8 +61,8 @@ void SpaceMetricsPage::Finish(Scrape& scrape, const std::string& replica_series)
   if (row == nullptr && scrape.group != coord::kSystemGroup)
     return std::exchange(scrape.done, nullptr)(coord::errors::SpaceDeleted());
   Exposition out;
-  AddEtcdSpaceMetrics(MemberIdOf(manager_.context().self), row == nullptr ? default_quota_bytes_ : row->quota_bytes,
-                      traffic_.EtcdMethodTotals(scrape.group), &out);
+  AddEtcdSpaceMetrics(MemberIdOf(manager_.context().self), row == nullptr ? config_.quota_bytes : row->quota_bytes,
+                      config_.etcd_version, traffic_.EtcdMethodTotals(scrape.group), &out);
   traffic_.AddSpaceMetrics(scrape.group, &out);
   std::exchange(scrape.done, nullptr)(replica_series + out.Take());
 }

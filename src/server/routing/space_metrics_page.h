@@ -11,6 +11,7 @@
 #include <string>
 
 #include "monitor/metrics/traffic_meter.h"
+#include "node/config/config.h"
 #include "spaces/space_backends.h"
 
 namespace quorate::server {
@@ -20,8 +21,8 @@ class SpaceMetricsPage {
   using Done = std::function<void(Result<std::string>)>;
 
   SpaceMetricsPage(spaces::SpaceManager& manager, spaces::SpaceBackends& backends, TrafficMeter& traffic,
-                   std::int64_t default_quota_bytes)
-      : manager_(manager), backends_(backends), traffic_(traffic), default_quota_bytes_(default_quota_bytes) {}
+                   const ServeConfig& config)
+      : manager_(manager), backends_(backends), traffic_(traffic), config_(config) {}
 
   // Calls `done` once, possibly before it returns. Fails if the space does not exist.
   void Render(const std::string& name, Done done);
@@ -36,7 +37,7 @@ class SpaceMetricsPage {
   spaces::SpaceManager& manager_;
   spaces::SpaceBackends& backends_;
   TrafficMeter& traffic_;
-  const std::int64_t default_quota_bytes_;
+  const ServeConfig& config_;
 };
 
 }  // namespace quorate::server

@@ -1,5 +1,6 @@
 #include "server/routing/space_services.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "node/config/consul_settings.h"
@@ -13,6 +14,7 @@ ServeConfig ConfigForSpaces(ServeConfig config) {
   zookeeper::Settings zookeeper_settings = config.zookeeper ? *config.zookeeper : *zookeeper::ReadSettings({}, {});
   zookeeper_settings.listen.clear();
   zookeeper_settings.auth.listen_secure.reset();
+  zookeeper_settings.auth.initial_acl.clear();
   zookeeper_settings.await_import = false;
   zookeeper_settings.admin.admin_server = zookeeper_settings.admin.metrics = {};
   zookeeper_settings.ensemble = {};
@@ -55,11 +57,16 @@ void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire protocol, std::u
   if (services == nullptr) return;
   if (protocol == coord::SpacePort::Wire::kConsul) return GetOrStartConsul(group)->Serve(std::move(stream));
   if (protocol == coord::SpacePort::Wire::kDns) return GetOrStartConsul(group)->ServeDns(std::move(stream));
+  if (draining_) return;
   if (services->zookeeper == nullptr) {  // Open cannot fail, because there is no address to bind.
     services->zookeeper =
         *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
                                 context_.node.executor, context_.node.clock, context_.random, connections_max_,
-                                [this] { return LinkedNodes(); }, NewCounters(group, ClientProtocol::kZooKeeper)});
+                                [this] { return LinkedNodes(); }, NewCounters(group, ClientProtocol::kZooKeeper),
+                                [this, group] {
+                                  const coord::Space* row = context_.table().Find(group);
+                                  return row == nullptr ? 0 : row->quota_bytes;
+                                }});
   }
   services->zookeeper->Serve(std::move(stream), subject);
 }
@@ -74,6 +81,7 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
          NewCounters(group, ClientProtocol::kConsul), [this, group] { return ReplicaNodes(group); },
          context_.table().Find(group)->name, [this, group] { return PortsOf(group); }},
         {}, {});
+    if (draining_) services->consul->Drain();
   }
   return services->consul.get();
 }
@@ -104,6 +112,29 @@ void SpaceServices::Sweep() {
     const bool keep = IsServedLocally(at->first) && (services.zookeeper != nullptr || services.consul != nullptr);
     at = keep ? std::next(at) : services_.erase(at);
   }
+}
+
+void SpaceServices::Drain() {
+  draining_ = true;
+  for (const auto& [group, services] : services_) {
+    if (services.zookeeper != nullptr) services.zookeeper->Drain();
+    if (services.consul != nullptr) services.consul->Drain();
+  }
+}
+
+void SpaceServices::DrainClients(GroupId group, const std::set<std::string>& clients) {
+  const auto found = services_.find(group);
+  if (found == services_.end()) return;
+  if (found->second.zookeeper != nullptr) found->second.zookeeper->DrainClients(clients);
+  if (found->second.consul != nullptr) found->second.consul->DrainClients(clients);
+}
+
+bool SpaceServices::drained() const {
+  return std::ranges::all_of(services_, [](const auto& entry) {
+    const Services& services = entry.second;
+    return (services.zookeeper == nullptr || services.zookeeper->drained()) &&
+           (services.consul == nullptr || services.consul->drained());
+  });
 }
 
 std::shared_ptr<RequestCounters> SpaceServices::NewCounters(GroupId group, ClientProtocol protocol) {

@@ -11,6 +11,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "monitor/metrics/traffic_meter.h"
@@ -39,6 +40,9 @@ class SpaceServices {
   const ServeConfig& config() const { return config_; }
   void OnRouteChanged(GroupId group);  // Stops the services if the route has left this node.
   void Sweep();                        // Stops the services that are unused or no longer local.
+  void Drain();                        // Drains the connections of all services, and of those that start later.
+  void DrainClients(GroupId group, const std::set<std::string>& clients);
+  bool drained() const;
 
  private:
   struct Services {
@@ -63,6 +67,7 @@ class SpaceServices {
   TrafficMeter& traffic_;
   const std::size_t connections_max_;
   std::map<GroupId, Services> services_;
+  bool draining_ = false;
 };
 
 }  // namespace quorate::server

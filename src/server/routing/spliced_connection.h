@@ -27,6 +27,7 @@ class SplicedConnection final : public std::enable_shared_from_this<SplicedConne
   // Calls `on_handshake` when the TLS handshake is complete. Without TLS, the callback runs before this method returns.
   void AwaitHandshake(Callback on_handshake);
   bool open() const { return client_ != nullptr; }
+  bool output_ended() const { return directions_[1].ended; }  // All that the remote end sent has been written.
   std::string peer() const { return client_->peer(); }
   // Returns the subject of the client's certificate in Java's format, or an empty string if there is no certificate.
   std::string subject() const;

@@ -13,6 +13,7 @@
 #include "server/zookeeper/admin_http_ports.h"
 #include "server/zookeeper/deferred_binder.h"
 #include "server/zookeeper/four_letter_words.h"
+#include "server/zookeeper/initial_acl.h"
 #include "server/zookeeper/monitor_metrics.h"
 #include "server/zookeeper/reconfig_handler.h"
 #include "server/zookeeper/socket.h"
@@ -37,6 +38,20 @@ class PortImpl final : public Port {
     client->Serve(service_);
     if (!subject.empty()) client->SetSubject(subject);
   }
+  void Drain() override {
+    for (const auto& acceptor : acceptors_) acceptor->Close();
+    for (const auto& [id, connection] : service_.connections()) connection->Drain();
+  }
+  void DrainClients(const std::set<std::string>& clients) override {
+    for (const auto& [id, connection] : service_.connections()) {
+      if (clients.contains(connection->peer())) connection->Drain();
+    }
+  }
+  bool drained() const override {
+    return std::ranges::all_of(service_.connections(), [](const auto& entry) {
+      return entry.second->closed() && entry.second->output().empty();
+    });
+  }
   std::size_t connections() const override { return service_.connections().size(); }
   std::string Metrics() const override { return PrometheusText(server_info_); }
   void RecordJoinRequest(const env::HostPort& peer) override { reconfig_.RecordJoinRequest(peer); }
@@ -54,6 +69,7 @@ class PortImpl final : public Port {
   frontend::zookeeper::Options ServiceOptions() const {
     frontend::zookeeper::Options options = settings_.service;
     options.server_id = ensemble_.OwnId();
+    options.exists_checks_acl = options.exists_checks_acl || context_.config.require_auth;
     options.leaderless_grace_ns = coord::ZnodeLeaderlessTimeoutNs(context_.config.election_ns);
     if (options.connections_max == 0 || options.connections_max > context_.descriptors) {
       options.connections_max = context_.descriptors;
@@ -95,6 +111,7 @@ class PortImpl final : public Port {
   ReconfigHandler reconfig_{context_, ensemble_};
   frontend::zookeeper::Service service_;
   ServerInfo server_info_{context_, service_, ensemble_};
+  InitialAcl initial_acl_{context_};
   AdminHttpPorts http_{context_, server_info_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
   DeferredBinder binder_{settings_.await_import, context_.host.machine().znodes(), context_.executor};

@@ -34,6 +34,7 @@ class Port {
     std::size_t descriptors = 0;  // The file descriptors available for connections.
     std::function<std::set<ReplicaId>()> connected_peers;
     std::shared_ptr<RequestCounters> requests = nullptr;
+    std::function<std::int64_t()> space_quota_bytes = nullptr;  // Null for the system group.
   };
 
   // Starts serving, until the Port is destroyed. REQUIRES: config.zookeeper is set.
@@ -44,6 +45,10 @@ class Port {
   // the client presented none.
   virtual void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) = 0;
   virtual std::size_t connections() const = 0;
+  // Stops accepting, and closes each connection once its requests are answered. Sessions stay.
+  virtual void Drain() = 0;
+  virtual void DrainClients(const std::set<std::string>& clients) = 0;  // Drains only these addresses.
+  virtual bool drained() const = 0;
   virtual std::string Metrics() const = 0;  // In Prometheus format, under ZooKeeper's names.
   // Records that the node at `peer` has asked to join. See ReconfigHandler::RecordJoinRequest().
   virtual void RecordJoinRequest(const env::HostPort& peer) = 0;

@@ -104,6 +104,7 @@ void Socket::FlushNow() {
   const auto connection = connection_;
   if (connection == nullptr) return;
   connection->ProcessPendingInput();
+  connection->CloseIfDrained();
   ReadIfWanted();
   if (connection->dropped() || awaits_writable_) return;
   if (!connection->output().empty()) {

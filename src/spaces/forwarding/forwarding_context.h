@@ -44,6 +44,7 @@ struct ForwardingContext {
   std::list<std::shared_ptr<ForwardingServer*>> quota_waiters = {};
   bool grant_scheduled = false;
 
+  std::atomic<bool> draining = false;  // This node is stopping, so other nodes must use other replicas.
   std::atomic<std::uint64_t> last_id = 0;
   std::function<void(GroupId)> on_view = nullptr;
   std::function<std::vector<std::string>(const coord::Space&, const coord::MemberInfo& node)> address_resolver =

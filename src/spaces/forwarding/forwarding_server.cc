@@ -39,6 +39,10 @@ void ForwardingServer::Call::Reply(const Result<coord::Answer>& result) const {
 
 // ---- subscribers
 
+bool ForwardingServer::AcceptsFrom(NodeId node) const {
+  return is_serving() && (!context_.draining || node == context_.space_context.self);
+}
+
 void ForwardingServer::OnMessage(NodeId node, MessageType type, std::uint64_t id, WireCodec& in) {
   if (type >= MessageType::kPropose) {
     Call call{self_, node, channel_.LinkOf(node), id};
@@ -51,7 +55,7 @@ void ForwardingServer::OnMessage(NodeId node, MessageType type, std::uint64_t id
     return;
   }
   if (type == MessageType::kSubscribe) {
-    if (!is_serving()) return channel_.SendFromServer(node, Encode(MessageType::kNotHere, kNoId));
+    if (!AcceptsFrom(node)) return channel_.SendFromServer(node, Encode(MessageType::kNotHere, kNoId));
     subscribers_.try_emplace(node, channel_, *replica_, node);
     return BroadcastView(view());
   }
@@ -146,7 +150,7 @@ std::size_t ForwardingServer::held_count() const {
 
 void ForwardingServer::OnCall(const Call& call, MessageType type, WireCodec& in) {
   if (type == MessageType::kSnapshotChunk) return SendNextChunk(call, in);
-  if (!is_serving() || !subscribers_.contains(call.node)) return call.ReplyNotHere();
+  if (!AcceptsFrom(call.node) || !subscribers_.contains(call.node)) return call.ReplyNotHere();
   if (!channel_.HasCapacity(call.node)) return call.Reply(coord::errors::TooManyRequests());
   const auto reply = [call](const Status& status) { call.Reply(status); };
   switch (type) {

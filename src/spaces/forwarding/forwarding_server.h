@@ -69,6 +69,7 @@ class ForwardingServer {
     std::uint64_t bytes = 0;
   };
 
+  bool AcceptsFrom(NodeId node) const;
   void OnCall(const Call& call, MessageType type, WireCodec& in);
   // Returns a callback that runs `on_success` if its status is ok and the replica still serves. Otherwise the callback
   // replies to the call with kNotHere or with the error.

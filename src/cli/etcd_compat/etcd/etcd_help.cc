@@ -1,11 +1,12 @@
 #include "cli/etcd_compat/etcd/etcd_help.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <string_view>
 
+#include "base/etcd_version.h"
 #include "base/version.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
-#include "frontend/etcd/common/wiring.h"
 #include "node/config/config.h"
 
 namespace quorate::cli {
@@ -53,7 +54,8 @@ std::string EtcdHelp() {
 
 std::string EtcdVersionText() {
   const std::string commit(Commit());
-  return "etcd Version: " + frontend::etcd::Options().server_version +
+  const char* const chosen = std::getenv("QUORATE_ETCD_VERSION");
+  return "etcd Version: " + std::string(chosen == nullptr || *chosen == '\0' ? kEtcdVersion : chosen) +
          "\nGit SHA: " + (commit.empty() ? "unknown" : commit) + "\nGo Version: none, this is Quorate " +
          std::string(Version()) + "\nGo OS/Arch: linux/amd64\n";
 }
@@ -68,7 +70,7 @@ std::string EtcdFlagsPage() {
       "server exit with status 1, and the error says what to do instead. Use environment variables for the settings "
       "that only Quorate has: `QUORATE_PROTOCOL`, `QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, "
       "`QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, `QUORATE_SNAPSHOT_RATE`, "
-      "`QUORATE_REQUIRE_AUTH` "
+      "`QUORATE_REQUIRE_AUTH`, `QUORATE_ETCD_VERSION`, `QUORATE_DRAIN_TIMEOUT` "
       "([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | in Quorate |\n|---|---|---|\n";

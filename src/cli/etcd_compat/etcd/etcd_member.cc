@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <filesystem>
 #include <span>
+#include <system_error>
 #include <utility>
 
+#include "base/check.h"
 #include "base/quantities.h"
 #include "cli/etcd_compat/etcd/etcd_cluster.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
@@ -17,6 +19,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::uint64_t kElectionMsMax = 50'000;
+constexpr std::uint64_t kLogFileMebibytes = 100;
 constexpr std::array<std::string_view, 7> kClientTlsFlags{"cert-file",
                                                           "key-file",
                                                           "client-cert-auth",
@@ -24,9 +27,10 @@ constexpr std::array<std::string_view, 7> kClientTlsFlags{"cert-file",
                                                           "client-crl-file",
                                                           "auto-tls",
                                                           "client-cert-allowed-hostname"};
-constexpr std::array<std::string_view, 8> kPeerTlsFlags{
-    "peer-cert-file", "peer-key-file", "peer-client-cert-auth", "peer-trusted-ca-file",
-    "peer-crl-file",  "peer-auto-tls", "peer-cert-allowed-cn",  "peer-cert-allowed-hostname"};
+constexpr std::array<std::string_view, 10> kPeerTlsFlags{
+    "peer-cert-file",        "peer-key-file",       "peer-client-cert-auth", "peer-trusted-ca-file",
+    "peer-crl-file",         "peer-auto-tls",       "peer-cert-allowed-cn",  "peer-cert-allowed-hostname",
+    "peer-client-cert-file", "peer-client-key-file"};
 
 // etcd accepts any number for these flags. The server has limits, so values outside them are clamped with a warning.
 struct FlagLimits {
@@ -158,13 +162,34 @@ void SetPorts(const EtcdPorts& ports, EtcdSettings* settings, server::ServeConfi
   if (settings->quorate_flags.find("listen-admin") == settings->quorate_flags.end()) config->listen_admin = {};
   config->advertise_etcd.clear();
   for (const EtcdUrl& url : ports.advertised_client) config->advertise_etcd.push_back(url.text);
-  const EtcdUrl& peer = ChoosePeerListenUrl(ports);
-  config->listen_peer = peer.address;
-  config->listen_peer_explicit = true;
-  if (ports.peer.size() > 1) {
-    settings->warnings.push_back("--listen-peer-urls: listening only on " + peer.text +
-                                 ", because a member has a single peer port");
+  std::vector<server::HostPort> peers;
+  for (const EtcdUrl& url : PeerUrlsByReach(ports)) {
+    if (url.tls == config->peer_tls.enabled()) {
+      peers.push_back(url.address);
+    } else {
+      settings->warnings.push_back("--listen-peer-urls: " + url.text + " stays closed, because the peers use TLS");
+    }
   }
+  CHECK(!peers.empty()) << "ValidateTlsFlags enables TLS exactly if a URL has it";
+  config->listen_peer = peers.front();
+  config->more_listen_peers.assign(peers.begin() + 1, peers.end());
+  config->listen_peer_explicit = true;
+}
+
+// Returns 0 if the flat JSON object `json` has no such number.
+std::uint64_t JsonNumber(const std::string& json, const std::string& name) {
+  const std::size_t key = json.find('"' + name + '"');
+  if (key == std::string::npos) return 0;
+  const std::size_t value = json.find_first_not_of(": \t\r\n", key + name.size() + 2);
+  return value == std::string::npos ? 0 : std::min<std::uint64_t>(ParseUintOrZero(json.substr(value)), INT32_MAX);
+}
+
+LogRotation ReadLogRotation(const EtcdSettings& settings) {
+  if (!*ParseBoolValue(settings.Get("enable-log-rotation"))) return {};
+  const std::string json = settings.Get("log-rotation-config-json");
+  const std::uint64_t mebibytes = JsonNumber(json, "maxsize");
+  return {(mebibytes == 0 ? kLogFileMebibytes : mebibytes) << 20, JsonNumber(json, "maxbackups"),
+          JsonNumber(json, "maxage")};
 }
 
 }  // namespace
@@ -182,7 +207,12 @@ Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
   Result<server::ServeConfig> config = BuildServeConfig(settings);
   if (!config.ok()) return config.status();
   SetPorts(*ports, &settings, &*config);
-  const bool used = std::filesystem::exists(std::filesystem::path(config->data_dir) / "cluster");
+  config->log.rotation = ReadLogRotation(settings);
+  config->force_new_cluster = *ParseBoolValue(settings.Get("force-new-cluster"));
+  const std::filesystem::path directory(config->data_dir);
+  std::error_code ignored;
+  const bool used = std::filesystem::exists(directory / "cluster", ignored) ||
+                    std::filesystem::exists(directory / "member/snap/db", ignored);
   RETURN_IF_ERROR(SetEtcdCluster(ports->advertised_peer, used, &settings, &*config));
   return EtcdMember{*std::move(config), std::move(settings.warnings)};
 }

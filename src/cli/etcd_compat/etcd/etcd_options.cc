@@ -22,7 +22,6 @@ constexpr std::string_view kNoTracing = "there is no distributed tracing";
 constexpr std::string_view kNoProxy = "there is no v2 proxy";
 constexpr std::string_view kAlwaysChecksummed = "checksums are always verified when data is read from disk";
 constexpr std::string_view kPartOfDiscovery = "discovery is not supported";
-constexpr std::string_view kSinglePeerCert = "connections to other members use the certificate in --peer-cert-file";
 constexpr std::string_view kNoPeerSanCheck =
     "a peer's certificate is verified against the CA, but not against the peer's source address";
 constexpr std::string_view kLeasesCheckpointed = "leases always keep their remaining TTL after a leader change";
@@ -38,15 +37,15 @@ std::vector<EtcdOption> MemberOptions() {
       {"name", kAllVersions, kText, "default", kTranslated, "", "this member's name, and its key in --initial-cluster"},
       {"data-dir", kAllVersions, kText, "", kTranslated, "",
        "data directory (default: NAME.etcd); a directory written by etcd is refused and left unchanged"},
-      {"wal-dir", kAllVersions, kText, "", kIgnored, "", "the log is always stored in --data-dir"},
+      {"wal-dir", kAllVersions, kText, "", kServeFlag, "wal-dir",
+       "the log is in a subfolder, and a data directory that has been used keeps its log where it is"},
       {"snapshot-count", kAllVersions, kCount, "100000", kIgnored, "", kLogKeptByBytes},
       {"heartbeat-interval", kAllVersions, kCount, "100", kServeFlag, "heartbeat-interval", "at least 10"},
       {"election-timeout", kAllVersions, kCount, "1000", kServeFlag, "election-timeout", ""},
       {"initial-election-tick-advance", kAllVersions, kSwitch, "true", kIgnored, "",
        "the first election does not need it"},
       {"listen-peer-urls", kAllVersions, kUrls, "http://localhost:2380", kTranslated, "",
-       "URL to listen on for peers; if there are several, the one that --initial-advertise-peer-urls names, or else "
-       "the first"},
+       "URLs to listen on for peers; if any is https, the http ones stay closed"},
       {"listen-client-urls", kAllVersions, kUrls, "http://localhost:2379", kTranslated, "",
        "URLs to listen on for clients: gRPC, the JSON gateway, /health, /version, /metrics"},
       {"listen-client-http-urls", "3.4 3.5 3.6", kUrls, "", kTranslated, "",
@@ -65,7 +64,7 @@ std::vector<EtcdOption> MemberOptions() {
        "the default is 4096, while etcd has no limit"},
       {"enable-grpc-gateway", kAllVersions, kSwitch, "true", kServeFlag, "enable-grpc-gateway",
        "true by default, even with --config-file"},
-      {"grpc-keepalive-min-time", kAllVersions, kTime, "5s", kIgnored, "", "etcd's default always applies"},
+      {"grpc-keepalive-min-time", kAllVersions, kTime, "5s", kServeFlag, "grpc-keepalive-min-time", ""},
       {"grpc-keepalive-interval", kAllVersions, kTime, "2h", kIgnored, "", "idle connections use almost no resources"},
       {"grpc-keepalive-timeout", kAllVersions, kTime, "20s", kIgnored, "", "idle connections use almost no resources"},
       {"socket-reuse-port", kSince35, kSwitch, "false", kIgnored, "", "ports cannot be shared between servers"},
@@ -105,16 +104,19 @@ std::vector<EtcdOption> ClusterOptions() {
       {"discovery-cacert", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
       {"discovery-user", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
       {"discovery-password", "3.6", kText, "", kIgnored, "", kPartOfDiscovery},
-      {"strict-reconfig-check", kAllVersions, kSwitch, "true", kIgnored, "",
-       "membership changes that would lose the quorum are always refused"},
+      {"strict-reconfig-check", kAllVersions, kSwitch, "true", kServeFlag, "strict-reconfig-check",
+       "false lets a member be added while others are unreachable, but the other checks stay"},
       {"pre-vote", kAllVersions, kSwitch, "true", kIgnored, "", "it is always on"},
-      {"max-learners", "3.6", kInteger, "1", kIgnored, "", "a cluster can have only one learner at a time"},
+      {"max-learners", "3.6", kInteger, "1", kServeFlag, "max-learners",
+       "concurrent requests may exceed a limit above 1"},
+      {"experimental-max-learners", "3.5", kInteger, "1", kServeFlag, "max-learners",
+       "the older name of --max-learners"},
       {"auto-compaction-mode", kAllVersions, kText, "periodic", kServeFlag, "auto-compaction-mode", ""},
       {"auto-compaction-retention", kAllVersions, kText, "0", kServeFlag, "auto-compaction-retention", ""},
       {"next-cluster-version-compatible", "3.4", kSwitch, "false", kIgnored, "", "upgrades do not need it"},
-      {"force-new-cluster", kAllVersions, kSwitch, "false", kRefused, "",
-       "start the member without this flag, save a snapshot (`etcdctl snapshot save` needs no majority), and restore "
-       "it as a one-member cluster: see `quorate snapshot restore --help`"},
+      {"force-new-cluster", kAllVersions, kSwitch, "false", kTranslated, "",
+       "runs `quorate recover` first, which raises the revision; refused while a majority answers, and no effect on "
+       "the only voter"},
   };
 }
 
@@ -137,15 +139,15 @@ std::vector<EtcdOption> SecurityOptions() {
       {"peer-crl-file", kAllVersions, kText, "", kServeFlag, "peer-crl-file", ""},
       {"peer-cert-allowed-cn", kAllVersions, kText, "", kServeFlag, "peer-cert-allowed-cn", ""},
       {"peer-cert-allowed-hostname", kAllVersions, kText, "", kServeFlag, "peer-cert-allowed-hostname", ""},
-      {"peer-client-cert-file", kSince35, kText, "", kIgnored, "", kSinglePeerCert},
-      {"peer-client-key-file", kSince35, kText, "", kIgnored, "", kSinglePeerCert},
+      {"peer-client-cert-file", kSince35, kText, "", kServeFlag, "peer-client-cert-file", ""},
+      {"peer-client-key-file", kSince35, kText, "", kServeFlag, "peer-client-key-file", ""},
       {"peer-skip-client-san-verification", "3.6", kSwitch, "false", kIgnored, "", kNoPeerSanCheck},
       {"experimental-peer-skip-client-san-verification", kAllVersions, kSwitch, "false", kIgnored, "", kNoPeerSanCheck},
       {"self-signed-cert-validity", kSince35, kCount, "1", kIgnored, "",
        "a new self-signed certificate is generated at every start"},
       {"cipher-suites", kAllVersions, kText, "", kServeFlag, "cipher-suites", ""},
       {"tls-min-version", kAllVersions, kText, "TLS1.2", kServeFlag, "tls-min-version", ""},
-      {"tls-max-version", kAllVersions, kText, "", kIgnored, "", "TLS 1.3 is always enabled"},
+      {"tls-max-version", kAllVersions, kText, "", kServeFlag, "tls-max-version", ""},
       {"cors", kAllVersions, kText, "*", kServeFlag, "cors", ""},
       {"host-whitelist", kAllVersions, kText, "*", kServeFlag, "host-whitelist", ""},
       {"auth-token", kAllVersions, kText, "simple", kServeFlag, "auth-token", ""},
@@ -163,10 +165,10 @@ std::vector<EtcdOption> LoggingOptions() {
       {"log-format", "3.6", kChoice, "json", kTranslated, "", "json, or console for plain text", "json console"},
       {"log-package-levels", "3.4", kText, "", kIgnored, "", "--log-level sets the level for the whole log"},
       {"debug", "3.4", kSwitch, "false", kTranslated, "", "the same as --log-level=debug"},
-      {"enable-log-rotation", kSince35, kSwitch, "false", kIgnored, "", "use logrotate; SIGHUP reopens the log file"},
+      {"enable-log-rotation", kSince35, kSwitch, "false", kTranslated, "", "rotate the files in --log-outputs by size"},
       {"log-rotation-config-json", kSince35, kText,
-       R"({"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false})", kIgnored, "",
-       "use logrotate; SIGHUP reopens the log file"},
+       R"({"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false})", kTranslated, "",
+       "maxsize in MiB, maxage in days, and maxbackups; localtime and compress have no effect"},
       {"metrics", kAllVersions, kText, "basic", kIgnored, "", "/metrics always includes all metrics"},
       {"enable-pprof", kAllVersions, kSwitch, "false", kIgnored, "", "there are no Go profiles: use perf"},
       {"enable-distributed-tracing", "3.6", kSwitch, "false", kIgnored, "", kNoTracing},

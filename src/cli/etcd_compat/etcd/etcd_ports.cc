@@ -64,13 +64,14 @@ Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings) {
   return ports;
 }
 
-const EtcdUrl& ChoosePeerListenUrl(const EtcdPorts& ports) {
-  const env::HostPort& advertised = ports.advertised_peer.front().address;
-  const auto find = [&](auto matches) { return std::find_if(ports.peer.begin(), ports.peer.end(), matches); };
-  auto chosen = find([&](const EtcdUrl& url) { return url.address == advertised; });
-  if (chosen == ports.peer.end())
-    chosen = find([&](const EtcdUrl& url) { return url.address.port == advertised.port; });
-  return chosen == ports.peer.end() ? ports.peer.front() : *chosen;
+std::vector<EtcdUrl> PeerUrlsByReach(const EtcdPorts& ports) {
+  std::vector<EtcdUrl> urls = ports.peer;
+  std::ranges::stable_sort(urls, {}, [](const EtcdUrl& url) {
+    const std::string& host = url.address.host;
+    if (url.is_wildcard()) return host == "::" ? 0 : 1;
+    return host == "localhost" || host == "::1" || host.starts_with("127.") ? 3 : 2;
+  });
+  return urls;
 }
 
 }  // namespace quorate::cli

@@ -21,8 +21,7 @@ struct EtcdPorts {
 // Returns INVALID_ARGUMENT for bad URLs, with etcd's message where it has one.
 Result<EtcdPorts> ReadEtcdPorts(const EtcdSettings& settings);
 
-// A member has only one peer port. This returns the URL in `ports.peer` that matches the advertised address, or else
-// the advertised port, or else the first URL.
-const EtcdUrl& ChoosePeerListenUrl(const EtcdPorts& ports);
+// Returns the URLs of `ports.peer`, ordered by how widely they can be reached: wildcards first, and loopback last.
+std::vector<EtcdUrl> PeerUrlsByReach(const EtcdPorts& ports);
 
 }  // namespace quorate::cli

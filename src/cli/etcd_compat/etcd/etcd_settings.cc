@@ -12,9 +12,10 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kEtcdEnvPrefix = "ETCD_";
-constexpr std::array<std::string_view, 8> kQuorateOnlyFlags{
-    "protocol", "memory",       "snapshot-rate",          "log-retention",
-    "log-keep", "listen-admin", "insecure-admin-gateway", "require-auth"};
+constexpr std::array<std::string_view, 10> kQuorateOnlyFlags{
+    "protocol",     "memory",       "snapshot-rate",          "log-retention",
+    "log-keep",     "listen-admin", "insecure-admin-gateway", "require-auth",
+    "etcd-version", "drain-timeout"};
 
 std::string EtcdEnvVariableName(std::string_view flag, std::string_view prefix = kEtcdEnvPrefix) {
   std::string variable(prefix);

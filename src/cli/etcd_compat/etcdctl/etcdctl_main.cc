@@ -53,6 +53,8 @@ std::vector<Flag> GlobalFlags() {
       {"keepalive-time", FlagType::kTime, "2s", "accepted, but has no effect: the keepalive settings are fixed"},
       {"keepalive-timeout", FlagType::kTime, "6s", "accepted, but has no effect: the keepalive settings are fixed"},
       {"key", FlagType::kText, "", "use this private key for the client certificate"},
+      {"max-recv-bytes", FlagType::kInt, "0", "refuse a response of more than this many bytes; 0 = no limit"},
+      {"max-request-bytes", FlagType::kInt, "0", "refuse to send a request of more than this many bytes; 0 = no limit"},
       {"password", FlagType::kText, "", "use this password for --user, which must then be a name only"},
       {"user", FlagType::kText, "", "log in as NAME:PASSWORD, or as NAME with a password prompt"},
       kWriteOutFlag};
@@ -84,7 +86,8 @@ std::vector<Flag> RestoreFlags() {
       {"name", FlagType::kText, "default", "set the name of this member"},
       {"skip-hash-check", FlagType::kSwitch, "false",
        "accepted, but has no effect: a file without a hash is always restored, and a file with a wrong hash never is"},
-      {"wal-dir", FlagType::kText, "", "accepted, but has no effect: the log is always stored in the data directory"}};
+      {"wal-dir", FlagType::kText, "",
+       "accepted; the member moves its log there when it is first started with --wal-dir"}};
 }
 
 const std::vector<Flag> kClusterFlags = {
@@ -148,7 +151,7 @@ std::vector<Command> ClusterCommands() {
        "Change the peer URLs of a member",
        UpdateMember,
        {{"peer-urls", FlagType::kText, "", "set the peer URLs of the member"}}},
-      {"member list", "", "List the members", ListMembers},
+      {"member list", "", "List the members", ListMembers, {kConsistencyFlag}},
       {"member promote", "<memberID>", "Promote a learner to a voting member", PromoteMember},
       {"move-leader", "<transferee-member-id>", "Transfer leadership to another member", MoveLeader},
       {"endpoint", "<subcommand>", "Query each endpoint individually", nullptr, kClusterFlags},
@@ -186,8 +189,10 @@ std::vector<Command> OtherCommands() {
         {"dest-password", FlagType::kText, "", "set --password for the destination"},
         {"dest-prefix", FlagType::kText, "", "replace --prefix with this prefix in the destination"},
         {"dest-user", FlagType::kText, "", "set --user for the destination"},
+        {"max-txn-ops", FlagType::kUint, "128", "write at most this many keys in one transaction"},
         {"no-dest-prefix", FlagType::kSwitch, "false", "remove --prefix from the keys in the destination"},
-        {"prefix", FlagType::kText, "", "copy only the keys with this prefix"}}},
+        {"prefix", FlagType::kText, "", "copy only the keys with this prefix"},
+        {"rev", FlagType::kInt, "0", "copy only the changes from this revision on; 0 = copy all keys first"}}},
       {"lock",
        "<lockname> [exec-command arg1 arg2 ...]",
        "Hold a lock",
@@ -293,6 +298,11 @@ Program EtcdutlProgram() {
             DefragmentDirectory,
             {{"data-dir", FlagType::kText, "", "use this data directory"}},
             {"data-dir"}},
+           {"hashkv",
+            "<filename>",
+            "Show a hash of the key history in a snapshot or database file of etcd's format",
+            ShowFileHashKv,
+            {{"rev", FlagType::kInt, "0", "hash up to this revision; 0 = all"}}},
            {"snapshot", "", "Manage snapshots"},
            {"snapshot restore",
             "<filename> --data-dir {output dir} [options]",

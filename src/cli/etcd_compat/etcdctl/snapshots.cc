@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/etcd/key_history_hash.h"
 #include "backup/etcd/reader.h"
 #include "backup/restore/restore.h"
 #include "base/crc32c.h"
@@ -54,27 +55,40 @@ std::string Decimal(std::uint64_t number) {
   return std::to_string(number);
 }
 
-int PrintSummary(const SnapshotSummary& summary, const std::string& format) {
-  const std::string hash = Hex(summary.hash);
-  const std::string revision = std::to_string(summary.revision);
-  const std::vector<std::string> row{hash, revision, Decimal(summary.keys), SizeText(summary.bytes)};
+// Prints one result of etcdutl. `row` is for the simple and table formats.
+int PrintFileResult(const std::string& format, const std::vector<std::string>& titles,
+                    const std::vector<std::string>& row, const std::string& json, const std::string& fields) {
   if (format == "simple") {
     PrintLine(Joined(row, ", "));
   } else if (format == "table") {
-    PrintTable({"hash", "revision", "total keys", "total size"}, {row});
+    PrintTable(titles, {row});
   } else if (format == "json") {
-    PrintLine("{\"hash\":" + Decimal(summary.hash) + ",\"revision\":" + revision +
-              ",\"totalKey\":" + Decimal(summary.keys) + ",\"totalSize\":" + Decimal(summary.bytes) + "}");
+    PrintLine(json);
   } else if (format == "fields") {
-    std::fputs((FieldLine("Hash", Decimal(summary.hash)) + FieldLine("Revision", revision) +
-                FieldLine("Keys", Decimal(summary.keys)) + FieldLine("Size", Decimal(summary.bytes)))
-                   .c_str(),
-               stdout);
+    std::fputs(fields.c_str(), stdout);
   } else {
     return format == "protobuf" ? FailUnsupportedFormat(format)
                                 : ReportError(kExitBadFeature, "unsupported output format");
   }
   return 0;
+}
+
+int PrintSummary(const SnapshotSummary& summary, const std::string& format) {
+  const std::string revision = std::to_string(summary.revision);
+  return PrintFileResult(format, {"hash", "revision", "total keys", "total size"},
+                         {Hex(summary.hash), revision, Decimal(summary.keys), SizeText(summary.bytes)},
+                         "{\"hash\":" + Decimal(summary.hash) + ",\"revision\":" + revision + ",\"totalKey\":" +
+                             Decimal(summary.keys) + ",\"totalSize\":" + Decimal(summary.bytes) + "}",
+                         FieldLine("Hash", Decimal(summary.hash)) + FieldLine("Revision", revision) +
+                             FieldLine("Keys", Decimal(summary.keys)) + FieldLine("Size", Decimal(summary.bytes)));
+}
+
+// Returns 0 if `path` exists. Otherwise it prints etcdutl's error and returns the exit status.
+int RequireFile(const std::string& path) {
+  struct stat file_info = {};
+  if (::stat(path.c_str(), &file_info) == 0) return 0;
+  const std::string reason = errno == ENOENT ? "no such file or directory" : std::strerror(errno);
+  return ReportError(kExitError, "stat " + path + ": " + reason);
 }
 
 // Rewrites https:// to http://, because peer TLS is configured when the members start and not during a restore.
@@ -113,15 +127,31 @@ int ShowSnapshotStatus(Invocation& call) {
   if (call.arguments.size() != 1)
     return ReportError(kExitBadArguments, "snapshot status requires exactly one argument");
   const std::string& path = call.arguments[0];
-  struct stat file_info = {};
-  if (::stat(path.c_str(), &file_info) != 0) {
-    const std::string reason = errno == ENOENT ? "no such file or directory" : std::strerror(errno);
-    return ReportError(kExitError, "stat " + path + ": " + reason);
-  }
+  if (const int exit = RequireFile(path); exit != 0) return exit;
   const bool is_etcd_format = server::etcd_file::EtcdFileReader::Recognizes(path);
   const Result<SnapshotSummary> summary = is_etcd_format ? SummarizeEtcdFile(path) : Summarize(path);
   if (!summary.ok()) return ReportError(kExitError, summary.status().message());
   return PrintSummary(*summary, call.flags.GetString("write-out"));
+}
+
+int ShowFileHashKv(Invocation& call) {
+  if (call.arguments.size() != 1)
+    return ReportError(kExitError, "accepts 1 arg(s), received " + Decimal(call.arguments.size()));
+  const std::string& path = call.arguments[0];
+  if (const int exit = RequireFile(path); exit != 0) return exit;
+  if (!server::etcd_file::EtcdFileReader::Recognizes(path))
+    return ReportError(kExitError, path + " does not have etcd's format: save a file with `etcdctl snapshot save`");
+  const auto file = server::etcd_file::EtcdFileReader::Open(path);
+  const Result<server::etcd_file::KeyHistoryHash> history =
+      file.ok() ? server::etcd_file::HashKeyHistory(**file, call.flags.GetInt("rev")) : file.status();
+  if (!history.ok()) return ReportError(kExitError, history.status().message());
+  const std::string hash = Decimal(history->hash);
+  const std::string revision = std::to_string(history->revision);
+  const std::string compacted = std::to_string(history->compact_revision);
+  return PrintFileResult(
+      call.flags.GetString("write-out"), {"hash", "hash revision", "compact revision"}, {hash, revision, compacted},
+      "{\"hash\":" + hash + ",\"hashRevision\":" + revision + ",\"compactRevision\":" + compacted + "}",
+      FieldLine("Hash", hash) + FieldLine("Hash revision", revision) + FieldLine("Compact revision", compacted));
 }
 
 int RestoreSnapshot(Invocation& call) {
@@ -141,9 +171,6 @@ int RestoreSnapshot(Invocation& call) {
   if (!IsEmptyOrAbsent(serve.data_dir)) {
     return ReportError(kExitError, "data-dir " + GoQuoted(serve.data_dir) + " not empty or could not be read");
   }
-  if (!flags.GetString("wal-dir").empty()) {
-    std::fputs("--wal-dir is ignored: the log is always stored in the data directory\n", stderr);
-  }
   std::error_code ignored;
   std::filesystem::remove(serve.data_dir, ignored);  // Empty if it exists. Restore creates it again.
   server::RestoreOptions options;
@@ -159,7 +186,8 @@ int RestoreSnapshot(Invocation& call) {
 int DefragmentDirectory(Invocation& call) {
   const std::string& directory = call.flags.GetString("data-dir");
   std::error_code error;
-  if (std::filesystem::exists(directory + "/member", error)) {
+  if (std::filesystem::exists(directory + "/member", error) &&
+      !std::filesystem::exists(directory + "/cluster", error)) {
     return ReportError(kExitError, directory + " is an etcd data directory, which Quorate never modifies");
   }
   if (!std::filesystem::exists(directory + "/wal", error)) {

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "coord/errors.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "quorate/cluster.pb.h"
@@ -74,14 +75,44 @@ void ProposeAndList(const Wiring& wiring, coord::CommandBody body, const Reply& 
 }
 
 template <class Answer>
+void SendNew(const Wiring& wiring, const coord::CommandOutcome& outcome, ReplicaId id, const Reply& reply) {
+  Answer answer;
+  FillHeader(wiring.backend, 0, answer.mutable_header());
+  if (const coord::MemberInfo* added = Find(MembersOf(outcome), id)) Fill(*added, answer.mutable_member());
+  FillMembers(MembersOf(outcome), &answer);
+  reply.Send(answer);
+}
+
+template <class Answer>
 void ProposeNew(const Wiring& wiring, coord::CommandBody body, ReplicaId id, const Reply& reply) {
   ProposeThen(wiring.backend, std::move(body), reply, [&wiring, reply, id](const coord::CommandOutcome& outcome) {
-    Answer answer;
-    FillHeader(wiring.backend, 0, answer.mutable_header());
-    if (const coord::MemberInfo* added = Find(MembersOf(outcome), id)) Fill(*added, answer.mutable_member());
-    FillMembers(MembersOf(outcome), &answer);
-    reply.Send(answer);
+    SendNew<Answer>(wiring, outcome, id, reply);
   });
+}
+
+// Apply admits only one learner from a client, because --max-learners may differ between members. If that limit is
+// apply's only objection, the caller is authorized. This member then checks its own limit, and repeats the command in
+// the server's name, for which apply has no limit.
+void ProposeLearner(const Wiring& wiring, const coord::AddMember& add, const Reply& reply) {
+  if (wiring.options.max_learners == 0) return reply.Fail(coord::errors::TooManyLearners());
+  coord::Command command{.envelope = {}, .body = add};
+  if (!reply.ShowFences(&command.envelope)) return;
+  const auto finish = [&wiring, reply, id = add.id](const Result<coord::CommandOutcome>& outcome) {
+    if (!reply.live()) return;
+    const Status status = outcome.ok() ? outcome->status : outcome.status();
+    status.ok() ? SendNew<etcdserverpb::MemberAddResponse>(wiring, *outcome, id, reply) : reply.Fail(status);
+  };
+  const auto repeat = [&wiring, command, reply, finish](const std::vector<coord::MemberInfo>& members, Revision) {
+    const auto learners = static_cast<std::size_t>(std::ranges::count(members, true, &coord::MemberInfo::learner));
+    if (learners >= wiring.options.max_learners) return reply.Fail(coord::errors::TooManyLearners());
+    wiring.backend.Propose({.who = coord::ServerIdentity()}, command, finish);
+  };
+  wiring.backend.Propose(
+      reply.context(), command, [&wiring, reply, finish, repeat](const Result<coord::CommandOutcome>& outcome) {
+        if (!reply.live() || !outcome.ok() || coord::ReasonOf(outcome->status) != coord::Reason::kTooManyLearners)
+          return finish(outcome);
+        ReadThen<std::vector<coord::MemberInfo>>(wiring.backend, coord::MembersQuery(), reply, repeat);
+      });
 }
 
 }  // namespace
@@ -112,6 +143,7 @@ void ClusterService::MemberAdd(std::string_view message, const Reply& reply) {
   std::optional<std::vector<std::string>> urls = PeerUrls(wire.peerurls());
   if (!urls) return reply.Fail(BadMemberUrls());
   coord::AddMember add{NewId(), *std::move(urls), wire.islearner()};
+  if (add.learner) return ProposeLearner(wiring_, add, reply);
   const ReplicaId id = add.id;
   ProposeNew<etcdserverpb::MemberAddResponse>(wiring_, std::move(add), id, reply);
 }

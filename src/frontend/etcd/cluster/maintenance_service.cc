@@ -39,7 +39,7 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
                                 response.set_raftindex(view.commit.value);
                                 response.set_raftappliedindex(view.applied.value);
                                 response.set_islearner(view.self_is_learner);
-                                response.set_storageversion(wiring_.options.storage_version);
+                                response.set_storageversion(MajorAndMinor(wiring_.options.server_version) + ".0");
                                 response.mutable_downgradeinfo();
                                 if (!view.leader) response.add_errors(NoLeader().message());
                                 for (const coord::Alarm& alarm : status.alarms) response.add_errors(FormatAlarm(alarm));

@@ -28,7 +28,7 @@ TEST_F(MaintenanceServiceTest, StatusSpeaksOfThisMember) {
   Put("a", "1");
   const StatusResponse answer = GetStatus();
   EXPECT_EQ(answer.header().revision(), 2);
-  EXPECT_EQ(answer.version(), "3.5.21");
+  EXPECT_EQ(answer.version(), "3.5.30");
   EXPECT_EQ(answer.storageversion(), "3.5.0");
   EXPECT_EQ(answer.leader(), 0xAu);
   EXPECT_EQ(answer.raftterm(), 7u);

@@ -17,6 +17,10 @@ Status NoLeader() {
   return Status::Unavailable("etcdserver: no leader");
 }
 
+Status ServerStopped() {
+  return Status::Unavailable("etcdserver: server stopped");
+}
+
 Status NotSupportedForLearner() {
   return Status::FailedPrecondition("etcdserver: rpc not supported for learner");
 }

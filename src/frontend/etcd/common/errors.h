@@ -14,6 +14,7 @@ namespace quorate::frontend::etcd {
 Status RequestTooLarge();
 Status TooManyRequests();
 Status NoLeader();
+Status ServerStopped();
 Status NotSupportedForLearner();
 Status PermissionNotGiven();
 Status UserWithoutPassword();

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "base/etcd_version.h"
 #include "base/request_counters.h"
 #include "coord/backend.h"
 #include "env/executor.h"
@@ -35,9 +36,8 @@ struct AuthOptions {
 
 struct Options {
   // What clients switch features on by: kube-apiserver asks for 3.5.13 or later before it requests watch progress.
-  std::string server_version = "3.5.21";
-  std::string cluster_version = "3.5.0";
-  std::string storage_version = "3.5.0";
+  std::string server_version{kEtcdVersion};
+  std::size_t max_learners = 1;
   std::size_t max_request_bytes = 3 << 19;  // etcd's 1.5 MiB; more is refused
   std::size_t max_txn_operations = 128;     // nested ones get what is left
   std::int64_t quota_bytes = std::int64_t{2} << 30;

@@ -64,6 +64,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   bool HasRoom(net::AnswerSize size) const override { return exchange_.HasRoom(size); }
   void WhenRoom(net::AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
+  bool WhenDraining(std::function<void()>&& end) override { return exchange_.WhenDraining(std::move(end)); }
   std::optional<std::string> metadata(std::string_view lower_case_name) const override;
   std::uint64_t deadline_ns() const override { return deadline_ns_; }
   std::string peer() const override { return exchange_.peer(); }

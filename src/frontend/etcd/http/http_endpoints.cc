@@ -115,10 +115,11 @@ void HttpEndpoints::Health(const std::string& query, std::function<void(net::Htt
 
 net::HttpResponse HttpEndpoints::Version() const {
   const Options& options = wiring_.options;
+  const std::string cluster_version = MajorAndMinor(options.server_version) + ".0";
   net::HttpResponse response =
-      Text(200, R"({"etcdserver":")" + options.server_version + R"(","etcdcluster":")" + options.cluster_version +
-                    R"(","storage":")" + options.storage_version + R"(","quorate":")" +
-                    std::string(quorate::Version()) + R"(","commit":")" + std::string(Commit()) + "\"}");
+      Text(200, R"({"etcdserver":")" + options.server_version + R"(","etcdcluster":")" + cluster_version +
+                    R"(","storage":")" + cluster_version + R"(","quorate":")" + std::string(quorate::Version()) +
+                    R"(","commit":")" + std::string(Commit()) + "\"}");
   response.content_type = "application/json";
   return response;
 }

@@ -56,7 +56,7 @@ TEST_F(HttpEndpointsTest, VersionIsEtcds) {
   const net::HttpResponse answer = Get("/version");
   EXPECT_EQ(answer.status, 200);
   EXPECT_EQ(answer.content_type, "application/json");
-  EXPECT_EQ(answer.body, R"({"etcdserver":"3.5.21","etcdcluster":"3.5.0","storage":"3.5.0","quorate":")" +
+  EXPECT_EQ(answer.body, R"({"etcdserver":"3.5.30","etcdcluster":"3.5.0","storage":"3.5.0","quorate":")" +
                              std::string(quorate::Version()) + R"(","commit":")" + std::string(Commit()) + "\"}");
 }
 

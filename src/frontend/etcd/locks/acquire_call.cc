@@ -114,6 +114,11 @@ void AcquireCall::OnRenewed(std::uint64_t tick, const Result<coord::CommandOutco
   SendState(outcome->revision);
 }
 
+// A held lock is not released, because its holder has not asked for that and relies on the full TTL.
+void AcquireCall::OnServerStopping() {
+  if (grant_sent_) ticket_.reset();
+}
+
 void AcquireCall::OnClosed() {
   if (timer_ != 0) wiring().executor.Cancel(std::exchange(timer_, 0));
   if (!ticket_ || (!streams_while_held_ && ticket_->call != 0))

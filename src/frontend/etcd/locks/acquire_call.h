@@ -31,6 +31,7 @@ class AcquireCall final : public TicketCall {
   void OnAcquired(const Result<coord::CommandOutcome>& outcome);
   void OnTicketUpdate(const coord::TicketState& state, Revision revision) override;
   void OnClosed() override;
+  void OnServerStopping() override;
   void SendState(Revision revision, bool in_doubt = false);
   void ScheduleTick();
   void OnTick();

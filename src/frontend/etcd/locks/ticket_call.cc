@@ -41,6 +41,11 @@ bool TicketCall::Parse(std::string_view message, google::protobuf::MessageLite* 
 }
 
 void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant) {
+  const auto stop = Bind([this] {
+    OnServerStopping();
+    if (open()) Finish(ServerStopped());
+  });
+  if (!call_->WhenDraining(stop)) return stop();
   awaiting_ = {name.ticket, wiring().random.Next()};
   wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, awaiting_->listener},
                         Bind([this](const Result<coord::Answer>& update) {

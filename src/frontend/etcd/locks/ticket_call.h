@@ -25,7 +25,8 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   virtual void OnRequest(std::string_view message) = 0;
   // Receives the result of AwaitUpdate, but only while the call is open.
   virtual void OnTicketUpdate(const coord::TicketState& state, Revision revision) = 0;
-  virtual void OnClosed() {}  // Called once when the call ends, unless the service is gone.
+  virtual void OnClosed() {}          // Called once when the call ends, unless the service is gone.
+  virtual void OnServerStopping() {}  // Called before a member that stops ends the call.
 
   // Wraps `task` in a callback that keeps this object alive, and that does nothing once the service is destroyed.
   template <class Task>
