@@ -24,6 +24,7 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
       of_a_space_(options.is_space_group()),
       phase_ns_(options.group.phase_ns),
       election_ns_(options.group.core.election_ticks * options.group.tick_ns),
+      pause_tolerance_ns_(options.group.pause_tolerance_ns),
       chores_(std::move(chores)),
       backend_(backend),
       present_(present),
@@ -73,13 +74,14 @@ void Housekeeping::Tick() {
 
 void Housekeeping::ObserveMembers() {
   if (!backend_.IsLeader() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
-  if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_);
+  if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_, pause_tolerance_ns_);
   grace_->Observe(backend_.group(), backend_.LinkedMembers(), clock_.MonotonicNs());
 }
 
 // A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for
 // as long again as the step took. The bound lets expiry go on when one long step follows another.
 bool Housekeeping::UpdateStallWait(std::uint64_t now_ns) {
+  if (grace_ != nullptr && now_ns > tick_due_ns_ + kTickNs) grace_->RecordStall(tick_due_ns_ - kTickNs, now_ns);
   if (now_ns > tick_due_ns_ + election_ns_) {
     if (wait_until_ns_ == 0) waiting_since_ns_ = now_ns;
     wait_until_ns_ = std::max(wait_until_ns_, now_ns + (now_ns - tick_due_ns_));

@@ -45,6 +45,7 @@ class Housekeeping {
   const bool of_a_space_;
   const std::uint64_t phase_ns_;
   const std::uint64_t election_ns_;
+  const std::uint64_t pause_tolerance_ns_;
   const std::function<void()> chores_;
   GroupBackend& backend_;
   const members::CatchUpState& present_;

@@ -12,7 +12,8 @@ constexpr ReplicaId kLostMember(3);
 
 // A leader with a ZooKeeper session and a lease. Both have a timeout of 10 s, and nobody renews them.
 struct LeaderWithSessions : TestMember {
-  LeaderWithSessions() {
+  explicit LeaderWithSessions(std::uint64_t pause_tolerance_ns = 0)
+      : housekeeping(OptionsWith(pause_tolerance_ns), backend, catch_up_state, executor, clock, [] {}) {
     group.peers[ReplicaId(2)].match = LogIndex(99);
     group.peers[kLostMember].match = LogIndex(5);
     ProposeAsync(coord::OpenZnodeSession{kGracedSession, 10'000, "password"});
@@ -20,7 +21,20 @@ struct LeaderWithSessions : TestMember {
   }
   bool SessionIsAlive() const { return machine->LastSequence(kGracedSession).has_value(); }
 
-  Housekeeping housekeeping{ThreeMemberOptions(), backend, catch_up_state, executor, clock, [] {}};
+  static HostOptions OptionsWith(std::uint64_t pause_tolerance_ns) {
+    HostOptions options = ThreeMemberOptions();
+    options.group.pause_tolerance_ns = pause_tolerance_ns;
+    return options;
+  }
+  // Expects that the session expires within the second that begins `ns` from now.
+  void ExpectExpiryAfter(std::uint64_t ns) {
+    AdvanceTime(ns);
+    EXPECT_TRUE(SessionIsAlive());
+    AdvanceTime(kSecond);
+    EXPECT_FALSE(SessionIsAlive());
+  }
+
+  Housekeeping housekeeping;
 };
 
 TEST(SessionGraceTest, WithoutMemberLossSessionExpiresAtItsDeadline) {
@@ -55,6 +69,41 @@ TEST(SessionGraceTest, SilentMemberInAnIdleGroupIsDetectedBeforeSessionExpiry) {
   leader.AdvanceTime(12 * kSecond + kSecond * 7 / 10);
   EXPECT_TRUE(leader.SessionIsAlive());
   leader.AdvanceTime(kSecond);
+  EXPECT_FALSE(leader.SessionIsAlive());
+}
+
+TEST(SessionGraceTest, PauseToleranceIsAddedUnlessTheLostMembersProcessIsGone) {
+  for (const bool gone : {false, true}) {
+    LeaderWithSessions leader(3 * kSecond);
+    leader.AdvanceTime(4 * kSecond);
+    leader.linked.erase(kLostMember);
+    leader.group.peers[kLostMember].gone = gone;
+    leader.ExpectExpiryAfter((gone ? 12'700 : 15'700) * kMillisecond);
+  }
+}
+
+TEST(SessionGraceTest, StallOfTheLeaderDoesNotCountAgainstASession) {
+  LeaderWithSessions leader;
+  leader.AdvanceTime(kSecond);
+  leader.clock.now_ns += 3 * kSecond;
+  leader.ExpectExpiryAfter(8'900 * kMillisecond);
+}
+
+TEST(SessionGraceTest, WaitingForAQuorumDoesNotCountAgainstASession) {
+  LeaderWithSessions leader;
+  leader.AdvanceTime(kSecond);
+  leader.group.current_status.proposals_pending = 1;
+  leader.AdvanceTime(3 * kSecond);
+  leader.group.current_status.proposals_pending = 0;
+  leader.ExpectExpiryAfter(8'900 * kMillisecond);
+}
+
+TEST(SessionGraceTest, RepeatedStallsCannotKeepASessionAlive) {
+  LeaderWithSessions leader;
+  for (int stalls = 0; stalls < 100; ++stalls) {
+    leader.clock.now_ns += 250 * kMillisecond;
+    leader.AdvanceTime(kSecond / 10);
+  }
   EXPECT_FALSE(leader.SessionIsAlive());
 }
 

@@ -12,7 +12,9 @@ bool BusyPeers::OnTicks(std::uint64_t ticks, const consensus::Leadership& leader
                         const consensus::Membership& members) {
   now_ticks_ += ticks;
   if (ticks == 0 || !options_.busy_notices || !leadership.leader) return false;
-  return *leadership.leader == options_.core.self ? WaitsForVoters(members) : WaitsForLeader(*leadership.leader);
+  const ReplicaId leader = *leadership.leader;
+  if (leader == options_.core.self ? WaitsForVoters(members) : WaitsForLeader(leader)) return true;
+  return options_.pause_tolerance_ns != 0 && leadership.established && WaitsForPausedPeers(leader, members);
 }
 
 bool BusyPeers::TakeNotices(ReplicaId peer) {
@@ -41,6 +43,23 @@ bool BusyPeers::WaitsForVoters(const consensus::Membership& members) {
     return voter == options_.core.self || silent_ticks <= options_.core.election_ticks ? 1 : 0;
   };
   return any_is_busy && consensus::Agreed<int>(members, is_alive) != 0;
+}
+
+// Restarting the timers costs messages, so it begins only halfway to the election timeout.
+bool BusyPeers::AnswersPromptly(ReplicaId peer) {
+  return peer == options_.core.self || 2 * (now_ticks_ - peers_[peer].message_tick) <= options_.core.election_ticks;
+}
+
+bool BusyPeers::MayBePaused(ReplicaId peer) {
+  const Peer& state = peers_[peer];
+  return state.linked && (now_ticks_ - state.message_tick) * options_.tick_ns < options_.pause_tolerance_ns;
+}
+
+bool BusyPeers::WaitsForPausedPeers(ReplicaId leader, const consensus::Membership& members) {
+  if (leader != options_.core.self) return !leader_resigned_ && !AnswersPromptly(leader) && MayBePaused(leader);
+  const auto answers = [this](ReplicaId voter) { return AnswersPromptly(voter) ? 1 : 0; };
+  const auto may_answer = [this](ReplicaId voter) { return AnswersPromptly(voter) || MayBePaused(voter) ? 1 : 0; };
+  return consensus::Agreed<int>(members, answers) == 0 && consensus::Agreed<int>(members, may_answer) != 0;
 }
 
 }  // namespace quorate::replica

@@ -207,6 +207,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // ---- TransportListener: what the peers send
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override {
     peers_.LinkUp(peer);
+    busy_peers_.SetLinked(peer, true);
     driver_.SetLink(peer, link);
     sleep_.OnLinkChanged(peer);
     driver_.Step(consensus::LinkUp{peer, link, incarnation});
@@ -214,13 +215,17 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnLinkDown(ReplicaId peer, LinkId link) override {
     // What was sent on the link may or may not have arrived: the outcome is unknown and is never tried again here.
     peers_.LinkDown(peer, env_.clock.MonotonicNs());
+    busy_peers_.SetLinked(peer, false);
     driver_.SetLink(peer, LinkId());
     sleep_.OnLinkChanged(peer);
     if (!AwaitsFormerLeader()) proposals_.FailSentTo(peer, Fate::kLeaderLost);
     driver_.Step(consensus::LinkDown{peer, link});
     if (snapshots_ != nullptr) snapshots_->OnLinkDown(peer);
   }
-  void OnLinkRefused(ReplicaId peer) override { driver_.Step(consensus::LinkRefused{peer}); }
+  void OnLinkRefused(ReplicaId peer) override {
+    peers_.LinkRefused(peer);
+    driver_.Step(consensus::LinkRefused{peer});
+  }
   void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override {
     std::optional<PeerMessage> message = DecodePeerMessage(options_.group, frame);
     if (!message) {  // another version or group; the transport has checked cluster and sender

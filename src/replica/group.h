@@ -59,6 +59,7 @@ struct PeerProgress {
   bool live = false;       // there is a link now, or was one less than GroupOptions::liveness_ns ago
   bool snapshot = false;   // it is behind the start of the log: a snapshot is under way
   bool caught_up = false;  // close enough to vote (Raft thesis 4.2.1); learners are promoted then
+  bool gone = false;       // Its address has refused a connection since its last link, so its process has ended.
 };
 
 class Snapshots;     // replica/snapshots.h
@@ -101,6 +102,8 @@ struct GroupOptions {
   // Counts the notices by which a member's node has said that it is alive but busy (replica/busy_peers.h). The count
   // may drop to 0. May be empty.
   std::function<std::uint64_t(ReplicaId)> busy_notices;
+  // A peer whose link is up may be silent for this long before the election timers run (replica/busy_peers.h).
+  std::uint64_t pause_tolerance_ns = 0;
   // After each turn of the loop in which entries were applied, before their answers; may be empty.
   std::function<void()> on_applied;
   std::function<void()> on_removed;             // a committed membership is without this member; once; may be empty

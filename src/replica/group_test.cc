@@ -82,6 +82,7 @@ class Network {
   std::pair<ReplicaId, ReplicaId> deaf;  // from, to: frames are lost, and the link stays
   std::set<ReplicaId> mute;              // All their frames are lost.
   std::map<ReplicaId, std::uint64_t> busy_notices;
+  std::uint64_t pause_tolerance_ns = 0;
 
  private:
   struct Attached {
@@ -150,6 +151,7 @@ class Member {
     options.refuse = [this] { return refuse; };
     options.hold = [this] { return hold; };
     options.busy_notices = [this](ReplicaId peer) { return network_.busy_notices[peer]; };
+    options.pause_tolerance_ns = network_.pause_tolerance_ns;
     options.on_applied = [this] { told = machine.applied(); };
     options.on_removed = [this] { removed = true; };
     options.on_failure = [this](const Status& why) { failures.push_back(why.message()); };
@@ -720,6 +722,26 @@ TEST_F(GroupTest, FollowersDoNotWaitForABusyLeaderThatHasSteppedDown) {
   RunUntil([&former] { return !former.leads(); });
   network_.mute.clear();
   RunWhileBusy({former.id()}, 2 * kSecond);
+  EXPECT_NE(Leader(), nullptr);
+}
+
+TEST_F(GroupTest, SilentPeersAreToleratedForALimitedTimeAndOnlyWhileLinked) {
+  network_.pause_tolerance_ns = 5 * kSecond;
+  Begin(3);
+  const ReplicaId leader = Leader()->id();
+  Group& follower = Follower().group();
+  network_.mute = {ReplicaId(1), ReplicaId(2), ReplicaId(3)};
+  RunFor(4'900 * kMillisecond);
+  EXPECT_TRUE(Of(leader.value).leads());
+  EXPECT_EQ(follower.leadership().leader, leader);
+  RunFor(kSecond);
+  EXPECT_EQ(Leader(), nullptr);
+  EXPECT_EQ(follower.leadership().leader, std::nullopt);
+  network_.mute.clear();
+  RunFor(2 * kSecond);
+  ASSERT_NE(Leader(), nullptr);
+  Leader()->Crash();
+  RunFor(2 * kSecond);
   EXPECT_NE(Leader(), nullptr);
 }
 

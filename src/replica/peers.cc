@@ -35,6 +35,12 @@ class ProgressReader final : public consensus::Inspector {
 
 }  // namespace
 
+void Peers::LinkUp(ReplicaId peer) {
+  Peer& known = peers_[peer];
+  known.linked = true;
+  known.gone = false;
+}
+
 void Peers::LinkDown(ReplicaId peer, std::uint64_t now_ns) {
   Peer& known = peers_[peer];
   known.linked = false;
@@ -61,7 +67,10 @@ std::map<ReplicaId, PeerProgress> Peers::Progress(const consensus::Core& core, R
   ProgressReader reader(out);
   core.Inspect(reader);
   out.erase(self);
-  for (auto& [id, progress] : out) progress.live = IsLive(id, now_ns);
+  for (auto& [id, progress] : out) {
+    progress.live = IsLive(id, now_ns);
+    progress.gone = peers_.contains(id) && peers_.at(id).gone;
+  }
   return out;
 }
 

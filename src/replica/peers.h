@@ -18,7 +18,8 @@ class Peers {
  public:
   explicit Peers(std::uint64_t liveness_ns) : liveness_ns_(liveness_ns) {}
 
-  void LinkUp(ReplicaId peer) { peers_[peer].linked = true; }
+  void LinkUp(ReplicaId peer);
+  void LinkRefused(ReplicaId peer) { peers_[peer].gone = !peers_[peer].linked; }
   void LinkDown(ReplicaId peer, std::uint64_t now_ns);
   bool IsLive(ReplicaId peer, std::uint64_t now_ns) const;
 
@@ -36,6 +37,7 @@ class Peers {
  private:
   struct Peer {
     bool linked = false;
+    bool gone = false;
     std::optional<std::uint64_t> lost_ns;  // when its last link ended
     std::pair<Incarnation, ProposalId> last_forwarded;
     bool snapshot = false;

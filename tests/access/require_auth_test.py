@@ -243,6 +243,10 @@ def spaces_without_users_admit_only_the_administrator():
         assert [cluster.reads(space, "app@tenant") for space in SPACES] == [set(), {"zookeeper"}, set()]
         for user in ("app", "al@example.com"):
             assert [cluster.reads(space, user) for space in SPACES] == [{"zookeeper"}, set(), set()]
+        for space in ("default", "tenant"):
+            with cluster.zookeeper(space, "root") as session:
+                session.ok(zk.create("/unreadable", b"", [(zk.ADMIN, "world", "anyone")]))
+                assert session.call(zk.exists("/unreadable")).error == zk.Error.NO_AUTH
         assert "permission denied" in cluster.quorate("user", "add", "root", "--no-password", certificate="app", check=False).stderr
         assert KEY in run_across(cluster, SPACES, "root")
         assert [tuple(served_by_console(cluster, "etcd", "tenant", user)) for user in ("root", "root@tenant", "app@tenant")] == [

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Sends the same random requests to Quorate and to Debian's ZooKeeper. If the replies differ, prints a minimized sequence.
+"""Sends the same random requests to Quorate and to Debian's ZooKeeper 3.8, or to 3.9. If the replies differ, prints a minimized sequence.
 
 sequences.py defines the requests, and comparison.py defines equality. QUORATE_SECONDS (default 60) is the time budget for all tests.
 """
@@ -25,7 +25,8 @@ SETTINGS = {"DigestAuthenticationProvider.superDigest": zk.digest(SUPER), "maxSe
 @contextlib.contextmanager
 def side_by_side(size=1, **settings):
     flags = [] if REAL or size == 1 else ["--election-timeout", "4s"]
-    with ZooKeeper(1, SETTINGS | settings) as reference, ensemble(size, SETTINGS | settings, flags=flags) as tested:
+    settings = SETTINGS | settings | {"existsChecksAcl": options.version != "3.8"}
+    with ZooKeeper(1, settings, version=options.version) as reference, ensemble(size, settings, flags=flags) as tested:
         yield Pair(reference, tested, options.patience)
 
 
@@ -52,7 +53,7 @@ def compare(pair, share):
     """Compares random sequences for the given share of SECONDS. The rate is limited, so that a faster machine does not reach new seeds."""
     begun, kinds = time.monotonic(), set()
     for count, seed in enumerate(itertools.count(options.seed), 1):
-        steps = sequence(seed, options.without)
+        steps = sequence(seed, options.without, options.version)
         difference = pair.first_difference(steps)
         if difference and difference.kind not in kinds:
             kinds.add(difference.kind)
@@ -105,16 +106,17 @@ INJECTED = [
     ("in place of delete NOT_EMPTY", each(zk.Error, lambda error: zk.Error.BAD_VERSION if error == zk.Error.NOT_EMPTY else error)),
     ("multi: result", each(zk.Error, lambda error: zk.Error.OK if error == zk.Error.RUNTIME_INCONSISTENCY else error)),
     ("null or not", each(bytes, lambda data: data or None)),
-    ("the fields of event", each(zk.Event, lambda event: event._replace(zxid=7))),
+    ("the fields of event", each(zk.Event, lambda event: event._replace(state=7))),
     ("missing or late", lambda received: sorted(received, key=lambda one: isinstance(one, zk.Event))),
     ("DELETED", lambda received: [one for one in received if one[0] != zk.Change.DELETED]),
 ]
+INJECTED_EVENT_ZXID = ("the zxid of an event", each(zk.Event, lambda event: event._replace(zxid=event.zxid + 1)))
 
 
 def injected_differences_are_detected_and_minimized():
     with side_by_side() as pair:
-        for kind, distort in INJECTED:
-            for steps in map(sequence, range(50)):
+        for kind, distort in INJECTED if options.version == "3.8" else [INJECTED_EVENT_ZXID, *INJECTED]:
+            for steps in (sequence(seed, version=options.version) for seed in range(50)):
                 if (difference := pair.first_difference(steps, distort)) and kind in difference.kind:
                     break
             else:
@@ -127,6 +129,7 @@ def injected_differences_are_detected_and_minimized():
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tests", nargs="*")
+    parser.add_argument("--version", default="3.8", choices=["3.8", "3.9"], help="the ZooKeeper to compare with")
     parser.add_argument("--seed", type=int, default=0, help="the first")
     parser.add_argument("--go-on", action="store_true", help="show a sample of each kind of difference")
     parser.add_argument("--unpaced", action="store_true", help="as many sequences as the machine can do")

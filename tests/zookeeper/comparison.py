@@ -3,6 +3,7 @@
 All messages must be equal, and in the same order on each connection, with these exceptions:
 - The zxids in Stats must correspond one to one and in order. The zxid of a reply must never decrease, and must not be below a zxid in its
   Stat.
+- The zxids of events must correspond in the same way. ZooKeeper 3.8 sends none, so they are compared only with 3.9.
 - The owners of ephemeral znodes must be corresponding sessions.
 - Times must be within a day of the current time, and each zxid must have a single time.
 - Order is ignored for children, ephemerals, identities, and the events caused by the end of one session.
@@ -121,16 +122,18 @@ def as_java_returns(path):
 class Comparator:
     """Compares messages, and raises Differs on a mismatch. `expected` is always ZooKeeper's value, and `got` is the tested server's."""
 
-    def __init__(self, expected_owners, owners):
-        self.expected_owners, self.owners = expected_owners, owners
+    def __init__(self, expected_owners, owners, version):
+        self.expected_owners, self.owners, self.version = expected_owners, owners, version
         self.zxids, self.times, self.seen, self.header = {0: 0}, {}, collections.Counter(), 0
 
     def message(self, session, expected, got):
         if isinstance(expected, zk.Event) != isinstance(got, zk.Event):
             raise Mismatch(f"{kind_of(got)} is too much or early" if isinstance(got, zk.Event) else f"{kind_of(expected)} is missing or late")
         require(kind_of(expected) == kind_of(got), f"{kind_of(got)} in place of {kind_of(expected)}")
-        if isinstance(got, zk.Event) and got != expected:
-            got = got._replace(path=as_java_returns(got.path))
+        if isinstance(got, zk.Event):
+            if self.version != "3.8":
+                self.zxid(expected.zxid, got.zxid, "the zxid of an event")
+            got = got._replace(zxid=None, path=got.path if got.path == expected.path else as_java_returns(got.path))
         if not isinstance(got, Answer):
             return require(expected == got, f"the fields of {kind_of(got)}")
         if expected.zxid <= 0:
@@ -139,6 +142,10 @@ class Comparator:
             require(got.zxid >= self.seen[session], f"the zxid falls at {kind_of(got)}")
             self.header = self.seen[session] = got.zxid
         self.value(got.to, expected.value, got.value)
+
+    def zxid(self, theirs, ours, what):
+        require(all((a < theirs, a > theirs) == (b < ours, b > ours) for a, b in self.zxids.items()), what)
+        self.zxids[theirs] = ours
 
     def value(self, name, expected, got):
         require(type(expected) is type(got), f"{name}: null or not")
@@ -161,10 +168,8 @@ class Comparator:
             require(getattr(expected, field) == getattr(got, field), f"Stat: {field}")
         require(self.expected_owners.get(expected.owner, expected.owner) == self.owners.get(got.owner, got.owner), "Stat: owner")
         for field in ("czxid", "mzxid", "pzxid"):
-            theirs, ours = getattr(expected, field), getattr(got, field)
-            require(all((a < theirs, a > theirs) == (b < ours, b > ours) for a, b in self.zxids.items()), f"Stat: {field}")
-            require(ours <= self.header, "the zxid of a reply is below its Stat's")
-            self.zxids[theirs] = ours
+            self.zxid(getattr(expected, field), getattr(got, field), f"Stat: {field}")
+            require(getattr(got, field) <= self.header, "the zxid of a reply is below its Stat's")
         for zxid, theirs, ours in ((got.czxid, expected.ctime, got.ctime), (got.mzxid, expected.mtime, got.mtime)):
             require(abs(ours - time.time() * 1000) < DAY_MS if theirs else ours == 0, "Stat: a time")
             require(self.times.setdefault(zxid, ours) == ours, "Stat: two times for one zxid")
@@ -181,7 +186,7 @@ class Pair:
         # All earlier events arrive before the reply to the fence request. A single server guarantees this without a sync.
         fence = zk.sync() if self.tested.size > 1 else zk.exists("/fence")
         with Side(self.reference, self.timeout, fence) as reference, Side(self.tested, self.timeout, fence) as tested:
-            comparator = Comparator(reference.owners, tested.owners)
+            comparator = Comparator(reference.owners, tested.owners, self.reference.version)
             for index, step in enumerate(steps):
                 expected, got = reference.run_step(step), tested.run_step(step)
                 for session in {**expected, **got}:

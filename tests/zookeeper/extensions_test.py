@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Tests features that ZooKeeper lacks: ClickHouse's additional operations, and the etcd port on the same nodes."""
 import json
+import subprocess
 import time
 import urllib.error
 import urllib.request
 
+from harness.cluster import PATIENCE_SECONDS, ROOT, Skipped
 from harness.zookeeper import wire as zk
 from harness.zookeeper.servers import ensemble, quorate_only, run, same
 from harness.zookeeper.wire import Error
+from programs import xml
 
 filtered_list = zk.operation("filtered_list", 500, "s?r", "ST")
 check_not_exists = zk.operation("check_not_exists", 501, "si", "", -1)
@@ -41,6 +44,45 @@ def clickhouse_operations_work_when_enabled():
 
 
 @quorate_only
+def failed_part_of_a_multi_read_has_the_form_that_its_connection_expects():
+    with ensemble(1, {"clickhouseOperations": True}) as servers, servers.connect() as java, servers.connect() as clickhouse:
+        clickhouse.all_ok([zk.get_data("/keeper/feature_flags"), zk.create("/closed", b"", [(zk.ADMIN, "world", "anyone")])])
+        reads = [zk.get_data("/none"), zk.get_children("/closed"), zk.get_children("/zookeeper/quota")]
+        same(java.ok(zk.multi_read(reads)), [(-1, Error.NO_NODE, Error.NO_NODE), (-1, Error.NO_AUTH, Error.NO_AUTH), (8, Error.OK, [])])
+        same(clickhouse.ok(zk.multi_read([zk.exists("/none"), filtered_list("/none", False, b"\0"), *reads])),
+             [(3, Error.NO_NODE, None), (500, Error.NO_NODE, None), (4, Error.NO_NODE, None), (8, Error.NO_AUTH, None), (8, Error.OK, [])])
+        same(clickhouse.call(zk.multi([zk.delete("/none")])).value, [(-1, Error.NO_NODE, Error.NO_NODE)])
+
+
+def embedded_clickhouse(servers, *queries):
+    """Runs the queries in ClickHouse's embedded build, and returns their results."""
+    package = ROOT / "build/chdb/node_modules/chdb"
+    if not package.exists():
+        raise Skipped("chdb is missing: run tools/install-packages chdb")
+    config = servers.directory / "clickhouse.xml"
+    nodes = "".join(xml(node=xml(host="127.0.0.1", port=member.address.split(":")[1])) for member in servers.members)
+    config.write_text(xml(clickhouse=xml(keeper_map_path_prefix="/maps", zookeeper=nodes)))
+    script = """const [module, directory, config, ...queries] = process.argv.slice(1);
+        const session = new (require(module).Session)(directory, {connectionArgs: [`--config-file=${config}`]});
+        console.log(JSON.stringify(queries.map(query => session.query(query, "TSV").trim())));
+        session.close();"""
+    done = subprocess.run(["node", "-e", script, package, servers.directory / "chdb", config, *queries], capture_output=True, text=True,
+                          timeout=PATIENCE_SECONDS)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+@quorate_only
+def clickhouse_26_reads_missing_znodes_and_keeps_a_table():
+    with ensemble(3, {"clickhouseOperations": True}) as servers:
+        steps = [("CREATE TABLE t (k String, v UInt8) ENGINE = KeeperMap('/t') PRIMARY KEY k", ""), ("INSERT INTO t VALUES ('a', 1), ('b', 2)", ""),
+                 ("SELECT * FROM t WHERE k IN ('a', 'none')", "a\t1"), ("ALTER TABLE t UPDATE v = 3 WHERE k = 'a'", ""),
+                 ("DELETE FROM t WHERE k = 'b'", ""), ("SELECT * FROM t", "a\t3"), ("DROP TABLE t SYNC", "")]
+        same(embedded_clickhouse(servers, *(query for query, _ in steps)), [result for _, result in steps])
+        same(servers.connect().current(zk.get_children("/maps")).value, [])
+
+
+@quorate_only
 def keys_and_znodes_share_revisions_and_nothing_else():
     with ensemble(3) as servers, servers.connect() as client:
         created = client.ok(zk.create2("/a", b"znode"))[1]
@@ -71,5 +113,6 @@ def zookeeper_session_id_cannot_be_used_as_an_etcd_lease():
 
 if __name__ == "__main__":
     run([clickhouse_operations_are_disabled_and_hidden_by_default, clickhouse_operations_work_when_enabled,
-         keys_and_znodes_share_revisions_and_nothing_else,
-         zookeeper_session_id_cannot_be_used_as_an_etcd_lease])
+         failed_part_of_a_multi_read_has_the_form_that_its_connection_expects, keys_and_znodes_share_revisions_and_nothing_else,
+         zookeeper_session_id_cannot_be_used_as_an_etcd_lease],
+        slow=[clickhouse_26_reads_missing_znodes_and_keeps_a_table])

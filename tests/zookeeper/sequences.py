@@ -5,17 +5,21 @@ Stat would carry over from one sequence to the next.
 
 The following are never generated, because ZooKeeper's reply depends on thread timing or never arrives:
 - addAuth in a pipeline, because it overtakes earlier requests.
-- checkWatches while other sessions exist, because their watches count too if they use the same member.
 - A pipeline under a quota, because writes in flight are not counted.
 - Pipelined requests after a setACL, or after a createContainer with an ephemeral's flags. While such a request is in flight, ZooKeeper
   validates later requests against a state that differs from its result.
-- A successful `check` outside a multi, because it gets no reply.
+- A successful `check` outside a multi, because it gets no reply. ZooKeeper 3.9 closes the connection after any such `check`.
 - createTTL with a negative TTL and non-TTL flags, because the server exits and can no longer read its log.
 
 Also omitted are requests that Quorate answers normally, but for which ZooKeeper throws a Java exception and returns MARSHALLING:
 - An ACL with a null id and other entries.
 - checkWatches on a path without a leading slash.
-- A create in a multi that has TTL flags but no TTL.
+- A create in a multi that has TTL flags but no TTL, or with 3.9, unknown flags.
+
+Quorate follows ZooKeeper 3.9 where 3.8 differs. The sequences for 3.8 therefore also omit:
+- Watches of several modes on one path, and the removal of a single kind of watch in sequences that have persistent watches.
+- checkWatches while other sessions exist, because their watches count too if they use the same member.
+- create2 in a multi, and createContainer with other flags in a multi.
 """
 import random
 import typing
@@ -56,8 +60,8 @@ def ends_a_pipeline(request):
 
 
 class Generator:
-    def __init__(self, seed, without=()):
-        self.random = random.Random(seed)
+    def __init__(self, seed, without, version):
+        self.random, self.old, self.watch_modes = random.Random(seed), version == "3.8", {}
         self.families = {family for family, share in FAMILIES.items() if self.random.random() < share} - set(without)
 
     def pick(self, *choices):
@@ -68,6 +72,10 @@ class Generator:
 
     def chance(self, family, share):
         return family in self.families and self.random.random() < share
+
+    def may_watch(self, path, mode):
+        """Returns whether `path` may get a watch of `mode`, which is None for a one-time watch."""
+        return not self.old or "persistent" not in self.families or self.watch_modes.setdefault(path, mode) == mode
 
     def path(self):
         return self.pick(*ODD_PATHS) if self.chance("paths", 0.15) else self.pick(*PATHS)
@@ -118,30 +126,42 @@ class Generator:
         return zk.multi([zk.create2(path, self.data(), self.acl()), *operations[:self.random.randint(0, 7)], *self.some(self.write, 0, 1)])
 
     def read(self, *kinds):
-        return self.pick(*kinds)(self.path(), self.chance("watches", 0.7))
+        path = self.path()
+        return self.pick(*kinds)(path, self.chance("watches", 0.7) and self.may_watch(path, None))
+
+    def in_multi(self, request):
+        if self.old and (request.name == "create2" or request.name == "create_container" and request.arguments[3] != zk.CONTAINER):
+            return zk.create(*request.arguments)
+        if not self.old and request.layout == "sbAi" and request.arguments[3] not in range(7):
+            return request._replace(arguments=(*request.arguments[:3], zk.PERSISTENT))
+        return request
 
     def set_watches(self):
-        lists = self.some(lambda: self.some(self.path, 0, 2), 5, 5)
+        lists = [[path for path in self.some(self.path, 0, 2) if self.may_watch(path, mode)]
+                 for mode in (None, None, None, zk.WATCH_PERSISTENT, zk.WATCH_RECURSIVE)]
         zxid = self.pick(SEEN, SEEN, SEEN, 0, 2**62)
         return zk.set_watches2(zxid, *lists) if self.chance("persistent", 0.6) else zk.set_watches(zxid, *lists[:3])
 
     def request(self):
         if self.chance("multi", 0.2):
-            return zk.multi([one for one in self.multi().arguments[0] if not lacks_its_ttl(one)])
+            return zk.multi([self.in_multi(one) for one in self.multi().arguments[0] if not lacks_its_ttl(one)])
         if self.chance("multi", 0.05):
             return zk.multi_read(self.some(lambda: self.read(zk.get_data, zk.get_children), 0, 3))
         if self.chance("acls", 0.15):
             return self.pick(zk.get_acl(self.path()), zk.set_acl(self.path(), self.acl(), self.version()))
         if self.chance("persistent", 0.08):
-            return zk.add_watch(self.path_or_root(), self.pick(-1, 2) if self.chance("numbers", 0.1) else self.pick(0, 1))
+            path, mode = self.path_or_root(), self.pick(-1, 2) if self.chance("numbers", 0.1) else self.pick(0, 1)
+            if self.may_watch(path, mode):
+                return zk.add_watch(path, mode)
         if self.chance("removal", 0.12):
-            kind = self.pick(0, 6) if self.chance("numbers", 0.1) else self.pick(1, 2, 3)
-            checks, path = self.chance("alone", 0.6), self.path_or_root()
+            kinds = (1, 2, 3, 4, 5) if not self.old else (3,) if "persistent" in self.families else (1, 2, 3)
+            kind = self.pick(0, 6) if self.chance("numbers", 0.1) else self.pick(*kinds)
+            checks, path = self.chance("alone" if self.old else "removal", 0.6), self.path_or_root()
             return (zk.check_watches if checks and path.startswith("/") else zk.remove_watches)(path, kind)
         if self.chance("others", 0.15):
             return self.pick(zk.get_ephemerals(self.pick(self.path_or_root(), self.path(), "", " /t/a ", None)), zk.who_am_i(), zk.ping(),
-                             zk.get_all_children_number(self.path_or_root()), zk.sync(self.path()), zk.check(self.path(), 9999),
-                             zk.get_children("/", True))
+                             zk.get_all_children_number(self.path_or_root()), zk.sync(self.path()), zk.get_children("/", self.may_watch("/", None)),
+                             *[zk.check(self.path(), 9999)] * self.old)
         return self.pick(self.write(), self.read(zk.exists, zk.get_data, zk.get_children, zk.get_children2))
 
     def login(self):
@@ -189,8 +209,9 @@ FAMILIES = {"watches": 0.8, "persistent": 0.5, "removal": 0.4, "multi": 0.6, "ac
             "alone": 0.2, "quotas": 0.2, "pipelines": 0.7, "paths": 0.3, "nulls": 0.3, "numbers": 0.3, "flags": 0.3, "ids": 0.3}
 
 
-def sequence(seed, without=()):
-    return list(Generator(seed, without).steps(60))
+def sequence(seed, without=(), version="3.8"):
+    """Returns the steps for a comparison with the given version of ZooKeeper."""
+    return list(Generator(seed, without, version).steps(60))
 
 
 def root_steps():

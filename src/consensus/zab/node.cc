@@ -237,7 +237,9 @@ void Node::On(const Quiesce& event) {
 void Node::On(const Wake&) {
   if (auto* leading = std::get_if<Leading>(&role_)) {
     leading->heartbeat_elapsed = options_.heartbeat_ticks - 1;  // the next tick says that it is there
-    leading->quorum_elapsed = 0;
+    // Followers that have ended their sessions are silent because they follow another leader. Waiting would not help.
+    const bool abandoned = leading->established() && !HasQuorum(*leading, true, [](const Session&) { return true; });
+    if (!abandoned) leading->quorum_elapsed = 0;
   } else if (auto* following = std::get_if<Following>(&role_)) {
     following->elapsed = 0;
     following->early.reset();

@@ -28,6 +28,7 @@ struct ZnodeEvent {
   Type type = Type::kCreated;
   std::string path;
   std::shared_ptr<const IndexedAcl> acl;  // Only clients that may read the znode get the event.
+  Revision zxid = -1;                     // As in ZooKeeper, an event that a client missed while disconnected has none.
 };
 
 // For each command, the listener gets all OnEvent calls, then OnExecuted if the command has a session, then OnDetached.
@@ -51,8 +52,9 @@ class ZnodeFeed {
   std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // nullopt unless it is a ZooKeeper session.
 
   // The methods below are for the state machine. It records effects while it applies a command, and then calls Publish.
-  void RecordEvent(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl) {
-    if (listener_ != nullptr) events_.push_back({type, std::string(path), acl});
+  void RecordEvent(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl,
+                   Revision zxid) {
+    if (listener_ != nullptr) events_.push_back({type, std::string(path), acl, zxid});
   }
   void RecordDetached(SessionId session) {
     if (listener_ != nullptr) detached_.push_back(session);

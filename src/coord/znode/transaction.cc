@@ -215,7 +215,7 @@ void ZnodeTransaction::StampModified(Znode* node) const {
 
 void ZnodeTransaction::RecordEvent(ZnodeEvent::Type type, std::string_view path, const Znode& node) {
   changed_ = true;
-  run_.znode_feed.RecordEvent(type, path, tree_.AclOf(node));
+  run_.znode_feed.RecordEvent(type, path, tree_.AclOf(node), zxid_);
 }
 
 void ZnodeTransaction::Commit() {

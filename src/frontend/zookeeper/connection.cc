@@ -103,6 +103,7 @@ bool Connection::HandleFrame(std::string_view frame) {
     HandleConnect(frame);
     return true;
   }
+  if (CloseIfPastDeadline(last_activity_ns_)) return true;
   if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) ScheduleRenewal();
   JuteReader in(frame);
   const Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
@@ -183,7 +184,10 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
   const QueuedRequest write = Dequeue();
   const auto* written = std::get_if<coord::ZnodesWritten>(&outcome.body);
   const coord::ZnodesWritten quota_exceeded{{}, Code::kQuotaExceeded};
-  if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) written = &quota_exceeded;
+  if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) {
+    service_.traffic_.over_quota_bytes.Add(write.bytes);
+    written = &quota_exceeded;
+  }
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
   if (written == nullptr) {
     service_.CountRequest(write.request.op, Code::kSystemError,
@@ -243,7 +247,8 @@ void Connection::ResumeReading() {
 }
 
 ReadContext Connection::read_context() {
-  return {service_.options_, service_.context_.feed.tree(), service_.watches_, id_, session_, identity_};
+  return {service_.options_, service_.context_.feed.tree(), service_.watches_, id_, session_, identity_,
+          is_clickhouse_};
 }
 
 bool Connection::ServeRead(const Request& request, std::string_view body, bool may_be_long) {
@@ -278,7 +283,7 @@ void Connection::OnEvent(const coord::ZnodeEvent& event) {
   if (event.acl != nullptr && !event.acl->Allows(identity_.caller(), coord::AclEntry::kRead)) return;
   JuteWriter out(&output_);
   const std::size_t frame = out.ReserveInt();
-  out.Int(kEventXid).Long(-1).Int(Code::kOk);
+  out.Int(kEventXid).Long(event.zxid).Int(Code::kOk);
   out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
   EndFrame(frame);
   unread_event_bytes_ = std::min(output().size(), unread_event_bytes_ + output_.size() - frame);
@@ -371,6 +376,7 @@ void Connection::Close(std::string_view reason) {
   }
   if (!QUORATE_BUG(zk_watches_outlive_connection)) service_.watches_.data.RemoveAll(id_);
   service_.watches_.children.RemoveAll(id_);
+  if (deadline_timer_ != 0) service_.context_.executor.Cancel(std::exchange(deadline_timer_, 0));
   if (std::exchange(attached_, false)) service_.by_session_.erase(session_.value);
   wake_();
 }

@@ -92,6 +92,7 @@ void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_u
     }
   }
   if (read_only_) return SendConnectResponse(granted);
+  deadline_ = SessionDeadline(timeout_ms_ * kMillisecond, context.clock.MonotonicNs());
   auto on_attached = SuspendUntil([this, granted](const auto& outcome) { OnAttached(granted, outcome); });
   context.backend.Propose({}, {{}, std::move(body)},
                           [&service = service_, alive = service_.lifetime_.token(), session = session_,
@@ -112,7 +113,8 @@ void Connection::OnAttached(const ConnectRequest& handshake, const Result<coord:
   if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // Already moved or ended.
   attached_ = true;
   service_.by_session_[session_.value] = this;
-  SendConnectResponse(handshake);
+  WatchDeadline();
+  if (!closed()) SendConnectResponse(handshake);
 }
 
 void Connection::SendConnectResponse(const ConnectRequest& handshake) {
@@ -130,14 +132,29 @@ void Connection::SendSessionExpired(const ConnectRequest& handshake) {
   Close();
 }
 
-// Clients ping after a third of their timeout. The renewal's deadline is another third, which leaves the last third for
-// the client to connect to another member.
 void Connection::ScheduleRenewal() {
-  if (!attached_ || last_activity_ns_ < next_renewal_ns_) return;
+  if (!attached_) return;
+  deadline_.OnActivity(last_activity_ns_);
+  if (last_activity_ns_ < next_renewal_ns_) return;
   const std::uint64_t timeout_ns = timeout_ms_ * kMillisecond;
   next_renewal_ns_ =
       std::max(last_activity_ns_, next_renewal_ns_ + std::min(timeout_ns / kRenewalsPerTimeout, kRenewalIntervalMaxNs));
-  service_.renewer_.Add(next_renewal_ns_, {session_, id_, next_renewal_ns_ + timeout_ns / 3});
+  service_.renewer_.Add(next_renewal_ns_, {session_, id_, next_renewal_ns_ + timeout_ns});
+}
+
+bool Connection::CloseIfPastDeadline(std::uint64_t now_ns) {
+  if (!attached_ || now_ns < deadline_.close_at_ns()) return false;
+  Close(deadline_.awaits_renewal() ? "its session could not be renewed in time" : "");
+  return true;
+}
+
+// Close cancels the timer.
+void Connection::WatchDeadline() {
+  deadline_timer_ = 0;
+  const std::uint64_t now_ns = service_.context_.clock.MonotonicNs();
+  if (CloseIfPastDeadline(now_ns)) return;
+  deadline_timer_ =
+      service_.context_.executor.After(deadline_.NextCheckNs(now_ns) - now_ns, [this] { WatchDeadline(); });
 }
 
 // ---- Requests that are not pipelined

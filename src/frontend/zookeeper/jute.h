@@ -100,7 +100,7 @@ class JuteWriter {
   JuteWriter& Buffer(std::optional<std::string_view> bytes);
   JuteWriter& Acl(const coord::Acl& acl);  // Writes an empty ACL as world:anyone.
   JuteWriter& Stat(const coord::ZnodeStat& stat);
-  JuteWriter& MultiHeader(Op op) { return Int(op).Bool(false).Int(Code::kOk); }
+  JuteWriter& MultiHeader(Op op, Code code = Code::kOk) { return Int(op).Bool(false).Int(code); }
   JuteWriter& MultiError(Code code) { return Int(Op::kError).Bool(false).Int(code).Int(code); }
   JuteWriter& MultiEnd() { return Int(-1).Bool(true).Int(-1); }
 

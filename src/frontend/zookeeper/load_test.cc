@@ -166,11 +166,11 @@ TEST(ZooKeeperCostTest, ManyWritesUnderManyGuardsAreLinear) {
 TEST(ZooKeeperCostTest, EventDoesNotVisitNonRecursiveWatchesOfAncestors) {
   EXPECT_TRUE(CostStaysFlat(1'000, [](std::size_t n) {
     WatchTable table;
-    table.Add("/", 0, WatchMode::kRecursive);
-    for (ConnectionId id = 1; id <= n; ++id) table.Add("/a", id, WatchMode::kOnce);
+    table.Add("/", 0, kWatchRecursive);
+    for (ConnectionId id = 1; id <= n; ++id) table.Add("/a", id, kWatchOnce);
     std::vector<ConnectionId> notified;
     const Cost cost = MeasureCost([&] {
-      for (int i = 0; i < 200; ++i) table.Fire("/a/b", /*notify_recursive=*/true, &notified);
+      for (int i = 0; i < 200; ++i) table.Fire("/a/b", &notified);
     });
     EXPECT_EQ(notified, std::vector<ConnectionId>(200, 0));
     return cost;

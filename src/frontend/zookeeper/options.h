@@ -29,6 +29,7 @@ struct Options {
   bool clickhouse_operations = false;
 
   bool skip_acls = false;
+  bool exists_checks_acl = false;
   std::vector<std::string> schemes{"digest", "ip"};  // The schemes that ACLs may use besides world and auth.
   std::vector<std::string> required_schemes;         // If not empty, a client must authenticate with one of these.
   std::vector<coord::AclId> super_users;

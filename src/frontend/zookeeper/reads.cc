@@ -19,12 +19,23 @@ constexpr std::string_view kKeeperFlagsPath = "/keeper/feature_flags";
 constexpr std::string_view kKeeperFlags = "\xf8";
 
 enum class ListFilter : std::uint8_t { kAll = 0, kPersistent = 1, kEphemeral = 2 };
-constexpr std::int32_t kChildWatchers = 1, kDataWatchers = 2, kAnyWatchers = 3;
 constexpr std::size_t kSkippedChildBytes = 4;  // The work counted for a child that a filter omits.
+
+// The modes that checkWatches and removeWatches select in each table. The watcher types on the wire count from 1.
+struct WatcherType {
+  WatchModes data, children;
+};
+constexpr auto kWatcherTypes = std::to_array<WatcherType>({
+    {0, kWatchOnce},
+    {kWatchOnce, 0},
+    {kAllWatchModes, kAllWatchModes},
+    {kWatchPersistent, kWatchPersistent},
+    {kWatchRecursive, 0},
+});
 
 void AddPersistentWatch(const ReadContext& context, std::string_view path, WatchMode mode) {
   context.watches.data.Add(path, context.connection, mode);
-  context.watches.children.Add(path, context.connection, mode);
+  if (mode == kWatchPersistent) context.watches.children.Add(path, context.connection, mode);
 }
 
 class ReadHandler {
@@ -104,19 +115,18 @@ class ReadHandler {
     return tree_.AclOf(node_)->Allows(context_.identity.caller(), permissions);
   }
   void WatchIf(bool wanted, WatchTable& table) {
-    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed())
-      table.Add(path_, context_.connection, WatchMode::kOnce);
+    if (wanted && mode_ == Mode::kAnswer && !multi_ && !failed()) table.Add(path_, context_.connection, kWatchOnce);
   }
   Code AppendStat() {
     out_.Stat(tree_.StatOf(path_, node_));
     return Code::kOk;
   }
 
-  // The exists request requires no permission.
   Code Exists() {
     const Code code = LookUpNode();
     const bool watch = in_.Bool();
     if (path_.find('\0') != std::string_view::npos) return Code::kBadArguments;
+    if (code == Code::kNoAuth && context_.options.exists_checks_acl) return code;
     WatchIf(watch, context_.watches.data);
     return code == Code::kNoNode ? code : AppendStat();
   }
@@ -125,6 +135,7 @@ class ReadHandler {
     const Code code = LookUpNode();
     const bool watch = in_.Bool();
     if (context_.options.clickhouse_operations && path_ == kKeeperFlagsPath) {
+      if (mode_ == Mode::kAnswer) context_.is_clickhouse = true;
       out_.Buffer(kKeeperFlags).Stat({.data_length = kKeeperFlags.size()});
       return Code::kOk;
     }
@@ -229,7 +240,7 @@ class ReadHandler {
       out_.MultiHeader(*op);
       if (const Code code = Dispatch(*op); code != Code::kOk && !failed()) {
         out_.Truncate(before);
-        out_.MultiError(code);
+        context_.is_clickhouse ? out_.MultiHeader(*op, code) : out_.MultiError(code);
       }
     }
     out_.MultiEnd();
@@ -240,21 +251,22 @@ class ReadHandler {
     path_ = in_.String();
     const std::int32_t mode = in_.Int();
     if (!in_.ok() || mode < 0 || mode > 1) return Code::kMarshalling;
-    AddPersistentWatch(context_, path_, mode == 0 ? WatchMode::kPersistent : WatchMode::kRecursive);
+    AddPersistentWatch(context_, path_, mode == 0 ? kWatchPersistent : kWatchRecursive);
     out_.Int(Code::kOk);
     return Code::kOk;
   }
 
-  // As in ZooKeeper 3.8, checkWatches succeeds if any connection watches the path.
   Code CheckOrRemoveWatches(Op op) {
     path_ = in_.String();
-    const std::int32_t watcher_type = in_.Int();
-    if (watcher_type < kChildWatchers || watcher_type > kAnyWatchers) return Code::kMarshalling;
-    const auto find = [&](WatchTable& table) {
-      return op == Op::kRemoveWatches ? table.Remove(path_, context_.connection) : table.by_path().contains(path_);
+    const std::int32_t type = in_.Int();
+    if (type < 1 || type > std::ssize(kWatcherTypes)) return Code::kMarshalling;
+    const WatcherType& selected = kWatcherTypes.at(static_cast<std::size_t>(type) - 1);
+    const auto find = [&](WatchTable& table, WatchModes modes) {
+      return op == Op::kRemoveWatches ? table.Remove(path_, context_.connection, modes)
+                                      : table.Contains(path_, context_.connection, modes);
     };
-    const bool children = watcher_type != kDataWatchers && find(context_.watches.children);
-    const bool data = watcher_type != kChildWatchers && find(context_.watches.data);
+    const bool children = find(context_.watches.children, selected.children);
+    const bool data = find(context_.watches.data, selected.data);
     return children || data ? Code::kOk : Code::kNoWatcher;
   }
 
@@ -344,7 +356,7 @@ Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, st
   const auto& [data, absent, children, persistent, recursive] = lists;
   const auto restore = [&](std::string_view path, bool fires, Type type, WatchTable& table) {
     if (fires) return missed->push_back({type, std::string(path), nullptr});
-    table.Add(path, context.connection, WatchMode::kOnce);
+    table.Add(path, context.connection, kWatchOnce);
   };
   for (const std::string_view path : data) {
     const std::optional<coord::Znode> node = context.tree.Find(path);
@@ -360,8 +372,8 @@ Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, st
     const bool fires = !node || context.tree.CountsOf(path, *node).pzxid > last_zxid_seen;
     restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, context.watches.children);
   }
-  for (const std::string_view path : persistent) AddPersistentWatch(context, path, WatchMode::kPersistent);
-  for (const std::string_view path : recursive) AddPersistentWatch(context, path, WatchMode::kRecursive);
+  for (const std::string_view path : persistent) AddPersistentWatch(context, path, kWatchPersistent);
+  for (const std::string_view path : recursive) AddPersistentWatch(context, path, kWatchRecursive);
   return Code::kOk;
 }
 

@@ -21,6 +21,10 @@ struct ReadContext {
   ConnectionId connection = 0;
   SessionId session;
   const Identity& identity;
+  // Set once the connection has read ClickHouse Keeper's feature flags, as ClickHouse does before it uses multiRead.
+  // ClickHouse expects a failed part of a multiRead to keep its op type and to have no body. Java's client expects the
+  // op type -1 and the code as the body.
+  bool& is_clickhouse;
 };
 
 // A response above this size counts as long, and may have to wait for its turn (read_scheduler.h).

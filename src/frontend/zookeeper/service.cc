@@ -40,9 +40,8 @@ Service::Service(Options options, Hooks hooks, const Context& context)
       hooks_(std::move(hooks)),
       context_(context),
       renewer_(context.backend, context.executor, context.clock,
-               [this](ConnectionId id) {
-                 if (const auto connection = FindConnection(id))
-                   connection->Close("its session could not be renewed in time");
+               [this](ConnectionId id, std::uint64_t proposed_ns) {
+                 if (const auto connection = FindConnection(id)) connection->OnRenewed(proposed_ns);
                }),
       read_scheduler_(context.executor, options_.buffered_bytes_max / kLongResponseMemoryDivisor,
                       [this](ConnectionId id) {
@@ -94,11 +93,10 @@ void Service::CloseAll() {
 void Service::OnEvent(const coord::ZnodeEvent& event) {
   using Type = coord::ZnodeEvent::Type;
   std::vector<ConnectionId> watchers;
-  if (event.type != Type::kChildrenChanged) watches_.data.Fire(event.path, true, &watchers);
-  if (event.type == Type::kChildrenChanged || event.type == Type::kDeleted) {
-    watches_.children.Fire(event.path, event.type == Type::kDeleted || QUORATE_BUG(zk_recursive_watch_told_of_children),
-                           &watchers);
-  }
+  if (event.type != Type::kChildrenChanged || QUORATE_BUG(zk_recursive_watch_told_of_children))
+    watches_.data.Fire(event.path, &watchers);
+  if (event.type == Type::kChildrenChanged || event.type == Type::kDeleted)
+    watches_.children.Fire(event.path, &watchers);
   std::sort(watchers.begin(), watchers.end());
   watchers.erase(std::unique(watchers.begin(), watchers.end()), watchers.end());
   for (const ConnectionId id : watchers) {

@@ -60,9 +60,40 @@ TEST(ZooKeeperServiceTest, FailedRenewalsCloseConnectionBeforeSessionExpires) {
   TestClient client(port);
   port.group.fate = replica::Fate::kTimedOut;
   EXPECT_EQ(ResponseCodes(client.Exchange(ReadFrame(Op::kPing, ""))), "0 ");
-  port.AdvanceTime(kSecond);
+  port.AdvanceTime(3'500 * kMillisecond);
   EXPECT_FALSE(client.connection->closed());
-  port.AdvanceTime(2 * kSecond);
+  port.AdvanceTime(200 * kMillisecond);
+  EXPECT_TRUE(client.connection->closed());
+}
+
+TEST(ZooKeeperServiceTest, ConnectionClosesBeforeSessionExpiresHoweverLateTheClientPings) {
+  for (std::uint64_t silence_ms = 0; silence_ms < 6'000; silence_ms += 100) {
+    TestPort port;
+    TestClient client(port);
+    port.group.fate = replica::Fate::kTimedOut;
+    port.AdvanceTime(silence_ms * kMillisecond);
+    client.Exchange(ReadFrame(Op::kPing, ""));
+    port.AdvanceTime((5'900 - silence_ms) * kMillisecond);
+    EXPECT_TRUE(client.connection->closed()) << silence_ms;
+    ExpectNoLeaks(port);
+  }
+}
+
+TEST(ZooKeeperServiceTest, ClientThatPingsLateStaysConnectedIfRenewalsCommit) {
+  TestPort port;
+  TestClient client(port);
+  for (int pings = 0; pings < 5; ++pings) {
+    port.AdvanceTime(5 * kSecond);
+    EXPECT_EQ(ResponseCodes(client.Exchange(ReadFrame(Op::kPing, ""))), "0 ");
+  }
+}
+
+TEST(ZooKeeperServiceTest, MemberThatWasPausedPastTheDeadlineAnswersNothing) {
+  TestPort port;
+  TestClient client(port);
+  port.clock.now_ns += 6 * kSecond;  // No timer runs meanwhile.
+  client.connection->Receive(ReadFrame(Op::kExists, "/"));
+  EXPECT_EQ(client.connection->output(), "");
   EXPECT_TRUE(client.connection->closed());
 }
 

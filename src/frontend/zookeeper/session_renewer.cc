@@ -40,15 +40,17 @@ void SessionRenewer::ProposeDue() {
   coord::RequestContext context;
   context.deadline_ns = std::max(now_ns + kBatchDelayNs, std::ranges::min(due, {}, &Renewal::deadline_ns).deadline_ns);
   backend_.Propose(context, {{}, std::move(renew)},
-                   lifetime_.Guard([this, due = std::move(due)](const Result<coord::CommandOutcome>& outcome) {
-                     if (!(outcome.ok() && outcome->status.ok())) Retry(due);
+                   lifetime_.Guard([this, now_ns, due = std::move(due)](const Result<coord::CommandOutcome>& outcome) {
+                     if (!(outcome.ok() && outcome->status.ok())) return Retry(due);
+                     for (const Renewal& renewal : due) on_renewed_(renewal.connection, now_ns);
                    }));
 }
 
 void SessionRenewer::Retry(const std::vector<Renewal>& failed) {
   const std::uint64_t now_ns = clock_.MonotonicNs();
-  for (const Renewal& renewal : failed)
-    now_ns < renewal.deadline_ns ? Add(now_ns, renewal) : on_failure_(renewal.connection);
+  for (const Renewal& renewal : failed) {
+    if (now_ns < renewal.deadline_ns) Add(now_ns, renewal);
+  }
 }
 
 }  // namespace quorate::frontend::zookeeper

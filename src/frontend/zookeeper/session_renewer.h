@@ -1,9 +1,8 @@
 // SessionRenewer proposes renewals for the sessions of this member's active clients, with many sessions in one command.
 // It runs on the main thread.
 //
-// A member answers pings locally, so a client cannot tell whether its renewals are committed. A failed renewal is
-// retried until its deadline. After that, SessionRenewer calls `on_failure`, and the connection is closed. The client
-// can then move to another member while its session is still alive.
+// A failed renewal is retried until its deadline. For each renewal that is applied, SessionRenewer reports when it was
+// proposed. A connection that gets no such report closes (session_deadline.h).
 #pragma once
 
 #include <cstdint>
@@ -26,10 +25,10 @@ class SessionRenewer {
     ConnectionId connection = 0;
     std::uint64_t deadline_ns = 0;
   };
+  using OnRenewed = std::function<void(ConnectionId connection, std::uint64_t proposed_ns)>;
 
-  SessionRenewer(coord::Backend& backend, env::Executor& executor, const env::Clock& clock,
-                 std::function<void(ConnectionId)> on_failure)
-      : backend_(backend), executor_(executor), clock_(clock), on_failure_(std::move(on_failure)) {}
+  SessionRenewer(coord::Backend& backend, env::Executor& executor, const env::Clock& clock, OnRenewed on_renewed)
+      : backend_(backend), executor_(executor), clock_(clock), on_renewed_(std::move(on_renewed)) {}
   ~SessionRenewer() { executor_.Cancel(timer_); }
 
   // Schedules `renewal` to be proposed soon after `not_before_ns`.
@@ -43,7 +42,7 @@ class SessionRenewer {
   coord::Backend& backend_;
   env::Executor& executor_;
   const env::Clock& clock_;
-  const std::function<void(ConnectionId)> on_failure_;
+  const OnRenewed on_renewed_;
   absl::btree_multimap<std::uint64_t, Renewal> pending_;
   env::TimerId timer_ = 0;
   LifetimeGuard lifetime_;

@@ -12,10 +12,9 @@ constexpr std::uint64_t kWatchOverheadBytes = 160;  // Counted in addition to th
 void WatchTable::Add(std::string_view path, ConnectionId watcher, WatchMode mode) {
   auto watched = by_path_.lower_bound(path);
   if (watched == by_path_.end() || watched->first != path) watched = by_path_.try_emplace(watched, std::string(path));
-  const auto [watch, inserted] = watched->second.try_emplace(watcher, WatchMode::kOnce);
-  if (watch->second == WatchMode::kRecursive || mode == WatchMode::kRecursive)
-    SetRecursive(watched->first, watcher, mode == WatchMode::kRecursive);
-  watch->second = mode;
+  const auto [watch, inserted] = watched->second.try_emplace(watcher, 0);
+  watch->second |= mode;
+  if (mode == kWatchRecursive) SetRecursive(watched->first, watcher, true);
   if (!inserted) return;
   WatcherState& state = by_watcher_[watcher];
   state.paths.insert(watched->first);
@@ -24,16 +23,28 @@ void WatchTable::Add(std::string_view path, ConnectionId watcher, WatchMode mode
   ++size_;
 }
 
-bool WatchTable::Remove(std::string_view path, ConnectionId watcher) {
+bool WatchTable::Contains(std::string_view path, ConnectionId watcher, WatchModes modes) const {
+  const auto watched = by_path_.find(path);
+  if (watched == by_path_.end()) return false;
+  const auto watch = watched->second.find(watcher);
+  return watch != watched->second.end() && (watch->second & modes) != 0;
+}
+
+bool WatchTable::Remove(std::string_view path, ConnectionId watcher, WatchModes modes) {
+  const auto watched = by_path_.find(path);
+  if (watched == by_path_.end()) return false;
+  const auto watch = watched->second.find(watcher);
+  if (watch == watched->second.end() || (watch->second & modes) == 0) return false;
+  if ((watch->second & modes & kWatchRecursive) != 0) SetRecursive(watched->first, watcher, false);
+  watch->second &= ~modes & kAllWatchModes;
+  if (watch->second != 0) return true;
   const auto state = by_watcher_.find(watcher);
-  if (state == by_watcher_.end() || state->second.paths.erase(path) == 0) return false;
+  state->second.paths.erase(path);
   state->second.bytes -= kWatchOverheadBytes + path.size();
   bytes_ -= kWatchOverheadBytes + path.size();
   --size_;
   if (state->second.paths.empty()) by_watcher_.erase(state);
-  const auto watched = by_path_.find(path);
-  if (watched->second.at(watcher) == WatchMode::kRecursive) SetRecursive(watched->first, watcher, false);
-  watched->second.erase(watcher);
+  watched->second.erase(watch);
   if (watched->second.empty()) by_path_.erase(watched);
   return true;
 }
@@ -48,20 +59,20 @@ void WatchTable::SetRecursive(std::string_view path, ConnectionId watcher, bool 
 }
 
 void WatchTable::RemoveAll(ConnectionId watcher) {
-  while (!WatchesOf(watcher).paths.empty()) Remove(*WatchesOf(watcher).paths.rbegin(), watcher);
+  while (!WatchesOf(watcher).paths.empty()) Remove(*WatchesOf(watcher).paths.rbegin(), watcher, kAllWatchModes);
 }
 
-void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<ConnectionId>* notified) {
+void WatchTable::Fire(std::string_view path, std::vector<ConnectionId>* notified) {
   std::vector<ConnectionId> one_shot_watchers;
   if (const auto watched = by_path_.find(path); watched != by_path_.end()) {
-    for (const auto& [watcher, mode] : watched->second) {
-      if (mode != WatchMode::kRecursive) notified->push_back(watcher);
-      if (mode == WatchMode::kOnce) one_shot_watchers.push_back(watcher);
+    for (const auto& [watcher, modes] : watched->second) {
+      if (modes != kWatchRecursive) notified->push_back(watcher);
+      if ((modes & kWatchOnce) != 0) one_shot_watchers.push_back(watcher);
     }
   }
   // No watched prefix of `rest` can be longer than the common prefix of `rest` and the watched path that sorts just
   // before it. This skips most ancestors of a deep path.
-  for (std::string_view rest = path; notify_recursive && !rest.empty();) {
+  for (std::string_view rest = path; !rest.empty();) {
     auto before = recursive_.upper_bound(rest);
     if (before == recursive_.begin()) break;
     const auto& [watched, watchers] = *--before;
@@ -71,7 +82,7 @@ void WatchTable::Fire(std::string_view path, bool notify_recursive, std::vector<
     if (covers) notified->insert(notified->end(), watchers.begin(), watchers.end());
     rest = rest.substr(0, common_length == watched.size() && common_length > 0 ? common_length - 1 : common_length);
   }
-  for (const ConnectionId watcher : one_shot_watchers) Remove(path, watcher);
+  for (const ConnectionId watcher : one_shot_watchers) Remove(path, watcher, kWatchOnce);
 }
 
 const WatchTable::WatcherState& WatchTable::WatchesOf(ConnectionId watcher) const {

@@ -1,8 +1,8 @@
 // WatchTable records which connections watch which paths. A Service has two tables, one for data watches and one for
 // child watches. They are used on the main thread.
 //
-// As in ZooKeeper 3.8, a connection has at most one watch per path in each table. A new watch replaces the old one,
-// regardless of their modes.
+// As in ZooKeeper 3.9, a connection can watch one path in several modes at once. Each mode is set and removed on its
+// own, but together they count as one watch. A persistent watch is in both tables, and a recursive one is a data watch.
 #pragma once
 
 #include <cstdint>
@@ -19,22 +19,27 @@ namespace quorate::frontend::zookeeper {
 
 using ConnectionId = std::uint64_t;  // Never reused.
 
-enum class WatchMode : std::uint8_t { kOnce, kPersistent, kRecursive };
+// The values are bits, so that a set of modes is a WatchModes.
+enum WatchMode : std::uint8_t { kWatchOnce = 1, kWatchPersistent = 2, kWatchRecursive = 4 };
+using WatchModes = std::uint8_t;
+inline constexpr WatchModes kAllWatchModes = kWatchOnce | kWatchPersistent | kWatchRecursive;
 
 class WatchTable {
  public:
-  using ByPath = std::map<std::string, absl::btree_map<ConnectionId, WatchMode>, std::less<>>;
+  using ByPath = std::map<std::string, absl::btree_map<ConnectionId, WatchModes>, std::less<>>;
   struct WatcherState {
     absl::btree_set<std::string_view, std::less<>> paths;  // Views of the keys in by_path_.
     std::uint64_t bytes = 0;
   };
 
   void Add(std::string_view path, ConnectionId watcher, WatchMode mode);
-  bool Remove(std::string_view path, ConnectionId watcher);  // Returns false if there was no such watch.
+  // Both return whether `watcher` was watching `path` in any of the `modes`.
+  bool Contains(std::string_view path, ConnectionId watcher, WatchModes modes) const;
+  bool Remove(std::string_view path, ConnectionId watcher, WatchModes modes);
   void RemoveAll(ConnectionId watcher);
   // Appends the connections to notify of an event at `path`, possibly with duplicates, and removes the one-shot watches
-  // on `path`. Includes the recursive watches on `path` and its ancestors only if `notify_recursive` is set.
-  void Fire(std::string_view path, bool notify_recursive, std::vector<ConnectionId>* notified);
+  // on `path`. Includes the recursive watches on the ancestors of `path`.
+  void Fire(std::string_view path, std::vector<ConnectionId>* notified);
 
   const ByPath& by_path() const { return by_path_; }
   const WatcherState& WatchesOf(ConnectionId watcher) const;

@@ -84,14 +84,15 @@ class WriteParser {
     return op;
   }
 
-  // As in ZooKeeper, the op type decides whether a single create makes a container, but in a multi the flags decide.
+  // As in ZooKeeper, the op type decides whether a create makes a container. In a multi, the flags of a container or a
+  // TTL znode override the op type.
   Op ParseCreate(Op op, ZnodeOp* out) {
     out->type = op == Op::kCreateIfNotExists ? ZnodeOp::Type::kCreateIfAbsent : ZnodeOp::Type::kCreate;
     ParseData(out);
     const Code acl = ParseAcl(out);
     const CreateMode mode{in_.Int()};
     const std::int64_t ttl_ms = op == Op::kCreateTtl ? in_.Long() : -1;
-    const bool container = multi_ ? mode.container() : op == Op::kCreateContainer;
+    const bool container = op == Op::kCreateContainer || (multi_ && mode.container());
     const bool ttl_valid = mode.ttl() ? ttl_ms > 0 && ttl_ms <= kTtlMaxMs : multi_ || op != Op::kCreateTtl;
     out->sequential = mode.sequential();
     if (mode.ephemeral()) out->lifetime = Lifetime::kEphemeral;
@@ -106,7 +107,7 @@ class WriteParser {
       out->refusal = mode.valid() && ttl_valid && coord::HasParentPath(out->path) ? acl : Code::kBadArguments;
     }
     if (op == Op::kCreateIfNotExists) return op;
-    return container || mode.ttl() ? Op::kCreate2 : Op::kCreate;
+    return op == Op::kCreate2 || container || mode.ttl() ? Op::kCreate2 : Op::kCreate;
   }
 
   void ParseData(ZnodeOp* out) {

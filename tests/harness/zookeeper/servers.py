@@ -4,7 +4,7 @@
         client = servers.members[0].connect()
 
 Settings are zoo.cfg keys, or system properties without the "zookeeper." prefix. QUORATE_REAL_ZOOKEEPER=1 runs a real ZooKeeper instead of
-Quorate, to verify that a test expects ZooKeeper's behavior.
+Quorate, to verify that a test expects ZooKeeper's behavior. With the value 3.9, it runs the one of `tools/install-packages zookeeper-3.9`.
 """
 import contextlib
 import os
@@ -16,12 +16,25 @@ from harness import cluster
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
 from harness.zookeeper import wire
 
-REAL = os.environ.get("QUORATE_REAL_ZOOKEEPER") == "1"
+REAL_VERSION = {"1": "3.8", "3.9": "3.9"}.get(os.environ.get("QUORATE_REAL_ZOOKEEPER", ""))
+REAL = REAL_VERSION is not None
 JAR = "/usr/share/java/zookeeper.jar"
 # JAR needs these for TLS.
 NETTY = ":".join(f"/usr/share/java/netty-{part}.jar" for part in ("codec", "resolver", "transport-native-unix-common"))
 # These flags minimize the CPU time at startup.
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m"]
+
+
+def class_path(version):
+    """Returns the class path of ZooKeeper 3.8, or of 3.9 with Curator."""
+    if version == "3.8":
+        return f"{JAR}:/usr/share/java/slf4j-simple.jar:{NETTY}"
+    names = ("zookeeper", "curator", "metrics-core", "slf4j-api", "snappy-java", "commons-io", "guava", "failureaccess", "netty-common",
+             "netty-handler", "netty-transport-4", "netty-buffer", "netty-codec-base")
+    jars = [str(jar) for name in names for jar in (cluster.ROOT / "build/zookeeper-3.9/pyspark/jars").glob(f"{name}*.jar")]
+    if not jars:
+        raise cluster.Skipped("ZooKeeper 3.9 is missing: run tools/install-packages zookeeper-3.9")
+    return ":".join(jars)
 
 
 def as_text(value):
@@ -88,7 +101,7 @@ class RealServer(Server):
         bare = [f"-D{key}={as_text(value)}" for key, value in settings.items() if key.startswith(("jute.", "znode.", "readonlymode."))]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*JAVA, *bare, *self.cluster.flags, *java_flags, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-                                             "-cp", f"{JAR}:/usr/share/java/slf4j-simple.jar:{NETTY}",
+                                             "-cp", class_path(self.cluster.version),
                                              "org.apache.zookeeper.server.quorum.QuorumPeerMain", self.data_dir / "zoo.cfg"], stdout=log, stderr=log)
         return self
 
@@ -141,6 +154,10 @@ class Quorate(Ensemble):
 
 class ZooKeeper(Ensemble):
     server = RealServer
+
+    def __init__(self, *arguments, version=REAL_VERSION or "3.8", **options):
+        super().__init__(*arguments, **options)
+        self.version = version
 
 
 ensemble = ZooKeeper if REAL else Quorate

@@ -19,7 +19,7 @@ import typing
 TIMEOUT_SECONDS = 120
 PERSISTENT, EPHEMERAL, SEQUENCE, EPHEMERAL_SEQUENCE, CONTAINER, TTL, TTL_SEQUENCE = range(7)
 READ, WRITE, CREATE, DELETE, ADMIN, ALL = 1, 2, 4, 8, 16, 31
-CHILD_WATCHES, DATA_WATCHES, ANY_WATCHES = 1, 2, 3
+CHILD_WATCHES, DATA_WATCHES, ANY_WATCHES, PERSISTENT_WATCHES, RECURSIVE_WATCHES = range(1, 6)
 WATCH_PERSISTENT, WATCH_RECURSIVE = 0, 1
 OPEN = [(ALL, "world", "anyone")]
 
@@ -37,9 +37,22 @@ Error = Named("Error", dict(
 Change = Named("Change", dict(CREATED=1, DELETED=2, DATA=3, CHILDREN=4))
 Stat = collections.namedtuple("Stat", "czxid mzxid ctime mtime version cversion aversion owner length children pzxid")
 Reply = collections.namedtuple("Reply", "xid zxid error value")
-Event = collections.namedtuple("Event", "change path state zxid error", defaults=(3, -1, 0))
 Result = collections.namedtuple("Result", "code error value")  # The result of one operation in a multi. Code -1 means that it failed.
 Session = collections.namedtuple("Session", "id password")
+
+
+class Event(collections.namedtuple("Event", "change path state zxid error", defaults=(3, None, 0))):
+    """A watch event. An event without a zxid equals the same event with any zxid."""
+
+    def __eq__(self, other):
+        return (isinstance(other, Event) and (self[:3], self.error) == (other[:3], other.error)
+                and (self.zxid == other.zxid or None in (self.zxid, other.zxid)))
+
+    def __ne__(self, other):
+        return not self == other
+
+    def __hash__(self):
+        return hash(self[:3])
 
 
 class Closed(ConnectionError):
@@ -109,7 +122,7 @@ class Reader:
     def results(self):
         while (header := self.take("i?i")) != (-1, True, -1):
             code, _, error = header
-            yield Result(code, Error(error), self.take(IN_MULTI[code]))
+            yield Result(code, Error(error), None if error and code != -1 else self.take(IN_MULTI[code]))  # None: ClickHouse's form.
 
 
 class Request(typing.NamedTuple):

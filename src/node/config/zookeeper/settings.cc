@@ -4,18 +4,23 @@
 #include <limits>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/session/sessions.h"
 
 namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::uint64_t kJavaIntMax = std::numeric_limits<std::int32_t>::max();
+constexpr std::uint64_t kSyncLimitMaxMs = 3'600'000;
 constexpr std::uint64_t kFrameBytesMin = 64;
 constexpr std::uint64_t kFrameBytesMax = 16 << 20;
 
 void ReadTimeouts(Properties& properties, Settings* settings) {
   properties.TakeNumber("tickTime", 1, kJavaIntMax, &settings->tick_ms);
   properties.TakeNumber("znode.container.checkIntervalMs", 1, kJavaIntMax, &settings->reap_interval_ms);
+  std::uint64_t sync_limit_ticks = 0;
+  properties.TakeNumber("syncLimit", 0, kJavaIntMax, &sync_limit_ticks);
+  settings->sync_limit_ns = std::min(sync_limit_ticks * settings->tick_ms, kSyncLimitMaxMs) * kMillisecond;
   std::uint64_t min_timeout_ms = 2 * settings->tick_ms;
   std::uint64_t max_timeout_ms = 20 * settings->tick_ms;
   properties.TakeNumber("minSessionTimeout", 0, kJavaIntMax, &min_timeout_ms);
@@ -45,6 +50,7 @@ void ReadFeatures(Properties& properties, frontend::zookeeper::Options* options)
   properties.TakeBool("extendedTypesEnabled", &options->ttl_nodes);
   properties.TakeBool("enforceQuota", &options->enforce_quotas);
   properties.TakeBool("clickhouseOperations", &options->clickhouse_operations);
+  properties.TakeBool("existsChecksAcl", &options->exists_checks_acl);
   properties.TakeBool("skipACL", &options->skip_acls);
   if (const auto super = properties.Take("DigestAuthenticationProvider.superDigest")) {
     options->super_users.push_back({"digest", *super});

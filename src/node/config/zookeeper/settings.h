@@ -22,6 +22,7 @@ struct Settings {
   AuthSettings auth;
 
   std::uint64_t tick_ms = 2'000;
+  std::uint64_t sync_limit_ns = 0;  // Becomes replica::GroupOptions::pause_tolerance_ns.
 
   std::uint64_t reap_interval_ms = 60'000;
 

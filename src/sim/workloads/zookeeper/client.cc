@@ -85,7 +85,6 @@ Request Client::DrawRequest() {
   if (random_.Chance(50)) return {Op::kPing};
   if (random_.Chance(10)) return persistent_watch_;
   Request read = DrawRead(random_, model);
-  if (read.path == persistent_watch_.path) read.watch = false;
   // A read-only connection sends nothing that needs a leader.
   if (read.op == Op::kSync && write_permille_ == 0) return {Op::kPing};
   return read;

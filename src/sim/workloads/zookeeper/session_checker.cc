@@ -44,8 +44,8 @@ Verdict SessionChecker::OnFrame(std::string_view frame, std::uint64_t now_ns) {
     in.Int();  // a code
     const auto type = static_cast<EventType>(in.Int());
     in.Int();  // the connection's state
-    watches_.OnEvent({type, std::string(in.String())});
-    return std::nullopt;
+    const bool restoring = !unanswered_.empty() && unanswered_.front().op == Op::kSetWatches2;
+    return watches_.OnEvent({type, std::string(in.String())}, zxid, restoring);
   }
   if (unanswered_.empty() || xid != unanswered_.front().xid) {
     return Violation{"zk-order", "request " + std::to_string(xid) + " was answered out of order"};

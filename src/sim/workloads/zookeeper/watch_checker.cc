@@ -14,6 +14,12 @@ std::string FormatEvents(const std::vector<Event>& events) {
 
 }  // namespace
 
+Verdict WatchChecker::OnEvent(const Event& event, Revision zxid, bool restoring) {
+  received_.push_back(event);
+  if ((restoring && zxid == -1) || std::ranges::count(znodes_.EventsIn(zxid - 1, zxid), event) > 0) return std::nullopt;
+  return Violation{"zk-watch", "it received" + FormatEvents({event}) + " with zxid " + std::to_string(zxid)};
+}
+
 Verdict WatchChecker::OnAnswer(const Request& request, Revision last_zxid, Revision zxid) {
   if (request.op == Op::kSetWatches2) return Expect(FireMissed(last_zxid, zxid), last_zxid, zxid);
   std::vector<Event> expected;

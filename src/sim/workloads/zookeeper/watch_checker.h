@@ -2,8 +2,7 @@
 // Between two responses, the client must receive exactly the events that its watches fire between the two zxids, in
 // order. So no event is lost, invented, or delivered after a response that shows its effect. Not thread-safe.
 //
-// REQUIRES: Each connection begins with setWatches. A path with a persistent or recursive watch has no other watch,
-// because in ZooKeeper 3.8 one would replace the other.
+// REQUIRES: Each connection begins with setWatches.
 #pragma once
 
 #include <array>
@@ -20,7 +19,8 @@ class WatchChecker {
  public:
   explicit WatchChecker(const ZnodeModel& znodes) : znodes_(znodes) {}
 
-  void OnEvent(const Event& event) { received_.push_back(event); }
+  // Checks that the event happened at `zxid`. While watches are being restored, a missed event has the zxid -1.
+  Verdict OnEvent(const Event& event, Revision zxid, bool restoring);
   // Checks the events received since the previous response, whose zxid was `last_zxid`, and records any watch that
   // `request` sets.
   Verdict OnAnswer(const Request& request, Revision last_zxid, Revision zxid);
