@@ -1,11 +1,14 @@
 #include "cli/zookeeper_commands.h"
 
 #include <CLI/CLI.hpp>
+#include <cstdio>
 #include <memory>
 #include <string>
 
 #include "cli/data/znode.h"
 #include "cli/import/zookeeper/import.h"
+#include "cli/zookeeper_compat/configure.h"
+#include "cli/zookeeper_compat/probe.h"
 
 namespace quorate::cli::zookeeper {
 namespace {
@@ -67,6 +70,30 @@ void AddZnode(CLI::App& app, Action* action) {
       "Examples:\n"
       "  quorate znode ls -R /app --servers 10.0.0.1:2181\n"
       "  quorate znode set /app/config < config.json");
+}
+
+void AddServerHelpers(CLI::App& app, Action* action) {
+  CLI::App* const parent = app.add_subcommand("zookeeper", "Configure or probe a server that runs from a zoo.cfg.");
+  parent->require_subcommand(1);
+  const auto path = std::make_shared<std::string>();
+  CLI::App* const configure = parent->add_subcommand(
+      "configure", "Write a zoo.cfg from the ZOO_* or ZOOKEEPER_* variables of an image, and print its path.");
+  configure->add_option("--dir", *path, "directory to use in place of /");
+  configure->callback([path, action] {
+    *action = [path] {
+      const Result<std::string> file = ConfigureFromEnvironment(*path);
+      if (file.ok()) return std::puts(file->c_str()) < 0 ? 2 : 0;
+      std::fprintf(stderr, "quorate zookeeper configure: %s\n", file.status().message().c_str());
+      return 2;
+    };
+  });
+  const auto add_probe = [&](const char* name, const char* description, int (*run)(const std::string&)) {
+    CLI::App* const command = parent->add_subcommand(name, description);
+    command->add_option("FILE", *path, "the server's zoo.cfg")->required();
+    command->callback([path, action, run] { *action = [path, run] { return run(*path); }; });
+  };
+  add_probe("status", "Print the server's mode, or fail if it is not serving.", RunServerStatus);
+  add_probe("ruok", "Check that the server is running, with or without a quorum.", RunRuok);
 }
 
 void AddImport(CLI::App& parent, Action* action) {

@@ -1,4 +1,5 @@
-// Registers the commands `quorate znode` and `quorate import zookeeper` and their flags. Not thread-safe.
+// Registers the commands `quorate znode`, `quorate zookeeper` and `quorate import zookeeper`, and their flags. Not
+// thread-safe.
 #pragma once
 
 #include "cli/commands.h"
@@ -6,6 +7,7 @@
 namespace quorate::cli::zookeeper {
 
 void AddZnode(CLI::App& app, Action* action);
+void AddServerHelpers(CLI::App& app, Action* action);
 void AddImport(CLI::App& parent, Action* action);  // `parent` is the `import` command.
 
 }  // namespace quorate::cli::zookeeper

@@ -22,6 +22,18 @@ def packages(version, folder):
     return {file.name.split("_")[0]: f"/packages/{file.name}" for file in pathlib.Path(folder).glob("*.deb")}
 
 
+def zkserver_runs_debians_configuration(machine, new):
+    machine.run("dpkg", "-i", new["quorate-zookeeper"])
+    folder = machine.path("/etc/zookeeper/conf")
+    folder.mkdir(parents=True)
+    (folder / "zoo.cfg").write_text("dataDir=/tmp/zookeeper\nclientPort=2181\n")
+    (folder / "environment").write_text('ZOOCFG="$ZOOCFGDIR/zoo.cfg"\nJAVA_OPTS=-Dzookeeper.4lw.commands.whitelist=ruok\n')
+    assert "STARTED" in machine.run("zkServer.sh", "start")
+    output = machine.run("sh", "-c", "for n in $(seq 300); do quorate zookeeper ruok /etc/zookeeper/conf/zoo.cfg && break; sleep 0.1; done")
+    assert output.endswith("imok\n"), output[-500:]
+    assert "STOPPED" in machine.run("zkServer.sh", "stop")
+
+
 def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     def server():
         return machine.run("cat", "/run/quorate.service.pid").strip()
@@ -46,7 +58,8 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     machine.run("dpkg", "-i", new["quorate-etcd"])
     for name in ("etcd", "etcdctl", "etcdutl"):
         assert machine.run("readlink", f"/usr/bin/{name}") == "quorate\n"
-    machine.run("dpkg", "-r", "quorate-etcd", "quorate")
+    zkserver_runs_debians_configuration(machine, new)
+    machine.run("dpkg", "-r", "quorate-etcd", "quorate-zookeeper", "quorate")
     assert machine.run("systemctl", "is-active", "quorate.service", check=False) == ""
     assert not machine.path(f"/proc/{server()}").exists() and machine.path(CONFIGURATION).exists()
 

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Unpacks the container image and runs it as a container runtime would: as PID 1, with a numeric user and a read-only root.
 
-The image is started once with its default command and once with an etcd command line.
+The image is started once with its default command and once with an etcd command line. The ZooKeeper image is started as each of the
+images that it stands in for.
 """
 import hashlib
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import signal
 import subprocess
@@ -47,16 +49,22 @@ def unpack(image, folder):
 
 
 class Container:
-    def __init__(self, folder, config, command):
-        self.root, self.volume = folder / "root", pathlib.Path(tempfile.mkdtemp(dir=folder))
-        os.chown(self.volume, *map(int, config["User"].split(":")))
+    def __init__(self, folder, config, command, volumes=()):
+        self.root = folder / "root"
         (self.root / "proc").mkdir(exist_ok=True)
         self.user, self.variables = config["User"], dict(variable.split("=", 1) for variable in config["Env"])
         self.log = folder / "log"
-        mounts = (f"mount --bind {self.root} {self.root} && mount -t proc proc {self.root}/proc && "
-                  f"mount --bind {self.volume} {self.root}{config['WorkingDir']} && mount -o remount,bind,ro {self.root} && echo up")
+        mounts = f"mount --bind {self.root} {self.root} && mount -t proc proc {self.root}/proc && "
+        (self.root / "dev").mkdir(exist_ok=True)
+        (self.root / "dev/null").touch()
+        mounts += f"mount --bind /dev/null {self.root}/dev/null && "
+        for path in [*config["Volumes"], *volumes]:
+            volume = tempfile.mkdtemp(dir=folder)
+            os.chown(volume, *map(int, self.user.split(":")))
+            mounts += f"mount --bind {volume} {self.root}{path} && "
+        mounts += f"mount -o remount,bind,ro {self.root} && echo up"
         start = ["env", "-i", *config["Env"], shutil.which("chroot"), "--userspec=" + self.user, str(self.root), *command]
-        self.process, self.enter = isolated(f"{mounts} && exec {' '.join(start)} >{self.log} 2>&1")
+        self.process, self.enter = isolated(f"{mounts} && exec {shlex.join(start)} >{self.log} 2>&1")
 
     def run(self, *command):
         user, group = self.user.split(":")
@@ -67,6 +75,13 @@ class Container:
         wait_for("the server", lambda: self.process.poll() is not None or self.run("etcdctl", "put", "greeting", "hello") == "OK\n")
         assert self.process.poll() is None, self.log.read_text()
         assert self.run("etcdctl", "get", "greeting") == "greeting\nhello\n"
+        return self
+
+    def serves_znodes(self, port, data_dir):
+        wait_for("the server", lambda: self.process.poll() is not None or "Mode: standalone" in self.run("zkServer.sh", "status"))
+        assert self.process.poll() is None, self.log.read_text()
+        assert self.run("quorate", "znode", "create", "/a", "--servers", f"127.0.0.1:{port}") == "/a\n"
+        assert self.run("ls", data_dir + "/quorate/cluster") == data_dir + "/quorate/cluster\n"
         return self
 
     def has_drivers(self):
@@ -87,6 +102,24 @@ class Container:
         assert "stopping" in self.log.read_text()
 
 
+def zookeeper_image_stands_in_for_the_common_images(folder, config):
+    def start(variables, volumes, command=(*config["Entrypoint"], *config["Cmd"]), user=config["User"]):
+        return Container(folder, {**config, "User": user, "Env": [*config["Env"], *variables]}, command, volumes)
+
+    start([], ["/conf"]).serves_znodes(2181, "/data").stops_on_sigterm()
+    start(["ZOOKEEPER_CLIENT_PORT=32181"], ["/etc/kafka"]).serves_znodes(32181, "/var/lib/zookeeper/data").stops_on_sigterm()
+    bitnami = ["/opt/bitnami/zookeeper/conf", "/bitnami"]
+    # A volume outweighs a variable that was copied from another image's example.
+    start(["ZOOKEEPER_CLIENT_PORT=32181"], bitnami).serves_znodes(2181, "/bitnami/zookeeper/data").stops_on_sigterm()
+    # Like the script of Bitnami's chart, this one takes the server's id from a host name.
+    script = "[[ zk-6 =~ -([0-9]+)$ ]] && export ZOO_SERVER_ID=$((BASH_REMATCH[1] + 1)) && exec /entrypoint.sh /run.sh"
+    chart = start(["ALLOW_ANONYMOUS_LOGIN=yes", "ZOO_4LW_COMMANDS_WHITELIST=srvr, mntr, ruok"], bitnami,
+                  [*config["Entrypoint"], "/bin/bash", "-ec", script], "1001:1001").serves_znodes(2181, "/bitnami/zookeeper/data")
+    assert chart.run("cat", "/bitnami/zookeeper/data/myid") == "7\n"
+    assert chart.run("/opt/bitnami/scripts/zookeeper/healthcheck.sh").endswith("\nimok\n")
+    chart.stops_on_sigterm()
+
+
 def main():
     if os.geteuid() != 0:
         print("skipped: wants root")
@@ -99,6 +132,8 @@ def main():
         Container(folder, config, ["/usr/local/bin/etcd", "--name", "infra0", "--data-dir", config["WorkingDir"] + "/infra0",
                                    "--listen-client-urls", "http://0.0.0.0:2379",
                                    "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().stops_on_sigterm()
+        zookeeper = folder / "zookeeper"
+        zookeeper_image_stands_in_for_the_common_images(zookeeper, unpack(folder / "quorate-zookeeper-image.tar", zookeeper))
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ import urllib.request
 
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
 from harness.zookeeper import wire as zk
-from harness.zookeeper.servers import ensemble, quorate_only, raises, run, same
+from harness.zookeeper.servers import Quorate, ensemble, quorate_only, raises, run, same
 
 ALL = {"4lw.commands.whitelist": "*", "maxSessionTimeout": 600_000}
 NOT_SERVING = "This ZooKeeper instance is not currently serving requests"
@@ -15,6 +15,9 @@ VERSION = r"3\.8\.0-[^,]*, built on \d{4}-\d\d-\d\d \d\d:\d\d UTC"
 SERVER = (r"Latency min/avg/max: \d+/\d+\.\d{1,4}/\d+\nReceived: \d+\nSent: \d+\nConnections: \d+\nOutstanding: \d+\nZxid: 0x%s\n"
           r"Mode: %s\nNode count: %d\n")
 CLIENT = r" /127\.0\.0\.1:\d+\[\d\]\(queued=\d+,recved=\d+,sent=\d+"
+# The example alerts in ZooKeeper's manual use these.
+ALERT_SERIES = {"znode_count", "num_alive_connections", "approximate_data_size", "watch_count", "election_time_count", "open_file_descriptor_count",
+                "fsynctime_sum", "snapshottime_sum", "avg_latency", 'jvm_memory_bytes_used{area="heap"}', 'jvm_memory_bytes_max{area="heap"}'}
 
 
 def assert_matches(text, pattern):
@@ -28,6 +31,13 @@ def monitor(member):
 def get(address, path):
     with urllib.request.urlopen(f"http://{address}{path}", timeout=PATIENCE_SECONDS) as answer:
         return answer.read().decode()
+
+
+def refusal(address, path):
+    try:
+        return 200, get(address, path)
+    except urllib.error.HTTPError as error:
+        return error.code, json.load(error)
 
 
 def busy_client(servers):
@@ -99,6 +109,27 @@ def four_letter_words_report_roles_and_loss_of_quorum():
                  [NOT_SERVING + "\n"] * 2 + ["imok", "null"])
 
 
+def elections_are_counted_on_every_member():
+    with ensemble(3, ALL) as servers:
+        def counts(members):
+            return [int(monitor(member).get("cnt_election_time", 0)) for member in members]
+        wait_for("the first election", lambda: min(counts(servers.members)) > 0)
+        leader, *followers = servers.leader_first()
+        before = counts(followers)
+        leader.kill()
+        wait_for("the second election", lambda: all(new > old for new, old in zip(counts(followers), before)))
+        assert all(int(monitor(member)["looking_count"]) > old for member, old in zip(followers, before))
+
+
+@quorate_only
+def member_that_never_had_a_quorum_reports_no_mode():
+    # With this timeout, the member accepts connections for minutes while it waits for a leader.
+    with Quorate(3, ALL, start=False, flags=("--election-timeout", "50s")) as servers:
+        alone = servers.members[0].start()
+        wait_for("the port", lambda: zk.word(alone.address, "ruok") == "imok")
+        same([zk.word(alone.address, word) for word in ("srvr", "stat", "mntr", "isro")], [NOT_SERVING + "\n"] * 3 + ["null"])
+
+
 @quorate_only
 def admin_commands_and_metrics_are_served_over_http():
     admin, metrics = free_ports(2)
@@ -109,7 +140,9 @@ def admin_commands_and_metrics_are_served_over_http():
             return json.loads(get(admin, f"/commands/{name}"))
         client = busy_client(servers)
         same(get(admin, "/commands/ruok"), '{\n  "command" : "ruok",\n  "error" : null\n}')
-        same(command('no"such'), {"command": 'no"such', "error": 'Unknown command: no"such'})
+        same(refusal(admin, '/commands/no"such'), (404, {"command": 'no"such', "error": 'Unknown command: no"such'}))
+        same(refusal(admin, "/commands/snapshot?streaming=true"),
+             (404, {"command": "snapshot", "error": "Unknown command: snapshot. Use quorate snapshot save"}))
         same(command("stmk?traceMask=5"), {"tracemask": 5, "command": "set_trace_mask", "error": None})
         same(command("wchp")["path_to_session_ids"], {"/a": [client.session.id]})
         same(command("dump")["session_id_to_ephemeral_paths"], {str(client.session.id): ["/e"]})
@@ -118,7 +151,10 @@ def admin_commands_and_metrics_are_served_over_http():
         same(set(command("mntr")), {*monitor(servers.members[0]), "command", "error"})
         for address in (metrics, servers.members[0].admin):
             lines = get(address, "/metrics").splitlines()
-            same({"znode_count 7", "watch_count 2", "global_sessions 1", "# TYPE fsynctime summary"} - set(lines), set())
+            same({"znode_count 7", "watch_count 2", "global_sessions 1", "# TYPE fsynctime summary", "election_time_count 0"} - set(lines), set())
+            values = {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if not line.startswith("#"))}
+            same(ALERT_SERIES - set(values), set())
+            assert 0 < values['jvm_memory_bytes_used{area="heap"}'] < values['jvm_memory_bytes_max{area="heap"}']
         for address, path in [(admin, "/metrics"), (admin, "/commandsruok"), (metrics, "/commands/ruok")]:
             with raises(urllib.error.HTTPError):
                 get(address, path)
@@ -130,4 +166,5 @@ def admin_commands_and_metrics_are_served_over_http():
 
 if __name__ == "__main__":
     run([only_whitelisted_four_letter_words_are_answered, standalone_server_answers_every_four_letter_word,
-         four_letter_words_report_roles_and_loss_of_quorum, admin_commands_and_metrics_are_served_over_http])
+         four_letter_words_report_roles_and_loss_of_quorum, elections_are_counted_on_every_member, member_that_never_had_a_quorum_reports_no_mode,
+         admin_commands_and_metrics_are_served_over_http])

@@ -37,6 +37,7 @@ struct PortStats : TrafficStats {
   SampleStats read_ns, write_ns, response_bytes;
   std::uint64_t connections = 0, connections_refused = 0, sessions_resumed = 0, auth_failures = 0;
   std::uint64_t bytes_received = 0;
+  SampleStats over_quota_bytes;  // The sizes of the writes that the NOSPACE alarm refused.
 };
 
 }  // namespace quorate::frontend::zookeeper

@@ -232,7 +232,7 @@ constexpr auto kAdminCommands = std::to_array<AdminCommand>({
      }},
     {{"is_read_only", "isro"},
      [](ServerInfo& info) {
-       return Fields(1, {"read_only", Json(info.read_only())});
+       return Fields(1, {"read_only", Json(info.refuses_writes())});
      }},
     {{"last_snapshot", "lsnp"},
      [](ServerInfo&) {
@@ -261,21 +261,29 @@ std::string ErrorJson(std::string_view name, std::string_view reason) {
   return Json(Fields{{"command", Json(name)}, {"error", Json(reason)}});
 }
 
+std::string RunKnownCommand(ServerInfo& info, const AdminCommand& command, std::string_view name,
+                            std::string_view query) {
+  if (!command.always_available && !info.is_serving()) return ErrorJson(name, kNotServing);
+  if (command.names[0] == "set_trace_mask" && !SetTraceMask(info, query)) {
+    return ErrorJson(command.names[0], "setTraceMask requires long traceMask argument");
+  }
+  Fields fields = command.run(info);
+  fields.emplace_back("command", Json(command.names[0]));
+  if (fields.front().first != "error") fields.emplace_back("error", "null");
+  return Json(fields);
+}
+
 }  // namespace
 
-std::string RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query) {
+AdminResponse RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query) {
   for (const AdminCommand& command : kAdminCommands) {
-    if (name.empty() || std::find(command.names.begin(), command.names.end(), name) == command.names.end()) continue;
-    if (!command.always_available && !info.is_serving()) return ErrorJson(name, kNotServing);
-    if (command.names[0] == "set_trace_mask" && !SetTraceMask(info, query)) {
-      return ErrorJson(command.names[0], "setTraceMask requires long traceMask argument");
-    }
-    Fields fields = command.run(info);
-    fields.emplace_back("command", Json(command.names[0]));
-    if (fields.front().first != "error") fields.emplace_back("error", "null");
-    return Json(fields);
+    if (!name.empty() && std::ranges::count(command.names, name) > 0)
+      return {200, RunKnownCommand(info, command, name, query)};
   }
-  return ErrorJson(name, std::string("Unknown command: ").append(name));
+  std::string reason = std::string("Unknown command: ").append(name);
+  if (name == "snapshot" || name == "snap") reason += ". Use quorate snapshot save";
+  if (name == "restore" || name == "rest") reason += ". Use quorate snapshot restore";
+  return {404, ErrorJson(name, reason)};
 }
 
 std::vector<std::string_view> AdminCommandNames() {

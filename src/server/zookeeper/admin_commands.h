@@ -10,9 +10,15 @@
 
 namespace quorate::server::zookeeper {
 
-// Runs the command `name` with the URL query string `query`, and returns its JSON response. Failures, including an
-// unknown name, are reported in the field "error".
-std::string RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query);
+struct AdminResponse {
+  int status = 0;  // The HTTP status.
+  std::string json;
+};
+
+// Runs the command `name` with the URL query string `query`. As in ZooKeeper, a command that fails has status 200, and
+// the reason is in the field "error". An unknown command has status 404, so that a script cannot mistake the error for
+// the result of a command that only ZooKeeper has, such as a snapshot.
+AdminResponse RunAdminCommand(ServerInfo& info, std::string_view name, std::string_view query);
 std::vector<std::string_view> AdminCommandNames();
 
 }  // namespace quorate::server::zookeeper

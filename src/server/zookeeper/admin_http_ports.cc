@@ -1,6 +1,7 @@
 #include "server/zookeeper/admin_http_ports.h"
 
 #include <tuple>
+#include <utility>
 
 #include "base/lifetime_guard.h"
 #include "base/log.h"
@@ -28,7 +29,8 @@ net::HttpResponse RouteCommands(ServerInfo& info, std::string_view path, std::st
     return {200, "text/html; charset=utf-8", page};
   }
   if (!path.starts_with(prefix)) return {.status = 404, .body = "see " + url + "\n"};
-  return {200, "application/json", RunAdminCommand(info, path.substr(prefix.size()), query)};
+  AdminResponse response = RunAdminCommand(info, path.substr(prefix.size()), query);
+  return {response.status, "application/json", std::move(response.json)};
 }
 
 net::HttpResponse RouteMetrics(ServerInfo& info, std::string_view path, std::string_view) {

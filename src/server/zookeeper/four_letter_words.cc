@@ -93,7 +93,7 @@ void PrintEnvironment(ServerInfo& info, std::ostream& out) {
 }
 
 void PrintReadWriteMode(ServerInfo& info, std::ostream& out) {
-  out << (!info.is_serving() ? "null" : info.read_only() ? "ro" : "rw");
+  out << (!info.is_serving() ? "null" : info.refuses_writes() ? "ro" : "rw");
 }
 
 void PrintMonitor(ServerInfo& info, std::ostream& out) {

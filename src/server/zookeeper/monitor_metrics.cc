@@ -8,7 +8,9 @@
 #include "base/time_units.h"
 #include "env/posix/sync_times.h"
 #include "monitor/metrics/exposition.h"
+#include "monitor/report/metrics.h"
 #include "node/process/descriptors.h"
+#include "node/process/memory_limit.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -94,13 +96,45 @@ std::vector<Metric> CollectMetrics(const ServerInfo& info) {
   return std::move(out.metrics);
 }
 
+// `mntr` prints these after the summaries.
+std::vector<Metric> CollectTrailingMetrics(const ServerInfo& info) {
+  MetricList out;
+  out.Counter("looking_count", "Times that this member began to look for a leader.",
+              info.ensemble().IsStandalone() ? 0 : info.elections().started());
+  const QuotaMonitor& quota = info.quota();
+  if (quota.quota_bytes() != 0 || quota.IsAlarmActive()) {
+    out.Gauge("data_quota_bytes", "The size quota. Without one, the data_quota series are absent.",
+              quota.quota_bytes());
+    out.Gauge("data_quota_exceeded", "1 while the NOSPACE alarm refuses writes.", quota.IsAlarmActive() ? 1 : 0);
+    out.Counter("data_quota_refused_writes", "ZooKeeper writes that the NOSPACE alarm refused.",
+                info.traffic().over_quota_bytes.count);
+    out.Gauge("data_quota_used_bytes", "Bytes that count against the size quota.", quota.used_bytes());
+  }
+  return std::move(out.metrics);
+}
+
+SampleStats TotalsOf(const TimeHistogram& times) {
+  return {.count = std::accumulate(times.counts().begin(), times.counts().end(), std::uint64_t{0}),
+          .sum = SecondsToNs(times.sum_seconds())};
+}
+
 std::vector<LatencySummary> CollectSummaries(const ServerInfo& info) {
-  const TimeHistogram times = env::ReadSyncTimes();
-  const SampleStats syncs{.count = std::accumulate(times.counts().begin(), times.counts().end(), std::uint64_t{0}),
-                          .sum = SecondsToNs(times.sum_seconds())};
+  // A standalone ZooKeeper holds no elections.
+  const SampleStats elections = info.ensemble().IsStandalone() ? SampleStats() : info.elections().durations_ns();
   return {{"readlatency", "Latency of ZooKeeper reads, in ms.", info.traffic().read_ns},
           {"updatelatency", "Latency of ZooKeeper writes, in ms.", info.traffic().write_ns},
-          {"fsynctime", "Duration of log syncs, in ms.", syncs, false}};
+          {"fsynctime", "Duration of log syncs, in ms.", TotalsOf(env::ReadSyncTimes()), false},
+          {"election_time", "Time without a leader in each election, in ms, to the nearest 100.", elections},
+          {"snapshottime", "Duration of keyspace flushes, which take the place of snapshots, in ms.",
+           TotalsOf(info.machine_stats().engine.write_times), false}};
+}
+
+// The alert in ZooKeeper's manual divides these two, to warn before the server runs out of memory.
+void AddHeapMetrics(Exposition* out) {
+  out->Head("jvm_memory_bytes_used", "Resident memory, in place of the JVM's heap.", "gauge");
+  out->Sample("jvm_memory_bytes_used", "area=\"heap\"", static_cast<double>(ResidentBytes()));
+  out->Head("jvm_memory_bytes_max", "The memory limit of the control group, or else the machine's memory.", "gauge");
+  out->Sample("jvm_memory_bytes_max", "area=\"heap\"", static_cast<double>(MemoryLimitBytes()));
 }
 
 }  // namespace
@@ -126,20 +160,24 @@ Fields MonitorNumbers(const ServerInfo& info) {
     fields.emplace_back("cnt_" + summary.name, std::to_string(summary.ns.count));
     fields.emplace_back("sum_" + summary.name, std::to_string(NsToMs(summary.ns.sum)));
   }
+  for (const Metric& metric : CollectTrailingMetrics(info)) fields.emplace_back(metric.name, metric.value);
   return fields;
 }
 
 std::string PrometheusText(const ServerInfo& info) {
   Exposition out;
-  for (const Metric& metric : CollectMetrics(info)) {
-    out.Head(metric.name, metric.help, metric.type);
-    out.Sample(metric.name, "", std::strtod(metric.value.c_str(), nullptr));
+  for (const std::vector<Metric>& metrics : {CollectMetrics(info), CollectTrailingMetrics(info)}) {
+    for (const Metric& metric : metrics) {
+      out.Head(metric.name, metric.help, metric.type);
+      out.Sample(metric.name, "", std::strtod(metric.value.c_str(), nullptr));
+    }
   }
   for (const LatencySummary& summary : CollectSummaries(info)) {
     out.Head(summary.name, summary.help, "summary");
     out.Sample(summary.name + "_count", "", static_cast<double>(summary.ns.count));
     out.Sample(summary.name + "_sum", "", static_cast<double>(summary.ns.sum) / kMillisecond);
   }
+  AddHeapMetrics(&out);
   return out.Take();
 }
 

@@ -1,6 +1,6 @@
 // Provides the metrics of `mntr` and of ZooKeeper's Prometheus provider, under ZooKeeper's names. Metrics that have no
-// meaning here, such as those of the JVM and of ZooKeeper's internal queues, are omitted. The functions run on the main
-// thread.
+// meaning here, such as those of garbage collection and of ZooKeeper's internal queues, are omitted. The functions run
+// on the main thread.
 #pragma once
 
 #include <string>

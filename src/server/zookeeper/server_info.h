@@ -13,7 +13,9 @@
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/service.h"
 #include "node/config/zookeeper/settings.h"
+#include "server/zookeeper/election_stats.h"
 #include "server/zookeeper/ensemble_view.h"
+#include "server/zookeeper/quota_monitor.h"
 
 namespace quorate::server::zookeeper {
 
@@ -57,7 +59,15 @@ class ServerInfo {
   frontend::zookeeper::PortStats& traffic() const { return service_.traffic(); }
   coord::ClusterView cluster() const { return context_.backend.cluster(); }
   std::uint64_t zxid() const { return static_cast<std::uint64_t>(cluster().revision); }
-  bool is_serving() const { return service_.mode() != frontend::zookeeper::Service::Mode::kDown; }
+  const ElectionStats& elections() const { return elections_; }
+  const QuotaMonitor& quota() const { return quota_; }
+  coord::MachineStats machine_stats() const { return context_.host.machine().stats(); }
+  // A starting member accepts connections while it waits for its first leader, but has no role to report yet.
+  bool is_serving() const {
+    return read_only() ||
+           (service_.mode() == frontend::zookeeper::Service::Mode::kServing && elections_.HasSeenLeader());
+  }
+  bool refuses_writes() const { return read_only() || quota_.IsAlarmActive(); }
   bool read_only() const { return service_.mode() == frontend::zookeeper::Service::Mode::kReadOnly; }
   std::uint64_t uptime_ms() const { return NsToMs(context_.clock.MonotonicNs() - started_ns_); }
   int client_port() const { return settings().listen.empty() ? -1 : settings().listen.front().port; }
@@ -89,6 +99,8 @@ class ServerInfo {
   const std::string version_;
   const Fields environment_;
   const Directory data_dir_, log_dir_;
+  ElectionStats elections_{context_};
+  QuotaMonitor quota_{context_, service_.traffic()};
   std::int64_t trace_mask_ = 306;  // ZooKeeper's default.
 };
 

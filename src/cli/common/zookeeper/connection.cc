@@ -89,6 +89,12 @@ Result<std::string> Connection::Receive() {
   return input_.substr(consumed_ - length, length);
 }
 
+std::string Connection::ReceiveText() {
+  constexpr std::size_t kTextBytesMax = 1 << 20;
+  static_cast<void>(Fill(kTextBytesMax));  // The server ends its answer by closing the connection.
+  return input_.substr(std::exchange(consumed_, input_.size()));
+}
+
 bool Connection::Readable(Milliseconds wait) {
   if (consumed_ == input_.size() && (read_state_ == TlsState::kOk || Poll(POLLIN, wait))) ReadAvailable();
   return consumed_ < input_.size() || read_state_ == TlsState::kEnded || read_state_ == TlsState::kFailed;

@@ -83,6 +83,11 @@ AuthSettings ReadAuthSettings(Properties& properties, frontend::zookeeper::Optio
   if (auth.tls != nullptr) options->schemes.emplace_back("x509");
   ReadRequiredSchemes(properties, options);
   auth.sasl = ReadSasl(properties, std::ranges::count(options->required_schemes, "sasl") > 0);
+  const std::string users = properties.Take("initialSaslUsers").value_or("");
+  for (const std::string_view user : SplitList(users))
+    auth.initial_acl.push_back({coord::AclEntry::kAll, {"sasl", std::string(user)}});
+  if (!users.empty() && !auth.sasl)
+    properties.Refuse("initialSaslUsers", "it needs a JAAS file, or nobody could log in");
   return auth;
 }
 

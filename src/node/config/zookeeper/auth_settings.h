@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "coord/znode/types.h"
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
 #include "frontend/sasl/mechanisms.h"
@@ -25,6 +26,7 @@ struct AuthSettings {
   std::shared_ptr<env::TlsContext> tls;        // Null unless one of the two options above is set.
   std::optional<env::TlsOptions> quorum_tls;   // Set if sslQuorum is enabled.
   bool verify_member_hosts = false;            // Check peer certificates against the members' hosts.
+  coord::Acl initial_acl;                      // See server/zookeeper/initial_acl.h.
 };
 
 // Also sets the schemes and super users of `options`.
