@@ -33,6 +33,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddDemo(app, action);
   AddKubernetes(app, action);
   consul::AddAgent(app, action);
+  zookeeper::AddServerHelpers(app, action);
   AddKv(app, action, tail);
   AddShortKv(app, action, tail);
   AddLease(app, action);
