@@ -7,7 +7,7 @@ help:
 	@echo "make run            build, then a three-node cluster on this machine that serves etcd, ZooKeeper, Consul and DNS"
 	@echo "make install        the program, its manual page, completions and the C++ library, below /usr/local or PREFIX"
 	@echo "make package        Debian packages, a tar file of the programs, and checksums, in build/packages"
-	@echo "make image          a container image, in build/packages; needs no docker"
+	@echo "make image          the container images, in build/packages; needs no docker"
 	@echo "make test           everything that CI runs (docs/dev/testing.md)"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
@@ -44,7 +44,7 @@ image: build packages-image
 	@tools/make-image
 
 test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
-test-full: packages-zookeeper-users
+test-full: packages-zookeeper-users packages-zookeeper-3.9 packages-chdb
 test test-full test-sanitize bench: packages-consul
 test test-full test-sanitize bench: packages-dns
 test-full: packages-consul-users packages-resolvers

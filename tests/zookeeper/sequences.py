@@ -14,7 +14,7 @@ The following are never generated, because ZooKeeper's reply depends on thread t
 Also omitted are requests that Quorate answers normally, but for which ZooKeeper throws a Java exception and returns MARSHALLING:
 - An ACL with a null id and other entries.
 - checkWatches on a path without a leading slash.
-- A create in a multi that has TTL flags but no TTL, or with 3.9, unknown flags.
+- A create in a multi that has TTL flags but no TTL, or with 3.9, unknown flags or a null ACL.
 
 Quorate follows ZooKeeper 3.9 where 3.8 differs. The sequences for 3.8 therefore also omit:
 - Watches of several modes on one path, and the removal of a single kind of watch in sequences that have persistent watches.
@@ -132,8 +132,8 @@ class Generator:
     def in_multi(self, request):
         if self.old and (request.name == "create2" or request.name == "create_container" and request.arguments[3] != zk.CONTAINER):
             return zk.create(*request.arguments)
-        if not self.old and request.layout == "sbAi" and request.arguments[3] not in range(7):
-            return request._replace(arguments=(*request.arguments[:3], zk.PERSISTENT))
+        if not self.old and request.layout == "sbAi" and (request.arguments[3] not in range(7) or request.arguments[2] is None):
+            return request._replace(arguments=(*request.arguments[:2], zk.OPEN, zk.PERSISTENT))
         return request
 
     def set_watches(self):
