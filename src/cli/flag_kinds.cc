@@ -7,6 +7,7 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "cli/common/connection.h"
 #include "cli/flag_info.h"
 
 namespace quorate::cli {
@@ -95,6 +96,7 @@ void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
 
 std::optional<FlagKind> FlagKindOf(const CLI::Option& option) {
   if (option.get_items_expected_max() == 0) return std::nullopt;
+  if (option.get_type_name() == kRetentionType) return FlagKind::kText;
   // get_name() would return an empty name for an option that is hidden from --help.
   const std::string name = option.get_lnames().empty() ? option.get_name(true) : "--" + option.get_lnames().front();
   for (const FlagsOfKind& kind : kFlagsByKind) {

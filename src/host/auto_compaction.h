@@ -29,6 +29,7 @@ class AutoCompaction {
 
   // `revision` and `compacted` are the store's. What was asked for and did not happen is asked for again next time.
   void Tick(std::uint64_t now_ns, Revision revision, Revision compacted, bool leads);
+  const CompactionPolicy& policy() const { return policy_; }
 
  private:
   struct Sample {

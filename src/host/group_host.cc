@@ -48,7 +48,7 @@ class GroupHostImpl final : public GroupHost {
     if (options_.feature_level_delay_ns != 0)
       quorum_guards_->SetLevelRaiseValidator(
           [this](std::uint32_t level) { return level_raiser_->ValidateRaise(level); });
-    auto_compaction_.emplace(options_.auto_compaction, [this](Revision revision) { Compact(revision); });
+    SetAutoCompaction(options_.auto_compaction);
     housekeeping_.emplace(options_, *backend_, *catch_up_state_, node_.executor, node_.clock, [this] { Tick(); });
     backend_->SetWatchPump([this] {
       if (housekeeping_) housekeeping_->PumpSoon();  // Close destroys it before the backend.
@@ -61,6 +61,11 @@ class GroupHostImpl final : public GroupHost {
   replica::Group& group() override { return *group_; }
   members::CatchUpState& catch_up_state() override { return *catch_up_state_; }
   const FeatureLevelRaiser& feature_level() const override { return *level_raiser_; }
+
+  void SetAutoCompaction(CompactionPolicy policy) override {
+    if (auto_compaction_ && auto_compaction_->policy() == policy) return;  // Keeps the known ages of the revisions.
+    auto_compaction_.emplace(policy, [this](Revision revision) { Compact(revision); });
+  }
 
   void Stop(std::uint64_t timeout_ns, std::function<void(Status)> done) override {
     HandOver(

@@ -35,6 +35,7 @@ class GroupHost {
   virtual replica::Group& group() = 0;
   virtual members::CatchUpState& catch_up_state() = 0;
   virtual const FeatureLevelRaiser& feature_level() const = 0;
+  virtual void SetAutoCompaction(CompactionPolicy policy) = 0;  // Replaces HostOptions::auto_compaction.
 
   // If this member leads, transfers leadership and waits up to `timeout_ns` for that. Then flushes the applied state,
   // so that the next start has nothing to replay, and calls `done`. A failed flush loses no data, because the log has

@@ -56,7 +56,9 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
     session_ = std::move(session);
     names_ = names;
   }
-  std::string certificate_name() const { return names_ ? session_->certificate_name() : std::string(); }
+  std::string certificate_name() const {
+    return names_ || session_->verified_by_scoped_ca() ? session_->certificate_name() : std::string();
+  }
   TlsWire& wire() { return wire_; }
   TlsSession& session() const { return *session_; }
   Stream& below() const { return *below_; }

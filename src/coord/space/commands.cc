@@ -1,6 +1,7 @@
 #include "coord/space/commands.h"
 
 #include "coord/execution.h"
+#include "coord/space/rows.h"
 #include "coord/space/space_table.h"
 
 namespace quorate::coord {
@@ -14,7 +15,9 @@ Result<std::monostate> ToEmptyResult(const Status& status) {
 }  // namespace
 
 Result<std::monostate> Execute(const PutSpace& put, const Execution& run) {
-  return ToEmptyResult(run.state.spaces.Put(put.row));
+  // A build that does not know the format refuses it as it refuses an empty row, so all replicas agree.
+  const bool too_new = put.row.starts_with(kOverridesRowVersion) && run.state.level.now() < kSpaceOverridesLevel;
+  return ToEmptyResult(run.state.spaces.Put(too_new ? std::string_view() : put.row));
 }
 
 Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run) {

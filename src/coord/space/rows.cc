@@ -15,6 +15,10 @@ inline constexpr auto kFields<Space> =
                &Space::replica_count, &Space::nodes, &Space::distinct_zones, &Space::quota_bytes, &Space::ports,
                &Space::generation, &Space::initial_voters, &Space::voters, &Space::desired, &Space::leaving);
 template <>
+inline constexpr auto kFields<SpaceOverrides> =
+    std::tuple(&SpaceOverrides::compaction, &SpaceOverrides::compaction_retention, &SpaceOverrides::trusted_ca,
+               &SpaceOverrides::trusted_ca_expires_ms);
+template <>
 inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone::zone);
 template <>
 inline constexpr auto kFields<PlacementPolicy> =
@@ -35,6 +39,20 @@ bool IsValidPort(const SpacePort& port) {
   return port.wire >= SpacePort::Wire::kEtcd && port.wire <= SpacePort::Wire::kDns && port.port <= UINT16_MAX;
 }
 
+std::optional<Space> DecodeSpaceWithOverrides(std::string_view row) {
+  const Bytes memory = Bytes::Copy(row.substr(1));
+  BodyReader in(memory);
+  Space space;
+  DecodeField(&in, &space);
+  DecodeField(&in, &space.overrides);
+  const SpaceOverrides& overrides = space.overrides;
+  const bool has_retention = overrides.compaction >= SpaceOverrides::Compaction::kPeriodic;
+  const bool valid = in.Done() && overrides != SpaceOverrides() &&
+                     overrides.compaction <= SpaceOverrides::Compaction::kRevision &&
+                     has_retention == (overrides.compaction_retention != 0);
+  return valid ? std::optional(std::move(space)) : std::nullopt;
+}
+
 }  // namespace
 
 std::string SpaceRowKey(GroupId group) {
@@ -42,7 +60,12 @@ std::string SpaceRowKey(GroupId group) {
 }
 
 std::string EncodeRow(const Space& space) {
-  return EncodeFieldsRow(space);
+  if (space.overrides == SpaceOverrides()) return EncodeFieldsRow(space);
+  Writer out;
+  out.Put8(kOverridesRowVersion);
+  EncodeField(space, &out);
+  EncodeField(space.overrides, &out);
+  return std::move(out).Take();
 }
 
 std::string EncodeRow(const PlacementPolicy& policy) {
@@ -54,7 +77,8 @@ std::string EncodeRow(const DesiredConfig& config) {
 }
 
 std::optional<Space> DecodeSpaceRow(std::string_view row) {
-  std::optional<Space> space = DecodeFieldsRow<Space>(row);
+  std::optional<Space> space =
+      row.starts_with(kOverridesRowVersion) ? DecodeSpaceWithOverrides(row) : DecodeFieldsRow<Space>(row);
   const bool valid = space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
                      space->phase <= Space::Phase::kForceDeleting &&
                      std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&

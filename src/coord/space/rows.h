@@ -14,6 +14,8 @@ namespace quorate::coord {
 
 inline constexpr std::string_view kPolicyRowKey = "p";
 std::string SpaceRowKey(GroupId group);
+// The first byte of the row of a space that has SpaceOverrides. Other spaces keep the format that older builds read.
+inline constexpr char kOverridesRowVersion = 2;
 
 std::string EncodeRow(const Space& space);
 std::string EncodeRow(const PlacementPolicy& policy);

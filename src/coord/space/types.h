@@ -64,6 +64,18 @@ struct SpacePort {
   friend bool operator==(const SpacePort&, const SpacePort&) = default;
 };
 
+inline constexpr std::uint32_t kSpaceOverridesLevel = 11;
+
+// The settings of a space that take precedence over the nodes' flags, or add to them.
+struct SpaceOverrides {
+  enum class Compaction : std::uint8_t { kAsNode = 0, kOff = 1, kPeriodic = 2, kRevision = 3 };
+  Compaction compaction = Compaction::kAsNode;
+  std::uint64_t compaction_retention = 0;  // Nanoseconds for kPeriodic, and revisions for kRevision.
+  std::string trusted_ca = {};             // PEM certificates (server/routing/space_cas.h). Empty means none.
+  std::int64_t trusted_ca_expires_ms = 0;  // When the last of those certificates expires.
+  friend bool operator==(const SpaceOverrides&, const SpaceOverrides&) = default;
+};
+
 struct Space {
   enum class Phase : std::uint8_t {
     kRestoring = 1,  // The only replica is being restored from a snapshot. Clients are not served.
@@ -85,6 +97,7 @@ struct Space {
   bool distinct_zones = false;     // If true, no two replicas may be in the same zone.
   std::int64_t quota_bytes = 0;    // Zero means no quota.
   std::vector<SpacePort> ports;
+  SpaceOverrides overrides = {};
 
   // ---- Placement. The vectors hold replica ids in ascending order. `desired` and `leaving` together have at most one
   // replica per node.

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -14,6 +15,7 @@
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/pem_file.h"
+#include "env/posix/scoped_ca.h"
 #include "env/posix/tls_context.h"
 
 namespace quorate::env {
@@ -30,6 +32,9 @@ struct CertificateRules {
 struct Handshake {
   std::string host;  // that was dialled
   std::string refusal;
+  FindScopedCa find_scoped_ca;
+  bool trusts_context = true;  // False if the context asks for no certificate, and so has no CAs for clients.
+  std::shared_ptr<const ScopedCa> verified_by;
 };
 
 template <class Kept>
@@ -91,17 +96,58 @@ CertificateRefusal JudgeNames(const CertificateRules& rules, const std::string& 
                                   : "the common name \"" + rules.name + "\"")};
 }
 
+std::shared_ptr<const ScopedCa> ScopedCaFor(SSL* ssl) {
+  const FindScopedCa& find = HandshakeOf(ssl).find_scoped_ca;
+  const char* const server_name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+  return find ? find(server_name == nullptr ? "" : server_name) : nullptr;
+}
+
+// Runs when the server name is known, and before the server asks for a certificate. Clients in Go and Java send a
+// certificate only if the request names its CA.
+int AskForScopedCertificate(SSL* ssl, void*) {
+  const std::shared_ptr<const ScopedCa> ca = ScopedCaFor(ssl);
+  if (ca == nullptr) return 1;
+  const bool trusts_context = HandshakeOf(ssl).trusts_context;
+  const STACK_OF(X509_NAME)* const names = SSL_CTX_get_client_CA_list(SSL_get_SSL_CTX(ssl));
+  SSL_set_client_CA_list(ssl, trusts_context ? SSL_dup_CA_list(names) : sk_X509_NAME_new_null());
+  for (const CertificatePtr& certificate : ca->certificates()) SSL_add_client_CA(ssl, certificate.get());
+  if (!trusts_context) SSL_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  return 1;
+}
+
+// The context's revocation list and allowed names do not apply, because they concern the certificates of other CAs.
+CertificateRefusal VerifyWithScopedCa(X509_STORE_CTX* shown, const ScopedCa& ca) {
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> scoped(X509_STORE_CTX_new(),
+                                                                               X509_STORE_CTX_free);
+  CHECK(scoped != nullptr && X509_STORE_CTX_init(scoped.get(), ca.store(), X509_STORE_CTX_get0_cert(shown),
+                                                 X509_STORE_CTX_get0_untrusted(shown)) == 1);
+  return VerifyChain(scoped.get(), CertificateRole::kClient, {"the CA file of " + ca.scope(), nullptr});
+}
+
+CertificateRefusal VerifyClient(SSL* ssl, X509_STORE_CTX* shown, const CertificateRules& rules) {
+  CertificateRefusal scoped{X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, "this connection trusts no CA"};
+  if (std::shared_ptr<const ScopedCa> ca = ScopedCaFor(ssl)) {
+    scoped = VerifyWithScopedCa(shown, *ca);
+    if (!scoped.refused()) HandshakeOf(ssl).verified_by = std::move(ca);
+  }
+  if (!scoped.refused() || !HandshakeOf(ssl).trusts_context) return scoped;
+  CertificateRefusal refusal = VerifyChain(shown, CertificateRole::kClient, rules.chain);
+  if (!refusal.refused()) return JudgeNames(rules, "", X509_STORE_CTX_get0_cert(shown));
+  return scoped.code == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ? refusal : scoped;
+}
+
+CertificateRefusal VerifyServer(SSL* ssl, X509_STORE_CTX* shown, const CertificateRules& rules) {
+  const CertificateRefusal refusal = VerifyChain(shown, CertificateRole::kServer, rules.chain);
+  return refusal.refused() ? refusal : JudgeNames(rules, HandshakeOf(ssl).host, X509_STORE_CTX_get0_cert(shown));
+}
+
 // Takes the place of OpenSSL's own verification.
 int Verify(X509_STORE_CTX* shown, void* kept) {
   auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(shown, SSL_get_ex_data_X509_STORE_CTX_idx()));
-  X509* const own = X509_STORE_CTX_get0_cert(shown);
-  RemoveKeyUsage(own);
+  RemoveKeyUsage(X509_STORE_CTX_get0_cert(shown));
   if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) return 1;
   const auto& rules = *static_cast<const CertificateRules*>(kept);
-  const bool accepts = SSL_is_server(ssl) == 1;
-  CertificateRefusal refusal =
-      VerifyChain(shown, accepts ? CertificateRole::kClient : CertificateRole::kServer, rules.chain);
-  if (!refusal.refused()) refusal = JudgeNames(rules, accepts ? "" : HandshakeOf(ssl).host, own);
+  const CertificateRefusal refusal = (SSL_is_server(ssl) == 1 ? VerifyClient : VerifyServer)(ssl, shown, rules);
   if (!refusal.refused()) return 1;
   X509_STORE_CTX_set_error(shown, refusal.code);
   HandshakeOf(ssl).refusal = std::string(X509_verify_cert_error_string(refusal.code)) + ": " + refusal.reason;
@@ -130,6 +176,18 @@ Status SetCertificateRules(const TlsOptions& options, SSL_CTX* context) {
 
 void ExpectHost(SSL* ssl, const std::string& host) {
   HandshakeOf(ssl).host = host;
+}
+
+void AcceptScopedCa(SSL* ssl, FindScopedCa find) {
+  Handshake& handshake = HandshakeOf(ssl);
+  handshake.find_scoped_ca = std::move(find);
+  handshake.trusts_context = SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE;
+  SSL_set_cert_cb(ssl, AskForScopedCertificate, nullptr);
+}
+
+const ScopedCa* VerifyingScopedCa(const SSL* ssl) {
+  const void* const found = SSL_get_ex_data(ssl, HandshakeIndex());
+  return found == nullptr ? nullptr : static_cast<const Handshake*>(found)->verified_by.get();
 }
 
 std::string CertificateRefusalOf(const SSL* ssl) {

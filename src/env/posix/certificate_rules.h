@@ -8,9 +8,9 @@
 #include <string>
 
 #include "base/result.h"
+#include "env/posix/tls_session.h"
 
 typedef struct ssl_ctx_st SSL_CTX;
-typedef struct ssl_st SSL;
 
 namespace quorate::env {
 
@@ -21,6 +21,11 @@ Status SetCertificateRules(const TlsOptions& options, SSL_CTX* context);
 
 // The certificate of who is dialled must name `host` (certificate_names.h). Before the handshake.
 void ExpectHost(SSL* ssl, const std::string& host);
+
+// Implements TlsSession::TrustScopedCa.
+void AcceptScopedCa(SSL* ssl, FindScopedCa find);
+// Returns the CA that verified the client's certificate, or null if no ScopedCa did. It lives as long as `ssl`.
+const ScopedCa* VerifyingScopedCa(const SSL* ssl);
 
 // Why the other end's certificate was refused, for people; empty if it was not.
 std::string CertificateRefusalOf(const SSL* ssl);

@@ -89,17 +89,30 @@ Result<std::string> ReadPemFile(std::string_view description, const std::string&
 Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view description, const std::string& path) {
   const Result<std::string> text = ReadPemFile(description, path);
   if (!text.ok()) return text.status();
-  const auto reader = MemoryBio(*text);
+  Result<std::vector<CertificatePtr>> found = ParseCertificates(*text);
+  if (!found.ok()) return InvalidPemFile(description, path, found.status().message());
+  return found;
+}
+
+Result<std::vector<CertificatePtr>> ParseCertificates(const std::string& pem) {
+  const auto reader = MemoryBio(pem);
   std::vector<CertificatePtr> found;
   ERR_clear_error();
   while (X509* const next = PEM_read_bio_X509_AUX(reader.get(), nullptr, NoPassword, nullptr)) found.emplace_back(next);
   if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return InvalidPemFile(description, path,
-                          "certificate " + std::to_string(found.size() + 1) + " in it is damaged" + LastError());
+    return InvalidPem("certificate " + std::to_string(found.size() + 1) + " in it is damaged" + LastError());
   }
   ERR_clear_error();
-  if (found.empty()) return InvalidPemFile(description, path, "there is no certificate in it");
+  if (found.empty()) return InvalidPem("there is no certificate in it");
   return found;
+}
+
+std::string EncodeCertificates(const std::vector<CertificatePtr>& certificates) {
+  const std::unique_ptr<BIO, OpensslDeleter> text(BIO_new(BIO_s_mem()));
+  for (const CertificatePtr& certificate : certificates) PEM_write_bio_X509(text.get(), certificate.get());
+  char* data = nullptr;
+  const long length = BIO_get_mem_data(text.get(), &data);
+  return {data, static_cast<std::size_t>(length)};
 }
 
 Result<KeyPtr> ParseKey(const std::string& pem) {

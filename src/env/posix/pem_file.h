@@ -37,6 +37,9 @@ Result<std::string> ReadPemFile(std::string_view description, const std::string&
 
 // Returns at least one certificate, and skips other PEM blocks.
 Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view description, const std::string& path);
+// Does the same for normalized PEM text.
+Result<std::vector<CertificatePtr>> ParseCertificates(const std::string& pem);
+std::string EncodeCertificates(const std::vector<CertificatePtr>& certificates);  // Returns PEM text.
 Result<KeyPtr> ReadKey(std::string_view description, const std::string& path);
 
 // Parses the first private key in normalized PEM text. Returns INVALID_ARGUMENT if the key is missing, damaged or

@@ -4,10 +4,12 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/certificate_rules.h"
+#include "env/posix/scoped_ca.h"
 
 namespace quorate::env {
 namespace {
@@ -154,6 +156,16 @@ int TlsSession::WriteWire(const char* from, int size, bool* retry) {
   return -1;
 }
 
+void TlsSession::TrustScopedCa(FindScopedCa find) {
+  AcceptScopedCa(ssl_, std::move(find));
+}
+
+bool TlsSession::HasFailed() {
+  if (scoped_ca_ != nullptr && scoped_ca_->withdrawn() && failure_.empty())
+    failure_ = "the CA of the other end's certificate is no longer trusted";
+  return !failure_.empty();
+}
+
 TlsSession::Outcome TlsSession::Handshake() {
   if (established_) return {};
   if (!failure_.empty()) return {State::kFailed, 0};
@@ -162,12 +174,13 @@ TlsSession::Outcome TlsSession::Handshake() {
   const int result = SSL_do_handshake(ssl_);
   if (result != 1) return {Translate(result), 0};
   established_ = true;
+  scoped_ca_ = VerifyingScopedCa(ssl_);
   first_bytes_ = {};
   return {};
 }
 
 TlsSession::Outcome TlsSession::Read(std::span<char> into) {
-  if (!failure_.empty()) return {State::kFailed, 0};
+  if (HasFailed()) return {State::kFailed, 0};
   drained_ = false;
   std::size_t total = 0;
   while (total < into.size()) {  // a record holds at most 16 KiB
@@ -181,7 +194,7 @@ TlsSession::Outcome TlsSession::Read(std::span<char> into) {
 }
 
 TlsSession::Outcome TlsSession::Write(std::string_view from) {
-  if (!failure_.empty()) return {State::kFailed, 0};
+  if (HasFailed()) return {State::kFailed, 0};
   std::size_t total = 0;
   while (total < from.size()) {
     std::size_t n = 0;
@@ -256,7 +269,9 @@ std::string TlsSession::server_name() const {
 }
 
 std::string TlsSession::certificate_name() const {
-  return certificate() == nullptr ? "" : CommonName(certificate());
+  std::string name = certificate() == nullptr ? "" : CommonName(certificate());
+  if (scoped_ca_ != nullptr && !name.empty()) name.append("@").append(scoped_ca_->scope());
+  return name;
 }
 
 }  // namespace quorate::env

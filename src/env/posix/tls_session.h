@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -17,6 +18,10 @@ typedef struct ssl_st SSL;
 typedef struct x509_st X509;
 
 namespace quorate::env {
+
+class ScopedCa;
+// Returns the CA for a connection whose client sent `server_name` (empty if it sent none), or null.
+using FindScopedCa = std::function<std::shared_ptr<const ScopedCa>(std::string_view server_name)>;
 
 // The bytes below TLS.
 class TlsWire {
@@ -51,6 +56,10 @@ class TlsSession {
   TlsSession& operator=(const TlsSession&) = delete;
   ~TlsSession();
 
+  // Also accepts a client certificate of the CA that `find` returns. If there is such a CA, and the session would not
+  // have asked for a certificate, it requires one of that CA. Call it before the handshake of an accepted connection.
+  void TrustScopedCa(FindScopedCa find);
+
   Outcome Handshake();                   // kOk once it is over
   Outcome Read(std::span<char> into);    // REQUIRES established()
   Outcome Write(std::string_view from);  // REQUIRES established()
@@ -62,7 +71,8 @@ class TlsSession {
   std::string server_name() const;  // that the client has named; empty: none
   // The other end's, if it was asked for one and it was verified; else null.
   const X509* certificate() const;
-  std::string certificate_name() const;  // its common name
+  std::string certificate_name() const;  // Its common name, followed by @SCOPE if a ScopedCa verified it.
+  bool verified_by_scoped_ca() const { return scoped_ca_ != nullptr; }
   const std::string& failure() const { return failure_; }
   // The other end does not speak TLS at all; what it said first, a few bytes of it.
   bool plain() const { return plain_; }
@@ -73,6 +83,7 @@ class TlsSession {
   int WriteWire(const char* from, int size, bool* retry);
 
  private:
+  bool HasFailed();
   State Translate(int result);
   std::string Explain(int error) const;
   std::string ExplainPlain() const;
@@ -80,6 +91,7 @@ class TlsSession {
   SSL* ssl_;
   TlsWire& wire_;
   const bool accepts_;
+  const ScopedCa* scoped_ca_ = nullptr;  // `ssl_` keeps it alive.
   bool established_ = false;
   bool plain_ = false;
   bool drained_ = false;  // the wire gave less than was asked for: nothing more is there now

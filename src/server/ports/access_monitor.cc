@@ -116,6 +116,13 @@ std::vector<ListenerAccess> ListenersOfSpace(const ServeConfig& config, const co
   const auto add = [&](PortProtocol protocol_kind, const ClientAddress& address) {
     ListenerAccess listener = DescribeListener(config, protocol_kind, address);
     listener.address.clear();
+    if (address.tls && !space.overrides.trusted_ca.empty()) {
+      // The space's CA makes a certificate required, unless the node's settings make it optional.
+      const env::TlsOptions& tls =
+          protocol_kind == PortProtocol::kZooKeeper ? config.zookeeper->auth.tls->options() : config.etcd_tls;
+      if (!config.require_auth && tls.asks != env::TlsOptions::Asks::kPolitely)
+        listener.protection = ListenerAccess::kCertificate;
+    }
     kinds.insert(std::move(listener));
   };
   for (const coord::SpacePort& port : space.ports) add(port.wire, {{}, UsesTls(config, port)});

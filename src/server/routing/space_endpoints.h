@@ -11,6 +11,7 @@
 #include "monitor/metrics/traffic_meter.h"
 #include "net/server/listener.h"
 #include "node/config/config.h"
+#include "server/routing/space_cas.h"
 #include "server/routing/space_registry.h"
 #include "spaces/space_backends.h"
 
@@ -29,6 +30,7 @@ class SpaceEndpoints {
     net::Listener& listener;  // The listener of the etcd port.
     std::shared_ptr<env::TlsContext> tls;
     TrafficMeter& traffic;
+    SpaceCas& cas;
   };
 
   static std::unique_ptr<SpaceEndpoints> Make(const Dependencies& deps);

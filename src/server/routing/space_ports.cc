@@ -82,7 +82,8 @@ Status SpacePorts::Open(Port& port) {
   net::Listener::Take on_accept;
   if (protocol != PortProtocol::kEtcd) on_accept = std::bind_front(&ConnectionRelay::Accept, &relay_, space, protocol);
   std::shared_ptr<env::TlsContext> tls;
-  if (address.tls) tls = protocol == PortProtocol::kZooKeeper ? config_.zookeeper->auth.tls : tls_;
+  if (address.tls)
+    tls = cas_.ForPortOf(space, protocol == PortProtocol::kZooKeeper ? config_.zookeeper->auth.tls : tls_);
   Result<std::shared_ptr<net::ListenAddress>> added =
       listener_.Add(address.host_port.host, address.host_port.port, std::move(tls), space, std::move(on_accept));
   if (!added.ok()) return failed(added.status());

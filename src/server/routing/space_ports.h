@@ -13,6 +13,7 @@
 #include "net/server/listener.h"
 #include "server/consul/dns/udp_server.h"
 #include "server/routing/connection_relay.h"
+#include "server/routing/space_cas.h"
 
 namespace quorate::server {
 
@@ -21,8 +22,8 @@ class SpacePorts {
   // The ports are added to `listener`, which must be closed before this object is destroyed. `tls` is the listener's
   // TLS context.
   SpacePorts(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener,
-             std::shared_ptr<env::TlsContext> tls, ConnectionRelay& relay)
-      : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), relay_(relay) {}
+             std::shared_ptr<env::TlsContext> tls, const SpaceCas& cas, ConnectionRelay& relay)
+      : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), cas_(cas), relay_(relay) {}
 
   // Opens the ports from the flags, and returns the first error.
   Status OpenConfiguredPorts();
@@ -49,6 +50,7 @@ class SpacePorts {
   net::Reactor& reactor_;
   net::Listener& listener_;
   const std::shared_ptr<env::TlsContext> tls_;
+  const SpaceCas& cas_;
   ConnectionRelay& relay_;
   std::map<std::string, Port> ports_;  // Keyed by the description that the log uses.
 };

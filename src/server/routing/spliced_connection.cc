@@ -38,6 +38,8 @@ std::string SplicedConnection::subject() const {
 }
 
 std::string SplicedConnection::common_name() const {
+  // If the space's own CA verified the certificate, only the stream's name has the space appended.
+  if (std::string name = client_->certificate_name(); !name.empty()) return name;
   const X509* const certificate = CertificateOf(client_.get());
   return certificate == nullptr ? "" : env::CommonName(certificate);
 }

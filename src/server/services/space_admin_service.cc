@@ -5,6 +5,7 @@
 #include "coord/space/errors.h"
 #include "node/config/reserved_ports.h"
 #include "server/services/space_messages.h"
+#include "server/services/space_overrides.h"
 #include "spaces/placement/balance.h"
 
 namespace quorate::server {
@@ -60,6 +61,7 @@ Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request
   space.name = request.name();
   space.protocol = *protocol;
   space.quota_bytes = config_.quota_bytes;
+  RETURN_IF_ERROR(CheckSpaceCa(config_, request));
   RETURN_IF_ERROR(ApplySpaceSettings(request, space));
   return space;
 }
@@ -90,6 +92,9 @@ void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& r
 
 void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
   coord::Space requested;  // Holds only the ports in this request, not the space's current ones.
+  // A retention without a mode is valid or not depending on the space's current mode.
+  if (const coord::Space* current = table().FindByName(request.name())) requested.overrides = current->overrides;
+  if (const Status separate = CheckSpaceCa(config_, request); !separate.ok()) return reply(separate);
   if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
   if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok())
     return reply(ports_free);

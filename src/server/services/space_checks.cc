@@ -10,6 +10,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::int64_t kFirstElectionMs = 3'000;
+constexpr std::int64_t kCaWarningMs = std::int64_t{30} * 86'400'000;
 constexpr std::size_t kListedSpacesMax = 5;
 
 bool HasReplicaWithRole(const v1::SpaceInfo& space, std::string_view role) {
@@ -54,6 +55,11 @@ constexpr SpaceProblem kSpaceProblems[] = {
      "over 80 % of the quota is used"},
 };
 
+// This problem depends on the time, and does not exclude the others.
+constexpr SpaceProblem kCaExpires{
+    health::Severity::kWarning, nullptr, "its own CA has expired, or expires within 30 days",
+    "Renew the CA certificate, and give the space the new file", "quorate space update --trusted-ca-file FILE "};
+
 std::vector<health::Remedy> QuotaRemedies(const v1::SpaceInfo& space) {
   // The doctor receives these numbers from a server, so they are limited to keep their sum from overflowing.
   const auto bytes = [](std::uint64_t count) { return static_cast<std::int64_t>(std::min(count, UINT64_MAX / 8)); };
@@ -83,14 +89,18 @@ std::vector<health::Remedy> RemediesFor(const SpaceProblem& problem, const v1::S
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms) {
   std::map<const SpaceProblem*, std::vector<std::string>> names_by_problem;
   std::map<const SpaceProblem*, const v1::SpaceInfo*> examples;  // The remedies are those of the first space.
+  const auto add = [&](const SpaceProblem* problem, const v1::SpaceInfo& space) {
+    names_by_problem[problem].push_back(space.settings().name());
+    examples.emplace(problem, &space);
+  };
   for (const v1::SpaceInfo& space : list.spaces()) {
+    const std::int64_t ca_expires_ms = space.trusted_ca_expires_unix_ms();
+    if (ca_expires_ms != 0 && ca_expires_ms < wall_ms + kCaWarningMs) add(&kCaExpires, space);
     const bool just_created = std::abs(wall_ms - space.created_unix_ms()) < kFirstElectionMs;
     if (just_created && space.state() == "leaderless") continue;
     const auto* problem =
         std::ranges::find_if(kSpaceProblems, [&](const SpaceProblem& candidate) { return candidate.matches(space); });
-    if (problem == std::end(kSpaceProblems)) continue;
-    names_by_problem[problem].push_back(space.settings().name());
-    examples.emplace(problem, &space);
+    if (problem != std::end(kSpaceProblems)) add(problem, space);
   }
   health::Findings findings;
   for (auto& [problem, names] : names_by_problem) {

@@ -5,6 +5,7 @@
 #include "base/quantities.h"
 #include "env/posix/host_port.h"
 #include "frontend/etcd/spaces/count_call.h"
+#include "server/services/space_overrides.h"
 
 namespace quorate::server {
 namespace {
@@ -49,6 +50,7 @@ v1::SpaceRequest MakeSettings(const coord::Space& space) {
   settings.set_listen_zookeeper(FormatPorts(Wire::kZooKeeper, space));
   settings.set_listen_consul(FormatPorts(Wire::kConsul, space));
   settings.set_listen_dns(FormatPorts(Wire::kDns, space));
+  DescribeOverrides(space.overrides, &settings);
   return settings;
 }
 
@@ -101,7 +103,7 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) 
   if (request.has_listen_zookeeper()) RETURN_IF_ERROR(ParsePorts(Wire::kZooKeeper, request.listen_zookeeper(), space));
   if (request.has_listen_consul()) RETURN_IF_ERROR(ParsePorts(Wire::kConsul, request.listen_consul(), space));
   if (request.has_listen_dns()) RETURN_IF_ERROR(ParsePorts(Wire::kDns, request.listen_dns(), space));
-  return Status::Ok();
+  return ApplyOverrides(request, space.overrides);
 }
 
 std::string NameOfNode(const spaces::Nodes& nodes, coord::NodeTag tag) {
@@ -114,6 +116,7 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
   *info.mutable_settings() = MakeSettings(space);
   info.set_id(space.group.value);
   info.set_created_unix_ms(space.created_ms);
+  info.set_trusted_ca_expires_unix_ms(space.overrides.trusted_ca_expires_ms);
   ReplicaId leader;
   if (const spaces::ReplicaReport* best_report = spaces::MostAuthoritativeReport(reports, space.group)) {
     if (best_report->is_leader) leader = best_report->replica;

@@ -147,6 +147,11 @@ TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
   for (std::size_t size = 0; size <= row.size(); ++size) {
     EXPECT_EQ(coord::DecodeSpaceRow(row.substr(0, size)).has_value(), size == row.size());
   }
+  space.overrides = {coord::SpaceOverrides::Compaction::kRevision, 5, "ca", 3};
+  EXPECT_EQ(coord::EncodeRow(space), "\2" + row.substr(1) + "\3\5\2ca\6");
+  EXPECT_EQ(coord::DecodeSpaceRow(coord::EncodeRow(space))->overrides, space.overrides);
+  for (const std::string& invalid : {"\0\0\0\0"s, "\3\0\0\0"s, "\1\5\0\0"s, "\4\5\0\0"s})
+    EXPECT_FALSE(coord::DecodeSpaceRow("\2" + row.substr(1) + invalid));
   EXPECT_EQ(coord::EncodeRow(coord::PlacementPolicy{2, 3, 4, {{"n", "z"}}, {NodeId(5)}}), "\1\2\3\4\1\1n\1z\1\5");
   EXPECT_EQ(coord::EncodeRow(coord::DesiredConfig{2, space.desired, true}), "\1\2" + replica_list + "\1");
   EXPECT_EQ(EncodeReplicaSpec(MakeReplicaSpec(space, space.desired[0])).view(), "\1\2\1s\1" + replica + replica_list);

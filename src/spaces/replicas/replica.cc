@@ -16,6 +16,14 @@ namespace {
 constexpr std::uint64_t kClockFreshnessNs = kSecond;
 constexpr std::uint64_t kLoadSeconds = 8;  // The window of the moving average.
 
+host::CompactionPolicy CompactionPolicyOf(const coord::SpaceOverrides& overrides, host::CompactionPolicy of_node) {
+  using enum coord::SpaceOverrides::Compaction;
+  using Mode = host::CompactionPolicy::Mode;
+  if (overrides.compaction == kAsNode) return of_node;
+  if (overrides.compaction == kOff) return {};
+  return {overrides.compaction == kPeriodic ? Mode::kPeriodic : Mode::kRevision, overrides.compaction_retention};
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Replica>> Replica::Open(SpaceContext& context, ReplicaSpec spec, Hooks hooks) {
@@ -105,6 +113,7 @@ void Replica::OnRowChanged(const coord::Space& space) {
   strand_->Reclaim();
   quota_bytes_ = space.quota_bytes;
   host_->backend().set_quota_bytes(space.quota_bytes);
+  host_->SetAutoCompaction(CompactionPolicyOf(space.overrides, context_.options.host.auto_compaction));
   reconciler_->OnRowChanged(space);
   for (const auto* replicas : {&space.desired, &space.leaving}) {
     for (const ReplicaId replica : *replicas) links_.AddPeer(replica);

@@ -51,6 +51,12 @@ NodeId SpaceContext::NodeOf(coord::NodeTag tag) const {
 }
 
 void SpaceContext::Put(coord::Space space, Done done) const {
+  if (space.overrides != coord::SpaceOverrides() &&
+      system_group.machine().feature_level() < coord::kSpaceOverridesLevel) {
+    return done(Status::FailedPrecondition(
+        "quorate: a space can have its own compaction setting or CA only when every member is upgraded, and the "
+        "upgrade is finished (quorate upgrade finish)"));
+  }
   ++space.version;
   ProposeAsServer(system_group.backend(), coord::PutSpace{coord::EncodeRow(space)}, std::move(done));
 }

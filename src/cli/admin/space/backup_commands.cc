@@ -223,7 +223,10 @@ class BackupCommand {
   Status RestoreAs(const std::string& name, RestoreSource source, SpacesClient& spaces, bool replace) const {
     const Revision old_revision = source.state.header.revision;
     Revision bump = source.state.is_complete ? 0 : server::kDefaultBump;
-    if (source.settings.name() != name) ClearPorts(&source.settings);
+    if (source.settings.name() != name) {
+      ClearPorts(&source.settings);
+      source.settings.clear_trusted_ca();  // The original's certificates must not count in another space.
+    }
     const v1::SpaceRequest& requested = arguments_.settings;
     const Result<v1::SpaceInfo> existing = spaces.Describe(name);
     if (existing.ok()) {

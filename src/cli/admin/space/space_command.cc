@@ -80,7 +80,8 @@ void AddSpace(CLI::App& app, Action* action) {
   AddCommand(space, "list", "List all spaces with their leader, replicas, size and load.", action, ListSpaces);
   add_named_command("describe", "Show a space, what it holds, and each of its replicas.", DescribeSpace);
   AddSettingsOptions(
-      add_named_command("update", "Change a space's replicas, quota or ports while it is running.", UpdateSpace),
+      add_named_command("update", "Change a space's replicas, ports or other settings while it is running.",
+                        UpdateSpace),
       request.get());
 
   const auto deletion = std::make_shared<v1::DeleteSpaceRequest>();

@@ -1,11 +1,15 @@
 #include "cli/admin/space/space_print.h"
 
+#include <algorithm>
+
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/common/table.h"
 #include "coord/space/types.h"
+#include "env/posix/certificate_names.h"
+#include "env/posix/pem_file.h"
 
 namespace quorate::cli::space {
 namespace {
@@ -29,6 +33,23 @@ std::string QuotaText(const v1::SpaceInfo& space) {
 
 std::string StateText(const v1::SpaceInfo& space) {
   return space.state() + (space.alarmed() ? ", alarm" : "");
+}
+
+std::string CompactionText(const v1::SpaceRequest& settings) {
+  const std::string& retention = settings.auto_compaction_retention();
+  if (retention.empty()) return "";
+  if (retention == "0") return "off";
+  return "keeps " + retention + (settings.auto_compaction_mode() == "revision" ? " revisions" : "");
+}
+
+std::string TrustedCaText(const v1::SpaceInfo& space) {
+  const auto certificates = env::ParseCertificates(space.settings().trusted_ca());
+  if (!certificates.ok()) return "";
+  std::string text;
+  for (const env::CertificatePtr& certificate : *certificates) text += env::QuotedSubject(certificate.get()) + ", ";
+  // Some CAs are valid for longer than a time in nanoseconds can express.
+  const std::int64_t expires_ms = std::min(space.trusted_ca_expires_unix_ms(), NsToMs(INT64_MAX));
+  return text + "until " + FormatTime(MsToNs(expires_ms));
 }
 
 }  // namespace
@@ -67,6 +88,8 @@ std::string SpaceText(const v1::SpaceInfo& space) {
     add("services", std::to_string(space.contents().consul_services()));
     add("locks", std::to_string(space.contents().locks()));
   }
+  add("compaction", CompactionText(settings));
+  add("trusted CA", TrustedCaText(space));
   Table replicas({"NODE", "ROLE", "APPLIED", ""});
   for (const auto& replica : space.copies()) {
     replicas.Add({OrDash(replica.node()), replica.role(), std::to_string(replica.applied()),

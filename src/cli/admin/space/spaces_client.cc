@@ -9,6 +9,7 @@
 
 #include "coord/space/errors.h"
 #include "coord/space/types.h"
+#include "env/posix/pem_file.h"
 #include "frontend/json/writer.h"
 
 namespace quorate::cli::space {
@@ -23,6 +24,14 @@ Status ExplainUnimplemented(const Status& status) {
   return Status::FailedPrecondition(
       "this member does not support spaces, or this is not its client port: spaces require Quorate 0.5 or later on all "
       "members");
+}
+
+// Returns an error message, or an empty string. A private key in the same file does not leave this machine.
+std::string ReplacePathWithCertificates(std::string& text) {
+  if (text.empty()) return "";
+  const Result<std::vector<env::CertificatePtr>> certificates = env::ReadCertificates("CA", text);
+  if (certificates.ok()) text = env::EncodeCertificates(*certificates);
+  return certificates.status().message();
 }
 
 }  // namespace
@@ -86,6 +95,7 @@ CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action
   const auto arguments = std::make_shared<ConnectionArguments>();
   CLI::App& command = *space.add_subcommand(name, help);
   AddConnectionOptions(command, arguments.get());
+  AddDataDirOption(command, arguments.get());
   command.remove_option(command.get_option("--space"));  // Spaces are administered through `default`.
   const Action run_action = [arguments, run = std::move(run), command_name = std::string("space ") + name] {
     arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
@@ -125,6 +135,14 @@ void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request) {
                     "like --listen, for ZooKeeper clients");
   add_string_option("--listen-consul", &v1::SpaceRequest::mutable_listen_consul, "like --listen, for Consul clients");
   add_string_option("--listen-dns", &v1::SpaceRequest::mutable_listen_dns, "like --listen, for DNS queries");
+  add_string_option("--auto-compaction-retention", &v1::SpaceRequest::mutable_auto_compaction_retention,
+                    "history to keep, like 30m; 0 for no automatic compaction; '' for the nodes' setting");
+  command.get_option("--auto-compaction-retention")->type_name(kRetentionType);
+  add_string_option("--auto-compaction-mode", &v1::SpaceRequest::mutable_auto_compaction_mode,
+                    "periodic, or revision if the retention is a number of revisions");
+  add_string_option("--trusted-ca-file", &v1::SpaceRequest::mutable_trusted_ca,
+                    "PEM CA whose client certificates count only in this space, with plain user names; '' for none");
+  command.get_option("--trusted-ca-file")->transform(CLI::Validator(ReplacePathWithCertificates, ""));
 }
 
 }  // namespace quorate::cli::space
