@@ -96,6 +96,11 @@ def wait_for(what, condition):
     raise AssertionError(f"gave up waiting for {what}" + (f": {last}" if last else ""))
 
 
+def copy_data_dir(source, target):
+    """Copies a folder that holds a member's files. shutil cannot copy the admin socket, which a killed member leaves behind."""
+    shutil.copytree(source, target, ignore=shutil.ignore_patterns("admin.sock"))
+
+
 class Proxy:
     """Passes the connections to one peer address on, until they are cut; it goes on to accept new ones."""
 

@@ -22,7 +22,7 @@ import threading
 import time
 import urllib.request
 
-from harness.cluster import QUORATE, ROOT, run, wait_for
+from harness.cluster import QUORATE, ROOT, copy_data_dir, run, wait_for
 from kubelet import Kubelet, isolate
 from mock_control_plane import BASE, MockControlPlane
 from real_control_plane import CORE, KUBECTL, PROGRAMS, SCALE, RealControlPlane
@@ -260,7 +260,7 @@ def members_with_lost_or_rolled_back_volumes_are_replaced():
         members = deployment.wait_settled(5)
         assert changed(before, members) == [PODS[0], PODS[3]]
         with deployment.down(PODS[1]):
-            shutil.copytree(deployment.volume(PODS[1]), deployment.folder / "yesterday")
+            copy_data_dir(deployment.volume(PODS[1]), deployment.folder / "yesterday")
         deployment.wait_settled(5)
         deployment.delete(PODS[1])
         deployment.wait_settled(5)

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from harness.checksums import crc32c
-from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, run, wait_for
 
 
 def segments(member):
@@ -74,7 +74,7 @@ def another_members_directory_is_refused():
         for member in (first, second):
             member.kill(signal.SIGTERM)
         shutil.rmtree(first.data_dir)
-        shutil.copytree(second.data_dir, first.data_dir)
+        copy_data_dir(second.data_dir, first.data_dir)
         refused(first, "belongs to member n2, not to n1", "--data-dir")
 
 
@@ -100,7 +100,7 @@ def a_whole_directory_of_another_cluster_is_refused_by_the_members_it_calls():
         wait_for("its directory to be made", (stranger.data_dir / "wal/identity").exists)
         stranger.kill(signal.SIGTERM)
         shutil.rmtree(member.data_dir)
-        shutil.copytree(stranger.data_dir, member.data_dir)
+        copy_data_dir(stranger.data_dir, member.data_dir)
         member.start()
         wait_for("it to be told", lambda: "refuses this node (wrong_cluster)" in member.log_text() or "belongs to cluster" in member.log_text())
         wait_for("the others to say why", lambda: any("--cluster-token" in one.log_text() for one in cluster.members))
@@ -172,12 +172,12 @@ def a_missing_segment_identity_or_member_list_is_refused():
         member = cluster.members[0]
         member.kill(signal.SIGTERM)
         keep = cluster.directory / "keep"
-        shutil.copytree(member.data_dir, keep)
+        copy_data_dir(member.data_dir, keep)
         for missing in ("wal/identity", "cluster"):
             (member.data_dir / missing).unlink()
             refused(member, missing.split("/")[-1])
             shutil.rmtree(member.data_dir)
-            shutil.copytree(keep, member.data_dir)
+            copy_data_dir(keep, member.data_dir)
         member.start()
         cluster.wait_healthy()
 

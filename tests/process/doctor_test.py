@@ -19,7 +19,7 @@ import urllib.error
 import urllib.request
 
 from harness.certificates import Ca
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, free_ports, run, wait_for
 from failing_calls import Faults, put
 
 IGNORE_HOST_PROBLEMS = ("--ignore", "slow-disk,room,descriptors")  # The test machine may really have these problems.
@@ -154,7 +154,7 @@ def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
     with Cluster(3) as cluster:
         n1, n2, n3 = cluster.members
         n3.kill(signal.SIGTERM)
-        shutil.copytree(n3.data_dir, cluster.directory / "yesterday")
+        copy_data_dir(n3.data_dir, cluster.directory / "yesterday")
         n3.start()
         n2.kill()
         retry_command(n1.etcd, "put", "today", "promised by n3")

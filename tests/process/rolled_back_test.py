@@ -7,14 +7,14 @@ import shutil
 import signal
 import subprocess
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, run, wait_for
 
 
 def roll_back(cluster, member, meanwhile):
     """Copies the member's data directory, runs `meanwhile`, and then restarts the member from the copy."""
     copy = cluster.directory / "copy"
     member.kill(signal.SIGTERM)
-    shutil.copytree(member.data_dir, copy)
+    copy_data_dir(member.data_dir, copy)
     member.start()
     wait_for(f"{member.name} to be healthy", member.healthy)
     meanwhile()

@@ -13,7 +13,7 @@ import subprocess
 import grpc
 
 from harness.checksums import crc32c
-from harness.cluster import PATIENCE_SECONDS, QUORATE, CommandFailed, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, CommandFailed, copy_data_dir, free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
 
 
@@ -33,7 +33,7 @@ def diverge(cluster, space, write):
     victim = cluster.members[-1]
     stop(cluster.members)
     for member in cluster.members:
-        shutil.copytree(member.data_dir, f"{member.data_dir}.fork")
+        copy_data_dir(member.data_dir, f"{member.data_dir}.fork")
     start(cluster)
     write(cluster, "wrong")
     cluster.get(space, "any", at=victim)

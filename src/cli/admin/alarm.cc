@@ -126,6 +126,7 @@ void AddAlarm(CLI::App& app, Action* action) {
     const auto arguments = std::make_shared<ConnectionArguments>();
     CLI::App* command = alarm->add_subcommand(name, help);
     AddConnectionOptions(*command, arguments.get());
+    AddDataDirOption(*command, arguments.get());
     AddOutputOptions(*command, arguments.get());
     command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
   };
@@ -137,6 +138,7 @@ void AddMoveLeader(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<MoveArguments>();
   CLI::App* move = app.add_subcommand("move-leader", "Transfer leadership to another member.");
   AddConnectionOptions(*move, arguments.get());
+  AddDataDirOption(*move, arguments.get());
   AddOutputOptions(*move, arguments.get());
   move->add_option("MEMBER", arguments->to, "name or ID of the new leader")->required();
   move->callback([arguments, action] { *action = [arguments] { return MoveLeader(*arguments); }; });

@@ -307,6 +307,7 @@ CLI::App* AddOne(CLI::App& member, Action* action, const char* name, const char*
   // Of this command alone: what a variable says for another must not replace what a flag says here.
   const auto connection = std::make_shared<ConnectionArguments>();
   AddConnectionOptions(*command, connection.get());
+  AddDataDirOption(*command, connection.get());
   AddOutputOptions(*command, connection.get());
   command->callback([arguments, connection, action, run] {
     static_cast<ConnectionArguments&>(*arguments) = *connection;

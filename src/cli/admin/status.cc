@@ -342,6 +342,7 @@ void AddStatus(CLI::App& app, Action* action) {
   auto arguments = std::make_shared<ConnectionArguments>();
   CLI::App* status = app.add_subcommand("status", "Show the status of all endpoints in one table.");
   AddConnectionOptions(*status, arguments.get());
+  AddDataDirOption(*status, arguments.get());
   status->footer(
       "COMMIT/APPLIED are log positions.\n"
       "HASH@REV is the hash of the etcd keys at a revision that all members have.\n"

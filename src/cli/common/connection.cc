@@ -11,6 +11,8 @@
 #include "cli/common/json.h"
 #include "cli/common/password.h"
 #include "cli/common/program_name.h"
+#include "node/config/zoo_cfg.h"
+#include "node/directory/admin_socket_path.h"
 
 namespace quorate::cli {
 namespace {
@@ -121,6 +123,28 @@ void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments) {
       ->capture_default_str();
 }
 
+void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments) {
+  const auto check = [endpoints = command.get_option("--endpoints")](const std::string& data_dir) -> std::string {
+    if (data_dir.empty()) return "the path is empty";
+    const char* const variable = std::getenv(endpoints->get_envname().c_str());
+    const bool has_flag = endpoints->count() > 0 && (variable == nullptr || endpoints->results().back() != variable);
+    return has_flag ? "--endpoints also selects a member: give only one of them" : "";
+  };
+  // CLI11 runs the function after it has stored the options that were registered earlier.
+  command
+      .add_option_function<std::string>(
+          "--data-dir", [arguments](const std::string& data_dir) { UseAdminSocket(data_dir, arguments); },
+          "data directory of a member that runs on this machine; needs no port or login")
+      ->check(check);
+}
+
+void UseAdminSocket(const std::string& data_dir, ConnectionArguments* arguments) {
+  const auto socket = std::make_shared<server::AdminSocketPath>(server::zookeeper::MemberDirectoryOf(data_dir));
+  arguments->admin_socket = socket;
+  arguments->endpoints = socket->url();
+  for (std::string* unused : {&arguments->cacert, &arguments->cert, &arguments->key, &arguments->user}) unused->clear();
+}
+
 Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& arguments) {
   Remember(arguments);
   if (arguments.cert.empty() != arguments.key.empty()) {
@@ -154,6 +178,8 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   options.timeout_ns = arguments.timeout_ns();
   RETURN_IF_ERROR(AddFenceMetadata(arguments.fence, &options));
   options.patient = arguments.patient;
+  options.max_request_bytes = arguments.max_request_bytes;
+  options.max_response_bytes = arguments.max_response_bytes;
   options.user = arguments.user;
   options.password = arguments.password;
   const std::size_t colon = arguments.user.find(':');

@@ -35,7 +35,10 @@ struct ConnectionArguments {
   std::string user;  // NAME or NAME:PASSWORD
   std::string password;
   std::string space;
-  FenceArguments fence;  // of the commands that write
+  FenceArguments fence;                      // of the commands that write
+  std::size_t max_request_bytes = 0;         // Zero means no limit.
+  std::size_t max_response_bytes = 0;        // Zero means no limit.
+  std::shared_ptr<const void> admin_socket;  // Keeps the address of an admin socket in `endpoints` valid.
 
   std::uint64_t timeout_ns() const { return static_cast<std::uint64_t>(timeout_seconds * 1e9); }
 };
@@ -50,6 +53,14 @@ void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArgument
 // Registers --endpoints, those flags and --json, and --timeout with its default.
 void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments);
 void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments);
+// Registers --data-dir, which calls UseAdminSocket. Call it after one of the two functions above.
+void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments);
+// Replaces the endpoints with the admin socket in `data_dir`, and drops the credentials, which the socket does not
+// need.
+void UseAdminSocket(const std::string& data_dir, ConnectionArguments* arguments);
+
+// The type name of an option that holds a time or a number of revisions. The server parses such a value.
+inline constexpr char kRetentionType[] = "RETENTION";
 
 // A user's password that was not given is asked for.
 Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments);

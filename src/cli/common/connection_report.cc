@@ -96,20 +96,24 @@ EndpointProbe ProbeEndpoint(const ConnectionArguments& arguments) {
               : "answers; the leader is " + LookUpLeaderName(client, status->leader())};
 }
 
-std::string AdviceForProbes(const std::vector<EndpointProbe>& probes) {
+std::string AdviceForProbes(const std::vector<EndpointProbe>& probes, bool through_admin_socket) {
   ProbeState best = ProbeState::kSilent;
   ProbeState worst = ProbeState::kHasLeader;
   for (const EndpointProbe& probe : probes) {
     best = std::max(best, probe.state);
     worst = std::min(worst, probe.state);
   }
+  if (through_admin_socket && best <= ProbeState::kOtherProtocol) {
+    return "--data-dir needs a member that is serving from that directory, and only the member's user and root may use "
+           "it. `quorate doctor --data-dir DIR` also works if the member is stopped or quarantined.";
+  }
   switch (best) {
     case ProbeState::kSilent:
       return "Is a server running? Start a cluster with `quorate local`, or set --endpoints or QUORATE_ENDPOINTS to "
-             "the address of an existing one.";
+             "the address of an existing one. If a member has no etcd port, administer it with --data-dir.";
     case ProbeState::kOtherProtocol:
       return "Something listens there, but does not speak etcd's protocol. This command needs an etcd port "
-             "(--listen-etcd), not a ZooKeeper or peer port.";
+             "(--listen-etcd), not a ZooKeeper or peer port. If the member has none, administer it with --data-dir.";
     case ProbeState::kTlsFails:
       return "The server is running. Check --cacert, --cert and --key, and whether that port uses TLS.";
     case ProbeState::kNoLeader:
@@ -150,7 +154,8 @@ std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& co
     probes.push_back(pending.get());
     report += "  " + probes.back().endpoint + " " + probes.back().description + "\n";
   }
-  return report + AdviceForProbes(probes) + "\n";
+  return report + AdviceForProbes(probes, connections.size() == 1 && connections.front().admin_socket != nullptr) +
+         "\n";
 }
 
 std::string AdviceForError(const Status& error, const std::vector<ConnectionArguments>& connections) {
@@ -166,7 +171,8 @@ std::string AdviceForError(const Status& error, const std::vector<ConnectionArgu
     return "Each space has its own users. Those of the space default are unknown in the others.\n";
   const bool has_certificate = std::ranges::any_of(connections, [](const auto& one) { return !one.cert.empty(); });
   if (has_certificate && ContainsText(message, "user name is empty"))
-    return "The certificate names no user of this space. Outside default, its name must be USER@SPACE.\n";
+    return "The certificate names no user of this space. Outside default, its name must be USER@SPACE, unless the "
+           "space's own CA issued it.\n";
   return "";
 }
 

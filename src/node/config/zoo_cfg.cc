@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "node/config/zookeeper/ensemble_settings.h"
 #include "node/config/zookeeper/java_properties.h"
+#include "node/config/zookeeper/jvm_flags.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -38,6 +39,7 @@ Status LoadConfigFile(const std::string& path, const ServeFlags& flags, Properti
   const Result<std::string> text = ReadSmallFile(path);
   if (!text.ok()) return Status::InvalidArgument("--zoo-cfg: " + text.status().message());
   ParseJavaProperties(*text, path, properties);
+  ReadServerJvmFlags(JvmFlags::kOverridingFile, properties);
   properties->SetAll(flags.zookeeper, kCommandLineOrigin);
   return properties->status();
 }
@@ -138,6 +140,7 @@ Status FillInFlags(Properties& properties, ServeFlags* flags) {
   const std::string data_dir = properties.Take("dataDir").value_or(flags->data_dir);
   if (data_dir.empty()) return Status::InvalidArgument("--zoo-cfg: " + flags->zoo_cfg + " has no dataDir");
   SetIfEmpty(&flags->data_dir, (std::filesystem::path(data_dir) / "quorate").string());
+  SetIfEmpty(&flags->quota_backend_bytes, "-1");  // ZooKeeper has no size quota.
   RETURN_IF_ERROR(FindMyId(data_dir, properties));
   const EnsembleSettings ensemble = ReadEnsemble(properties);
   const ServerId myid = ensemble.myid.value_or(1);
@@ -161,6 +164,7 @@ Result<Properties> LoadProperties(ServeFlags* flags) {
         "--zookeeper: server.N settings alone do not define a cluster: set --zoo-cfg or --initial-cluster");
   }
   properties.SetAll(kFileDefaults, flags->zoo_cfg);
+  ReadServerJvmFlags(JvmFlags::kOverriddenByFile, &properties);
   RETURN_IF_ERROR(LoadConfigFile(flags->zoo_cfg, *flags, &properties));
   if (const auto dynamic = properties.all().find("dynamicConfigFile"); dynamic != properties.all().end()) {
     RETURN_IF_ERROR(LoadConfigFile(std::string(dynamic->second.text), *flags, &properties));
@@ -168,6 +172,11 @@ Result<Properties> LoadProperties(ServeFlags* flags) {
   }
   RETURN_IF_ERROR(FillInFlags(properties, flags));
   return properties;
+}
+
+std::string MemberDirectoryOf(const std::string& path) {
+  const std::string inside = std::filesystem::path(path) / "quorate";
+  return !HasMemberData(path) && HasMemberData(inside) ? inside : path;
 }
 
 bool HasMemberData(const std::string& data_dir) {

@@ -11,9 +11,11 @@
 namespace quorate::server::zookeeper {
 
 // Returns the properties of zoo.cfg and its dynamic file, if --zoo-cfg is given. Keys of --zookeeper override those of
-// the files. Also fills in empty `flags` from the files.
+// the files. JVM flags count too (zookeeper/jvm_flags.h). Also fills in empty `flags` from the files.
 Result<Properties> LoadProperties(ServeFlags* flags);
 // Returns true if a node has been started in `data_dir` before.
 bool HasMemberData(const std::string& data_dir);
+// Returns the member's directory inside `path` if `path` is the dataDir of a zoo.cfg. Otherwise returns `path`.
+std::string MemberDirectoryOf(const std::string& path);
 
 }  // namespace quorate::server::zookeeper

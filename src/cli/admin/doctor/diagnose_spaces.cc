@@ -19,6 +19,13 @@ Result<v1::ListSpacesResponse> FetchSpaceList(const ConnectionArguments& connect
   return list;
 }
 
+// A URL that the user did not give may be the admin port, so this prefers the member's client URL to it.
+std::string ClientUrlOf(const ProbeResult& probe) {
+  const health::HealthReport& report = probe.reports.front();
+  const health::MemberStatus* member = report.FindMember(report.id);
+  return probe.user_specified || member == nullptr || member->client_url.empty() ? probe.url : member->client_url;
+}
+
 health::Remedy ListFailureRemedy(const Status& failure, const ProbeResult& probe) {
   const bool timed_out = failure.code() == StatusCode::kDeadlineExceeded || failure.code() == StatusCode::kUnavailable;
   if (timed_out && !health::ClusterHealth(probe.reports).best_report().leader)
@@ -40,12 +47,7 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
   if (best == nullptr || selected_space == coord::kDefaultSpace ||
       (best->reports.front().spaces == 0 && selected_space.empty()))
     return health::Findings();
-  connection.endpoints = best->url;
-  // A URL that the user did not give may be the admin port, so use the member's client URL instead.
-  for (const health::MemberStatus& member : best->reports.front().members) {
-    if (member.id == best->reports.front().id && !best->user_specified && !member.client_url.empty())
-      connection.endpoints = member.client_url;
-  }
+  if (connection.admin_socket == nullptr) connection.endpoints = ClientUrlOf(*best);
   Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
   if (!list.ok()) {
     return health::Findings{{health::Severity::kNote,

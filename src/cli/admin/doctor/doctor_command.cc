@@ -12,9 +12,11 @@
 #include "cli/admin/commands.h"
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/doctor/print.h"
+#include "cli/common/blocking_http.h"
 #include "cli/common/settings.h"
 #include "env/posix/posix_clock.h"
 #include "monitor/health/host_probes.h"
+#include "node/config/zoo_cfg.h"
 
 namespace quorate::cli {
 namespace doctor {
@@ -52,6 +54,14 @@ std::vector<std::string> LocalMemberUrls(const server::ServeConfig& config) {
   return {server::ClientAddress{config.listen_admin}.ToUrl()};
 }
 
+// Returns the connection to the local member's admin socket, or nullopt if no member accepts this user there.
+std::optional<ConnectionArguments> FindAdminSocket(const std::string& data_dir, ConnectionArguments connection) {
+  UseAdminSocket(data_dir, &connection);
+  const client::Endpoint socket{connection.endpoints};
+  const bool responds = SendHttp(socket, {"GET", "/livez", ""}, connection.timeout_seconds).ok();
+  return responds ? std::optional(std::move(connection)) : std::nullopt;
+}
+
 bool AnyMemberResponded(const std::vector<ProbeResult>& probes) {
   return std::any_of(probes.begin(), probes.end(), [](const ProbeResult& probe) { return !probe.reports.empty(); });
 }
@@ -87,8 +97,18 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
 
   Facts facts;
   facts.wall_ms = NsToMs(env::PosixClock().WallNs());
-  facts.probes =
-      ProbeMembers(user_urls, config ? LocalMemberUrls(*config) : std::vector<std::string>(), arguments.connection);
+  std::vector<std::string> local_urls = config ? LocalMemberUrls(*config) : std::vector<std::string>();
+  std::optional<ConnectionArguments> socket;
+  if (inspect_local && !arguments.endpoints_given)
+    socket = FindAdminSocket(arguments.data_dir.empty() ? config->data_dir : arguments.data_dir, arguments.connection);
+  if (socket) local_urls.push_back(socket->endpoints);
+  facts.probes = ProbeMembers(user_urls, local_urls, arguments.connection);
+  facts.needs_admin_socket = socket && std::ranges::any_of(facts.probes, [&socket](const ProbeResult& probe) {
+                               if (probe.url != socket->endpoints || probe.reports.empty()) return false;
+                               const health::MemberStatus* self =
+                                   probe.reports.front().FindMember(probe.reports.front().id);
+                               return self != nullptr && self->client_url.empty();
+                             });
   if (const auto& tls = endpoints->front().tls) {
     health::CertificateScanner scanner;
     scanner.Add(tls->options(), "--cert", "--cacert");
@@ -96,7 +116,7 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
   }
   if (inspect_local) InspectLocalMember(arguments, config, &facts);
   if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
-  Result<health::Findings> spaces = DiagnoseSpaces(facts, arguments.connection);
+  Result<health::Findings> spaces = DiagnoseSpaces(facts, socket.value_or(arguments.connection));
   if (!spaces.ok()) return spaces.status();
   facts.spaces = *std::move(spaces);
   if (arguments.connection.space.empty()) return facts;
@@ -165,6 +185,7 @@ void AddDoctor(CLI::App& app, Action* action) {
       "  quorate doctor --endpoints 10.0.0.1:2379 --backups /backup/quorate\n"
       "  quorate doctor --data-dir /var/lib/quorate");
   command->callback([arguments, command, action] {
+    if (!arguments->data_dir.empty()) arguments->data_dir = server::zookeeper::MemberDirectoryOf(arguments->data_dir);
     arguments->endpoints_given = command->count("--endpoints") > 0;
     *action = [arguments] { return doctor::RunDoctor(*arguments); };
   });

@@ -30,7 +30,8 @@ LocalMember ReadDataDirectory(const std::string& path);
 BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms);
 
 // Returns the findings for all spaces, or only for the space that `connection` selects. If the space list cannot be
-// fetched, the result is a single note. Fails if the selected space does not exist.
+// fetched, the result is a single note. Fails if the selected space does not exist. The list comes from
+// `connection` if that is an admin socket, and otherwise from a member that responded to a probe.
 Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection);
 
 }  // namespace quorate::cli::doctor

@@ -325,6 +325,7 @@ void AddSnapshot(CLI::App& app, Action* action) {
       save->add_flag("--all-spaces", saving->all_spaces, "save all spaces in one file, at a single point in time");
   save->add_option("--ignore", saving->ignore, "comma-separated spaces to skip")->needs(all);
   AddEndpointOptions(*save, &saving->connection);
+  AddDataDirOption(*save, &saving->connection);
   save->add_option("--timeout", saving->connection.timeout_seconds, "fail if no data arrives for this long")
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
