@@ -155,6 +155,7 @@ class EtcdClient::Impl {
     if (now >= limit_ns) return Status::Unavailable("connect: " + current().ToString() + ": timed out");
     net::ChannelOptions options;
     options.connect_timeout_ns = std::min(options_.connect_timeout_ns, limit_ns - now);
+    if (options_.max_response_bytes != 0) options.max_message_bytes = options_.max_response_bytes;
     Status failure;
     channel_ = std::make_unique<net::GrpcChannel>(reactor_, options, [this](ChannelState state, const Status& why) {
       if (state == ChannelState::kClosed) closed_because_ = why;
@@ -189,6 +190,10 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
                           google::protobuf::MessageLite* response, Effect effect) {
   const std::uint64_t limit = Reactor::NowNs() + impl_->options().timeout_ns;
   const std::string bytes = request.SerializeAsString();
+  if (const std::size_t max = impl_->options().max_request_bytes; max != 0 && bytes.size() > max) {
+    return Status::ResourceExhausted("trying to send message larger than max (" + std::to_string(bytes.size()) +
+                                     " vs. " + std::to_string(max) + ")");
+  }
   bool again = false;
   for (;;) {
     if (Status connected = impl_->Connect(limit); !connected.ok()) {

@@ -36,6 +36,9 @@ struct ClientOptions {
   // While no member can be reached, or it has no leader or still starts, a call tries again until its time is over.
   bool patient = false;
   std::vector<std::pair<std::string, std::string>> metadata = {};  // goes with each call: fence_metadata.h
+  // A larger request or response fails with RESOURCE_EXHAUSTED. Zero means no limit.
+  std::size_t max_request_bytes = 0;
+  std::size_t max_response_bytes = 0;
 };
 
 // How the error of a write ends that may have happened all the same.

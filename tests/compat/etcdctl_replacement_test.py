@@ -7,6 +7,7 @@ output, standard error and exit status must be equal, except for the differences
 Usage: etcdctl_replacement_test.py [--all] [--nodes N] [--show] [case...]
 """
 import argparse
+import json
 import os
 import pathlib
 import re
@@ -17,6 +18,7 @@ import time
 import types
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, wait_for
+from harness.etcd.peer import EtcdCluster
 from harness.etcd.targets import QUICK_PASSWORDS, Target, difference, side_by_side
 import auth_cases
 import client_cases
@@ -144,8 +146,73 @@ def snapshots_are_interchangeable_with_the_real_etcdctl(program, utility, target
         server.wait()
 
 
+def flags_of_etcdctl_3_6_take_effect(program, utility, target):
+    def etcdctl(*words, at=target.cluster.members[0].etcd):
+        return run(program, "--endpoints", at, *words)
+
+    def keys(*flags, **where):
+        return etcdctl("get", "k", "--prefix", "--keys-only", *flags, **where)[1].split()
+
+    for key in ("k1", "k2", "k3", "k1"):  # These are the revisions 2 to 5.
+        assert etcdctl("put", key, "v" * 100)[0] == 0
+    assert (keys("--min-mod-rev=4"), keys("--max-mod-rev=4")) == (["k1", "k3"], ["k2", "k3"])
+    assert (keys("--min-create-rev=3"), keys("--max-create-rev=3")) == (["k2", "k3"], ["k1", "k2"])
+    assert keys("--min-mod-rev=-1", "--max-create-rev=0") == ["k1", "k2", "k3"]
+    assert etcdctl("get", "k", "--min-mod-rev=4", "--max-mod-rev=3") == (4, "", "Error: getMinModRev(=4) > getMaxModRev(=3)\n")
+    for words, message in ((("put", "big", "v" * 100, "--max-request-bytes=100"), "trying to send message larger than max (107 vs. 100)"),
+                           (("get", "k1", "--max-recv-bytes=100"), "received message larger than max")):
+        refused = etcdctl(*words)
+        assert refused[0] == 1 and message in refused[2], refused
+    assert etcdctl("get", "big", "--max-request-bytes=100", "--max-recv-bytes=100") == (0, "", "")
+    assert etcdctl("get", "big", "--max-request-bytes=101", "--max-recv-bytes=100")[0] == 2
+
+    with Cluster(3, flags=["--max-txn-ops", "1"]) as other:
+        first, *rest = other.members
+        for flags, expected in ((["--rev=4"], ["k1", "k3"]), (["--max-txn-ops=1"], ["k1", "k2", "k3"])):
+            with subprocess.Popen([program, "--endpoints", target.cluster.members[0].etcd, "make-mirror", first.etcd, *flags]) as mirror:
+                try:
+                    wait_for("the mirrored keys", lambda: keys(at=first.etcd) == expected)
+                finally:
+                    mirror.kill()
+        for member in rest:
+            member.kill()
+        assert len(etcdctl("member", "list", "--consistency=s", at=first.etcd)[1].splitlines()) == 3
+        assert etcdctl("member", "list", "--consistency=l", "--command-timeout=200ms", at=first.etcd)[0] == 1
+    assert etcdctl("member", "list", "--consistency=x")[0] == 4
+
+
+def etcdutl_hashkv_of_a_snapshot_is_the_hash_that_etcd_reports(program, utility, target):
+    with EtcdCluster(1) as etcd:
+        file = str(etcd.directory / "etcd.db")
+
+        def compare_at(*revisions):
+            etcd.etcdctl("snapshot", "save", file)
+            for revision in revisions:
+                real = json.loads(etcd.etcdctl("endpoint", "hashkv", f"--rev={revision}", "-w", "json").stdout)[0]["HashKV"]
+                ours = json.loads(run(utility, "hashkv", file, f"--rev={revision}", "-w", "json")[1])
+                assert ours == {"hash": real["hash"], "hashRevision": revision or real["header"]["revision"],
+                                "compactRevision": real["compact_revision"]}, (revision, ours, real)
+            return ours["hash"]
+
+        compare_at(0)
+        for line in ("put a 1", "put b 1", "put c 1", "put a 2", "del c", "put b 2", "del a", "put c 2"):  # The revisions 2 to 9.
+            etcd.etcdctl(*line.split())
+        compare_at(3, 6, 0)
+        for compacted in (5, 6):  # The second is a deletion.
+            etcd.etcdctl("compaction", "--physical", str(compacted))
+            newest = compare_at(7, 8, 0)
+        assert run(utility, "hashkv", file) == (0, f"{newest}, 9, 6\n", "")
+        assert run(utility, "hashkv", file, "-w", "fields")[1] == f'"Hash" : {newest}\n"Hash revision" : 9\n"Compact revision" : 6\n'
+        assert "| HASH REVISION | COMPACT REVISION |" in run(utility, "hashkv", file, "-w", "table")[1]
+        for words, message in (([file, "--rev=5"], "has been compacted"), ([file, "--rev=10"], "is a future revision"), ([], "accepts 1 arg"),
+                               ([file + "x"], "no such file"), ([__file__], "does not have etcd's format")):
+            refused = run(utility, "hashkv", *words)
+            assert refused[:2] == (1, "") and message in refused[2], refused
+
+
 OWN = [help_has_every_command_and_flag_of_the_real_etcdctl, etcdctl_environment_variables_act_as_flags,
-       snapshots_are_interchangeable_with_the_real_etcdctl]
+       snapshots_are_interchangeable_with_the_real_etcdctl, flags_of_etcdctl_3_6_take_effect,
+       etcdutl_hashkv_of_a_snapshot_is_the_hash_that_etcd_reports]
 
 
 def compare(case, tools, show):

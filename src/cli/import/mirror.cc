@@ -23,6 +23,7 @@ class Mirror {
   Mirror(const MirrorArguments& arguments, client::EtcdClient& from, client::EtcdClient& to)
       : from_(from), to_(to), prefix_(arguments.prefix), to_prefix_(arguments.to_prefix) {
     if (to_prefix_.empty() && !arguments.strip_prefix) to_prefix_ = prefix_;
+    if (arguments.max_txn_operations) batch_.set_operations_max(*arguments.max_txn_operations);
     const std::string everything("\0", 1);
     range_ = prefix_.empty() ? KeyInterval{everything, everything} : KeyInterval{prefix_, PrefixEnd(prefix_)};
     patience_.interrupted = [] { return false; };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "cli/common/connection.h"
@@ -16,6 +17,7 @@ struct MirrorArguments {
   std::string to_prefix;
   bool strip_prefix = false;
   std::int64_t revision = 0;
+  std::optional<std::size_t> max_txn_operations;
 };
 
 int RunMirror(const MirrorArguments& arguments);

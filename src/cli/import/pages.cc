@@ -10,7 +10,6 @@ namespace {
 
 constexpr std::size_t kPageBytes = std::size_t{1} << 20;
 constexpr std::int64_t kPageKeysMax = 5'000;
-constexpr std::size_t kBatchOperationsMax = 100;  // etcd takes 128 unless it is told otherwise
 constexpr std::size_t kBatchBytes = std::size_t{512} << 10;
 
 }  // namespace
@@ -60,7 +59,7 @@ void Batch::Delete(const std::string& key) {
 }
 
 bool Batch::full() const {
-  return operations_.size() >= kBatchOperationsMax || bytes_ >= kBatchBytes;
+  return operations_.size() >= operations_max_ || bytes_ >= kBatchBytes;
 }
 
 Status Batch::Write(client::EtcdClient& client, const Patience& patience,
@@ -69,7 +68,7 @@ Status Batch::Write(client::EtcdClient& client, const Patience& patience,
   while (next != operations_.end()) {
     etcdserverpb::TxnRequest txn;
     std::size_t bytes = 0;
-    while (next != operations_.end() && static_cast<std::size_t>(txn.success_size()) < kBatchOperationsMax &&
+    while (next != operations_.end() && static_cast<std::size_t>(txn.success_size()) < operations_max_ &&
            (bytes == 0 || bytes + next->second.ByteSizeLong() < kBatchBytes)) {
       bytes += next->second.ByteSizeLong();
       *txn.add_success() = std::move(next->second);

@@ -86,6 +86,7 @@ class Batch {
   void Delete(const std::string& key);
   bool empty() const { return operations_.empty(); }
   bool full() const;
+  void set_operations_max(std::size_t count) { operations_max_ = count; }  // Limits one transaction.
 
   // In transactions of as many operations as every server takes. The batch is empty then.
   Status Write(client::EtcdClient& client, const Patience& patience,
@@ -94,6 +95,7 @@ class Batch {
  private:
   std::map<std::string, etcdserverpb::RequestOp> operations_;
   std::size_t bytes_ = 0;
+  std::size_t operations_max_ = 100;  // etcd accepts 128 by default.
 };
 
 // SHA-256 over keys, values and leases in the order given.

@@ -57,6 +57,7 @@ int CheckDataScaleCommand(Invocation& call);
 // snapshots.cc
 int SaveSnapshot(Invocation& call);
 int ShowSnapshotStatus(Invocation& call);
+int ShowFileHashKv(Invocation& call);
 int RestoreSnapshot(Invocation& call);
 int DefragmentDirectory(Invocation& call);
 int RefuseBackup(Invocation& call);

@@ -73,6 +73,8 @@ int MakeMirror(Invocation& call) {
   arguments.from = call.connection;
   arguments.to.endpoints = call.arguments[0];
   arguments.to.timeout_seconds = call.connection.timeout_seconds;
+  arguments.to.max_request_bytes = call.connection.max_request_bytes;
+  arguments.to.max_response_bytes = call.connection.max_response_bytes;
   arguments.to.cacert = flags.GetString("dest-cacert");
   arguments.to.cert = flags.GetString("dest-cert");
   arguments.to.key = flags.GetString("dest-key");
@@ -81,6 +83,8 @@ int MakeMirror(Invocation& call) {
   arguments.prefix = flags.GetString("prefix");
   arguments.to_prefix = flags.GetString("dest-prefix");
   arguments.strip_prefix = flags.GetBool("no-dest-prefix");
+  if (flags.GetInt("rev") > 1) arguments.revision = flags.GetInt("rev");  // As in etcdctl, 1 also copies all keys.
+  if (flags.GetInt("max-txn-ops") > 0) arguments.max_txn_operations = flags.GetInt("max-txn-ops");
   return RunMirror(arguments);
 }
 

@@ -80,6 +80,22 @@ Status AddSorting(const Flags& flags, RangeRequest* request) {
   return Status::Ok();
 }
 
+Status CheckRevisionFilter(const std::string& name, std::int64_t min, std::int64_t max) {
+  if (max == 0 || min <= max) return Status::Ok();
+  return {StatusCode::kUnimplemented,
+          "getMin" + name + "(=" + std::to_string(min) + ") > getMax" + name + "(=" + std::to_string(max) + ")"};
+}
+
+Status AddRevisionFilters(const Flags& flags, RangeRequest* request) {
+  const auto revision = [&flags](std::string_view name) { return std::max<std::int64_t>(flags.GetInt(name), 0); };
+  request->set_min_create_revision(revision("min-create-rev"));
+  request->set_max_create_revision(revision("max-create-rev"));
+  request->set_min_mod_revision(revision("min-mod-rev"));
+  request->set_max_mod_revision(revision("max-mod-rev"));
+  RETURN_IF_ERROR(CheckRevisionFilter("CreateRev", request->min_create_revision(), request->max_create_revision()));
+  return CheckRevisionFilter("ModRev", request->min_mod_revision(), request->max_mod_revision());
+}
+
 PrintStyle MakePrintStyle(const Invocation& call, bool values_only = false) {
   return {.values_only = values_only, .hex = call.connection.hex};
 }
@@ -89,12 +105,15 @@ constexpr const char* kPutUsageError = "put command needs 1 argument and input f
 }  // namespace
 
 std::vector<Flag> GetFlags() {
-  return {{"consistency", FlagType::kText, "l",
-           "set the consistency: l for linearizable, or s for serializable (the member's local state)"},
+  return {kConsistencyFlag,
           {"count-only", FlagType::kSwitch, "false", "print only the number of keys; requires --write-out=fields"},
           {"from-key", FlagType::kSwitch, "false", "select the key and all later keys, in byte order"},
           {"keys-only", FlagType::kSwitch, "false", "print only the keys"},
           {"limit", FlagType::kInt, "0", "return at most this many keys; 0 = no limit"},
+          {"max-create-rev", FlagType::kInt, "0", "skip keys that were created after this revision"},
+          {"max-mod-rev", FlagType::kInt, "0", "skip keys that were last changed after this revision"},
+          {"min-create-rev", FlagType::kInt, "0", "skip keys that were created before this revision"},
+          {"min-mod-rev", FlagType::kInt, "0", "skip keys that were last changed before this revision"},
           {"order", FlagType::kText, "", "set the sort order: ASCEND (default) or DESCEND"},
           {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"},
           {"print-value-only", FlagType::kSwitch, "false", "print only the values; requires --write-out=simple"},
@@ -117,6 +136,12 @@ std::vector<Flag> DelFlags() {
            "accepted, but not needed: a second argument is always the end of a range"}};
 }
 
+Result<bool> IsSerializable(const Flags& flags) {
+  const std::string& consistency = flags.GetString(kConsistencyFlag.name);
+  if (consistency == "l" || consistency == "s") return consistency == "s";
+  return Status(StatusCode::kUnimplemented, "unknown consistency flag " + GoQuoted(consistency));
+}
+
 int FailInvalidRequest(const Status& status) {
   return ReportError(status.code() == StatusCode::kUnimplemented ? kExitBadFeature : kExitBadArguments,
                      status.message());
@@ -128,15 +153,14 @@ Result<RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std
   if (flags.GetBool("keys-only") && flags.GetBool("count-only")) {
     return Status::InvalidArgument("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   }
-  const std::string& consistency = flags.GetString("consistency");
-  if (consistency != "l" && consistency != "s") {
-    return Status(StatusCode::kUnimplemented, "unknown consistency flag " + GoQuoted(consistency));
-  }
+  const Result<bool> serializable = IsSerializable(flags);
+  if (!serializable.ok()) return serializable.status();
   RangeRequest request;
   RETURN_IF_ERROR(AddSorting(flags, &request));
+  RETURN_IF_ERROR(AddRevisionFilters(flags, &request));
   request.set_key(keys->key);
   request.set_range_end(keys->end);
-  request.set_serializable(consistency == "s");
+  request.set_serializable(*serializable);
   request.set_limit(flags.GetInt("limit"));
   request.set_revision(std::max<std::int64_t>(flags.GetInt("rev"), 0));
   request.set_keys_only(flags.GetBool("keys-only"));

@@ -12,6 +12,11 @@
 
 namespace quorate::cli::etcdctl {
 
+inline constexpr Flag kConsistencyFlag = {
+    "consistency", FlagType::kText, "l",
+    "set the consistency: l for linearizable, or s for serializable (the member's local state)"};
+Result<bool> IsSerializable(const Flags& flags);
+
 std::vector<Flag> GetFlags();
 std::vector<Flag> PutFlags();
 std::vector<Flag> DelFlags();

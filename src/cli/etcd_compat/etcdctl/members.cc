@@ -8,6 +8,7 @@
 #include "cli/data/endpoint_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/show.h"
 
 namespace quorate::cli::etcdctl {
@@ -109,8 +110,10 @@ void PrintNewMemberEnvironment(const std::string& name, const std::string& urls,
 
 int ListMembers(Invocation& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
+    const Result<bool> serializable = IsSerializable(call.flags);
+    if (!serializable.ok()) return FailInvalidRequest(serializable.status());
     etcdserverpb::MemberListRequest request;
-    request.set_linearizable(true);
+    request.set_linearizable(!*serializable);
     const Result<etcdserverpb::MemberListResponse> members = client.MemberList(request);
     const std::string& format = call.connection.write_out;
     if (members.ok() && format == "table") {

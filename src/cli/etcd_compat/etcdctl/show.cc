@@ -89,6 +89,13 @@ int ReadConnectionFlags(Invocation& call) {
     }
   }
   ConnectionArguments& connection = call.connection;
+  connection.max_request_bytes = std::max<std::int64_t>(flags.GetInt("max-request-bytes"), 0);
+  connection.max_response_bytes = std::max<std::int64_t>(flags.GetInt("max-recv-bytes"), 0);
+  if (connection.max_response_bytes != 0 && connection.max_request_bytes > connection.max_response_bytes) {
+    return ReportError(kExitBadConnection, "gRPC message recv limit (" + std::to_string(connection.max_response_bytes) +
+                                               " bytes) must be greater than send limit (" +
+                                               std::to_string(connection.max_request_bytes) + " bytes)");
+  }
   connection.endpoints = EndpointsFromFlags(flags);
   connection.timeout_seconds = flags.GetSeconds("command-timeout");
   connection.patient = true;
