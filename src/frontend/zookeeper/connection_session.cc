@@ -153,8 +153,9 @@ void Connection::WatchDeadline() {
   deadline_timer_ = 0;
   const std::uint64_t now_ns = service_.context_.clock.MonotonicNs();
   if (CloseIfPastDeadline(now_ns)) return;
-  deadline_timer_ =
-      service_.context_.executor.After(deadline_.NextCheckNs(now_ns) - now_ns, [this] { WatchDeadline(); });
+  // A timer can fire slightly early. Without a minimum delay, it could then be set again without time advancing.
+  const std::uint64_t delay_ns = std::max(deadline_.NextCheckNs(now_ns) - now_ns, kMillisecond);
+  deadline_timer_ = service_.context_.executor.After(delay_ns, [this] { WatchDeadline(); });
 }
 
 // ---- Requests that are not pipelined
