@@ -8,6 +8,7 @@ import threading
 import time
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, wait_for
+from harness.etcd.peer import is_etcd_34
 from masks import Masker, mask_protobuf
 
 ENVIRONMENT = {**{key: value for key, value in os.environ.items() if not key.startswith("ETCD")}, "ETCDCTL_API": "3"}
@@ -151,7 +152,7 @@ class Console:
         self.transcript.append(text + "\n")
 
     def differs(self, reason, quorate_says, *arguments, etcd_too=True, everywhere=False):
-        """A known difference: Quorate must say this, and etcd must not, or the entry is out of date."""
+        """A known difference: Quorate must say this, and etcd 3.4 must not, or the entry is out of date. A newer etcd may agree."""
         self.transcript.append(f"(differs: {reason})\n")
         if self.is_etcd and not etcd_too:
             return
@@ -159,7 +160,7 @@ class Console:
         said = (done.stdout + done.stderr).decode(errors="backslashreplace")
         title = "etcdctl " + " ".join(arguments)
         if self.is_etcd:
-            assert quorate_says not in said, f"{title}: no difference any more: {said}"
+            assert quorate_says not in said or not is_etcd_34(), f"{title}: no difference any more: {said}"
         else:
             assert quorate_says in said, f"{title}: {quorate_says!r} is not in {said!r}"
 

@@ -75,6 +75,8 @@ class Masker:
         for pattern, replacement in LEASE_KEYS:
             text = pattern.sub(replacement, text)
         text = PANIC.sub("(the client panics here)\n", text)
+        if "┌─" in text:  # Newer builds of etcdctl draw tables with these characters.
+            text = text.translate(str.maketrans("│─┌┬┐├┼┤└┴┘", "|-+++++++++"))
         if "+--" in text:  # a table: its columns are as wide as what is masked
             text = re.sub(r"-+", "-", re.sub(r" +", " ", text))
         for pattern, replacement, _ in MASKS + (REPORT_MASKS if report else []):

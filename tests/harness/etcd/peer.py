@@ -1,10 +1,16 @@
 """The real etcd as a cluster with the interface of harness/cluster.py: what Quorate's answers are compared with."""
+import functools
 import os
 import subprocess
 
 from harness.cluster import ROOT, Cluster, Member
 
 ETCD = os.environ.get("QUORATE_ETCD", str(ROOT / "build/peers/usr/bin/etcd"))
+
+
+@functools.cache
+def is_etcd_34():
+    return "etcd Version: 3.4." in subprocess.run([ETCD, "--version"], capture_output=True, text=True).stdout
 
 
 class EtcdMember(Member):
