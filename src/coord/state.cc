@@ -47,7 +47,9 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       access(auth, sessions, fencing),
       participant(std::make_shared<cross_space::Participant>(*this)),
       admission(options.group, spaces.desired_config(), access, alarms, level, sessions, *participant),
-      kv(*timeline, sessions, fencing) {}
+      kv(*timeline, sessions, fencing) {
+  if (!sessions.empty()) cluster_time.HoldUntilFirstCommand();
+}
 
 Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store::Engine& engine) {
   // First of all: what a newer build has written may look damaged to this one.

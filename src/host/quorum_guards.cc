@@ -36,7 +36,8 @@ QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const co
                            const HostHooks& hooks, std::function<std::set<ReplicaId>()> caught_up)
     : self_(self), group_(group), machine_(machine), hooks_(hooks), caught_up_(std::move(caught_up)) {}
 
-Status QuorumGuards::Check(const coord::CommandBody& body) const {
+Status QuorumGuards::Check(const coord::Command& command) const {
+  const coord::CommandBody& body = command.body;
   const auto* raise = std::get_if<coord::RaiseFeatureLevel>(&body);
   if (raise != nullptr && raise->members.empty() && validate_raise_) return validate_raise_(raise->level);
   if (!coord::NeedsMembers(body)) return Status::Ok();                       // The fast path for ordinary writes.
@@ -44,6 +45,9 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
   const std::vector<coord::MemberInfo> members = machine_.members();
   if (const auto* add = std::get_if<coord::AddMember>(&body)) {
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
+    // The server adds learners for the lines of a zoo.cfg. They need no spare voter, because they vote only once they
+    // have caught up.
+    if (add->learner && command.envelope.auth_revision == coord::kServerAuthRevision) return hooks_.before_add_member();
     return CanAdd(members, ReplicaId());
   }
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) {

@@ -51,6 +51,7 @@ class ManualLog final : public wal::Log {
   Status Close() override { return Status::Ok(); }
   void Release(GroupId, const consensus::SnapshotMeta&, LogIndex) override {}
   LogIndex first(GroupId) const override { return LogIndex(1); }
+  LogIndex last(GroupId) const override { return {}; }
   std::uint64_t bytes() const override { return 0; }
   bool low_on_room() const override { return false; }
   wal::LogStats stats() const override { return {}; }

@@ -46,6 +46,7 @@
 #include "server/services/etcd_layout.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/join_detection.h"
+#include "server/zookeeper/server_list_watcher.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
 
@@ -82,7 +83,6 @@ class Node {
   Status Start() {
     const ServiceManager::TimeoutExtender starting(manager_);
     RETURN_IF_ERROR(serving_.LoadFlagFiles());  // before anything is touched
-    if (config_.zookeeper) RETURN_IF_ERROR(zookeeper::DetectExistingEnsemble(&config_));
     early_port_.emplace(config_);
     RETURN_IF_ERROR(PrepareDirectory());
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
@@ -92,10 +92,12 @@ class Node {
     Result<DataDirectory> directory = DataDirectory::Open(*disk_, random_, &config_, [this](ServeConfig* config) {
       early_port_->SetStatus("asks the cluster to be let in");
       manager_.NotifyStatus("asks the cluster to be let in");
+      if (config->zookeeper) RETURN_IF_ERROR(zookeeper::DetectExistingEnsemble(config));
       return AskToJoin(config);
     });
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
+    if (directory_->server_list()) zookeeper::ListenAtEditedAddress(*directory_->server_list(), &config_);
     manager_.NotifyStatus("reading the log");
     early_port_->SetStatus("reading the log");
     RETURN_IF_ERROR(OpenLog());
@@ -134,7 +136,7 @@ class Node {
 
   // It was set back, and is to start again, as a newcomer.
   bool returns() const { return returns_; }
-  // Its state has diverged, and it is to start again in quarantine.
+  // It is to start again with its client ports closed, because its state has diverged or it has met a second cluster.
   bool restarts() const { return restarts_; }
   bool dismissed() const { return returns_ || leaving_; }
 
@@ -158,6 +160,10 @@ class Node {
 
   void RestartInQuarantine(const Status& marked) {
     if (!marked.ok()) return Fail({marked.code(), "the quarantine could not be recorded: " + marked.message()});
+    Restart();
+  }
+
+  void Restart() {
     executor_.Post([this] {
       if (stopping_) return;
       restarts_ = true;
@@ -234,6 +240,7 @@ class Node {
     options.tls = *tls;
     options.on_join = [this](std::string_view request) {
       if (std::optional<std::string> answer = etcd_switch::AnswerAsConverted(config_, request)) return *answer;
+      if (auto report = server_list_ ? server_list_->HandleRequest(request) : std::nullopt) return *report;
       const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
       if (joiner) serving_.OnMemberJoining(joiner->peer);
       return reception_->HandleRequest(request);
@@ -287,8 +294,9 @@ class Node {
   void Leave() {
     if (std::exchange(leaving_, true)) return;
     if (config_.uses_etcd_flags) LogWarn(kEtcdRemoved);
-    executor_.After(kLeaveAfterNs, [this] {
+    executor_.After(kLeaveAfterNs, [this, rejoins = server_list_ && server_list_->WantsToRejoin()] {
       if (parts_.on_dismissed) return executor_.Stop();
+      if (rejoins) return Return("was removed from the cluster, and its zoo.cfg still lists it");
       Fail(Status::FailedPrecondition("member " + config_.name + " was removed from the cluster. Its data directory " +
                                       config_.data_dir + " is of no use any more: delete it"));
     });
@@ -414,8 +422,9 @@ class Node {
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
     if (config_.uses_etcd_flags) etcd_layout_.emplace(*disk_, host_->backend());
-    RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
-                                   [this] { return OutOfRoom(); }}));
+    RETURN_IF_ERROR(
+        serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
+                       [this] { return OutOfRoom(); }, server_list_ && server_list_->planner().RefusesClients()}));
     spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
   }
@@ -467,6 +476,7 @@ class Node {
     around.problems = [this] {
       std::vector<std::string> all = set_back_->Problems();
       std::ranges::move(serving_.Problems(), std::back_inserter(all));
+      if (server_list_ && !server_list_->problem().empty()) all.push_back(server_list_->problem());
       return all;
     };
     around.on_applied = [this] {
@@ -489,6 +499,7 @@ class Node {
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     set_back_->Tick(now);
     relocation_->Tick();
+    if (server_list_ && !stopping_) FollowServerList();
     if (etcd_layout_) etcd_layout_->Tick(now);
     if (etcd_peers_) etcd_peers_->Tick(now, UnmetMembers());
     spaces_->manager().Tick();
@@ -500,6 +511,16 @@ class Node {
       memory_->PersistIfChanged();
     }
     transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
+  }
+
+  void FollowServerList() {
+    server_list_->Tick();
+    const zookeeper::ServerListPlanner& planner = server_list_->planner();
+    if (planner.ShouldAbandonCluster()) return Return("has no data yet, and a server in its zoo.cfg has");
+    if (planner.RefusesClients() == serving_.holds_clients()) return;
+    if (planner.RefusesClients()) return Restart();  // This closes the connections of all protocols.
+    const Status admitted = serving_.AdmitClients();
+    admitted.ok() ? serving_.LogServing() : Fail(admitted);
   }
 
   std::vector<Member> UnmetMembers() const {
@@ -519,6 +540,11 @@ class Node {
     reception_.emplace(config_, *host_, *set_back_,
                        JoinHandler::PeerHooks{[this](ReplicaId id) { return Linked().contains(id); }, met});
     relocation_.emplace(config_, *host_);
+    if (directory_->server_list()) {
+      const auto has_log = [this] { return log_->last(GroupId(1)) || machine().applied(); };
+      server_list_.emplace(zookeeper::ServerListWatcher::Dependencies{config_, *directory_, *host_, clock_, random_,
+                                                                      has_log, [this] { return Linked(); }});
+    }
     leader_report_.emplace(config_, host_->group(), host_->backend(), *transport_, manager_);
     // Who was removed stays so, whatever is still to be executed.
     const std::vector<ReplicaId> removed = machine().removed_members();
@@ -572,6 +598,7 @@ class Node {
   std::optional<MemberReplacer> set_back_;
   std::optional<JoinHandler> reception_;
   std::optional<PeerUrlUpdater> relocation_;
+  std::optional<zookeeper::ServerListWatcher> server_list_;
   std::optional<EtcdLayout> etcd_layout_;
   std::optional<LeaderReporter> leader_report_;
   std::unique_ptr<members::PeerTable> peer_table_;

@@ -102,6 +102,7 @@ class LogImpl final : public Log {
   void Load(GroupId group, consensus::LoadLog wanted, LoadDone done) override;
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override;
   LogIndex first(GroupId group) const override;
+  LogIndex last(GroupId group) const override;
   std::uint64_t bytes() const override { return segments_.bytes(); }
   bool low_on_room() const override { return state_.low; }
   Status Close() override;
@@ -935,6 +936,11 @@ Status LogImpl::OnUnreadable(GroupLog& group, EntryIndex::Slot slot) {
   LogError(what + ". It was released already: a member that still needs it gets a snapshot");
   group.index.DropBefore(slot.index.Next());
   return Status::Ok();
+}
+
+LogIndex LogImpl::last(GroupId group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() ? LogIndex() : std::max(found->second.snapshot.last, found->second.last);
 }
 
 LogIndex LogImpl::first(GroupId group) const {

@@ -133,8 +133,9 @@ class Log : public Journal {
 
   // The lowest index that Load gives, if the log holds any from there on.
   virtual LogIndex first(GroupId group) const = 0;
-  virtual std::uint64_t bytes() const = 0;  // of segments on disk, the archive not counted
-  virtual bool low_on_room() const = 0;     // what on_room said last; from any thread
+  virtual LogIndex last(GroupId group) const = 0;  // Zero if the group has neither an entry nor a snapshot.
+  virtual std::uint64_t bytes() const = 0;         // of segments on disk, the archive not counted
+  virtual bool low_on_room() const = 0;            // what on_room said last; from any thread
 
   // Writes the last durable mark and syncs; blocking, for SIGTERM. Nothing may be submitted afterwards. A write under
   // way is left to end by itself: it carries the mark for the one before it, and nobody was told of its own batches.

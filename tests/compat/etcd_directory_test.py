@@ -239,6 +239,11 @@ def directory_of_a_running_etcd_is_refused():
         command = next(line.strip() for line in refused.stderr.splitlines() if "quorate snapshot restore" in line)
         done = subprocess.run([QUORATE, *command.split()[1:]], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
         assert done.returncode == 0, f"{command}: {done.stderr}"
+        port = int(ours.members[0].etcd.split(":")[1])
+        for etcd_port, suggested in ((port, port + 10_000), (65_000, 55_000)):
+            checked = subprocess.run([QUORATE, "serve", "--check-config", "--data-dir", str(member.data_dir), "--listen-etcd",
+                                      f"127.0.0.1:{etcd_port}"], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+            assert f"--to 127.0.0.1:{suggested}" in checked.stderr, checked.stderr
         assert (member.data_dir.parent / (member.data_dir.name + ".quorate") / "cluster").exists()
 
 

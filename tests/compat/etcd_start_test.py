@@ -5,7 +5,6 @@ Each setup starts first the real etcd and then Quorate, on the same ports. Both 
 
 Usage: etcd_start_test.py [case...]. QUORATE_ETCD selects another etcd binary.
 """
-import hashlib
 import json
 import os
 import pathlib
@@ -341,15 +340,11 @@ def every_flag_of_etcd_is_known():
             for output in versions] == [["etcd Version:", "Git SHA:", "Go Version:", "Go OS/Arch:"]] * 2, versions
 
 
-def etcd_directory_is_left_unchanged_and_the_suggested_restore_works():
+def lone_etcd_is_switched_with_its_unchanged_command():
     client, peer = free_ports(2)
     command = (f"etcd --data-dir data --name m1 --listen-client-urls http://localhost:{client} --advertise-client-urls http://localhost:{client} "
                f"--listen-peer-urls http://localhost:{peer} --initial-advertise-peer-urls http://localhost:{peer} "
                f"--initial-cluster m1=http://localhost:{peer}")
-
-    def content(folder):
-        return {str(path): (path.stat().st_mtime_ns, path.is_file() and hashlib.sha256(path.read_bytes()).digest())
-                for path in [folder, *folder.rglob("*")]}
 
     with Host(ETCD) as host:
         etcd = host.start(command)
@@ -357,15 +352,10 @@ def etcd_directory_is_left_unchanged_and_the_suggested_restore_works():
         etcdctl(client, "put", "k", "v")
         etcd.send_signal(signal.SIGTERM)
         etcd.wait(timeout=PATIENCE_SECONDS)
-        files = content(host.folder / "data")
         host.etcd.unlink()
         host.etcd.symlink_to(QUORATE)
-        assert host.start(command).wait(timeout=PATIENCE_SECONDS) == 1
-        assert content(host.folder / "data") == files
-        advice = re.search(r"quorate (snapshot restore .*?)\\n", host.log())[1]
-        subprocess.run([QUORATE, *shlex.split(advice)], cwd=host.folder, check=True, capture_output=True)
         for _ in range(2):  # the second start finds its own data
-            quorate = host.start(command.replace("--data-dir data", "--data-dir data.quorate"))
+            quorate = host.start(command)
             after = report(client)
             assert etcdctl(client, "get", "k").stdout == "k\nv\n"
             addresses = [[(m["name"], m["peerURLs"], m["clientURLs"]) for m in result["members"]["members"]] for result in (before, after)]
@@ -378,4 +368,4 @@ if __name__ == "__main__":
     run([systemd_unit_with_an_environment_file_starts_as_with_etcd, three_containers_started_in_any_order_form_a_cluster,
          kubeadm_pod_manifest_starts_as_with_etcd, yaml_config_file_starts_as_with_etcd, added_member_joins_with_the_variables_that_etcdctl_prints,
          invalid_flags_fail_with_the_message_and_status_of_etcd, every_flag_of_etcd_is_known,
-         etcd_directory_is_left_unchanged_and_the_suggested_restore_works])
+         lone_etcd_is_switched_with_its_unchanged_command])

@@ -70,7 +70,7 @@ fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
     cli/import/zookeeper/formats.cc cli/import/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
-    node/directory/data_directory.cc backup/restore/space_file.cc
+    node/directory/data_directory.cc node/directory/sealed_file.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc
     monitor/health/access.cc monitor/health/integrity_checks.cc monitor/health/quorum_checks.cc monitor/health/health_report.cc
     monitor/health/quota_advice.cc

@@ -1,11 +1,13 @@
 // Loaded before libc into a server under test (LD_PRELOAD): calls of files fail as the mapped file that FAILING_CALLS names
 // says. Its text is "CALL ERRNO TIMES PART": calls of that name, of paths that hold PART, as often as TIMES (-1: always).
+// A negative ERRNO kills the process instead, before call number TIMES.
 // How many did stands as a 64-bit number at offset 2048. disk_faults_test.py writes it.
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -35,6 +37,10 @@ static int fails(const char *call, const char *path) {
   if (sscanf(control, "%31s %d %ld %255s", name, &error, &times, part) != 4) return 0;
   if (strcmp(name, call) != 0 || !strstr(path, part)) return 0;
   atomic_long *hits = (atomic_long *)(control + 2048);
+  if (error < 0) {
+    if (atomic_fetch_add(hits, 1) + 1 == times) raise(SIGKILL);
+    return 0;
+  }
   if (times >= 0 && atomic_load(hits) >= times) return 0;
   atomic_fetch_add(hits, 1);
   errno = error;

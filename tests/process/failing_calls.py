@@ -9,6 +9,8 @@ import tempfile
 import urllib.error
 import urllib.request
 
+KILL = -1  # As the error of Faults.fail: kills the process before call number `times`.
+
 
 class Faults:
     """Builds failing_calls.c, and controls it through a memory-mapped file. Only processes started with `environment` load it."""

@@ -16,7 +16,6 @@ namespace quorate::server::etcd_file {
 namespace {
 
 constexpr std::string_view kAlarmBucket = "alarm";
-constexpr std::string_view kMemberBucket = "members";  // Maps a member id to JSON.
 
 bool Exists(const std::string& path) {
   std::error_code ignored;
@@ -57,6 +56,7 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
                             ", and the log in " + log + " begins after entry " + std::to_string(begin) +
                             ": the entries in between are missing");
   }
+  directory->membership_ = ReadEtcdMembership(*directory->log_, snapshots, directory->database_, directory->applied_);
   return directory;
 }
 
@@ -65,14 +65,9 @@ Status EtcdDirectory::ReadDatabase(const std::string& file) {
   if (!reader.ok()) return reader.status();
   database_ = file;
   applied_ = 0;
-  voters_ = 0;
   alarms_.clear();
   RETURN_IF_ERROR((*reader)->Walk(kMetaBucket, [this](std::string_view key, std::string_view value) {
     if (key == kConsistentIndex) applied_ = Reader(value).GetOrdered64();
-    return Status::Ok();
-  }));
-  RETURN_IF_ERROR((*reader)->Walk(kMemberBucket, [this](std::string_view, std::string_view value) {
-    if (value.find("\"isLearner\":true") == std::string_view::npos) ++voters_;
     return Status::Ok();
   }));
   return (*reader)->Walk(kAlarmBucket, [&](std::string_view key, std::string_view) {
@@ -90,6 +85,11 @@ LogEnd EtcdDirectory::end() const {
   LogEnd end = log_->end();
   end.index = std::max(end.index, applied_);
   return end;
+}
+
+LogEnd EtcdDirectory::committed() const {
+  const std::uint64_t index = std::max(log_->commit(), applied_);
+  return {log_->TermAt(index), index};
 }
 
 }  // namespace quorate::server::etcd_file

@@ -5,7 +5,6 @@
 // disk I/O. Not thread-safe.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -14,6 +13,7 @@
 
 #include "backup/etcd/etcd_database_lock.h"
 #include "backup/etcd/etcd_log.h"
+#include "backup/etcd/etcd_membership.h"
 #include "base/result.h"
 #include "coord/cluster/types.h"
 
@@ -28,10 +28,11 @@ class EtcdDirectory {
   const std::string& path() const { return path_; }
   const std::string& database() const { return database_; }  // The path of the database file.
   std::uint64_t applied() const { return applied_; }         // The last entry applied to the database.
-  std::size_t voters() const { return voters_; }             // In the etcd cluster. Zero if unknown.
+  const Result<EtcdMembership>& membership() const { return membership_; }
   const std::vector<coord::Alarm>& alarms() const { return alarms_; }
   LogEnd end() const;
-  EtcdLog& log() { return *log_; }
+  LogEnd committed() const;  // The last entry that is known to be committed. Its term is zero if unknown.
+  EtcdLog& log() const { return *log_; }
 
  private:
   EtcdDirectory(std::string path, DatabaseLock lock) : path_(std::move(path)), lock_(std::move(lock)) {}
@@ -42,7 +43,7 @@ class EtcdDirectory {
   std::unique_ptr<EtcdLog> log_;
   std::string database_;
   std::uint64_t applied_ = 0;
-  std::size_t voters_ = 0;
+  Result<EtcdMembership> membership_ = EtcdMembership();
   std::vector<coord::Alarm> alarms_;
 };
 

@@ -89,7 +89,12 @@ Status EtcdLog::Add(const walpb::Record& record, std::size_t file) {
       AddSnapshot(snapshot);
       return Status::Ok();
     }
-    case kStateRecord:
+    case kStateRecord: {
+      walpb::HardState state;
+      if (!state.ParseFromString(record.data())) return files_[file]->CorruptionError("the state cannot be parsed");
+      commit_ = std::max(commit_, state.commit());
+      return Status::Ok();
+    }
     case kCrcRecord:
       return Status::Ok();
     default:
@@ -113,6 +118,11 @@ Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
   }
   entries_.resize(previous_index - begin_);
   entries_.push_back({entry.term(), files_[file]->offset(), file});
+  while (!changes_.empty() && changes_.back().position.index >= entry.index()) changes_.pop_back();
+  if (entry.type() != walpb::Entry::CONF_CHANGE) return Status::Ok();
+  Change& logged = changes_.emplace_back(Change{{entry.term(), entry.index()}, {}});
+  if (!logged.change.ParseFromString(entry.data()))
+    return files_[file]->CorruptionError("the membership change cannot be parsed");
   return Status::Ok();
 }
 
@@ -129,6 +139,12 @@ void EtcdLog::AddSnapshot(const walpb::Snapshot& snapshot) {
   begin_ = index;
   begin_term_ = snapshot.term();
   entries_.clear();
+  changes_.clear();
+}
+
+std::uint64_t EtcdLog::TermAt(std::uint64_t index) const {
+  if (index < begin_ || index - begin_ > entries_.size()) return 0;
+  return index == begin_ ? begin_term_ : entries_[index - begin_ - 1].term;
 }
 
 LogEnd EtcdLog::end() const {

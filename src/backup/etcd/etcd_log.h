@@ -28,6 +28,10 @@ struct LogEnd {
 
 class EtcdLog {
  public:
+  struct Change {
+    LogEnd position;
+    walpb::ConfChange change;
+  };
   // `request` is empty for an entry that carries no request, such as a leader's first entry or a membership change.
   using Visit = std::function<Status(std::uint64_t index, std::string_view request)>;
 
@@ -35,7 +39,11 @@ class EtcdLog {
   static Result<std::unique_ptr<EtcdLog>> Open(const std::string& directory);
 
   std::uint64_t cluster() const { return metadata_.cluster_id(); }
-  std::uint64_t begin() const { return begin_; }  // The index before the first entry.
+  std::uint64_t member() const { return metadata_.node_id(); }
+  std::uint64_t commit() const { return commit_; }                 // A crash may have lost the latest value.
+  const std::vector<Change>& changes() const { return changes_; }  // The membership changes, oldest first.
+  std::uint64_t TermAt(std::uint64_t index) const;                 // Zero if the log does not know.
+  std::uint64_t begin() const { return begin_; }                   // The index before the first entry.
   LogEnd end() const;
   // Returns the file and offset of a last record that a crash tore, or an empty string.
   const std::string& torn_location() const { return torn_location_; }
@@ -61,7 +69,9 @@ class EtcdLog {
   bool has_entries_ = false;  // An entry has been read, even if it was later discarded.
   std::uint64_t begin_ = 0;
   std::uint64_t begin_term_ = 0;
+  std::uint64_t commit_ = 0;
   std::vector<EntryLocation> entries_;
+  std::vector<Change> changes_;
   std::string torn_location_;
 };
 

@@ -211,7 +211,7 @@ TEST(EtcdDirectoryTest, ReceivedSnapshotIsUsedWhenDatabaseIsOlderThanLog) {
   EXPECT_EQ((*directory)->database(), path + "/member/snap/" + received);
   EXPECT_EQ((*directory)->applied(), 50u);
   EXPECT_EQ((*directory)->end(), (LogEnd{3, 51}));
-  EXPECT_EQ((*directory)->voters(), 2u);
+  EXPECT_EQ((*directory)->membership()->Voters().size(), 2u);
   const std::string later = MakeMember({{"db", 60}, {received, 50}});
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->database(), later + "/member/snap/db");
   EXPECT_EQ((*EtcdDirectory::Open(later, later))->end(), (LogEnd{3, 60})) << "the log lost what the database has";

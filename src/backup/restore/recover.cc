@@ -183,7 +183,8 @@ class NodeRecovery {
   std::shared_ptr<ReplayMachine> state_;
 };
 
-void ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
+// Returns true if the member is the only voter.
+bool ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
   const auto vote_count = [&table](const Member& member) {
     const auto is_non_voter = [&member](const coord::MemberInfo& row) {
       return row.id == member.id && (row.learner || row.name.empty());
@@ -203,6 +204,7 @@ void ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* repo
     report->reachable_peers.push_back(member.name.empty() ? member.peer.ToString() : member.name);
   }
   report->has_majority = 2 * reachable_voters > voters;
+  return voters == 1 && vote_count(report->self) == 1;
 }
 
 // If root recovers a service's directory, the new files must still belong to the service's user.
@@ -230,8 +232,8 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   Result<SourceState> old = recovery.LoadState(report);
   if (!old.ok()) return old.status();
   RETURN_IF_ERROR(recovery.AddSpaces(&*old, report));
-  ProbePeers(recovery.machine().members(), report);
-  if (options.dry_run) return Status::Ok();
+  const bool is_sole_voter = ProbePeers(recovery.machine().members(), report);
+  if (options.dry_run || (is_sole_voter && options.skip_sole_voter)) return Status::Ok();
   if (report->has_majority && !options.force) {
     std::string peer_list;
     for (const std::string& name : report->reachable_peers)

@@ -21,7 +21,8 @@ namespace quorate::server {
 struct RecoverOptions {
   std::string data_dir;
   bool dry_run = false;
-  bool force = false;  // Recover even if a majority is reachable.
+  bool force = false;            // Recover even if a majority is reachable.
+  bool skip_sole_voter = false;  // If the member is its cluster's only voter, succeed without changing anything.
   Revision bump = kDefaultBump;
 };
 

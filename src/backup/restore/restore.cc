@@ -359,10 +359,13 @@ Status WriteSpaces(env::PosixDisk& disk, const SourceState& old, const std::vect
 
 SnapshotHeader NewHeader(const SourceState& old, const ServeConfig& config) {
   SnapshotHeader header = old.header;
-  header.cluster = MakeClusterId(config.members, config.token);
+  header.cluster = config.cluster;
   header.group = kGroup;
   header.meta.members = {};
-  for (const Member& member : config.members) header.meta.members.voters.push_back(member.id);
+  for (const Member& member : config.members) {
+    const bool votes = std::ranges::find(config.initial_voters, member.id) != config.initial_voters.end();
+    (votes ? header.meta.members.voters : header.meta.members.learners).push_back(member.id);
+  }
   header.meta.id = replica::MakeSnapshotId(header.cluster, ReplicaId(), Incarnation(), 1);
   return header;
 }
@@ -388,12 +391,12 @@ Status WriteClusterFile(env::PosixDisk& disk, const ServeConfig& config) {
 Status Fill(const std::string& part, const SourceState& old, const RestoreOptions& options, ServeConfig config,
             RestoreReport* report) {
   const Revision bump = BumpOf(options, old);
-  config.token = NewToken(options, old, bump);
-  for (Member& member : config.members) member.id = MakeReplicaId(member.name, member.peer, config.token);
-  std::sort(config.members.begin(), config.members.end(), [](const Member& a, const Member& b) { return a.id < b.id; });
-  SetIdentities(&config);
-  const auto self = std::find_if(config.members.begin(), config.members.end(),
-                                 [&](const Member& member) { return member.name == config.name; });
+  if (!options.keeps_identity) {
+    config.token = NewToken(options, old, bump);
+    for (Member& member : config.members) member.id = MakeReplicaId(member.name, member.peer, config.token);
+    std::ranges::sort(config.members, {}, &Member::id);
+    SetIdentities(&config);
+  }
   const SnapshotHeader header = NewHeader(old, config);
   const Result<SourceSpaceTable> former = ReadSpaceTable(old);
   if (!former.ok()) return former.status();
@@ -407,7 +410,7 @@ Status Fill(const std::string& part, const SourceState& old, const RestoreOption
   RETURN_IF_ERROR(replica::PrepareSnapshotDirectory(disk));
   RETURN_IF_ERROR(WriteFile(disk, header, old, bump, MakeSpaceTableRows(spaces, former->policy), report));
   wal::RestoredLog log;
-  log.identity = {header.cluster, self->id, config.protocol};
+  log.identity = {header.cluster, config.self, config.protocol};
   log.group = kGroup;
   log.meta = header.meta;
   RETURN_IF_ERROR(WriteSpaces(disk, old, spaces, bump, &log, report));
@@ -415,7 +418,7 @@ Status Fill(const std::string& part, const SourceState& old, const RestoreOption
   RETURN_IF_ERROR(wal::CreateRestored(disk, log));
   RETURN_IF_ERROR(WriteClusterFile(disk, config));
   report->cluster = header.cluster;
-  report->member = self->id;
+  report->member = config.self;
   report->last = header.meta.last;
   report->old_revision = old.header.revision;
   report->revision = header.revision + bump;
@@ -535,7 +538,9 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
     return Status::InvalidArgument("--bump-revision: the revision would be out of range");
   }
   header.revision += bump;
-  RestoreRows counting(header.revision, bump != 0, spaces);
+  std::vector<SnapshotRow> added = old.member_rows;
+  added.insert(added.end(), spaces.begin(), spaces.end());
+  RestoreRows counting(header.revision, bump != 0, added, old.adjust_row);
   RETURN_IF_ERROR(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
     counting.Pass(std::move(some));
     return Status::Ok();
@@ -548,7 +553,7 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
         std::to_string(kDefaultBump));
   }
   header.state_hash += counting.hash_change();
-  RestoreRows rows(header.revision, bump != 0, spaces);
+  RestoreRows rows(header.revision, bump != 0, added, old.adjust_row);
   replica::SnapshotWriter writer;
   RETURN_IF_ERROR(write(writer.Header(header)));
   RETURN_IF_ERROR(old.WalkWithProgress(

@@ -30,7 +30,8 @@ struct RestoreOptions {
   // By how much the revision is raised; 0: revisions go on as they were. Nothing: that, when no client can have seen
   // what is missing (all that an etcd's members have was there to read), else kDefaultBump.
   std::optional<Revision> bump;
-  ServeConfig config;                                // the new member's; its token is only a part of the new one
+  ServeConfig config;           // the new member's; its token is only a part of the new one
+  bool keeps_identity = false;  // Uses the token, ids and voters of `config` as they are, for a switch from etcd.
   std::function<void(const std::string&)> progress;  // one line for people; may be empty
 };
 

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -181,49 +182,70 @@ Result<Directories> OpenDirectories(const RestoreOptions& options) {
   return directories;
 }
 
-// Every acknowledged write is on a majority of the members, so any majority of the directories contains it.
-bool IncludesMajority(const Directories& directories, const EtcdDirectory& chosen) {
-  return chosen.voters() > 0 && directories.size() > chosen.voters() / 2;
+void ReportProgress(const RestoreOptions& options, const std::string& line) {
+  if (options.progress) options.progress(line);
+}
+
+// Every acknowledged write is on a majority of the voters, so any majority of their directories contains it.
+bool CheckMajority(const Directories& directories, const EtcdDirectory& chosen, const RestoreOptions& options) {
+  if (!chosen.membership().ok() || chosen.membership()->members.empty()) return false;
+  std::set<ReplicaId> owners;
+  for (const auto& directory : directories) owners.emplace(directory->log().member());
+  if (chosen.membership()->IsQuorum(owners)) return true;
+  ReportProgress(options, "warning: this etcd has " + std::to_string(chosen.membership()->Voters().size()) +
+                              " members; the last writes may be missing from " + std::to_string(directories.size()) +
+                              " of their directories. Pass the directories of a majority if you can");
+  return false;
+}
+
+void WarnAboutFewerMembers(const EtcdDirectory& chosen, const RestoreOptions& options) {
+  const std::size_t voters = chosen.membership().ok() ? chosen.membership()->Voters().size() : 0;
+  if (voters <= options.config.members.size()) return;
+  ReportProgress(options, "\nWARNING: THE NEW CLUSTER HAS FEWER MEMBERS THAN THE OLD ONE\n  " + chosen.path() +
+                              " belongs to an etcd cluster of " + std::to_string(voters) +
+                              " voters, and the new one has " + std::to_string(options.config.members.size()) +
+                              ".\n  If the other etcd members still run, there will be two clusters that both accept "
+                              "writes.\n  Stop them permanently before you start the new cluster. To keep them, switch "
+                              "in place\n  instead: see docs/guide/from-etcd.md. The old members are:\n    " +
+                              etcd_file::FormatVoters(*chosen.membership()) + "\n");
 }
 
 }  // namespace
 
 Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::string& scratch) {
-  const auto log_progress = [&options](const std::string& line) {
-    if (options.progress && !line.empty()) options.progress(line);
-  };
   const Result<Directories> directories = OpenDirectories(options);
   if (!directories.ok()) return directories.status();
-  const auto longest = std::max_element(directories->begin(), directories->end(),
-                                        [](const auto& a, const auto& b) { return a->end() < b->end(); });
-  EtcdDirectory& chosen = **longest;
+  const auto& chosen = *std::max_element(directories->begin(), directories->end(),
+                                         [](const auto& a, const auto& b) { return a->end() < b->end(); });
   if (directories->size() > 1) {
-    for (const auto& directory : *directories) log_progress(DescribeLogEnd(*directory));
-    log_progress(chosen.path() + " is used, because its log is the most up to date");
+    for (const auto& directory : *directories) ReportProgress(options, DescribeLogEnd(*directory));
+    ReportProgress(options, chosen->path() + " is used, because its log is the most up to date");
   }
-  const bool has_majority = IncludesMajority(*directories, chosen);
-  if (!has_majority && chosen.voters() > 0) {
-    log_progress("warning: this etcd has " + std::to_string(chosen.voters()) +
-                 " members; the last writes may be missing from " + std::to_string(directories->size()) +
-                 " of their directories. Pass the directories of a majority if you can");
-  }
-  if (!chosen.log().torn_location().empty())
-    log_progress(chosen.log().torn_location() + ": the log's last record was cut off by a crash and is ignored");
+  const bool has_majority = CheckMajority(*directories, *chosen, options);
+  Result<SourceState> old = ReadEtcdDirectory(chosen, options, scratch);
+  if (!old.ok()) return old.status();
+  old->is_complete = has_majority;
+  WarnAboutFewerMembers(*chosen, options);
+  return old;
+}
 
-  Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(chosen.database());
+Result<SourceState> ReadEtcdDirectory(const std::shared_ptr<EtcdDirectory>& directory, const RestoreOptions& options,
+                                      const std::string& scratch) {
+  etcd_file::EtcdLog& log = directory->log();
+  if (!log.torn_location().empty())
+    ReportProgress(options, log.torn_location() + ": the log's last record was cut off by a crash and is ignored");
+  Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(directory->database());
   if (!state.ok()) return state.status();
-  const std::uint64_t cluster = chosen.log().cluster();
-  LogReplay replay(options, *longest, *state, scratch);
-  RETURN_IF_ERROR(chosen.log().Read(chosen.applied(), [&](std::uint64_t index, std::string_view request) {
-    return replay.ApplyRequest(index, cluster, request);
+  LogReplay replay(options, directory, *state, scratch);
+  RETURN_IF_ERROR(log.Read(directory->applied(), [&](std::uint64_t index, std::string_view request) {
+    return replay.ApplyRequest(index, log.cluster(), request);
   }));
   Result<SourceState> old = replay.BuildState();
   if (!old.ok()) return old.status();
-  old->is_complete = has_majority;
-  old->header.cluster = ClusterId(cluster);
-  old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, chosen.end().index));
-  log_progress(chosen.database() + " ends at entry " + std::to_string(chosen.applied()) + "; " +
-               std::to_string(replay.applied_count()) + " later requests were applied from the log");
+  old->header.cluster = ClusterId(log.cluster());
+  old->header.meta.last = LogIndex(std::max<std::uint64_t>(1, directory->end().index));
+  ReportProgress(options, directory->database() + " ends at entry " + std::to_string(directory->applied()) + "; " +
+                              std::to_string(replay.applied_count()) + " later requests were applied from the log");
   return old;
 }
 

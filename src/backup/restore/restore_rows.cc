@@ -44,8 +44,9 @@ void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   hash_change_ += HashOf(out->back());
 }
 
-void RestoreRows::InsertSpaces(std::vector<SnapshotRow>* out) {
-  for (SnapshotRow& row : std::exchange(spaces_, {})) hash_change_ += HashOf(out->emplace_back(std::move(row)));
+void RestoreRows::InsertAdded(std::uint8_t up_to_table, std::vector<SnapshotRow>* out) {
+  for (; next_added_ < added_.size() && added_[next_added_].table <= up_to_table; ++next_added_)
+    hash_change_ += HashOf(out->emplace_back(added_[next_added_]));
 }
 
 // Inserts the first row of the lock table. A restore drops all lock holders, and this row records that no fencing token
@@ -78,7 +79,12 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
         row.table > static_cast<std::uint8_t>(Table::kMeta) || (meta && row.key >= store::kCompactRevisionKey);
     if (compacted_ && !inserted_ && past_compaction_key) InsertCompaction(&out);
     if (!has_locks_ && IsInTable(row, Table::kLock)) InsertTokenBound(&out);
-    if (row.table >= static_cast<std::uint8_t>(Table::kSpace)) InsertSpaces(&out);
+    InsertAdded(row.table, &out);
+    if (adjust_ && !IsInTable(row, Table::kLocal) && row.table < static_cast<std::uint8_t>(Table::kKv)) {
+      hash_change_ -= HashOf(row);
+      adjust_(&row);
+      hash_change_ += HashOf(row);
+    }
     const bool replaced =
         IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
     // The recorded leader belongs to the old cluster.
@@ -100,7 +106,7 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
 std::vector<SnapshotRow> RestoreRows::End() {
   std::vector<SnapshotRow> out;
   if (compacted_ && !inserted_) InsertCompaction(&out);
-  InsertSpaces(&out);
+  InsertAdded(UINT8_MAX, &out);
   return out;
 }
 

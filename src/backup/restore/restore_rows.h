@@ -9,7 +9,9 @@
 // Called by restore.cc. Plain values.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -21,8 +23,10 @@ namespace quorate::server {
 class RestoreRows {
  public:
   // `revision` of the new cluster. `compacted`: whether it counts as compacted up to there.
-  RestoreRows(Revision revision, bool compacted, std::vector<replica::SnapshotRow> spaces = {})
-      : revision_(revision), compacted_(compacted), spaces_(std::move(spaces)) {}
+  // `added` are sorted rows of the tables that are replaced. `adjust` may change the value of a small table's row.
+  RestoreRows(Revision revision, bool compacted, std::vector<replica::SnapshotRow> added = {},
+              std::function<void(replica::SnapshotRow*)> adjust = nullptr)
+      : revision_(revision), compacted_(compacted), added_(std::move(added)), adjust_(std::move(adjust)) {}
 
   // Rows in their order; gives those of the new cluster, in order too.
   std::vector<replica::SnapshotRow> Pass(std::vector<replica::SnapshotRow> rows);
@@ -33,13 +37,15 @@ class RestoreRows {
 
  private:
   void InsertCompaction(std::vector<replica::SnapshotRow>* out);
-  void InsertSpaces(std::vector<replica::SnapshotRow>* out);
+  void InsertAdded(std::uint8_t up_to_table, std::vector<replica::SnapshotRow>* out);
   void InsertTokenBound(std::vector<replica::SnapshotRow>* out);
   void LiftConsul(replica::SnapshotRow row, std::vector<replica::SnapshotRow>* out);
 
   const Revision revision_;
   const bool compacted_;
-  std::vector<replica::SnapshotRow> spaces_;  // until they are inserted
+  const std::vector<replica::SnapshotRow> added_;
+  const std::function<void(replica::SnapshotRow*)> adjust_;
+  std::size_t next_added_ = 0;
   bool has_locks_ = false;
   bool inserted_ = false;
   bool has_consul_ = false;

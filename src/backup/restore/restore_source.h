@@ -25,8 +25,10 @@ struct SourceState {
   std::function<Status(const Visit&)> walk;  // Visits all rows in order. May be called repeatedly.
   bool is_complete = false;                  // No client of the old cluster can have seen a later state.
   std::vector<SourceSpace> spaces;
-  std::string title = "the snapshot";  // Names the state in progress lines.
-  std::uint64_t row_bytes = 0;         // The size of all keys and values, or 0 if it is unknown.
+  std::vector<replica::SnapshotRow> member_rows;          // If empty, the first leader fills the member table.
+  std::function<void(replica::SnapshotRow*)> adjust_row;  // If set, may change the values of the small tables.
+  std::string title = "the snapshot";                     // Names the state in progress lines.
+  std::uint64_t row_bytes = 0;                            // The size of all keys and values, or 0 if it is unknown.
 
   // Calls `walk`, and shows its progress under a verb such as "Loading".
   Status WalkWithProgress(const std::string& verb, const Visit& visit) const;

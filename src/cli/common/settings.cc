@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "backup/etcd/etcd_migration_advice.h"
 #include "base/time_units.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
@@ -14,7 +15,6 @@
 #include "node/config/secrets.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
-#include "node/directory/etcd_migration_advice.h"
 
 namespace quorate::cli {
 namespace {
@@ -161,11 +161,16 @@ std::string ExampleConfigFile(const Settings& settings) {
 
 Result<std::string> CheckAndDescribeMember(const server::ServeConfig& config) {
   const bool has_data = HasNonEmptyEntry(config.data_dir, "cluster");
-  if (!has_data && HasNonEmptyEntry(config.data_dir, "member")) {
+  const bool is_etcds = !has_data && HasNonEmptyEntry(config.data_dir, "member");
+  if (is_etcds && !config.uses_etcd_flags)
     return Status::FailedPrecondition(server::etcd_file::MigrationAdvice(config));
-  }
   if (!has_data && !config.join) RETURN_IF_ERROR(server::CheckSelf(config));
   RETURN_IF_ERROR(server::CheckSecrets(config));
+  if (is_etcds) {
+    return TomlComment("member " + config.name + DescribePorts(config)) +
+           TomlComment("It converts etcd's data in " + config.data_dir +
+                       " as soon as a majority of that cluster runs Quorate.");
+  }
   return TomlComment("member " + config.name + (has_data ? "" : DescribeInitialMembers(config)) +
                      DescribePorts(config)) +
          TomlComment(has_data ? "It goes on with the data in " + config.data_dir + ", which knows the members."

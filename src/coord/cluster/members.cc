@@ -89,6 +89,10 @@ std::string Members::Encode(const Row& row) {
   return std::move(w).Take();
 }
 
+std::pair<std::string, std::string> Members::EncodeRow(const MemberInfo& member, bool removed) {
+  return {EncodeKey(member.id), Encode({kConfiguredFormat, removed, member})};
+}
+
 const Members::Row* Members::Find(ReplicaId id) const {
   const auto found = rows_.find(id);
   return found == rows_.end() || found->second.removed ? nullptr : &found->second;

@@ -11,6 +11,8 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -40,6 +42,9 @@ class Members {
   std::vector<ReplicaId> Removed() const;             // ascending
   bool empty() const { return live_ == 0; }           // nobody but tombstones
   std::uint64_t changes() const { return changes_; }  // rises with every change in this life of the process
+
+  // Returns the key and value of a row, for a tool that builds a table. For a removed member, only the id is set.
+  static std::pair<std::string, std::string> EncodeRow(const MemberInfo& member, bool removed);
 
  private:
   struct Row {

@@ -98,6 +98,7 @@ void ClusterTime::GoOnAs(const ClusterTime& former) {
 
 std::uint64_t ClusterTime::Project(std::uint64_t monotonic_ns) const {
   if (!leads_) return applied_ns_;
+  if (held_) return std::max<std::uint64_t>(applied_ns_, 1);  // A stamp of 0 would say nothing.
   const std::uint64_t passed = monotonic_ns > base_monotonic_ns_ ? monotonic_ns - base_monotonic_ns_ : 0;
   return std::max(base_ns_ + passed, applied_ns_);
 }
@@ -107,6 +108,7 @@ std::uint64_t ClusterTime::Stamp(std::uint64_t monotonic_ns) {
   if (leads_) {
     base_ns_ = now;
     base_monotonic_ns_ = std::max(base_monotonic_ns_, monotonic_ns);
+    held_ = held_ && applied_ns_ == 0;
   }
   return now;
 }

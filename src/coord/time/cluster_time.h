@@ -42,6 +42,9 @@ class ClusterTime {
   // The newest time known here: on the leader, its last stamp may be ahead of what was applied.
   std::uint64_t known() const;
 
+  // Keeps a leader's clock from running until a command has been applied. The first leader of a state that was taken
+  // from etcd may need a long time to send that state to a majority, and clients cannot renew their leases meanwhile.
+  void HoldUntilFirstCommand() { held_ = applied_ns_ == 0; }
   // A leader's clock runs from here on, a follower's stands.
   void OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns);
   bool leads() const { return leads_; }
@@ -59,6 +62,7 @@ class ClusterTime {
   std::uint64_t applied_ns_ = 0;
   consensus::Ballot newest_;  // of those whose stamps were applied (kTime holds it, too)
   bool leads_ = false;
+  bool held_ = false;
   consensus::Ballot stamps_as_;
   // The leader's clock: base_ns_ of cluster time was at base_monotonic_ns_ of its own.
   std::uint64_t base_ns_ = 0;

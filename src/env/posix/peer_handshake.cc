@@ -144,7 +144,8 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
   const std::string sender = "member " + Hex(theirs.sender.value, 16);
   switch (reason) {
     case PeerRejection::kMalformed:
-      return "it does not speak the peer protocol: something else is using the peer port; check who connects to it";
+      return "it does not speak the peer protocol: something else is using the peer port; check who connects to it. "
+             "While an etcd cluster is being switched, the members that still run etcd do";
     case PeerRejection::kTimeout:
       return "it did not finish its handshake in time: check the network and whether that process is stopped";
     case PeerRejection::kNoCommonVersion:

@@ -582,6 +582,10 @@ Status TcpTransport::Impl::CheckCertificate(const Session& session, ReplicaId se
 }
 
 void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
+  if (options_.only_join) {
+    session.stage = Stage::kRejected;
+    return session.connection->FinishSending();
+  }
   const auto hello = DecodePeerHello(frame.payload.view());
   if (!hello) return Reject(session, PeerRejection::kMalformed, {});
   if (options_.superseded.contains(hello->cluster)) return Reject(session, PeerRejection::kSuperseded, *hello);

@@ -71,6 +71,7 @@ struct Hooks {
   // if the input is not a four-letter word.
   std::function<std::optional<std::string>(std::string_view input)> handle_four_letter_word;
   std::function<std::unique_ptr<SaslExchange>()> begin_sasl;
+  std::function<bool()> refuses_clients;  // While this returns true, the port answers only four-letter words.
   // Changes the membership. On success, calls `done` once this member's /zookeeper/config shows the change. Passes
   // nullopt if the outcome is unknown.
   std::function<void(ReconfigRequest, std::function<void(std::optional<coord::ZnodeCode>)> done)> reconfigure;

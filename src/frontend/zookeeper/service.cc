@@ -169,7 +169,7 @@ void Service::UpdateMode() {
   if (context_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_grace_ns;
   Mode mode = options_.read_only_mode ? Mode::kReadOnly : Mode::kDown;
   if (now_ns <= serves_until_ns_) mode = Mode::kServing;
-  if (context_.feed.tree().importing()) mode = Mode::kDown;
+  if (context_.feed.tree().importing() || (hooks_.refuses_clients && hooks_.refuses_clients())) mode = Mode::kDown;
   if (std::exchange(mode_, mode) == mode) return;
   for (const auto& [id, connection] : connections_) {
     if (connection->session()) connection->Close();

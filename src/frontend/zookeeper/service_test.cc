@@ -60,7 +60,7 @@ TEST(ZooKeeperServiceTest, FailedRenewalsCloseConnectionBeforeSessionExpires) {
   TestClient client(port);
   port.group.fate = replica::Fate::kTimedOut;
   EXPECT_EQ(ResponseCodes(client.Exchange(ReadFrame(Op::kPing, ""))), "0 ");
-  port.AdvanceTime(3'500 * kMillisecond);
+  port.AdvanceTime(2'900 * kMillisecond);
   EXPECT_FALSE(client.connection->closed());
   port.AdvanceTime(200 * kMillisecond);
   EXPECT_TRUE(client.connection->closed());

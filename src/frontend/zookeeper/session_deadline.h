@@ -7,7 +7,7 @@
 // Rule: let R be the time at which this member proposed the latest renewal that it has seen applied. Opening or
 // resuming the session counts as a renewal. With a session timeout of T, the connection closes:
 //  - at R + 15/16 T at the latest, even if the client is silent;
-//  - at R + 3/5 T if a request still awaits its renewal then, so that the client has time to move to another member.
+//  - at R + T/2 if a request still awaits its renewal then, so that the client has time to move to another member.
 //    A request that came late gets a third of T for its renewal, within the first limit.
 //
 // Why it is safe: the leader stamped that renewal after R, and the session expires no earlier than T after the stamp.
@@ -52,7 +52,7 @@ class SessionDeadline {
   std::uint64_t close_at_ns() const {
     const std::uint64_t latest_ns = renewed_ns_ + timeout_ns_ / 16 * 15;
     if (!unrenewed_since_ns_) return latest_ns;
-    return std::clamp(*unrenewed_since_ns_ + timeout_ns_ / 3, renewed_ns_ + timeout_ns_ / 5 * 3, latest_ns);
+    return std::clamp(*unrenewed_since_ns_ + timeout_ns_ / 3, renewed_ns_ + timeout_ns_ / 2, latest_ns);
   }
   // Returns a time before which close_at_ns() cannot fall, whatever happens after `now_ns`.
   std::uint64_t NextCheckNs(std::uint64_t now_ns) const { return std::min(close_at_ns(), now_ns + timeout_ns_ / 3); }

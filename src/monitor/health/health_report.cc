@@ -224,7 +224,8 @@ void RedactReport(HealthReport* report) {
   for (MemberStatus& peer : report->members) {
     peer.peer_url = peer.client_url = "";
     // Keep the kind of failure. Without it, the doctor would blame the network for a bad certificate.
-    const bool is_fixed_text = peer.problem == kSilentPeerProblem || IsConfigurationProblem(peer.problem);
+    const bool is_fixed_text =
+        peer.problem == kSilentPeerProblem || peer.problem == kRunsEtcdProblem || IsConfigurationProblem(peer.problem);
     if (!is_fixed_text) peer.problem = IsTlsProblem(peer.problem) ? "TLS failed" : "";
   }
   for (Certificate& certificate : report->certificates) {

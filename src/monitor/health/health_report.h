@@ -18,7 +18,8 @@
 
 namespace quorate::server::health {
 
-// A value of MemberStatus::problem.
+// Values of MemberStatus::problem.
+inline constexpr std::string_view kRunsEtcdProblem = "still runs etcd";
 inline constexpr std::string_view kSilentPeerProblem = "connected, but says nothing";
 // Whether a MemberStatus::problem is a failure of TLS.
 bool IsTlsProblem(const std::string& problem);

@@ -62,6 +62,13 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
             {{"Leave it running: it rejoins automatically as a new member as soon as the others have a majority "
               "without it"}}};
   }
+  if (peer.problem == kRunsEtcdProblem) {
+    return {Severity::kWarning,
+            Check::kMemberDown,
+            name,
+            Concat(name, " still runs etcd: it receives no writes, and the cluster tolerates one failure fewer"),
+            {{"Stop etcd there, and start Quorate as etcd with the same flags and data directory"}}};
+  }
   if (peer.name.empty()) {
     return {Severity::kWarning,
             Check::kReplaced,

@@ -769,6 +769,11 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
   ApplyTlsDir(&whole, &*properties);
   Result<ServeConfig> config = ValidateWhole(whole, *std::move(properties));
   if (!config.ok()) return config;
+  if (!flags.zoo_cfg.empty() && flags.initial_cluster.empty()) {
+    zookeeper::Settings settings = *config->zookeeper;
+    settings.ensemble.defines_members = true;
+    config->zookeeper = std::make_shared<const zookeeper::Settings>(std::move(settings));
+  }
   RETURN_IF_ERROR(SetRequireAuth(flags, &*config));
   RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
   RETURN_IF_ERROR(CheckRequireAuth(*config));

@@ -93,6 +93,20 @@ void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& 
   if (IsAnyHost(listen.host) || ensemble.servers.size() == 1) SetIfEmpty(&flags->listen_peer, listen.ToString());
 }
 
+// Runs before FillInClientPort(), which accepts a file without a plaintext port only if it has a secure one.
+void FillInSecurePort(const env::HostPort& address, const std::string& origin, Properties& properties) {
+  if (address.port == 0) return;
+  const auto given = properties.all().find("secureClientPort");
+  if (given != properties.all().end() && given->second.origin == kCommandLineOrigin) return;
+  if (given != properties.all().end() && given->second.text != std::to_string(address.port)) {
+    return properties.Refuse("secureClientPort",
+                             "conflicts with this server's server.N line, which has " + address.ToString());
+  }
+  properties.Set("secureClientPort", std::to_string(address.port), origin);
+  if (!properties.all().contains("secureClientPortAddress"))
+    properties.Set("secureClientPortAddress", address.host, origin);
+}
+
 void FillInClientPort(env::HostPort address, Properties& properties, ServeFlags* flags) {
   std::uint64_t port = address.port;
   properties.TakeNumber("clientPort", 0, UINT16_MAX, &port);
@@ -148,6 +162,7 @@ Status FillInFlags(Properties& properties, ServeFlags* flags) {
   if (!listed && !ensemble.servers.empty()) properties.Refuse("myid", "there is no server." + std::to_string(myid));
   SetIfEmpty(&flags->name, MemberNameOf(myid));
   if (listed) FillInMembers(ensemble, myid, properties, flags);
+  if (listed) FillInSecurePort(ensemble.servers.at(myid).secure_client, flags->zoo_cfg, properties);
   FillInClientPort(listed ? ensemble.servers.at(myid).client : env::HostPort(), properties, flags);
   RETURN_IF_ERROR(properties.status());
   return CheckNoUnimportedData(properties, *flags);

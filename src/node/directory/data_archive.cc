@@ -13,8 +13,8 @@ namespace {
 constexpr std::string_view kArchivePrefix = "set-back-";
 // The name prefixes of the files that a node creates. Other entries, such as lost+found or a user's files, are not
 // moved.
-constexpr std::array<std::string_view, 7> kDataFilePrefixes = {"cluster", "peers",    "lives",    "starts",
-                                                               "wal",     "keyspace", "snapshots"};
+constexpr std::array<std::string_view, 8> kDataFilePrefixes = {"cluster", "peers",    "lives",     "starts",
+                                                               "wal",     "keyspace", "snapshots", "zoo-servers"};
 
 // Returns N for "set-back-N", and 0 for any other name.
 std::uint64_t ArchiveNumber(std::string_view name) {
@@ -71,6 +71,11 @@ Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::str
   if (!disk.Exists(folder + "/" + cluster_file)) return std::optional<std::string>();
   RETURN_IF_ERROR(MoveDataFiles(disk, "", folder));
   return std::optional(folder);
+}
+
+bool HasArchive(const env::Disk& disk) {
+  const Result<std::vector<std::string>> names = disk.List("");
+  return names.ok() && NewestArchiveNumber(*names) != 0;
 }
 
 Result<std::optional<std::string>> FinishRecovery(env::Disk& disk) {

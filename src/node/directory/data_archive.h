@@ -22,6 +22,8 @@ Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_fil
 // Moves the remaining data files into the newest archive folder, and returns the folder's name. Returns nullopt if no
 // archive was begun. REQUIRES: DIR does not contain `cluster_file`.
 Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::string& cluster_file);
+// Returns true if DIR has an archive folder. If it also lacks the cluster file, the node has yet to rejoin.
+bool HasArchive(const env::Disk& disk);
 
 // `quorate recover` builds a complete data directory. The recovery is committed once that directory has the name
 // kRecoveredDirectory.

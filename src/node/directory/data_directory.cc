@@ -7,6 +7,7 @@
 
 #include "base/codec.h"
 #include "base/log.h"
+#include "node/config/zookeeper/settings.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/lineage.h"
 #include "node/directory/sealed_file.h"
@@ -21,6 +22,8 @@ const std::string kClusterName = "cluster";
 const std::string kPeersName = "peers";
 constexpr std::string_view kLivesMagic = "QRTLIVE1";
 const std::string kLivesName = "lives";
+constexpr std::string_view kServerListMagic = "QRTZOOS1";
+const std::string kServerListName = "zoo-servers";
 const std::string kLogName = "wal";
 const std::string kEtcdName = "member";  // what an etcd makes in its own
 
@@ -30,6 +33,11 @@ bool HoldsFiles(const env::Disk& disk, const std::string& path) {
   const Result<std::vector<std::string>> names = disk.List(path);
   return !names.ok() || std::any_of(names->begin(), names->end(),
                                     [&](const std::string& name) { return HoldsFiles(disk, path + "/" + name); });
+}
+
+std::optional<zookeeper::ServerList> ServerListFrom(const ServeConfig& config) {
+  if (!config.zookeeper || !config.zookeeper->ensemble.defines_members) return std::nullopt;
+  return zookeeper::ServerListOf(config.zookeeper->ensemble);
 }
 
 const Member* Find(const std::vector<Member>& members, ReplicaId id) {
@@ -144,6 +152,22 @@ Result<env::KnownPeers> DecodeLivesFile(std::string_view content) {
   return *std::move(peers);
 }
 
+std::string EncodeServerListFile(const zookeeper::ServerListRecord& record) {
+  Writer w;
+  w.PutRaw(kServerListMagic);
+  zookeeper::PutServerListRecord(record, &w);
+  return Seal(std::move(w));
+}
+
+Result<zookeeper::ServerListRecord> DecodeServerListFile(std::string_view content) {
+  const Result<std::string_view> body = Unseal(content, kServerListMagic, kServerListName);
+  if (!body.ok()) return body.status();
+  Reader r(*body);
+  zookeeper::ServerListRecord record = zookeeper::GetServerListRecord(&r);
+  if (!r.Done()) return Status::DataLoss("the file \"zoo-servers\" in the data directory does not decode");
+  return record;
+}
+
 Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, ServeConfig* config,
                                           const std::function<Status(ServeConfig*)>& join) {
   DataDirectory directory(disk);
@@ -174,6 +198,11 @@ Status DataDirectory::CheckNew() const {
 }
 
 Status DataDirectory::Create(const ServeConfig& config, env::Random& random) {
+  // This record comes first, because a directory that has only "cluster" counts as one from an older build.
+  if (const std::optional<zookeeper::ServerList> list = ServerListFrom(config)) {
+    using Record = zookeeper::ServerListRecord;
+    RETURN_IF_ERROR(SetServerList(config.join ? Record::OfJoiner(*list) : Record::OfFounder(*list)));
+  }
   cluster_ = {config.token,   config.members, random.Next() | 1,    false,
               config.cluster, config.self,    config.initial_voters};
   return WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
@@ -191,15 +220,19 @@ Status DataDirectory::Load(ServeConfig* config) {
                                       config->name + ": check --name and --data-dir");
   }
   if (self->name != config->name) RETURN_IF_ERROR(CheckRenamed(self->name, *config));
+  if (const std::optional<zookeeper::ServerList> list = ServerListFrom(*config)) RETURN_IF_ERROR(LoadServerList(*list));
   // A lone server without --initial-cluster names nobody.
   const bool named = config->members.size() > 1 || (config->members.size() == 1 && config->members[0].peer.port != 0);
-  if (!config->join && named && (config->cluster != cluster_.cluster || config->self != cluster_.self)) {
+  if (!config->join && !server_list_ && named &&
+      (config->cluster != cluster_.cluster || config->self != cluster_.self)) {
     LogInfo("the flags name other members than " + path_ + " was made for, and are ignored");
   }
   if (!config->advertise_peer_explicit) config->advertise_peer = self->peer;
   for (const Member& listed : config->flag_members) {
     if (listed.name != config->name || listed.peer == config->advertise_peer || config->advertise_peer_explicit)
       continue;
+    if (server_list_ && !server_list_->Edited().empty()) continue;
+    if (server_list_ && zookeeper::IsAnyHost(config->listen_peer.host)) continue;  // `listed` is only the host name.
     LogInfo("member " + config->name + " stays at " + self->peer.ToString() +
             "; if it has moved, say --advertise-peer " + listed.peer.ToString());
   }
@@ -220,7 +253,9 @@ Status DataDirectory::Load(ServeConfig* config) {
 Status DataDirectory::CheckRenamed(const std::string& before, const ServeConfig& config) const {
   const bool another = std::any_of(config.members.begin(), config.members.end(),
                                    [&](const Member& member) { return member.name == before; });
-  if (another && config.self) {
+  // A standalone ZooKeeper server has no id, so it may get any id when server lines are added.
+  const bool was_standalone = ServerListFrom(config) && cluster_.members.size() == 1;
+  if (another && config.self && !was_standalone) {
     return Status::FailedPrecondition("the data directory " + path_ + " belongs to member " + before + ", not to " +
                                       config.name + ": check --name and --data-dir");
   }
@@ -243,6 +278,26 @@ Status DataDirectory::LoadPeers() {
     if (!decoded.ok()) return decoded.status();
     lives_ = *std::move(decoded);
   }
+  return Status::Ok();
+}
+
+Status DataDirectory::LoadServerList(const zookeeper::ServerList& list) {
+  if (!disk_->Exists(kServerListName)) {
+    if (!list.empty()) LogInfo("the server lines of zoo.cfg are recorded now: only later edits change the members");
+    return SetServerList(zookeeper::ServerListRecord::OfUnrecorded(list));
+  }
+  const Result<std::string> content = ReadWhole(*disk_, kServerListName);
+  if (!content.ok()) return content.status();
+  const Result<zookeeper::ServerListRecord> record = DecodeServerListFile(*content);
+  if (!record.ok()) return record.status();
+  server_list_ = *record;
+  return SetServerList(record->RestartedWith(list));
+}
+
+Status DataDirectory::SetServerList(const zookeeper::ServerListRecord& record) {
+  if (server_list_ == record) return Status::Ok();
+  RETURN_IF_ERROR(WriteWhole(*disk_, kServerListName, EncodeServerListFile(record)));
+  server_list_ = record;
   return Status::Ok();
 }
 

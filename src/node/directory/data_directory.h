@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,7 @@
 #include "env/incarnation_tracker.h"
 #include "env/random.h"
 #include "node/config/config.h"
+#include "node/config/zookeeper/server_list.h"
 
 namespace quorate::server {
 
@@ -48,6 +50,10 @@ Result<PeerDirectories> DecodePeersFile(std::string_view content);
 std::string EncodeLivesFile(const env::KnownPeers& peers);
 Result<env::KnownPeers> DecodeLivesFile(std::string_view content);
 
+// The file "zoo-servers" records the server lines of a zoo.cfg.
+std::string EncodeServerListFile(const zookeeper::ServerListRecord& record);
+Result<zookeeper::ServerListRecord> DecodeServerListFile(std::string_view content);
+
 // Returns true if the directory has files of etcd. server/etcd_switch handles those before DataDirectory::Open.
 bool HoldsEtcdData(const env::Disk& disk);
 // If this file exists, member/ only imitates etcd's files (server/services/etcd_layout.h).
@@ -67,6 +73,9 @@ class DataDirectory {
   // The members are others now, or elsewhere. Durable when it returns.
   Status SetMembers(const std::vector<Member>& members);
   Status RememberPeer(ReplicaId peer, std::uint64_t directory);
+  // Set if a zoo.cfg defines the members. After Open(), `latest` holds the lines of this start.
+  const std::optional<zookeeper::ServerListRecord>& server_list() const { return server_list_; }
+  Status SetServerList(const zookeeper::ServerListRecord& record);  // Durable when it returns.
   // Durable a moment later.
   void KeepLives(const env::KnownPeers& peers);
   // This member has forgotten what it promised: no start goes on under its id. The folder where its content is kept.
@@ -82,6 +91,7 @@ class DataDirectory {
   Status Load(ServeConfig* config);
   Status CheckRenamed(const std::string& before, const ServeConfig& config) const;
   Status LoadPeers();
+  Status LoadServerList(const zookeeper::ServerList& list);
   Status PrepareReturn(const std::string& folder, ServeConfig* config) const;
 
   env::Disk* disk_;
@@ -89,6 +99,7 @@ class DataDirectory {
   ClusterFile cluster_;
   PeerDirectories peers_;
   env::KnownPeers lives_;
+  std::optional<zookeeper::ServerListRecord> server_list_;
 };
 
 }  // namespace quorate::server

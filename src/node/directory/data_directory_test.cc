@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include <filesystem>
+#include <fstream>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,6 +35,23 @@ TEST(LivesFile, EncodingMatchesTheFileFormat) {
   const Result<env::KnownPeers> decoded = DecodeLivesFile(w.str());
   ASSERT_TRUE(decoded.ok()) << decoded.status().message();
   EXPECT_EQ(*decoded, peers);
+}
+
+TEST(ServerListFile, EncodingMatchesTheFileFormatAndDamageIsRefused) {
+  const zookeeper::ServerList applied = {{1, {{"a", 2888}, false}}};
+  zookeeper::ServerListRecord record{applied, applied, false, true};
+  record.latest[300] = {{"bc", 5}, true};
+  std::ifstream file("tests/formats/zoo-servers-1", std::ios::binary);
+  const std::string golden(std::istreambuf_iterator<char>(file), {});
+  EXPECT_EQ(EncodeServerListFile(record), golden);
+  const Result<zookeeper::ServerListRecord> decoded = DecodeServerListFile(golden);
+  ASSERT_TRUE(decoded.ok()) << decoded.status().message();
+  EXPECT_EQ(*decoded, record);
+  for (std::size_t at = 0; at < golden.size(); ++at) {
+    std::string bad = golden;
+    bad[at] = static_cast<char>(bad[at] ^ 1);
+    EXPECT_EQ(DecodeServerListFile(bad).status().code(), StatusCode::kDataLoss) << "byte " << at;
+  }
 }
 
 TEST(LivesFile, DamageIsRefused) {
@@ -150,21 +168,6 @@ TEST(DataDirectory, SecondOpenOfTheSameDirectoryIsRefused) {
   EXPECT_TRUE(DataDirectory::Open(*first, random, &config, {}).ok());
   EXPECT_EQ(DataDirectory::Open(*second, random, &config, {}).status().code(), StatusCode::kFailedPrecondition);
   std::filesystem::remove_all(root);
-}
-
-TEST(DataDirectory, AdviceForAnEtcdDirectorySuggestsAValidPort) {
-  env::OsRandom random;
-  for (const auto& [etcd_port, suggested_port] : {std::pair("2379", "12379"), std::pair("65000", "55000")}) {
-    env::ManualExecutor executor;
-    env::MemoryDisk disk(executor, 1);
-    ASSERT_TRUE(disk.CreateDirectory("member").ok() && disk.CreateDirectory("member/snap").ok());
-    ASSERT_TRUE(disk.Create("member/snap/db").ok());
-    ServeFlags flags;
-    flags.listen_etcd = std::string("127.0.0.1:") + etcd_port;
-    ServeConfig config = *Validate(flags);
-    const std::string message = DataDirectory::Open(disk, random, &config, {}).status().message();
-    EXPECT_NE(message.find(std::string("--to 127.0.0.1:") + suggested_port), std::string::npos) << message;
-  }
 }
 
 TEST(DataDirectory, SavedPeerIncarnationsAreLoadedAtTheNextStart) {

@@ -7,6 +7,7 @@ namespace {
 
 constexpr std::string_view kRestored = "-restored-";
 constexpr std::string_view kSupersedes = "-supersedes-";
+constexpr std::string_view kSwitched = "-etcd-log-";
 
 }  // namespace
 
@@ -16,6 +17,21 @@ std::string RestoredToken(std::string token, std::string_view digest) {
 
 std::string RecoveredToken(std::string token, ClusterId superseded) {
   return token.append(kSupersedes).append(std::to_string(superseded.value));
+}
+
+std::string SwitchedToken(std::string token, std::uint64_t term, std::uint64_t index) {
+  return token.append(kSwitched).append(std::to_string(term)).append("-").append(std::to_string(index));
+}
+
+std::optional<std::pair<std::uint64_t, std::uint64_t>> SwitchedAt(std::string_view token) {
+  const std::size_t at = token.rfind(kSwitched);
+  if (at == std::string_view::npos) return std::nullopt;
+  const char* const end = token.data() + token.size();
+  std::pair<std::uint64_t, std::uint64_t> position;
+  const auto term = std::from_chars(token.data() + at + kSwitched.size(), end, position.first);
+  if (term.ec != std::errc() || term.ptr == end || *term.ptr != '-') return std::nullopt;
+  if (std::from_chars(term.ptr + 1, end, position.second).ec != std::errc()) return std::nullopt;
+  return position;
 }
 
 std::set<ClusterId> SupersededClusters(std::string_view token) {
@@ -32,7 +48,8 @@ std::set<ClusterId> SupersededClusters(std::string_view token) {
 bool TokenDerivesFrom(std::string_view token, std::string_view origin) {
   if (!token.starts_with(origin)) return false;
   token.remove_prefix(origin.size());
-  return token.empty() || token.starts_with(kRestored) || token.starts_with(kSupersedes);
+  return token.empty() || token.starts_with(kRestored) || token.starts_with(kSupersedes) ||
+         token.starts_with(kSwitched);
 }
 
 }  // namespace quorate::server

@@ -332,6 +332,11 @@ Status AskToJoin(ServeConfig* config) {
   return config->join ? newcomer.Join(/*waits_to_be_added=*/false) : newcomer.FoundOrJoin();
 }
 
+Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const std::string& request) {
+  return Question(peer, tls).Ask<std::string>(
+      request, [](std::string_view answer) { return std::optional<std::string>(answer); });
+}
+
 bool AnswersAt(const HostPort& peer) {
   Question question(peer, nullptr);
   return question.Ask(EncodeClaim({}), DecodeStanding).ok() || question.heard();

@@ -83,6 +83,9 @@ Status AskToJoin(ServeConfig* config);
 // The same question, which binds nobody: the answers of those who give one.
 Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members);
 
+// Sends `request` to the peer port, and returns the answer undecoded. `tls` may be null. Blocks.
+Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const std::string& request);
+
 // Whether a member's process answers at this peer address, with TLS or without. Blocks.
 bool AnswersAt(const HostPort& peer);
 

@@ -55,7 +55,8 @@ Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
     return std::any_of(cluster.members.begin(), cluster.members.end(), predicate);
   };
   if (claim.cluster == config_.cluster) {
-    const bool first_start = !peers_.was_ever_seen(claim.founder) &&
+    // A cluster that was switched from etcd has the id that its flags compute, but all its members have had data.
+    const bool first_start = !SwitchedAt(config_.token) && !peers_.was_ever_seen(claim.founder) &&
                              any_member([&](const auto& member) { return member.id == claim.founder; });
     return first_start ? Standing::kNone : Standing::kBegun;
   }

@@ -76,6 +76,14 @@ Status ClientEndpoints::Open(Dependencies deps) {
   StartFrontends();
   if (quarantined()) return Status::Ok();
   RETURN_IF_ERROR(OpenZooKeeper());
+  return holds_clients() ? Status::Ok() : AdmitClients();
+}
+
+Status ClientEndpoints::AdmitClients() {
+  deps_->holds_clients = false;
+  if (quarantined()) return Status::Ok();
+  refusal_notice_.Become(nullptr, *space_router_);
+  etcd_listener_->Accept();
   RETURN_IF_ERROR(OpenConsul());
   return space_endpoints_->Open();
 }
@@ -88,7 +96,7 @@ Status ClientEndpoints::StartDrivers() {
 }
 
 void ClientEndpoints::LogServing() const {
-  if (quarantined()) return;
+  if (quarantined() || holds_clients()) return;
   LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
   if (workers_ > 0) {
     LogInfo("worker threads (--reactors): " + std::to_string(workers_) +
@@ -106,7 +114,7 @@ void ClientEndpoints::Poll(std::uint64_t now) {
   health_reporter_->Poll(now);
   leaders_.See(deps_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, deps_->transport);
-  if (!quarantined()) space_endpoints_->Tick();
+  if (!quarantined() && !holds_clients()) space_endpoints_->Tick();
 }
 
 void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
@@ -193,8 +201,9 @@ void ClientEndpoints::StartFrontends() {
       MakeMetricsSources(),
       StatusSources{config_, deps_->host.backend(), traffic_, *health_reporter_, *recovery_,
                     [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
-      deps_->spaces.overview(), quarantined() ? quarantine_notice_ : static_cast<net::HttpService&>(*space_router_));
-  quarantine_notice_.Say("this member is quarantined because its state has diverged");
+      deps_->spaces.overview(), refusal_notice_);
+  refusal_notice_.Say(quarantined() ? "this member is quarantined because its state has diverged"
+                                    : "this member refuses clients because of the server lines in its zoo.cfg");
   frontend_->ServeMetrics([this] {
     const bool by_name = config_.require_auth || !machine().auth().enabled();
     return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(by_name) + traffic_.Metrics(by_name);
@@ -208,7 +217,7 @@ void ClientEndpoints::StartFrontends() {
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
   deps_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
-  quarantined() ? etcd_listener_->Close() : etcd_listener_->Accept();
+  if (quarantined()) etcd_listener_->Close();
 }
 
 // If the ZooKeeper port is enabled, it gets three quarters of the client descriptors. Such a node mainly serves
@@ -219,9 +228,9 @@ std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
 
 Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
-  Result<std::unique_ptr<zookeeper::Port>> port =
-      zookeeper::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_,
-                             ZooKeeperDescriptors(), deps_->linked, NewCounters(ClientProtocol::kZooKeeper)});
+  Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
+      {config_, deps_->host, *backend_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(), deps_->linked,
+       NewCounters(ClientProtocol::kZooKeeper), nullptr, [this] { return holds_clients(); }});
   if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();

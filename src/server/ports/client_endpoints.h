@@ -50,6 +50,7 @@ class ClientEndpoints {
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;
+    bool holds_clients = false;  // If true, no client is served until AdmitClients().
   };
 
   ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors,
@@ -64,6 +65,9 @@ class ClientEndpoints {
   void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
   // Starts the frontends and worker threads, opens the remaining ports, and begins to accept clients.
   Status Open(Dependencies deps);
+  bool holds_clients() const { return deps_->holds_clients; }
+  // Opens the ports that were held. Until then, only four-letter words, probes and the admin socket are served.
+  Status AdmitClients();
   // Returns the listener that receives peer messages ahead of the system group.
   env::TransportListener& listener() { return health_reporter_->listener(); }
   // Starts the SQL database drivers, if any database is configured.
@@ -127,7 +131,7 @@ class ClientEndpoints {
   std::optional<RecoveryReport> recovery_;
   std::optional<AccessMonitor> access_;
   std::optional<health::HealthReporter> health_reporter_;
-  Front quarantine_notice_;  // Stands in for the client port behind the admin port.
+  Front refusal_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
   std::optional<console::Console> console_;
   std::optional<DriversService> drivers_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/json_string.h"
 #include "coord/auth/certificate_scope.h"
 
 namespace quorate::server {
@@ -57,11 +58,15 @@ void Front::Handle(const net::HttpRequest& request, std::function<void(net::Http
   if (vitals && vitals_) return done({.content_type = "application/json", .body = vitals_()});
   if (http_ != nullptr) return http_->Handle(request, std::move(done));
   if (request.target.starts_with("/livez")) return done({.body = "ok\n"});  // a long start is no reason for another
+  if (passes_serializable_ && request.target.starts_with("/health") &&
+      request.target.find("serializable=true") != std::string::npos) {
+    return done({.content_type = "application/json", .body = R"({"health":"true","reason":""})"});
+  }
   if (vitals) return done({.status = 503, .body = what_ + "\n"});
   net::HttpResponse response;
   response.status = 503;
   response.content_type = "application/json";
-  response.body = R"({"health":"false","reason":")" + what_ + "\"}\n";
+  response.body = R"({"health":"false","reason":)" + JsonString(what_) + "}\n";
   done(std::move(response));
 }
 

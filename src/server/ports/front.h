@@ -20,8 +20,10 @@ class Front final : public net::GrpcService, public net::HttpService {
   // Brings the numbers of all reactors up to date, for the pages that show them, and says when it has.
   using Count = std::function<void(std::function<void()>)>;
 
-  // How far it is: "opening the keyspace: 35 %". Nothing in it needs escaping.
+  // How far it is: "opening the keyspace: 35 %".
   void Say(std::string what) { what_ = std::move(what); }
+  // Until Become, also passes /health?serializable=true, which older installers use as their liveness probe.
+  void PassSerializableHealth() { passes_serializable_ = true; }
   // What a GET of /vitals gets from now on.
   void ServeVitals(std::function<std::string()> json) { vitals_ = std::move(json); }
   // From now on, /metrics omits the series that name a space or a database, unless the caller has a certificate.
@@ -41,6 +43,7 @@ class Front final : public net::GrpcService, public net::HttpService {
   net::HttpService* http_ = nullptr;
   Count count_;
   bool hides_names_ = false;
+  bool passes_serializable_ = false;
   std::function<std::string()> vitals_;
 };
 

@@ -5,6 +5,7 @@
 #include "base/time_units.h"
 #include "net/reactor.h"
 #include "net/server/listener.h"
+#include "node/config/secrets.h"
 
 namespace quorate::server {
 namespace {
@@ -15,20 +16,27 @@ constexpr std::size_t kProbeConnectionsMax = 16;
 
 }  // namespace
 
-StartupProbeServer::StartupProbeServer(const ServeConfig& config) {
-  std::vector<HostPort> addresses;
-  if (config.listen_admin.port != 0) addresses.push_back(config.listen_admin);
-  for (const ClientAddress& address : config.listen_metrics) {
-    if (!address.tls) addresses.push_back(address.host_port);
+StartupProbeServer::StartupProbeServer(const ServeConfig& config, bool switching) {
+  std::vector<ClientAddress> addresses = config.listen_metrics;
+  if (config.listen_admin.port != 0) addresses.push_back({config.listen_admin, false});
+  std::shared_ptr<env::TlsContext> tls;
+  if (switching) {
+    front_.PassSerializableHealth();
+    addresses.insert(addresses.end(), config.listen_etcd.begin(), config.listen_etcd.end());
+    env::TlsOptions options = config.etcd_tls;
+    options.http = false;  // Otherwise a probe could negotiate HTTP/2.
+    if (const auto opened = OpenTls("", options); opened.ok()) tls = *opened;
   }
-  thread_ = std::thread([this, addresses] {
+  if (tls == nullptr) std::erase_if(addresses, [](const ClientAddress& address) { return address.tls; });
+  thread_ = std::thread([this, addresses, tls, switching] {
     net::Reactor reactor(executor_.context());
     net::ServerLimits limits;
-    limits.max_connections = kProbeConnectionsMax;
+    if (!switching) limits.max_connections = kProbeConnectionsMax;  // Otherwise clients could crowd out the probes.
+    limits.http2 = !switching;
     net::Listener listener(reactor, limits, nullptr, &front_);
     executor_.After(kLongStartNs, [&] {
-      for (const HostPort& address : addresses) {
-        if (!listener.Bind(address.host, address.port, nullptr).ok()) return;
+      for (const ClientAddress& address : addresses) {
+        if (!listener.Bind(address.host_port.host, address.host_port.port, address.tls ? tls : nullptr).ok()) return;
       }
       listener.Accept();
     });

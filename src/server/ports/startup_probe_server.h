@@ -17,8 +17,9 @@ namespace quorate::server {
 
 class StartupProbeServer {
  public:
-  // Listens on the admin port and on the metrics ports that do not use TLS.
-  explicit StartupProbeServer(const ServeConfig& config);
+  // Listens on the admin port and on the metrics ports that do not use TLS. A member that is `switching` from etcd may
+  // wait for hours, so it also listens on the client ports and with TLS. It refuses gRPC connections there.
+  explicit StartupProbeServer(const ServeConfig& config, bool switching = false);
   ~StartupProbeServer();
   void SetStatus(const std::string& status);  // Sets the progress text that probes receive.
 

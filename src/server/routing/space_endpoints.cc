@@ -30,6 +30,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   Status Open() override {
     RETURN_IF_ERROR(ports_.OpenConfiguredPorts());
+    opened_ = true;
     OnTableChanged();
     return Status::Ok();
   }
@@ -76,7 +77,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
       const coord::Space* row = context_.table().Find(group);
       return row != nullptr && row->phase <= coord::Space::Phase::kServing;
     });
-    ports_.Reconcile(context_.table());
+    if (opened_) ports_.Reconcile(context_.table());
     OnPortsChanged();
   }
 
@@ -108,6 +109,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, deps_.cas, relay_};
   std::vector<GroupId> consul_spaces_;
   std::uint64_t ticks_ = 0;
+  bool opened_ = false;
 };
 
 }  // namespace

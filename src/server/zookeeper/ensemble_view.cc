@@ -27,6 +27,15 @@ env::HostPort PeerAddressOf(const coord::MemberInfo& member) {
 
 }  // namespace
 
+ReplicaId UnusedMemberId(ServerId id, const env::HostPort& quorum, const ServeConfig& config,
+                         const coord::Machine& machine, env::Random& random) {
+  std::vector<ReplicaId> used = machine.removed_members();
+  for (const coord::MemberInfo& member : machine.members()) used.push_back(member.id);
+  ReplicaId member = MakeReplicaId(MemberNameOf(id), quorum, config.token);
+  while (std::ranges::count(used, member) != 0) member = ReplicaId(random.Next() >> 1 | 1);
+  return member;
+}
+
 std::optional<ServerId> EnsembleView::Servers::IdOf(ReplicaId member) const {
   for (const auto& [id, member_id] : members) {
     if (member_id == member) return id;
@@ -152,6 +161,7 @@ std::optional<coord::CommandBody> EnsembleView::NextUpdate() {
 // Returns the command that adds an observer from zoo.cfg that is not a member yet. The member id is derived from the
 // server line, so a stale file cannot bring back an observer that was removed.
 std::optional<coord::AddMember> EnsembleView::FindMissingObserver(const Servers& servers) const {
+  if (settings_.defines_members) return std::nullopt;  // ServerListWatcher adds them.
   const std::vector<coord::MemberInfo> members = context_.host.machine().members();
   const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
   for (const auto& [id, line] : settings_.servers) {
@@ -168,18 +178,26 @@ std::optional<coord::AddMember> EnsembleView::FindMissingObserver(const Servers&
   return std::nullopt;
 }
 
-// Corrects this member's client address in `lines` if the member does not listen there. Returns true if it changed the
-// address.
+// Corrects this member's client address in `lines` if the member does not listen there. Completes the line if a leader
+// added the member without knowing its line. Returns true if it changed the line.
 bool EnsembleView::FixOwnClientAddress(const Servers& servers, ServerLines* lines) const {
   const std::optional<ServerId> id = servers.IdOf(context_.config.self);
   if (!id || !lines->contains(*id)) return false;
-  env::HostPort& published = lines->at(*id).client;
+  ServerLine& line = lines->at(*id);
+  const auto own = settings_.servers.find(*id);
+  const bool completes = line.election_port == 0 && own != settings_.servers.end() && own->second.election_port != 0 &&
+                         own->second.election_port != line.quorum.port;
+  if (completes) {
+    line.election_port = own->second.election_port;
+    line.client = own->second.client;
+  }
+  env::HostPort& published = line.client;
   const std::vector<env::HostPort>& listen = context_.config.zookeeper->listen;
   const auto serves = [&published](const env::HostPort& address) {
     return address.port == published.port &&
            (address.host == published.host || IsAnyHost(address.host) || IsAnyHost(published.host));
   };
-  if (published.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return false;
+  if (published.port == 0 || std::any_of(listen.begin(), listen.end(), serves)) return completes;
   published = listen.empty() ? env::HostPort() : listen.front();
   return true;
 }

@@ -1,5 +1,6 @@
 // EnsembleView presents the cluster's members as ZooKeeper servers. On the leader, it also keeps /zookeeper/config in
-// sync with the member table, and adds the observers that zoo.cfg lists as learners. It runs on the main thread.
+// sync with the member table. If --initial-cluster defines the voters, it adds the observers that the server lines
+// list. It runs on the main thread.
 //
 // Invariants:
 // 1. The member table defines the membership. The znode only adds what the table cannot store: server ids, election
@@ -19,6 +20,10 @@
 #include "server/zookeeper/port.h"
 
 namespace quorate::server::zookeeper {
+
+// Returns the member id that derives from a server's line, or a random id if that one is or was in use.
+ReplicaId UnusedMemberId(ServerId id, const env::HostPort& quorum, const ServeConfig& config,
+                         const coord::Machine& machine, env::Random& random);
 
 class EnsembleView {
  public:

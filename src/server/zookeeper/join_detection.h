@@ -1,14 +1,19 @@
-// Decides whether a node that is configured by zoo.cfg bootstraps a cluster or joins one. The file looks the same in
-// both cases, so a node without data asks the other servers. If they run a cluster that was not bootstrapped with this
-// node, the node waits until it has been added as a member, and then joins.
+// Decides whether an empty node that has server.N lines founds a cluster or joins one. The file looks the same in both
+// cases, so the node asks the other servers. If one of them has the data of another cluster, the node waits until it
+// has been added as a member. docs/dev/design/011-server-lines.md has the rules.
 #pragma once
 
 #include "node/config/config.h"
+#include "node/config/zookeeper/server_list.h"
 
 namespace quorate::server::zookeeper {
 
-// Sets config->join if the node must join an existing cluster. Blocks until the node has been added. Call this before
-// opening the data directory. REQUIRES: config->zookeeper is set.
+// Sets config->join if the node must join an existing cluster, and then blocks until the node has been added. If the
+// node's own line has a wildcard, also learns the node's address from the others. Call this right before AskToJoin().
+// REQUIRES: config->zookeeper is set.
 Status DetectExistingEnsemble(ServeConfig* config);
+
+// If this member's own line was edited, makes it listen at the new address. The leader then updates the member table.
+void ListenAtEditedAddress(const ServerListRecord& record, ServeConfig* config);
 
 }  // namespace quorate::server::zookeeper

@@ -84,6 +84,7 @@ class PortImpl final : public Port {
     };
     if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&ReconfigHandler::Run, &reconfig_);
     hooks.begin_sasl = settings_.auth.sasl;
+    hooks.refuses_clients = context_.refuses_clients;
     return hooks;
   }
 

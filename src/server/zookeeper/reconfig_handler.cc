@@ -44,7 +44,7 @@ std::optional<ServerLines> ApplyRequest(ServerLines lines, const ReconfigHandler
   const std::optional<ServerLines> joining = ParseServerList(request.joining.value_or(""), true);
   if (!joining) return std::nullopt;
   for (const auto& [id, line] : *joining) {
-    if (line.client.port == 0) return std::nullopt;
+    if (line.client.port == 0 && line.secure_client.port == 0) return std::nullopt;
     lines[id] = line;
   }
   return lines;
@@ -153,16 +153,6 @@ bool ReconfigHandler::CanGrow() const {
   return added == 0 || (unreachable_old == 0 && unreachable_new <= 1);
 }
 
-// Returns the id that EnsembleView would derive from the line, or a random id if that one is or was in use.
-ReplicaId ReconfigHandler::NewMemberId(ServerId id, const ServerLine& line) const {
-  const std::vector<ReplicaId> removed = context_.host.machine().removed_members();
-  ReplicaId member = MakeReplicaId(MemberNameOf(id), line.quorum, context_.config.token);
-  while (old_servers_.IdOf(member) || std::find(removed.begin(), removed.end(), member) != removed.end()) {
-    member = ReplicaId(context_.random.Next() >> 1 | 1);
-  }
-  return member;
-}
-
 void ReconfigHandler::PlanSteps() {
   steps_.clear();
   for (const auto& [id, line] : old_servers_.lines) {
@@ -177,7 +167,7 @@ void ReconfigHandler::PlanSteps() {
   }
   for (const auto& [id, line] : new_servers_) {
     if (old_servers_.lines.contains(id)) continue;
-    const ReplicaId member = NewMemberId(id, line);
+    const ReplicaId member = UnusedMemberId(id, line.quorum, context_.config, context_.host.machine(), context_.random);
     steps_.push_back(
         {line.observer || IsReachable(id, line) ? Phase::kAdd : Phase::kAddUnreachable, member,
          coord::AddMember{member, {PeerUrl(context_.config, settings_.PeerAddress(line))}, line.observer}});

@@ -47,7 +47,6 @@ class ReconfigHandler {
   Code Validate(const Request& request, const EnsembleView::PublishedConfig& published);
   bool IsReachable(ServerId id, const ServerLine& line) const;
   bool CanGrow() const;
-  ReplicaId NewMemberId(ServerId id, const ServerLine& line) const;
   void PlanSteps();
   bool IsApplied(const Step& step) const;
   void RunNextStep();

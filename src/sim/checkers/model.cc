@@ -353,6 +353,7 @@ coord::CommandOutcome Model::Run(const coord::RenewSessionsRequest& renew) {
     Lease* session = FindSession(id);
     if (session == nullptr) continue;
     session->deadline_ns = time_ns_ + session->ttl_ms * kMillisecond;
+    ++session->renewals;
     response.alive.push_back(id);
   }
   return Good(std::move(response));

@@ -51,6 +51,7 @@ class Model {
     std::set<std::string> keys;
     std::uint64_t ttl_ms = 0;  // of a native session; 0 for a lease
     std::uint64_t last_sequence = 0;
+    std::uint64_t renewals = 0;  // of a native session
   };
   const std::map<std::int64_t, Lease>& leases() const { return leases_; }
   const LockModel& locks() const { return locks_; }

@@ -55,6 +55,7 @@ class ObservedLog final : public wal::Log {
     log_->Release(group, meta, keep_from);
   }
   LogIndex first(GroupId group) const override { return log_->first(group); }
+  LogIndex last(GroupId group) const override { return log_->last(group); }
   std::uint64_t bytes() const override { return log_->bytes(); }
   bool low_on_room() const override { return log_->low_on_room(); }
   Status Close() override { return log_->Close(); }

@@ -61,7 +61,7 @@ std::vector<Remedy> TlsRemedies(const ProbeResult& probe) {
 Remedy UseOwnPortRemedy() {
   return {
       "Use a member's --listen-etcd or --listen-admin address, and --space for one space. The doctor cannot use a "
-      "ZooKeeper, Consul or peer port, or the port of a space"};
+      "ZooKeeper, Consul or peer port, or the port of a space. On a member's machine, use --data-dir"};
 }
 
 Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
@@ -76,6 +76,9 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
       }
       return make_finding(" is running, but the TLS connection to it fails: ", TlsRemedies(probe));
     case ProbeResult::Kind::kStarting:
+      if (probe.error.starts_with("waiting for a majority of etcd")) {
+        return make_finding(" is not serving yet: ", {{"Switch the next member from etcd (docs/guide/from-etcd.md)"}});
+      }
       return make_finding(
           " is not serving yet: ",
           {{"Wait for it to start. A member that is joining needs the other members to have a leader"}});
@@ -179,6 +182,9 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
     case LocalMember::State::kEmpty:
       return make_finding(Concat("there is no member data in ", report.data_dir),
                           {{"Check the path, and that its disk is mounted"}, replace});
+    case LocalMember::State::kEtcd:
+      return make_finding(Concat(report.data_dir, " holds etcd's data, which has not been converted yet"),
+                          {{"Start Quorate as etcd on this member and on the others (docs/guide/from-etcd.md)"}});
     case LocalMember::State::kDamaged:
       return make_finding(Concat(report.data_dir, " is damaged: ", local.error),
                           {replace,
@@ -249,6 +255,19 @@ void DiagnoseBackups(const BackupFolder& folder, std::int64_t age_max, Findings*
   }
 }
 
+// Makes the suggested commands work on a member that has no etcd port.
+void AddDataDirToRemedies(const std::string& data_dir, Findings* findings) {
+  for (Finding& finding : *findings) {
+    for (Remedy& remedy : finding.fixes) {
+      if (remedy.command.find("--data-dir") != std::string::npos) continue;
+      for (const std::string_view name : {"alarm", "member", "move-leader", "snapshot save", "space", "status"}) {
+        if (remedy.command.starts_with(Concat("quorate ", name)))
+          remedy.command += Concat(" --data-dir ", ShellQuote(data_dir, "DIR"));
+      }
+    }
+  }
+}
+
 }  // namespace
 
 Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options) {
@@ -275,6 +294,7 @@ Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options) {
     return entry.severity != Severity::kCritical &&
            std::count(options.ignored_checks.begin(), options.ignored_checks.end(), CheckName(entry.check)) > 0;
   });
+  if (facts.needs_admin_socket && facts.local) AddDataDirToRemedies(facts.local->report.data_dir, &findings);
   health::SortWorstFirst(&findings);
   return diagnosis;
 }

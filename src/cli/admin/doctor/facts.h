@@ -26,7 +26,7 @@ struct ProbeResult {
 
 // The state of this machine's member, as read from its data directory.
 struct LocalMember {
-  enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kRolledBack };
+  enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kRolledBack, kEtcd };
   State state = State::kIntact;
   std::string error;            // The reason for kUnreadable or kDamaged.
   bool running = false;         // A process holds the directory's lock.
@@ -49,6 +49,7 @@ struct Facts {
   std::optional<LocalMember> local;
   std::optional<BackupFolder> backups;
   health::Findings spaces;
+  bool needs_admin_socket = false;  // The local member responded on its admin socket, and has no etcd port.
 };
 
 }  // namespace quorate::cli::doctor

@@ -12,7 +12,7 @@ namespace quorate::cli::doctor {
 namespace {
 
 constexpr std::size_t kAddressesMax = 64;
-constexpr std::size_t kExcerptBytesMax = 200;  // Limits the quoted part of a response that is not a health report.
+constexpr std::size_t kExcerptBytesMax = 400;  // Limits the quoted part of a response that is not a health report.
 
 ProbeResult FetchHealthReports(const std::string& url, bool user_specified, ConnectionArguments connection) {
   using Kind = ProbeResult::Kind;

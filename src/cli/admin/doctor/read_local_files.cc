@@ -58,6 +58,7 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     local->error = reason == ENOENT ? "it has a log, but no file \"cluster\"" : std::strerror(reason);
     if (reason != ENOENT) return State::kUnreadable;
     if (!health::FindArchiveFolder(directory).empty()) return State::kRolledBack;
+    if (!has_log && fs::exists(directory + "/member/snap/db", error)) return State::kEtcd;
     return has_log ? State::kDamaged : State::kEmpty;
   }
   std::ostringstream content;

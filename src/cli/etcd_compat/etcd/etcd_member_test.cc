@@ -130,11 +130,8 @@ TEST(EtcdMemberTest, IgnoredFlagWarnsUnlessSetToEtcdDefault) {
 }
 
 TEST(EtcdMemberTest, UnsupportedFlagIsRejectedByName) {
-  for (const auto& [name, value] : FlagValues{{"discovery", "http://d/x"},
-                                              {"discovery-srv", "example.com"},
-                                              {"enable-v2", "true"},
-                                              {"force-new-cluster", "true"},
-                                              {"proxy", "on"}}) {
+  for (const auto& [name, value] : FlagValues{
+           {"discovery", "http://d/x"}, {"discovery-srv", "example.com"}, {"enable-v2", "true"}, {"proxy", "on"}}) {
     EXPECT_TRUE(RefusalMessage({{name, value}}).starts_with("--" + name + ": ")) << name;
   }
 }

@@ -16,6 +16,7 @@ struct EnsembleSettings {
   std::optional<ServerId> myid;
   ServerLines servers;  // As configured. The member table has the current membership.
   std::uint64_t peer_port_offset = 0;
+  bool defines_members = false;  // True if there is a zoo.cfg, and --initial-cluster does not override its lines.
   bool reconfig_enabled = false;
   bool standalone_enabled = true;
   std::string ignored_keys;  // Comma-separated, for the log.

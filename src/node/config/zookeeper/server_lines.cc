@@ -37,11 +37,18 @@ bool ReadAddress(std::string_view host, std::string_view port, env::HostPort* ad
   return parsed.ok() && std::all_of(host.begin(), host.end(), is_host_char);
 }
 
+// Reads "[HOST:]PORT". An empty text leaves the address unset.
+bool ReadClientAddress(std::string_view text, env::HostPort* address) {
+  if (text.empty()) return true;
+  const std::vector<std::string_view> parts = SplitAt(':', text);
+  return parts.size() <= 2 && ReadAddress(parts.size() == 1 ? kAnyHost : parts[0], parts.back(), address);
+}
+
 // If the line has several addresses, as in "A|B", all are validated and the first is used.
 std::optional<ServerLine> ParseLine(std::string_view text) {
   const std::vector<std::string_view> halves = SplitAt(';', text);
   const std::vector<std::string_view> addresses = SplitAt('|', halves[0]);
-  if (halves.size() > 2) return std::nullopt;
+  if (halves.size() > 3) return std::nullopt;
   ServerLine line;
   for (auto address = addresses.rbegin(); address != addresses.rend(); ++address) {
     const std::vector<std::string_view> parts = SplitAt(':', *address);
@@ -56,10 +63,9 @@ std::optional<ServerLine> ParseLine(std::string_view text) {
     line.observer = ::strcasecmp(role.c_str(), "observer") == 0;
     if (::strcasecmp(role.c_str(), line.role()) != 0) return std::nullopt;
   }
-  if (halves.size() == 1 || halves[1].empty()) return line;
-  const std::vector<std::string_view> client = SplitAt(':', halves[1]);
-  const bool valid = ReadAddress(client.size() == 1 ? kAnyHost : client[0], client.back(), &line.client);
-  return valid && client.size() <= 2 ? std::optional(line) : std::nullopt;
+  if (halves.size() > 1 && !ReadClientAddress(halves[1], &line.client)) return std::nullopt;
+  if (halves.size() > 2 && !ReadClientAddress(halves[2], &line.secure_client)) return std::nullopt;
+  return line;
 }
 
 struct NumberedProperty {
@@ -144,7 +150,8 @@ ServerLines TakeServerLines(Properties& properties) {
     if (const std::optional<ServerLine> line = ParseLine(server.text)) {
       lines[server.number] = *line;
     } else {
-      properties.Refuse(server.key, "\"" + server.text + "\" is not HOST:PORT:PORT[:observer][;[HOST:]PORT]");
+      properties.Refuse(server.key,
+                        "\"" + server.text + "\" is not HOST:PORT:PORT[:observer][;[[HOST:]PORT][;[HOST:]TLS_PORT]]");
     }
   }
   ApplyWeights(properties, &lines);

@@ -23,6 +23,8 @@ struct ServerLine {
   std::uint16_t election_port = 0;  // Only displayed. Elections use the peer port.
   bool observer = false;
   env::HostPort client;  // Port 0 if the line has no client address.
+  // The address for TLS clients. FormatServerLines() omits it, because ZooKeeper 3.9's clients cannot parse it.
+  env::HostPort secure_client = {};
 
   const char* role() const { return observer ? "observer" : "participant"; }
 };

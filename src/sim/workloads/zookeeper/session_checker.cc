@@ -86,7 +86,10 @@ Verdict SessionChecker::CheckAnswer(const Request& request, Revision zxid, std::
 // another member.
 Verdict SessionChecker::CheckRenewed(std::uint64_t now_ns) {
   served_ns_ += std::min(now_ns - std::exchange(answered_ns_, now_ns), kServedGapMaxNs);
-  if (std::exchange(deadline_ns_, Deadline()) != Deadline()) served_ns_ = 0;
+  // A renewal need not move the deadline, because cluster time stands still while a new leader applies its backlog.
+  const auto session = model_.leases().find(static_cast<std::int64_t>(id_.value));
+  const std::uint64_t renewals = session == model_.leases().end() ? 0 : session->second.renewals;
+  if (std::exchange(renewals_, renewals) != renewals) served_ns_ = 0;
   if (served_ns_ <= timeout_ns_ * 2 / 3) return std::nullopt;
   return Violation{"zk-session", "it was answered for " + std::to_string(served_ns_ / kMillisecond) +
                                      " ms without a renewal, and its time-out is " +

@@ -48,9 +48,9 @@ class SessionChecker {
   bool ended_before_connect_ = false;
   Revision last_zxid_ = 0;
   std::deque<Request> unanswered_;
-  std::size_t matched_writes_ = 0;                   // How many of the model's writes are matched to requests.
-  std::uint64_t answered_ns_ = 0, deadline_ns_ = 0;  // The time of the last response, and the deadline at that time.
-  std::uint64_t served_ns_ = 0;                      // Time served since the deadline last changed.
+  std::size_t matched_writes_ = 0;                // How many of the model's writes are matched to requests.
+  std::uint64_t answered_ns_ = 0, renewals_ = 0;  // The time of the last response, and the renewals until then.
+  std::uint64_t served_ns_ = 0;                   // Time served since the last renewal.
 };
 
 }  // namespace quorate::sim::zookeeper

@@ -1,0 +1,331 @@
+#include "node/membership/server_list_planner.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::server::zookeeper {
+namespace {
+
+std::string DescribeServers(const std::set<ServerId>& ids) {
+  std::string text;
+  for (const ServerId id : ids) text.append(text.empty() ? "server." : ", server.").append(std::to_string(id));
+  return text;
+}
+
+std::set<ServerId> IdsOf(const ServerList& list) {
+  std::set<ServerId> ids;
+  for (const auto& [id, server] : list) ids.insert(id);
+  return ids;
+}
+
+// Returns the listed server that a member is named after, if any.
+std::optional<ServerId> ServerNamed(const std::string& name, const ServerList& list) {
+  const std::optional<ServerId> id = name.starts_with('n') ? ParseServerId(name.substr(1)) : std::nullopt;
+  return id && list.contains(*id) ? id : std::nullopt;
+}
+
+ServerListRecord Resolved(ServerListRecord record, const ServerReports& reports) {
+  record.latest = ResolveWildcards(std::move(record.latest), reports);
+  return record;
+}
+
+}  // namespace
+
+ServerList ResolveWildcards(ServerList list, const ServerReports& reports) {
+  for (const auto& [address, report] : reports) {
+    if (!SameList(list, report.record.latest)) continue;
+    for (auto& [id, server] : list) {
+      if (IsAnyHost(server.peer.host)) server.peer = report.record.latest.at(id).peer;
+    }
+  }
+  return list;
+}
+
+bool OtherClusterHasData(ClusterId own, const ServerReports& reports) {
+  return std::ranges::any_of(reports,
+                             [own](const auto& entry) { return entry.second.has_log && entry.second.cluster != own; });
+}
+
+ServerListPlanner::ServerListPlanner(Identity self, ServerListRecord record)
+    : self_(std::move(self)), record_(std::move(record)) {}
+
+// ---- Inputs
+
+void ServerListPlanner::Update(LocalState state) {
+  state_ = std::move(state);
+  record_.confirmed = record_.confirmed || 2 * NeverJoined().size() <= ListedVoters();
+  if (!state_.caught_up) return;
+  const ServerReports reports = AllReports();
+  MarkLinesInEffect(&record_, reports);
+  // A report that is older than a change must not repeat that change after an operator has reverted it.
+  for (auto& [address, report] : reports_) {
+    if (report.cluster == self_.cluster) MarkLinesInEffect(&report.record, reports);
+  }
+}
+
+void ServerListPlanner::OnReport(const env::HostPort& peer, std::optional<ServerReport> report) {
+  const std::string address = peer.ToString();
+  asked_.insert(address);
+  reports_.erase(address);
+  if (!report) return;
+  const bool same_cluster = report->cluster == self_.cluster;
+  const bool same_list = SameList(report->record.latest, record_.latest);
+  if (same_cluster) joined_.insert(address);
+  if (same_cluster && same_list && report->record.confirmed) record_.confirmed = true;
+  rivals_.erase(address);
+  if (!same_cluster && same_list && report->has_log && !self_.superseded.contains(report->cluster))
+    rivals_.insert(address);
+  reports_.emplace(address, *std::move(report));
+}
+
+std::vector<env::HostPort> ServerListPlanner::AddressesToAsk(bool edit_announced) {
+  std::map<std::string, env::HostPort> peers;
+  const auto ask_listed = [&peers](const ServerList& list) {
+    for (const auto& [id, server] : list) {
+      if (!IsAnyHost(server.peer.host)) peers.emplace(server.peer.ToString(), server.peer);
+    }
+  };
+  const bool edits = !record_.Edited().empty() || (state_.leads && edit_announced);
+  if (edits || !record_.confirmed || HalfAreOutsiders() || (self_.founder && !state_.has_log))
+    ask_listed(record_.latest);
+  if (edits) {
+    for (const TableRow& member : state_.members) {
+      if (member.id != self_.member) peers.emplace(member.peer.ToString(), member.peer);
+    }
+    for (const auto& [address, report] : reports_) {
+      if (state_.leads && report.cluster == self_.cluster) ask_listed(report.record.latest);
+    }
+  }
+  if (const auto own = record_.latest.find(self_.id); own != record_.latest.end())
+    peers.erase(own->second.peer.ToString());
+  std::erase_if(reports_, [&peers](const auto& entry) { return !peers.contains(entry.first); });
+  std::vector<env::HostPort> addresses;
+  addresses.reserve(peers.size());
+  for (const auto& [address, peer] : peers) addresses.push_back(peer);
+  return addresses;
+}
+
+ServerReport ServerListPlanner::OwnReport() const {
+  return {self_.id, self_.cluster, self_.member, state_.has_log, state_.caught_up, record_};
+}
+
+// Includes this member's own report, under the address of its line.
+ServerReports ServerListPlanner::AllReports() const {
+  ServerReports reports = reports_;
+  std::erase_if(reports, [this](const auto& entry) { return entry.second.member == self_.member; });
+  const ServerList list = ResolveWildcards(record_.latest, reports);
+  reports[list.contains(self_.id) ? list.at(self_.id).peer.ToString() : ""] = OwnReport();
+  return reports;
+}
+
+const ServerReport* ServerListPlanner::ReportOf(const TableRow& member, const ServerReports& reports) const {
+  for (const auto& [address, report] : reports) {
+    if (report.cluster == self_.cluster && report.member == member.id) return &report;
+  }
+  return nullptr;
+}
+
+const ServerListPlanner::TableRow* ServerListPlanner::MemberAt(const env::HostPort& peer) const {
+  const auto found = std::ranges::find(state_.members, peer, &TableRow::peer);
+  return found == state_.members.end() ? nullptr : &*found;
+}
+
+// ---- Serving clients
+
+// Returns the listed voters that are not known to have stored this cluster's id. The member table alone does not show
+// that, because it also names the founders that never started.
+ServerList ServerListPlanner::NeverJoined() const {
+  ServerList voters = VotersOf(record_.latest);
+  std::erase_if(voters, [this](const auto& line) {
+    const TableRow* const member = MemberAt(line.second.peer);
+    return line.first == self_.id || joined_.contains(line.second.peer.ToString()) ||
+           (member != nullptr && member->met && member->id != self_.member);
+  });
+  return voters;
+}
+
+// Returns the listed voters that may belong to another cluster now, even if they once belonged to this one.
+ServerList ServerListPlanner::Outsiders() const {
+  ServerList voters = VotersOf(record_.latest);
+  std::erase_if(voters, [this](const auto& line) {
+    const std::string address = line.second.peer.ToString();
+    return line.first == self_.id ||
+           (!rivals_.contains(address) && (joined_.contains(address) || MemberAt(line.second.peer) != nullptr));
+  });
+  return voters;
+}
+
+bool ServerListPlanner::HalfAreOutsiders() const {
+  return ListedVoters() != 0 && 2 * Outsiders().size() >= ListedVoters();
+}
+
+bool ServerListPlanner::RefusesClients() const {
+  if (!record_.confirmed) return true;
+  return HalfAreOutsiders() && std::ranges::any_of(Outsiders(), [this](const auto& line) {
+           const std::string address = line.second.peer.ToString();
+           return rivals_.contains(address) || !asked_.contains(address);
+         });
+}
+
+bool ServerListPlanner::ShouldAbandonCluster() const {
+  return self_.founder && !state_.has_log && state_.members.size() > 1 && OtherClusterHasData(self_.cluster, reports_);
+}
+
+// ---- Applying edits
+
+ServerListPlanner::LineMembers ServerListPlanner::MembersOf(ServerId id, const ServerListRecord& edit) const {
+  const auto line = edit.latest.find(id);
+  const auto old_line = edit.applied.find(id);
+  LineMembers members;
+  for (const TableRow& member : state_.members) {
+    // A lone server may have had any name and address, so only its id identifies this member.
+    const std::optional<ServerId> named = member.id == self_.member ? self_.id : ServerNamed(member.name, edit.latest);
+    if (named && *named != id) continue;
+    if (line != edit.latest.end() && member.peer == line->second.peer) {
+      members.current = &member;
+      continue;
+    }
+    // A member whose address now has another server's line was renumbered, and stays.
+    const bool renumbered =
+        std::ranges::any_of(edit.latest, [&member](const auto& other) { return other.second.peer == member.peer; });
+    const bool had_line =
+        member.name == MemberNameOf(id) || (old_line != edit.applied.end() && member.peer == old_line->second.peer);
+    if (named || (had_line && !renumbered)) members.outdated = &member;
+  }
+  return members;
+}
+
+bool ServerListPlanner::IsInEffect(ServerId id, const ServerListRecord& edit) const {
+  if (id == self_.id && edit.latest.empty()) return true;  // A standalone server needs no line.
+  const LineMembers members = MembersOf(id, edit);
+  if (members.outdated != nullptr) return false;
+  if (id == self_.id && members.current != nullptr && members.current->id != self_.member) return false;  // Successor.
+  return !edit.latest.contains(id) ||
+         (members.current != nullptr && members.current->learner == edit.latest.at(id).observer);
+}
+
+void ServerListPlanner::MarkLinesInEffect(ServerListRecord* record, const ServerReports& reports) const {
+  for (const ServerId id : record->Edited()) {
+    if (!IsInEffect(id, Resolved(*record, reports))) continue;
+    record->applied.erase(id);
+    if (record->latest.contains(id)) record->applied[id] = record->latest.at(id);
+  }
+}
+
+// A voter that joined with this very list cannot tell which lines are edits, so it is not counted at all.
+ServerListPlanner::Support ServerListPlanner::SupportFor(ServerId id, const ServerList& list,
+                                                         const ServerReports& reports) const {
+  Support support;
+  for (const TableRow& member : state_.members) {
+    if (member.learner) continue;
+    const ServerReport* const report = ReportOf(member, reports);
+    const bool same_list = report != nullptr && SameList(report->record.latest, list);
+    if (same_list && report->record.joined) continue;
+    ++support.electorate;
+    if (same_list && report->caught_up && report->record.Edited().contains(id)) ++support.supporters;
+  }
+  return support;
+}
+
+std::optional<ServerListPlanner::Change> ServerListPlanner::ChangeFor(ServerId id, const ServerListRecord& edit,
+                                                                      const ServerReports& reports) const {
+  using Kind = Change::Kind;
+  const auto [current, outdated] = MembersOf(id, edit);
+  const auto remove = [id](const TableRow& member) {
+    return Change{member.linked && !member.learner ? Kind::kRemoveVoter : Kind::kRemoveInactive, id, member.id, {}};
+  };
+  if (!edit.latest.contains(id)) return outdated == nullptr ? std::nullopt : std::optional(remove(*outdated));
+  const ListedServer& line = edit.latest.at(id);
+  if (IsAnyHost(line.peer.host)) return std::nullopt;
+  const auto found = reports.find(line.peer.ToString());
+  const ServerReport* const report = found != reports.end() && found->second.id == id ? &found->second : nullptr;
+  const bool waits_to_join = report != nullptr && !report->cluster;
+  if (outdated != nullptr) {
+    if (report != nullptr && report->cluster == self_.cluster && report->member == outdated->id)
+      return Change{Kind::kMove, id, outdated->id, line.peer};
+    return waits_to_join || current != nullptr ? std::optional(remove(*outdated)) : std::nullopt;
+  }
+  if (current == nullptr) {
+    if (!waits_to_join && !line.observer) return std::nullopt;
+    return Change{Kind::kAddLearner, id, {}, line.peer};
+  }
+  if (current->learner && !line.observer && !current->name.empty()) return Change{Kind::kPromote, id, current->id, {}};
+  // The member table cannot demote a voter. The server is removed, and returns as an observer if its own file says so.
+  const bool demotes = !current->learner && line.observer;
+  if (demotes && (waits_to_join || (report != nullptr && SameList(report->record.latest, edit.latest))))
+    return remove(*current);
+  return std::nullopt;
+}
+
+std::vector<ServerListPlanner::Change> ServerListPlanner::NextChanges() const {
+  if (!state_.leads || !state_.caught_up) return {};
+  const ServerReports reports = AllReports();
+  std::vector<Change> changes;
+  std::set<ServerId> decided;
+  for (const auto& [address, report] : reports) {
+    // Two files without lines describe two standalone servers, not one ensemble.
+    if (report.cluster != self_.cluster || report.record.latest.empty()) continue;
+    const ServerListRecord edit = Resolved(report.record, reports);
+    for (const ServerId id : report.record.Edited()) {
+      if (decided.contains(id) || !SupportFor(id, edit.latest, reports).is_majority()) continue;
+      decided.insert(id);
+      if (const std::optional<Change> change = ChangeFor(id, edit, reports)) changes.push_back(*change);
+    }
+  }
+  std::ranges::stable_sort(changes, [this](const Change& a, const Change& b) {
+    const auto rank = [this](const Change& change) { return std::pair(change.kind, change.member == self_.member); };
+    return rank(a) < rank(b);
+  });
+  return changes;
+}
+
+// ---- Messages
+
+// Returns true if the voters that the file still lists are too few for a quorum of the member table.
+bool ServerListPlanner::ListsNoMajority() const {
+  std::size_t voters = 0;
+  std::size_t listed = 0;
+  for (const TableRow& member : state_.members) {
+    if (member.learner) continue;
+    ++voters;
+    const auto has_address = [&member](const auto& line) { return line.second.peer == member.peer; };
+    if (member.id == self_.member || member.linked || ServerNamed(member.name, record_.latest) ||
+        std::ranges::any_of(record_.latest, has_address)) {
+      ++listed;
+    }
+  }
+  return 2 * listed <= voters;
+}
+
+std::string ServerListPlanner::Problem(const std::string& data_dir) const {
+  ServerList rivals = record_.latest;
+  std::erase_if(rivals, [this](const auto& line) { return !rivals_.contains(line.second.peer.ToString()); });
+  if (RefusesClients() && !rivals.empty()) {
+    return "clients are refused, because another cluster with its own data runs on " + DescribeServers(IdsOf(rivals)) +
+           ". Nothing was deleted. To keep this server's data: stop those servers, move their directories "
+           "dataDir/quorate away, and start them again. To keep their data instead: stop this server, move " +
+           data_dir + " away, and start it again";
+  }
+  if (!state_.has_leader && ListsNoMajority()) {
+    return "zoo.cfg no longer lists a majority of this cluster's voters, and removing lines does not start a new "
+           "cluster. Start the other servers again. If they are lost permanently, stop this server, and run: quorate "
+           "recover --data-dir " +
+           data_dir;
+  }
+  if (!record_.confirmed) {
+    return "clients are refused, because these servers in zoo.cfg have never joined, and could form a majority by "
+           "themselves: " +
+           DescribeServers(IdsOf(NeverJoined())) + ". Start them with the same server lines, or remove their lines";
+  }
+  const std::set<ServerId> edited = record_.Edited();
+  if (edited.empty() || !state_.caught_up) return {};
+  const Support support = SupportFor(*edited.begin(), record_.latest, AllReports());
+  const std::string subject = "the edited lines in zoo.cfg (" + DescribeServers(edited) + ") ";
+  if (support.is_majority() && !record_.latest.empty())
+    return subject + "take effect once their servers are running, with the same lines";
+  return subject + "take effect once a majority of the voters has been restarted with the same edit (now " +
+         std::to_string(support.supporters) + " of " + std::to_string(support.electorate) +
+         "). Otherwise use quorate member";
+}
+
+}  // namespace quorate::server::zookeeper

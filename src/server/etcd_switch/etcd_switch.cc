@@ -1,0 +1,282 @@
+#include "server/etcd_switch/etcd_switch.h"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <future>
+#include <set>
+#include <thread>
+#include <utility>
+
+#include "backup/etcd/etcd_migration_advice.h"
+#include "backup/restore/recover.h"
+#include "base/hex.h"
+#include "base/log.h"
+#include "env/posix/posix_disk.h"
+#include "env/posix/tcp_dial.h"
+#include "monitor/health/finding.h"
+#include "node/directory/data_archive.h"
+#include "node/directory/data_directory.h"
+#include "node/membership/join.h"
+#include "server/etcd_switch/switch_files.h"
+
+namespace quorate::server::etcd_switch {
+namespace {
+
+using health::Concat;
+
+constexpr auto kStepInterval = std::chrono::milliseconds(10);
+constexpr char kSeeWayBack[] = "See \"Back to etcd\" in docs/guide/from-etcd.md";
+
+std::string NameOf(ReplicaId id, const EtcdMembership& membership) {
+  const coord::MemberInfo* member = membership.Find(id);
+  return member == nullptr || member->name.empty() ? Hex(id.value) : member->name;
+}
+
+std::string DescribeEnd(const LogEnd& end) {
+  return Concat("entry ", end.index, " of term ", end.term);
+}
+
+// Any listener counts, because it may be an etcd or a Quorate, with or without TLS.
+bool AcceptsConnections(const HostPort& peer) {
+  env::AsioExecutor executor;
+  std::optional<bool> connected;
+  const auto dial = env::TcpDial::Start(executor.context(), executor, peer, 3 * kSecond,
+                                        [&connected](env::TcpDial::Outcome outcome, const auto&, const auto&) {
+                                          connected = outcome == env::TcpDial::Outcome::kConnected;
+                                        });
+  while (!connected) executor.RunUntil([&connected] { return connected.has_value(); }, kSecond);
+  return *connected;
+}
+
+// --force-new-cluster on a directory of Quorate.
+Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
+  const Result<ClusterFile> cluster = ReadClusterFile(disk);
+  if (cluster.ok() && cluster->members.size() == 1) return Status::Ok();  // This saves loading the state.
+  RecoverOptions options;
+  options.data_dir = config.data_dir;
+  options.skip_sole_voter = true;
+  const Result<RecoverReport> report = Recover(options);
+  if (!report.ok()) {
+    const std::string message = report.status().message();  // Its advice after the semicolon is for `quorate recover`.
+    return {report.status().code(), "--force-new-cluster: " + message.substr(0, message.find("; use --force"))};
+  }
+  if (!report->restored) return Status::Ok();
+  LogWarn(Concat("--force-new-cluster: this member is now the only member of the new cluster ",
+                 Hex(report->restored->cluster.value), ". Writes after revision ", report->revision,
+                 " may be lost, and the revision was raised to ", report->restored->revision, ". The old data is in ",
+                 report->old_data_path));
+  return Status::Ok();
+}
+
+}  // namespace
+
+Status EtcdSwitch::PrepareDirectory() {
+  env::AsioExecutor executor;
+  const Result<std::unique_ptr<env::PosixDisk>> opened = env::PosixDisk::Open(config_.data_dir, executor);
+  if (!opened.ok()) return opened.status();
+  env::Disk& disk = **opened;
+  const Result<std::optional<SwitchState>> saved = LoadSwitchState(disk);
+  if (!saved.ok()) return saved.status();
+  const Result<bool> converted = ResumeConversion(disk, *saved);
+  if (!converted.ok()) return converted.status();
+  if (*converted || !HoldsEtcdData(disk)) {
+    const bool recovers = config_.force_new_cluster && disk.Exists("cluster") && !locked_;
+    return recovers ? RecoverUnlessSoleVoter(config_, disk) : Status::Ok();
+  }
+  if (!config_.uses_etcd_flags) return Status::FailedPrecondition(etcd_file::MigrationAdvice(config_));
+
+  SetStatus("reading etcd's log");
+  RETURN_IF_ERROR(OpenEtcdDirectory(*saved));
+  Result<std::unique_ptr<StateExchange>> exchange = StateExchange::Open(config_, state_);
+  if (!exchange.ok()) return exchange.status();
+  exchange_ = *std::move(exchange);
+  if (config_.force_new_cluster && state_.log.membership.Voters() != std::vector{state_.log.owner}) {
+    RETURN_IF_ERROR(ForceNewCluster(disk));
+  } else {
+    for (;; std::this_thread::sleep_for(kStepInterval)) {
+      const Result<bool> prepared = Step(disk);
+      if (!prepared.ok()) return prepared.status();
+      if (*prepared) break;
+    }
+  }
+  RETURN_IF_ERROR(FinishSwitch(disk, state_, config_).status());
+  exchange_->Close();
+  etcd_.reset();
+  LogInfo("this member has switched from etcd. etcd's files stay in " + config_.data_dir +
+          "/member, and are no longer updated");
+  return Status::Ok();
+}
+
+Result<bool> EtcdSwitch::ResumeConversion(env::Disk& disk, const std::optional<SwitchState>& saved) {
+  const bool has_cluster = disk.Exists("cluster");
+  if (!saved) return has_cluster;
+  if (saved->phase == Phase::kCommitted) {
+    RETURN_IF_ERROR(Lock(disk));
+    return FinishSwitch(disk, *saved, config_);
+  }
+  if (saved->phase == Phase::kWaiting) {
+    if (!has_cluster || !HoldsEtcdData(disk)) return has_cluster;
+    return Status::FailedPrecondition(Concat("the file \"proxy\" in ", config_.data_dir,
+                                             " is gone, so etcd may have written there since the switch. If it has ",
+                                             "not, create that file again. ", kSeeWayBack));
+  }
+  if (has_cluster || !HoldsEtcdData(disk) || HasArchive(disk)) return true;
+  return Status::FailedPrecondition(Concat(
+      config_.data_dir, " was switched from etcd, but Quorate's files are gone. ",
+      "etcd's files there lack all later writes. To join the cluster again, empty ", "the directory. ", kSeeWayBack));
+}
+
+Status EtcdSwitch::OpenEtcdDirectory(const std::optional<SwitchState>& saved) {
+  Result<std::unique_ptr<etcd_file::EtcdDirectory>> etcd =
+      etcd_file::EtcdDirectory::Open(config_.data_dir, config_.wal_dir);
+  if (!etcd.ok()) return etcd.status();
+  etcd_ = *std::move(etcd);
+  RETURN_IF_ERROR(etcd_->membership().status());
+  const auto is_corrupt = [](const coord::Alarm& alarm) { return alarm.type == coord::AlarmType::kCorrupt; };
+  if (std::ranges::any_of(etcd_->alarms(), is_corrupt) && !config_.force_new_cluster) {
+    return Status::FailedPrecondition(
+        "etcd has raised the alarm CORRUPT, and a switch could copy the damage to all members. Repair the cluster with "
+        "etcd first. Nothing was changed");
+  }
+  const ClusterId cluster(etcd_->log().cluster());
+  if (saved && saved->cluster == cluster) state_ = *saved;
+  state_.cluster = cluster;
+  state_.log = {ReplicaId(etcd_->log().member()), etcd_->end(), *etcd_->membership()};
+  if (std::ranges::binary_search(state_.log.membership.removed, state_.log.owner) &&
+      state_.log.membership.previous_voters.empty()) {
+    return Status::FailedPrecondition(config_.data_dir +
+                                      " belongs to an etcd member that was removed from its cluster");
+  }
+  LogInfo(Concat(config_.data_dir, " belongs to member ", Hex(state_.log.owner.value), " of the etcd cluster ",
+                 Hex(cluster.value), ". Its log ends with ", DescribeEnd(state_.log.end)));
+  return Status::Ok();
+}
+
+Status EtcdSwitch::ForceNewCluster(env::Disk& disk) {
+  const EtcdMembership& membership = state_.log.membership;
+  std::map<ReplicaId, std::future<bool>> probes;
+  for (const Member& member : AddressesOf(membership.members)) {
+    if (member.id != state_.log.owner)
+      probes[member.id] = std::async(std::launch::async, AcceptsConnections, member.peer);
+  }
+  std::set<ReplicaId> answering{state_.log.owner};
+  std::vector<std::string> names;
+  for (auto& [id, probe] : probes) {
+    if (!probe.get()) continue;
+    answering.insert(id);
+    names.push_back(NameOf(id, membership));
+  }
+  if (!names.empty() && membership.IsQuorum(answering)) {
+    return Status::FailedPrecondition(Concat("--force-new-cluster: no majority is lost: this member has one with ",
+                                             health::FormatNames(names),
+                                             ". Start it without the flag. Nothing was changed"));
+  }
+  // This state is not published, so that the member never counts toward a switch of the old cluster.
+  SwitchState next = state_;
+  next.phase = Phase::kCommitted;
+  RETURN_IF_ERROR(Lock(disk));
+  RETURN_IF_ERROR(SaveSwitchState(disk, next));
+  exchange_->Close();
+  SetStatus("converting etcd's data");
+  RETURN_IF_ERROR(PrepareRecoveredMember(disk, etcd_, config_));
+  LogWarn(Concat("--force-new-cluster: this member is now the only member of a new cluster. Writes after ",
+                 DescribeEnd(state_.log.end), " may be lost, and the revision was raised by ", kDefaultBump));
+  return Status::Ok();
+}
+
+Result<bool> EtcdSwitch::Step(env::Disk& disk) {
+  const Contacts contacts = exchange_->contacts();
+  std::map<ReplicaId, SwitchState> by_member;  // A member may answer at several addresses.
+  for (const auto& [address, contact] : contacts) {
+    if (!contact.refusal.empty()) {
+      return Status::FailedPrecondition(
+          contact.refusal + ". To join that cluster, add this member to it, and start with an empty data directory");
+    }
+    if (!contact.state || contact.state->log.owner == state_.log.owner) continue;
+    by_member[contact.state->log.owner] = *contact.state;
+    if (contact.state->phase != Phase::kConverted) continue;
+    RETURN_IF_ERROR(CheckNothingIsLost(contact.state->accepted.end));
+    SwitchState next = state_;
+    next.phase = Phase::kCommitted;
+    RETURN_IF_ERROR(Save(disk, next));
+    RETURN_IF_ERROR(PrepareEmptyMember(disk, state_.log.owner, *contact.state, config_));
+    return true;
+  }
+  std::vector<SwitchState> states;
+  states.reserve(by_member.size() + 1);
+  for (auto& [id, state] : by_member) states.push_back(std::move(state));
+  RETURN_IF_ERROR(Save(disk, NextState(state_, states)));
+  states.push_back(state_);
+  const LogSummary* chosen = ChosenLog(states);
+  if (chosen == nullptr || chosen->owner != state_.log.owner) {
+    SetStatus(DescribeWait(states, contacts));
+    return false;
+  }
+  RETURN_IF_ERROR(CheckNothingIsLost(chosen->end));
+  SetStatus("converting etcd's data, because this member's log was chosen");
+  const Status converted = PrepareConvertedMember(disk, etcd_, config_);
+  if (!converted.ok()) return Status(converted.code(), Concat(converted.message(), ". ", kSeeWayBack));
+  return true;
+}
+
+// The lock is a file, so it is taken only before the first change.
+Status EtcdSwitch::Lock(env::Disk& disk) {
+  return std::exchange(locked_, true) ? Status::Ok() : disk.Lock("lock");
+}
+
+Status EtcdSwitch::Save(env::Disk& disk, const SwitchState& next) {
+  if (next == state_) return Status::Ok();
+  if (next.accepted_ballot.number != 0) RETURN_IF_ERROR(CheckNothingIsLost(next.accepted.end));
+  RETURN_IF_ERROR(Lock(disk));
+  RETURN_IF_ERROR(SaveSwitchState(disk, next));
+  if (state_.phase != next.phase) LogInfo("from now on, etcd refuses to start on " + config_.data_dir);
+  state_ = next;
+  exchange_->Publish(state_);
+  return Status::Ok();
+}
+
+// This fails only if etcd has run with a majority since the log was chosen, which takes a change by hand.
+Status EtcdSwitch::CheckNothingIsLost(const LogEnd& chosen) const {
+  const LogEnd committed = etcd_->committed();
+  if (committed.index <= chosen.index && committed.term <= chosen.term) return Status::Ok();
+  return Status::FailedPrecondition(
+      Concat("this member refuses to join, because writes would be lost: etcd has committed ", DescribeEnd(committed),
+             " here, but the other members chose a log that ends with ", DescribeEnd(chosen), ". ", kSeeWayBack));
+}
+
+std::string EtcdSwitch::DescribeWait(const std::vector<SwitchState>& states, const Contacts& contacts) const {
+  if (const LogSummary* chosen = ChosenLog(states))
+    return Concat("waiting for ", NameOf(chosen->owner, chosen->membership), " to convert etcd's data");
+  if (WinningLog(states) != nullptr && state_.accepted_ballot.number == 0) return "choosing the etcd log to convert";
+  const EtcdMembership& membership =
+      std::ranges::max_element(states, {}, [](const SwitchState& state) { return state.log.end; })->log.membership;
+  std::vector<std::string> switched, running_etcd, silent;
+  for (const Member& member : AddressesOf(membership.members)) {
+    const auto contact = contacts.find(member.peer.ToString());
+    const bool runs_etcd = contact != contacts.end() && contact->second.runs_etcd;
+    const bool has_state =
+        std::ranges::any_of(states, [&](const SwitchState& state) { return state.log.owner == member.id; });
+    (has_state ? switched : runs_etcd ? running_etcd : silent).push_back(NameOf(member.id, membership));
+  }
+  if (running_etcd.empty() && silent.empty() && WinningLog(states) != nullptr)
+    return "choosing the etcd log to convert";
+  std::string text = Concat("waiting for a majority of etcd's ", membership.Voters().size(), " voters");
+  if (!membership.previous_voters.empty()) text += ", before and after its last membership change,";
+  text += " to run Quorate";
+  for (const auto& [label, names] :
+       {std::pair("Still running etcd", &running_etcd), {"Not answering", &silent}, {"Switched", &switched}}) {
+    std::ranges::sort(*names);
+    if (!names->empty()) text += Concat(". ", label, ": ", health::FormatNames(*names));
+  }
+  return text;
+}
+
+void EtcdSwitch::SetStatus(const std::string& status) {
+  if (status == status_) return;
+  status_ = status;
+  LogInfo(status);
+  on_status_(status);
+}
+
+}  // namespace quorate::server::etcd_switch

@@ -1,0 +1,57 @@
+// EtcdSwitch prepares the data directory of a member before the member starts. If the directory is etcd's, it waits for
+// a majority of that cluster, agrees with it on one log, and converts the directory in place. It also implements etcd's
+// --force-new-cluster. docs/dev/design/012-etcd-switch.md describes the steps and why they are safe.
+//
+// Runs on the main thread.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/etcd/etcd_directory.h"
+#include "base/result.h"
+#include "node/config/config.h"
+#include "server/etcd_switch/state_exchange.h"
+
+namespace quorate::server::etcd_switch {
+
+class EtcdSwitch {
+ public:
+  // `on_status` receives a description of what the member waits for, whenever that changes. It is called only for an
+  // etcd directory.
+  EtcdSwitch(const ServeConfig& config, std::function<void(const std::string&)> on_status)
+      : config_(config), on_status_(std::move(on_status)) {}
+
+  // Blocks until the directory is Quorate's, or is empty. Without etcd's flags, returns FAILED_PRECONDITION and advice
+  // for an etcd directory. The destructor may block for a few seconds, so keep the object while the member runs.
+  Status PrepareDirectory();
+
+ private:
+  using Contacts = std::map<std::string, StateExchange::Contact>;
+
+  // Returns true if the directory was converted before.
+  Result<bool> ResumeConversion(env::Disk& disk, const std::optional<SwitchState>& saved);
+  Status OpenEtcdDirectory(const std::optional<SwitchState>& saved);
+  Status ForceNewCluster(env::Disk& disk);
+  // Takes the next step. Returns true once Quorate's files are prepared.
+  Result<bool> Step(env::Disk& disk);
+  Status Lock(env::Disk& disk);
+  Status Save(env::Disk& disk, const SwitchState& next);
+  Status CheckNothingIsLost(const LogEnd& chosen) const;
+  std::string DescribeWait(const std::vector<SwitchState>& states, const Contacts& contacts) const;
+  void SetStatus(const std::string& status);
+
+  const ServeConfig& config_;
+  const std::function<void(const std::string&)> on_status_;
+  std::shared_ptr<etcd_file::EtcdDirectory> etcd_;
+  SwitchState state_;
+  std::string status_;
+  bool locked_ = false;
+  std::unique_ptr<StateExchange> exchange_;
+};
+
+}  // namespace quorate::server::etcd_switch

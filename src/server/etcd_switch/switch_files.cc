@@ -1,0 +1,194 @@
+#include "server/etcd_switch/switch_files.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "backup/restore/restore_etcd.h"
+#include "backup/restore/scratch_directory.h"
+#include "base/hex.h"
+#include "base/log.h"
+#include "base/time_units.h"
+#include "coord/cluster/feature_level.h"
+#include "coord/cluster/members.h"
+#include "coord/session/record.h"
+#include "env/posix/os_random.h"
+#include "node/directory/data_archive.h"
+#include "node/directory/data_directory.h"
+#include "node/directory/lineage.h"
+#include "node/directory/sealed_file.h"
+#include "node/membership/join.h"
+#include "store/engine.h"
+
+namespace quorate::server::etcd_switch {
+namespace {
+
+constexpr std::string_view kSwitchMagic = "QRTSWIT1";
+constexpr char kSwitchFile[] = "switch";
+constexpr char kBlockerFile[] = "proxy";
+constexpr std::string_view kBlockerText =
+    "This member was switched from etcd to Quorate, and this file makes etcd refuse to start.\n"
+    "The files in member/ lack every write since the switch. Before you delete this file, read\n"
+    "\"Back to etcd\" in docs/guide/from-etcd.md.\n";
+// Every build that can take part in a switch supports this feature level, so the cluster need not wait for latecomers.
+constexpr std::uint32_t kSwitchLevel = 11;
+
+bool IsRowOf(const replica::SnapshotRow& row, store::Table table) {
+  return row.table == static_cast<std::uint8_t>(table);
+}
+
+std::vector<replica::SnapshotRow> MemberRows(const EtcdMembership& membership) {
+  std::map<std::string, std::string> sorted;
+  for (const coord::MemberInfo& member : membership.members) sorted.insert(coord::Members::EncodeRow(member, false));
+  for (const ReplicaId id : membership.removed) sorted.insert(coord::Members::EncodeRow({id, {}, {}, {}, false}, true));
+  std::vector<replica::SnapshotRow> rows;
+  rows.reserve(sorted.size());
+  for (const auto& [key, value] : sorted)
+    rows.push_back({static_cast<std::uint8_t>(store::Table::kMembership), key, Bytes(value)});
+  return rows;
+}
+
+// Sets the feature level, and restarts each lease. Clients need the extra time to find the new leader.
+void AdjustRow(std::uint32_t level, std::uint64_t extra_ns, replica::SnapshotRow* row) {
+  if (IsRowOf(*row, store::Table::kMeta) && row->key == coord::FeatureLevel::kKey)
+    row->value = Bytes(coord::FeatureLevel::Encode(level));
+  if (!IsRowOf(*row, store::Table::kSession)) return;
+  std::optional<coord::SessionRecord> session = coord::DecodeSession(row->value.view());
+  if (!session) return;
+  session->deadline_ns = session->ttl_ms * kMillisecond + extra_ns;
+  row->value = Bytes(coord::EncodeSession(*session));
+}
+
+// Returns the members with the name that `self` has now.
+Result<std::vector<Member>> MembersIncluding(ReplicaId self, const EtcdMembership& membership,
+                                             const ServeConfig& config) {
+  std::vector<Member> members = AddressesOf(membership.members);
+  const auto own = std::ranges::find(members, self, &Member::id);
+  if (own == members.end()) {
+    return Status::FailedPrecondition(config.data_dir + " belongs to " + Hex(self.value) +
+                                      ", which is not a member of its cluster, or has no TCP peer address. To use this "
+                                      "machine, add it as a new member with an empty data directory");
+  }
+  own->name = config.name;
+  return members;
+}
+
+// Builds Quorate's files from the etcd directory. `options.config` describes the new member.
+Status Convert(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd, RestoreOptions options) {
+  const ServeConfig& config = options.config;
+  const ScratchDirectory scratch(config.data_dir + "/recovery.scratch");
+  options.progress = [](const std::string& line) { LogInfo(line); };
+  Result<SourceState> state = ReadEtcdDirectory(etcd, options, scratch.path());
+  if (!state.ok()) return state.status();
+  const auto level =
+      std::max<std::uint32_t>(state->header.feature_level, std::min(kSwitchLevel, config.feature_level_max));
+  state->header.feature_level = level;
+  state->adjust_row = std::bind_front(AdjustRow, level, 2 * config.election_ns);
+  if (options.keeps_identity) {
+    state->member_rows = MemberRows(*etcd->membership());
+    // Clients such as Patroni distrust a member whose term is lower than one that they have seen in the same cluster.
+    state->header.meta.ballot.number = std::max<std::uint64_t>(1, etcd->end().term);
+  }
+  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
+  RETURN_IF_ERROR(disk.SyncDirectory(""));
+  options.config.data_dir += std::string("/") + kRecoveredDirectory;
+  return RestoreFrom(*state, options).status();
+}
+
+}  // namespace
+
+Result<std::optional<SwitchState>> LoadSwitchState(env::Disk& disk) {
+  if (!disk.Exists(kSwitchFile)) return std::optional<SwitchState>();
+  const Result<std::string> content = ReadWhole(disk, kSwitchFile);
+  if (!content.ok()) return content.status();
+  const Result<std::string_view> fields = Unseal(*content, kSwitchMagic, kSwitchFile);
+  if (!fields.ok()) return fields.status();
+  std::optional<SwitchState> state = DecodeSwitchState(*fields);
+  if (!state) return Status::DataLoss("the file \"switch\" in the data directory does not decode");
+  if (!disk.Exists(kBlockerFile)) state->phase = Phase::kWaiting;
+  return state;
+}
+
+Status SaveSwitchState(env::Disk& disk, const SwitchState& state) {
+  if (!disk.Exists(kBlockerFile)) RETURN_IF_ERROR(WriteWhole(disk, kBlockerFile, kBlockerText));
+  Writer w;
+  w.PutRaw(kSwitchMagic);
+  w.PutRaw(EncodeSwitchState(state));
+  return WriteWhole(disk, kSwitchFile, Seal(std::move(w)));
+}
+
+Status PrepareConvertedMember(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd,
+                              const ServeConfig& config) {
+  RestoreOptions options;
+  options.keeps_identity = true;
+  options.bump = 0;
+  options.config = config;
+  options.config.cluster = ClusterId(etcd->log().cluster());
+  options.config.self = ReplicaId(etcd->log().member());
+  options.config.token = SwitchedToken(config.token, etcd->end().term, etcd->end().index);
+  options.config.initial_voters = etcd->membership()->Voters();
+  Result<std::vector<Member>> members = MembersIncluding(options.config.self, *etcd->membership(), config);
+  if (!members.ok()) return members.status();
+  options.config.members = *std::move(members);
+  return Convert(disk, etcd, std::move(options));
+}
+
+Status PrepareEmptyMember(env::Disk& disk, ReplicaId self, const SwitchState& converted, const ServeConfig& config) {
+  Result<std::vector<Member>> members = MembersIncluding(self, converted.accepted.membership, config);
+  if (!members.ok()) return members.status();
+  ClusterFile file;
+  file.token = SwitchedToken(config.token, converted.accepted.end.term, converted.accepted.end.index);
+  file.members = *std::move(members);
+  file.directory = env::OsRandom().Next() | 1;
+  file.cluster = converted.cluster;
+  file.self = self;
+  // The member votes, but does not count itself as a voter until it has the snapshot. Otherwise a majority of empty
+  // members could elect one of them.
+  for (const Member& member : file.members) {
+    if (member.id != self) file.initial_voters.push_back(member.id);
+  }
+  const std::string part = std::string(kRecoveryFolder) + "/empty.part";
+  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
+  RETURN_IF_ERROR(disk.CreateDirectory(part));
+  RETURN_IF_ERROR(WriteWhole(disk, part + "/cluster", EncodeClusterFile(file)));
+  RETURN_IF_ERROR(disk.SyncDirectory(part));
+  RETURN_IF_ERROR(disk.Rename(part, kRecoveredDirectory));
+  return disk.SyncDirectory(kRecoveryFolder);
+}
+
+Status PrepareRecoveredMember(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd,
+                              const ServeConfig& config) {
+  const ReplicaId self(etcd->log().member());
+  Result<std::vector<Member>> members = MembersIncluding(self, *etcd->membership(), config);
+  if (!members.ok()) return members.status();
+  RestoreOptions options;
+  options.bump = kDefaultBump;
+  options.config = config;
+  options.config.token = RecoveredToken(config.token, ClusterId(etcd->log().cluster()));
+  options.config.members = {*std::ranges::find(*members, self, &Member::id)};
+  return Convert(disk, etcd, std::move(options));
+}
+
+Result<bool> FinishSwitch(env::Disk& disk, SwitchState state, const ServeConfig& config) {
+  const Result<std::optional<std::string>> folder = FinishRecovery(disk);
+  if (!folder.ok()) return folder.status();
+  if (*folder) {
+    // The folder is empty, unless the directory had entries with the names of Quorate's files.
+    const std::filesystem::path path = std::filesystem::path(config.data_dir) / **folder;
+    std::error_code error;
+    std::filesystem::remove(path / ".arriving", error);
+    if (!std::filesystem::remove(path, error))
+      LogWarn("files whose names Quorate needs were moved to " + path.string());
+  }
+  if (!disk.Exists("cluster")) return false;
+  state.phase = Phase::kConverted;
+  RETURN_IF_ERROR(SaveSwitchState(disk, state));
+  return true;
+}
+
+}  // namespace quorate::server::etcd_switch

@@ -1,0 +1,146 @@
+#include "server/zookeeper/server_list_watcher.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/time_units.h"
+#include "node/config/zookeeper/settings.h"
+#include "node/directory/lineage.h"
+#include "node/membership/join.h"
+#include "server/zookeeper/ensemble_view.h"
+
+namespace quorate::server::zookeeper {
+namespace {
+
+using ChangeKind = ServerListPlanner::Change::Kind;
+
+constexpr std::uint64_t kReportRoundNs = 250 * kMillisecond;
+constexpr std::uint64_t kEditAnnouncementNs = 5 * kSecond;
+constexpr std::uint64_t kProblemDelayNs = 2 * kSecond;  // Most problems last only until the next election or restart.
+
+ServerListPlanner::Identity IdentityOf(const ServeConfig& config) {
+  return {config.zookeeper->ensemble.myid.value_or(1), config.cluster, config.self,
+          std::ranges::count(config.initial_voters, config.self) != 0, SupersededClusters(config.token)};
+}
+
+std::string DescribeChange(const ServerListPlanner::Change& change) {
+  const std::string server = "server." + std::to_string(change.server);
+  if (change.kind == ChangeKind::kMove) return "move " + server + " to " + change.peer.ToString();
+  if (change.kind == ChangeKind::kAddLearner) return "add " + server + " at " + change.peer.ToString();
+  return change.kind == ChangeKind::kPromote ? "make " + server + " a voter" : "remove the member of " + server;
+}
+
+}  // namespace
+
+ServerListWatcher::ServerListWatcher(Dependencies deps)
+    : deps_(std::move(deps)),
+      planner_(IdentityOf(deps_.config), *deps_.directory.server_list()),
+      collector_(deps_.config) {
+  UpdatePlanner();
+}
+
+void ServerListWatcher::Tick() {
+  for (ReportCollector::Answer& answer : collector_.TakeAnswers())
+    planner_.OnReport(answer.peer, std::move(answer.report));
+  UpdatePlanner();
+  const std::uint64_t now_ns = deps_.clock.MonotonicNs();
+  if (now_ns < next_round_ns_) return;
+  next_round_ns_ = now_ns + kReportRoundNs;
+  collector_.Ask(planner_.AddressesToAsk(now_ns < edit_announced_until_ns_), !planner_.record().Edited().empty());
+  ProposeNextChange();
+  LogProblem(now_ns);
+}
+
+std::optional<std::string> ServerListWatcher::HandleRequest(std::string_view request) {
+  const std::optional<ReportRequest> decoded = DecodeReportRequest(request, deps_.config.token);
+  if (!decoded) return std::nullopt;
+  if (decoded->has_edit) edit_announced_until_ns_ = deps_.clock.MonotonicNs() + kEditAnnouncementNs;
+  UpdatePlanner();
+  return EncodeServerReport(planner_.OwnReport());
+}
+
+bool ServerListWatcher::WantsToRejoin() const {
+  const ServerListRecord& record = planner_.record();
+  const ServerId own_id = planner_.OwnReport().id;
+  if (record.latest.size() < 2) return false;
+  const bool demoted = record.Edited().contains(own_id) && record.latest.at(own_id).observer;
+  return demoted || !deps_.host.catch_up_state().caught_up_once();
+}
+
+void ServerListWatcher::UpdatePlanner() {
+  const ReplicaId self = deps_.config.self;
+  const std::optional<ReplicaId> leader = deps_.host.group().leadership().leader;
+  const coord::Machine& machine = deps_.host.machine();
+  ServerListPlanner::LocalState state;
+  state.has_log = deps_.has_log();
+  state.has_leader = leader.has_value();
+  state.leads = leader == self;
+  state.caught_up = deps_.host.catch_up_state().caught_up() && machine.feature_level() >= coord::kMembersLevel;
+  const std::set<ReplicaId> linked = deps_.linked();
+  for (const coord::MemberInfo& member : deps_.host.backend().members()) {
+    const std::vector<Member> addresses = AddressesOf({member});
+    state.members.push_back({member.id, member.name, addresses.empty() ? HostPort() : addresses.front().peer,
+                             member.learner, deps_.directory.peers().contains(member.id),
+                             member.id == self || linked.contains(member.id)});
+  }
+  planner_.Update(std::move(state));
+  const Status stored = deps_.directory.SetServerList(planner_.record());
+  if (!stored.ok() && logged_refusals_.insert(stored.message()).second)
+    LogError("cannot record the server lines in the data directory: " + stored.message());
+}
+
+void ServerListWatcher::ProposeNextChange() {
+  if (proposing_) return;
+  const std::vector<ServerListPlanner::Change> changes = planner_.NextChanges();
+  if (changes.empty()) return;
+  const ServerListPlanner::Change& change = changes[refused_changes_ % changes.size()];
+  proposing_ = true;
+  coord::RequestContext context;
+  context.who = coord::ServerIdentity();
+  const auto done = [this, description = DescribeChange(change)](const Result<coord::CommandOutcome>& outcome) {
+    proposing_ = false;
+    const Status status = outcome.ok() ? outcome->status : outcome.status();
+    refused_changes_ = status.ok() ? 0 : refused_changes_ + 1;
+    if (status.ok()) {
+      next_round_ns_ = 0;
+      logged_refusals_.clear();
+      return LogInfo("applied an edit of zoo.cfg: " + description);
+    }
+    const std::string message = "cannot " + description + " yet, and will retry: " + status.message();
+    if (logged_refusals_.insert(message).second) LogInfo(message);
+  };
+  deps_.host.backend().Propose(context, {{}, CommandFor(change)}, lifetime_.Guard(done));
+}
+
+coord::CommandBody ServerListWatcher::CommandFor(const ServerListPlanner::Change& change) const {
+  std::string url = PeerUrl(deps_.config, change.peer);
+  if (change.kind == ChangeKind::kPromote) return coord::PromoteMember{change.member};
+  if (change.kind == ChangeKind::kAddLearner) {
+    // Older builds add a listed observer unless the derived id was ever used, so that id is preferred.
+    HostPort quorum = change.peer;
+    quorum.port -= static_cast<std::uint16_t>(deps_.config.zookeeper->ensemble.peer_port_offset);
+    return coord::AddMember{
+        UnusedMemberId(change.server, quorum, deps_.config, deps_.host.machine(), deps_.random), {url}, true};
+  }
+  if (change.kind != ChangeKind::kMove) return coord::RemoveMember{change.member};
+  // The table rejects duplicate URLs. As in PeerUrlUpdater, a trailing slash lets two members swap their addresses.
+  for (const coord::MemberInfo& member : deps_.host.machine().members()) {
+    if (std::ranges::count(member.peer_urls, url) != 0) url += '/';
+  }
+  return coord::UpdateMember{change.member, {url}};
+}
+
+void ServerListWatcher::LogProblem(std::uint64_t now_ns) {
+  std::string problem = planner_.Problem(deps_.config.data_dir);
+  if (problem != problem_) {
+    problem_ = std::move(problem);
+    problem_since_ns_ = now_ns;
+    logged_problem_.clear();
+  }
+  if (problem_ == logged_problem_ || now_ns < problem_since_ns_ + kProblemDelayNs) return;
+  logged_problem_ = problem_;
+  LogWarn(problem_);
+}
+
+}  // namespace quorate::server::zookeeper
