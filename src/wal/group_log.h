@@ -41,6 +41,7 @@ struct GroupLog {
     last = std::max(last, at);
     return true;
   }
+  LogIndex end() const { return std::max(snapshot.last, last); }
   void NoteTruncation(LogIndex last_kept) { last = std::min(last, last_kept); }
   void NoteInstall(consensus::SnapshotMeta meta) {
     snapshot = std::move(meta);

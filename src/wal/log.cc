@@ -102,7 +102,7 @@ class LogImpl final : public Log {
   void Load(GroupId group, consensus::LoadLog wanted, LoadDone done) override;
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override;
   LogIndex first(GroupId group) const override;
-  LogIndex last(GroupId group) const override;
+  LogIndex last(GroupId group) const override { return groups_.contains(group) ? groups_.at(group).end() : LogIndex(); }
   std::uint64_t bytes() const override { return segments_.bytes(); }
   bool low_on_room() const override { return state_.low; }
   Status Close() override;
@@ -938,16 +938,11 @@ Status LogImpl::OnUnreadable(GroupLog& group, EntryIndex::Slot slot) {
   return Status::Ok();
 }
 
-LogIndex LogImpl::last(GroupId group) const {
-  const auto found = groups_.find(group);
-  return found == groups_.end() ? LogIndex() : std::max(found->second.snapshot.last, found->second.last);
-}
-
 LogIndex LogImpl::first(GroupId group) const {
   const auto found = groups_.find(group);
   if (found == groups_.end()) return LogIndex(1);
   const GroupLog& log = found->second;
-  return log.index.size() > 0 ? log.index.first() : std::max(log.snapshot.last, log.last).Next();
+  return log.index.size() > 0 ? log.index.first() : log.end().Next();
 }
 
 // ---- The end

@@ -78,7 +78,7 @@ class Host(Server):
             zk.Connection(self.address)
 
     def member_ids(self):
-        members = json.loads(self.administer("member", "list", "--json"))["members"]
+        members = map(json.loads, self.administer("member", "list", "--json").splitlines())
         return {member["name"]: member["id"] for member in members}
 
     def await_members(self, hosts):
@@ -285,8 +285,10 @@ def a_single_server_with_a_wildcard_grows_with_tls_users_and_a_space():
         space_port = free_ports(1)[0]
         first.edit([first]).start().put("/data")
         wait_for("a space", lambda: first.administer("space", "create", "tenant", "--listen-zookeeper", f":{space_port}"))
+        root = ["--endpoints", f"https://{first.etcd}", "--cacert", tls / "ca.crt", "--cert", tls / "clients/root.crt",
+                "--key", tls / "clients/root.key"]
         for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
-            first.administer(*words)
+            program(*words, *root)
         first.edit(servers.members).start().await_log("have never joined")
         with raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", space_port))
@@ -324,8 +326,8 @@ def a_server_line_can_name_only_a_secure_port():
 if __name__ == "__main__":
     run([a_standalone_server_refuses_clients_until_it_has_grown_and_keeps_its_data,
          the_old_server_refuses_clients_if_the_empty_ones_have_formed_a_cluster,
-         servers_with_a_wildcard_in_their_own_line_form_an_ensemble_and_grow, a_server_line_can_name_only_a_secure_port],
-        [an_empty_server_that_started_first_joins_the_one_with_data,
+         a_server_line_can_name_only_a_secure_port],
+        [an_empty_server_that_started_first_joins_the_one_with_data, servers_with_a_wildcard_in_their_own_line_form_an_ensemble_and_grow,
          three_grow_to_five_once_a_majority_has_the_edit_and_unchanged_files_undo_nothing,
          five_shrink_to_three_and_the_removed_servers_return_with_their_old_directories,
          an_edited_address_gets_a_new_member_if_its_host_is_empty_and_keeps_the_member_otherwise,

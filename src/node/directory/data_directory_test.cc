@@ -39,7 +39,7 @@ TEST(LivesFile, EncodingMatchesTheFileFormat) {
 
 TEST(ServerListFile, EncodingMatchesTheFileFormatAndDamageIsRefused) {
   const zookeeper::ServerList applied = {{1, {{"a", 2888}, false}}};
-  zookeeper::ServerListRecord record{applied, applied, false, true};
+  zookeeper::ServerListRecord record{applied, applied, false, true, {300}};
   record.latest[300] = {{"bc", 5}, true};
   std::ifstream file("tests/formats/zoo-servers-1", std::ios::binary);
   const std::string golden(std::istreambuf_iterator<char>(file), {});

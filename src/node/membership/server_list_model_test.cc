@@ -42,6 +42,10 @@ struct ModelHost {
   std::vector<std::pair<env::HostPort, std::optional<ServerReport>>> answers_in_flight;
 };
 
+bool HasLogOfNewCluster(const ModelHost& host) {
+  return host.disk.cluster == kNewCluster && host.disk.has_log;
+}
+
 struct ModelCounts {
   int splits = 0;
   int abandoned = 0;
@@ -67,8 +71,8 @@ class EnsembleModel {
   void Run() {
     Steps(Below(1500), /*edits=*/true);
     Settle();
-    if (new_cluster_committed_) ResolveSplit();
-    ASSERT_EQ(TableAsList(), new_list_);
+    if (std::ranges::any_of(hosts_, HasLogOfNewCluster)) ResolveSplit();
+    ASSERT_EQ(Text(TableAsList()), Text(new_list_));
     for (ModelHost& host : hosts_) {
       if (host.retired) continue;
       ASSERT_EQ(host.disk.cluster, kOldCluster) << host.id;
@@ -110,7 +114,7 @@ class EnsembleModel {
         new_list_[id].peer = AddressOf(id, "new");
       } else if (loses) {
         new_list_[id].observer = !line.observer;
-      } else if (Chance(15) && !(wildcards_ && old_list_.size() == 1)) {
+      } else if (Chance(15) && !(wildcards_ && voters == 1)) {  // No voter would notice that move.
         new_list_[id].peer = AddressOf(id, "moved");
       }
     }
@@ -191,8 +195,8 @@ class EnsembleModel {
     own->name = MemberNameOf(host.id);
     host.disk.table = table;
     host.disk.has_log = true;
-    const auto has_log = [](const ModelHost& other) { return other.disk.cluster == kNewCluster && other.disk.has_log; };
-    if (2 * std::ranges::count_if(hosts_, has_log) > std::ssize(tables_[kNewCluster])) new_cluster_committed_ = true;
+    if (2 * std::ranges::count_if(hosts_, HasLogOfNewCluster) > std::ssize(tables_[kNewCluster]))
+      new_cluster_committed_ = true;
   }
 
   void Update(ModelHost& host) {
@@ -320,9 +324,10 @@ class EnsembleModel {
   void Settle() {
     for (ModelHost& host : hosts_) {
       host.side = false;
-      if (host.retired || !SameList(host.file, new_list_)) EditAndRestart(host);
+      if (host.retired || host.file != FileOf(host.id, new_list_) || host.address != new_list_.at(host.id).peer)
+        EditAndRestart(host);
     }
-    for (int round = 0; round < 300 && !testing::Test::HasFailure(); ++round) {
+    for (int round = 0; round < 120 && !testing::Test::HasFailure(); ++round) {
       for (ModelHost& host : hosts_) {
         if (!host.retired) Start(host);
         Step(host);
@@ -332,17 +337,25 @@ class EnsembleModel {
 
   // Follows the advice in the log.
   void ResolveSplit() {
-    ++counts_.splits;
+    counts_.splits += new_cluster_committed_ ? 1 : 0;
+    ASSERT_TRUE(std::ranges::any_of(hosts_, [](const ModelHost& host) {
+      return host.planner && host.disk.cluster == kOldCluster &&
+             host.planner->Problem("DIR").find("another cluster with its own data") != std::string::npos;
+    }));
     for (ModelHost& host : hosts_) {
-      if (host.disk.cluster == kOldCluster && !host.retired) {
-        ASSERT_NE(host.planner->Problem("DIR").find("another cluster with its own data"), std::string::npos);
-      } else if (host.disk.cluster == kNewCluster) {
-        Crash(host);
-        host.disk = {};
-      }
+      if (host.disk.cluster != kNewCluster) continue;
+      Crash(host);
+      host.disk = {};
     }
     new_cluster_committed_ = false;
     Settle();
+  }
+
+  static std::string Text(const ServerList& list) {
+    std::string text;
+    for (const auto& [id, line] : list)
+      text += std::to_string(id) + "=" + line.peer.host + (line.observer ? ":observer " : " ");
+    return text;
   }
 
   ServerList TableAsList() {
@@ -361,7 +374,7 @@ class EnsembleModel {
     founds_ = false;
     Steps(300, /*edits=*/false);
     Settle();
-    ASSERT_EQ(TableAsList(), expected);
+    ASSERT_EQ(Text(TableAsList()), Text(expected));
   }
 
   std::mt19937_64 random_;

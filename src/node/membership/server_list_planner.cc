@@ -53,6 +53,12 @@ ServerListPlanner::ServerListPlanner(Identity self, ServerListRecord record)
 
 void ServerListPlanner::Update(LocalState state) {
   state_ = std::move(state);
+  for (const auto& [id, server] : record_.latest) {
+    // The member table alone does not show that a server has joined, because it names founders that never started.
+    const TableRow* const member = MemberAt(server.peer);
+    if (joined_.contains(server.peer.ToString()) || (member != nullptr && member->met && member->id != self_.member))
+      record_.seen.insert(id);
+  }
   record_.confirmed = record_.confirmed || 2 * NeverJoined().size() <= ListedVoters();
   if (!state_.caught_up) return;
   const ServerReports reports = AllReports();
@@ -87,7 +93,7 @@ std::vector<env::HostPort> ServerListPlanner::AddressesToAsk(bool edit_announced
   };
   const bool edits = !record_.Edited().empty() || (state_.leads && edit_announced);
   if (edits || !record_.confirmed || HalfAreOutsiders() || (self_.founder && !state_.has_log))
-    ask_listed(record_.latest);
+    ask_listed(ResolveWildcards(record_.latest, reports_));
   if (edits) {
     for (const TableRow& member : state_.members) {
       if (member.id != self_.member) peers.emplace(member.peer.ToString(), member.peer);
@@ -109,12 +115,14 @@ ServerReport ServerListPlanner::OwnReport() const {
   return {self_.id, self_.cluster, self_.member, state_.has_log, state_.caught_up, record_};
 }
 
-// Includes this member's own report, under the address of its line.
+// Includes this member's own report, under the address of its line. If that is a wildcard, the address in the other
+// files may be that of a successor, so only an answer from there shows that it leads to this member.
 ServerReports ServerListPlanner::AllReports() const {
   ServerReports reports = reports_;
-  std::erase_if(reports, [this](const auto& entry) { return entry.second.member == self_.member; });
-  const ServerList list = ResolveWildcards(record_.latest, reports);
-  reports[list.contains(self_.id) ? list.at(self_.id).peer.ToString() : ""] = OwnReport();
+  for (auto& [address, report] : reports) {
+    if (report.cluster == self_.cluster && report.member == self_.member) report = OwnReport();
+  }
+  reports[record_.latest.contains(self_.id) ? record_.latest.at(self_.id).peer.ToString() : ""] = OwnReport();
   return reports;
 }
 
@@ -132,15 +140,11 @@ const ServerListPlanner::TableRow* ServerListPlanner::MemberAt(const env::HostPo
 
 // ---- Serving clients
 
-// Returns the listed voters that are not known to have stored this cluster's id. The member table alone does not show
-// that, because it also names the founders that never started.
+// Returns the listed voters that are not known to have stored this cluster's id.
 ServerList ServerListPlanner::NeverJoined() const {
   ServerList voters = VotersOf(record_.latest);
-  std::erase_if(voters, [this](const auto& line) {
-    const TableRow* const member = MemberAt(line.second.peer);
-    return line.first == self_.id || joined_.contains(line.second.peer.ToString()) ||
-           (member != nullptr && member->met && member->id != self_.member);
-  });
+  std::erase_if(voters,
+                [this](const auto& line) { return line.first == self_.id || record_.seen.contains(line.first); });
   return voters;
 }
 
@@ -222,7 +226,11 @@ ServerListPlanner::Support ServerListPlanner::SupportFor(ServerId id, const Serv
     const bool same_list = report != nullptr && SameList(report->record.latest, list);
     if (same_list && report->record.joined) continue;
     ++support.electorate;
-    if (same_list && report->caught_up && report->record.Edited().contains(id)) ++support.supporters;
+    if (!same_list || !report->caught_up) continue;
+    // A server with a wildcard in its own line does not notice when its address is edited in the other files.
+    const auto line = report->record.latest.find(id);
+    const bool wildcard = line != report->record.latest.end() && IsAnyHost(line->second.peer.host);
+    if (wildcard || report->record.Edited().contains(id)) ++support.supporters;
   }
   return support;
 }
@@ -305,6 +313,11 @@ std::string ServerListPlanner::Problem(const std::string& data_dir) const {
            ". Nothing was deleted. To keep this server's data: stop those servers, move their directories "
            "dataDir/quorate away, and start them again. To keep their data instead: stop this server, move " +
            data_dir + " away, and start it again";
+  }
+  if (!rivals.empty() && !record_.Edited().empty()) {
+    return "the edited lines in zoo.cfg wait, because another cluster with its own data runs on " +
+           DescribeServers(IdsOf(rivals)) +
+           ". To add those servers: stop them, move their directories dataDir/quorate away, and start them again";
   }
   if (!state_.has_leader && ListsNoMajority()) {
     return "zoo.cfg no longer lists a majority of this cluster's voters, and removing lines does not start a new "

@@ -52,7 +52,11 @@ ServerList VotersOf(ServerList list) {
 
 ServerListRecord ServerListRecord::RestartedWith(const ServerList& list) const {
   if (list == latest) return *this;
-  return {list, applied, false, confirmed && VotersOf(list) == VotersOf(latest)};
+  ServerListRecord record{list, applied, false, confirmed && VotersOf(list) == VotersOf(latest)};
+  for (const auto& [id, server] : latest) {
+    if (seen.contains(id) && list.contains(id) && list.at(id).peer == server.peer) record.seen.insert(id);
+  }
+  return record;
 }
 
 std::set<ServerId> ServerListRecord::Edited() const {
@@ -71,10 +75,14 @@ void PutServerListRecord(const ServerListRecord& record, Writer* w) {
   PutServerList(record.applied, w);
   w->PutBool(record.joined);
   w->PutBool(record.confirmed);
+  w->PutVarint(record.seen.size());
+  for (const ServerId id : record.seen) w->PutVarint(id);
 }
 
 ServerListRecord GetServerListRecord(Reader* r) {
-  return {GetServerList(r), GetServerList(r), r->GetBool(), r->GetBool()};
+  ServerListRecord record{GetServerList(r), GetServerList(r), r->GetBool(), r->GetBool()};
+  for (std::size_t left = r->GetCount(); left > 0; --left) record.seen.insert(r->GetVarint());
+  return record;
 }
 
 }  // namespace quorate::server::zookeeper

@@ -30,6 +30,7 @@ struct ServerListRecord {
   bool joined = false;
   // So many of the voters in `latest` have joined this cluster that the others cannot form a majority.
   bool confirmed = false;
+  std::set<ServerId> seen = {};  // The servers in `latest` that were seen in this cluster, even if since removed.
 
   // The founders' observers are not members yet, so they count as an edit.
   static ServerListRecord OfFounder(const ServerList& list) { return {list, VotersOf(list), false, true}; }
