@@ -301,8 +301,17 @@ def assert_growth_below(limit_bytes, before, after):
     assert SANITIZER_FLAGS or after - before < limit_bytes, f"the process grew from {before:,} to {after:,} bytes"
 
 
-def run(tests):
+def select(tests, slow):
+    """Returns the tests that the command line may name. The tests in `slow` run only if they are named, or with --slow."""
+    if sys.argv[1:] == ["--slow"]:
+        del sys.argv[1:]
+        return slow
+    return [*tests, *slow] if sys.argv[1:] else tests
+
+
+def run(tests, slow=()):
     """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts."""
+    tests = select(tests, slow)
     names = [test.__name__ for test in tests]
     if unknown := [name for name in sys.argv[1:] if name not in names]:
         sys.exit("\n  ".join([f"no test is called {unknown[0]}; there are:", *names]))

@@ -13,7 +13,6 @@ import shlex
 import shutil
 import signal
 import subprocess
-import sys
 import unittest.mock
 import urllib.error
 import urllib.request
@@ -245,9 +244,7 @@ def frozen_members_are_reported_down_and_their_return_is_logged():
 
 
 if __name__ == "__main__":
-    if "--slow" in sys.argv:
-        sys.argv.remove("--slow")
-        run([the_doctor_reports_clock_skew_and_a_slow_or_hung_disk, frozen_members_are_reported_down_and_their_return_is_logged])
     run([the_doctor_reports_quorum_loss_and_suggests_the_recover_command, a_full_disk_and_a_full_quota_are_told_apart,
          an_expired_certificate_is_reported_even_though_tls_fails, a_rolled_back_member_is_live_but_not_ready_until_it_rejoins,
-         an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports])
+         an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports],
+        slow=[the_doctor_reports_clock_skew_and_a_slow_or_hung_disk, frozen_members_are_reported_down_and_their_return_is_logged])

@@ -201,11 +201,7 @@ def same(got, expected):
 
 
 def run(tests, slow=()):
-    """Runs the tests. The tests in `slow` run only if they are named, or with --slow."""
-    if sys.argv[1:] == ["--slow"]:
-        tests, sys.argv[1:] = slow, []
-    elif sys.argv[1:]:
-        tests = [*tests, *slow]
+    tests = cluster.select(tests, slow)
     skipped = [test for test in tests if hasattr(test, "needs_consul") and not CONSUL.exists()]
     for test in skipped:
         print(f"skip  {test.__name__}: there is no Consul (tools/install-packages consul)")

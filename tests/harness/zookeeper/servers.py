@@ -183,9 +183,5 @@ def raises(kind):
 
 
 def run(tests, slow=()):
-    """Runs the tests. The tests in `slow` run only if they are named, or with --slow."""
-    if sys.argv[1:] == ["--slow"]:
-        tests, sys.argv[1:] = slow, []
-    elif sys.argv[1:]:
-        tests = [*tests, *slow]
+    tests = cluster.select(tests, slow)
     cluster.run([test for test in tests if not REAL or not hasattr(test, "quorate_only") or test.__name__ in sys.argv[1:]])
