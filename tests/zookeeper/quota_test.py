@@ -2,6 +2,8 @@
 """Tests the size quota as ZooKeeper's operators see it: no default, visible in four-letter words, and cleared automatically."""
 import itertools
 import subprocess
+import time
+import urllib.request
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, free_ports, wait_for
 from harness.zookeeper import wire as zk
@@ -15,7 +17,7 @@ VALUE = b"x" * 200_000
 
 
 def quorate(servers, *words):
-    subprocess.run([QUORATE, *words, "--endpoints", servers.endpoints], check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+    return subprocess.check_output([QUORATE, *words, "--endpoints", servers.endpoints], text=True, timeout=PATIENCE_SECONDS)
 
 
 def fill(client):
@@ -75,6 +77,13 @@ def quota_of_a_space_is_reported_and_cleared_after_deletes():
         wait_until_writable(client)
 
 
+def alarm_that_has_refused_no_zookeeper_client_stays():
+    with Quorate(1, ALL, flags=QUOTA) as servers:
+        urllib.request.urlopen(f"http://{servers.members[0].etcd}/v3/maintenance/alarm", b'{"action": "ACTIVATE", "alarm": "NOSPACE"}')
+        time.sleep(0.5)  # The member looks at its alarms five times a second.
+        assert "NOSPACE" in quorate(servers, "alarm", "list")
+
+
 if __name__ == "__main__":
     run([zoo_cfg_has_no_quota_and_clears_an_old_alarm, full_quota_is_reported_and_cleared_after_deletes,
-         quota_of_a_space_is_reported_and_cleared_after_deletes])
+         quota_of_a_space_is_reported_and_cleared_after_deletes, alarm_that_has_refused_no_zookeeper_client_stays])

@@ -1,9 +1,11 @@
 #include "server/zookeeper/quota_monitor.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "node/config/zookeeper/settings.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -37,7 +39,9 @@ bool QuotaMonitor::HasFreeSpace() const {
 }
 
 std::optional<coord::Alarm> QuotaMonitor::FindAlarmToClear() const {
-  if (!context_.host.catch_up_state().caught_up() || !HasFreeSpace()) return std::nullopt;
+  const bool concerns_zookeeper = context_.config.zookeeper->ensemble.defines_members ||
+                                  traffic_.over_quota_bytes.count > refused_by_earlier_alarms_;
+  if (!concerns_zookeeper || !context_.host.catch_up_state().caught_up() || !HasFreeSpace()) return std::nullopt;
   for (const coord::Alarm& alarm : context_.host.machine().alarms()) {
     if (alarm.type != coord::AlarmType::kNoSpace) continue;
     if (context_.space_quota_bytes || !context_.connected_peers().contains(alarm.member)) return alarm;
@@ -47,6 +51,7 @@ std::optional<coord::Alarm> QuotaMonitor::FindAlarmToClear() const {
 
 void QuotaMonitor::Tick() {
   const bool active = IsAlarmActive();
+  if (std::exchange(was_active_, active) && !active) refused_by_earlier_alarms_ = traffic_.over_quota_bytes.count;
   timer_ = context_.executor.After(active ? kQuotaPollDuringAlarmNs : kQuotaPollNs, [this] { Tick(); });
   const std::optional<coord::Alarm> alarm = active && !clearing_ ? FindAlarmToClear() : std::nullopt;
   if (!alarm) return;

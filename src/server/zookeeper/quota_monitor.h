@@ -1,6 +1,9 @@
 // QuotaMonitor reports the size quota of a group, and clears its NOSPACE alarm when there is space again. ZooKeeper has
 // no alarms, so its operators expect writes to resume once they have deleted data. It runs on the main thread.
 //
+// etcd's clients expect an alarm to stay until it is disarmed. A member without a zoo.cfg therefore clears an alarm
+// only if that alarm has refused one of the member's ZooKeeper clients.
+//
 // Apply never sees the quota. It sees only the alarm, which is raised and cleared by ordinary log entries.
 //
 // In the system group, each member has its own quota. A member therefore clears only its own alarm, and those of
@@ -34,6 +37,8 @@ class QuotaMonitor {
   const Port::Context& context_;
   const frontend::zookeeper::PortStats& traffic_;
   env::TimerId timer_ = 0;
+  std::uint64_t refused_by_earlier_alarms_ = 0;
+  bool was_active_ = false;
   bool clearing_ = false;
   LifetimeGuard lifetime_;
 };
