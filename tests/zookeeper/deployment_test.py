@@ -117,7 +117,7 @@ def zkserver_starts_probes_and_stops_a_server_with_sasl_from_java_env():
 def status_reaches_a_server_that_has_only_a_tls_port():
     with new_host() as host:
         stores = KeyStores(host.folder / "tls", "ca")
-        config = host.write("conf/zoo.cfg", f"dataDir=data\nadmin.enableServer=false\nsecureClientPort={host.port}\n"
+        config = host.write("conf/zoo.cfg", f"dataDir={host.folder}/data\nadmin.enableServer=false\nsecureClientPort={host.port}\n"
                                             "secureClientPortAddress=127.0.0.1\n")
         host.write("conf/zookeeper-env.sh", f'JVMFLAGS="-Dzookeeper.ssl.keyStore.location={stores.pem("server")} '
                                             f'-Dzookeeper.ssl.trustStore.location={stores.file}"')

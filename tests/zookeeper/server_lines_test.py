@@ -158,6 +158,82 @@ def the_old_server_refuses_clients_if_the_empty_ones_have_formed_a_cluster():
         assert all(host.has("/data") and not host.has("/other") for host in servers.members)
 
 
+def former_standalone_servers_join_the_only_one_that_has_data():
+    with Hosts(3) as servers:
+        first, second, third = servers.members
+        for host in (first, third):
+            assert not host.edit([]).start().has("/data")
+        second.edit([]).start().put("/data")
+        roll_out([second, first, third], servers.members)
+        third.await_members(servers.members)
+        assert all(host.has("/data") for host in servers.members)
+
+
+def unused_standalone_servers_from_one_machine_image_form_one_ensemble():
+    with Hosts(3) as servers:
+        first, *others = servers.members
+        assert not first.edit([]).start().has("/data")
+        first.kill()
+        for host in others:
+            cluster.copy_data_dir(first.data_dir, host.data_dir)
+        found(servers.members)
+        assert all(host.has("/data") for host in servers.members)
+
+
+def two_former_standalone_servers_with_data_both_refuse_clients():
+    with Hosts(3) as servers:
+        *old, empty = servers.members
+        for host in old:
+            host.edit([]).start().put(f"/{host.name}")
+        roll_out(servers.members)
+        for host in old:
+            host.await_log("another cluster with its own data")
+        for host in servers.members:
+            host.refuses_clients()
+        old[0].kill()
+        (old[0].data_dir / "quorate").rename(old[0].data_dir / "aside")
+        old[0].start().await_members(servers.members)
+        assert empty.has("/n2") and not empty.has("/n1")
+
+
+def an_empty_server_is_added_once_its_peer_port_can_be_opened():
+    with Hosts(2) as servers:
+        first, second = servers.members
+        first.edit([]).start().put("/data")
+        with socket.create_server(("127.0.0.1", int(second.peer.split(":")[1]))):
+            roll_out(servers.members)
+            second.await_log("until its peer port is open")
+        second.await_members(servers.members)
+
+
+def removing_members_without_an_edit_closes_no_connection():
+    with Hosts(3) as servers:
+        first = servers.members[0]
+        found(servers.members)
+        assert first.start().has("/data")
+        with first.connect() as client:
+            for name in ("n3", "n2"):
+                wait_for("the removal", lambda: first.administer("member", "remove", name))
+            for removed in servers.members[1:]:
+                removed.process.wait(PATIENCE_SECONDS)
+            client.ok(zk.set_data("/data"))
+
+
+def a_backup_that_was_restored_into_data_dir_is_not_ignored():
+    with Hosts(1) as servers:
+        host, backup = servers.members[0], servers.directory / "backup.snap"
+        host.edit([]).start().put("/data")
+        host.administer("snapshot", "save", backup)
+        host.kill()
+        host.data_dir.rename(servers.directory / "aside")
+        program("snapshot", "restore", backup, "--name", "n1", "--data-dir", host.data_dir)
+        refused = subprocess.run([host.binary, "serve", "--zoo-cfg", host.edit([]).data_dir / "zoo.cfg"], capture_output=True, text=True,
+                                 timeout=PATIENCE_SECONDS)
+        assert f"they belong in {host.data_dir}/quorate" in refused.stderr, refused
+        program("snapshot", "restore", backup, "--name", "n1", "--data-dir", host.data_dir / "quorate")
+        assert host.start().has("/data")
+
+
 def three_grow_to_five_once_a_majority_has_the_edit_and_unchanged_files_undo_nothing():
     with Hosts(5) as servers:
         old, new = servers.members[:3], servers.members[3:]
@@ -240,7 +316,7 @@ def the_last_survivor_prints_the_recover_command_and_does_not_serve_alone():
             survivor.edit(lines).start().await_log(f"run: quorate recover --data-dir {survivor.data_dir}/quorate\n")
             same(zk.word(survivor.address, "srvr"), NOT_SERVING)
         survivor.kill()
-        program("recover", "--data-dir", survivor.data_dir / "quorate")
+        survivor.administer("recover")
         assert survivor.start().has("/data")
         roll_out(servers.members)  # The others still have the directories of the old cluster.
         servers.members[2].await_members(servers.members)
@@ -326,8 +402,11 @@ def a_server_line_can_name_only_a_secure_port():
 if __name__ == "__main__":
     run([a_standalone_server_refuses_clients_until_it_has_grown_and_keeps_its_data,
          the_old_server_refuses_clients_if_the_empty_ones_have_formed_a_cluster,
+         former_standalone_servers_join_the_only_one_that_has_data, a_backup_that_was_restored_into_data_dir_is_not_ignored,
          a_server_line_can_name_only_a_secure_port],
-        [an_empty_server_that_started_first_joins_the_one_with_data, servers_with_a_wildcard_in_their_own_line_form_an_ensemble_and_grow,
+        [unused_standalone_servers_from_one_machine_image_form_one_ensemble, two_former_standalone_servers_with_data_both_refuse_clients,
+         an_empty_server_is_added_once_its_peer_port_can_be_opened, removing_members_without_an_edit_closes_no_connection,
+         an_empty_server_that_started_first_joins_the_one_with_data, servers_with_a_wildcard_in_their_own_line_form_an_ensemble_and_grow,
          three_grow_to_five_once_a_majority_has_the_edit_and_unchanged_files_undo_nothing,
          five_shrink_to_three_and_the_removed_servers_return_with_their_old_directories,
          an_edited_address_gets_a_new_member_if_its_host_is_empty_and_keeps_the_member_otherwise,

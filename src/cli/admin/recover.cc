@@ -14,6 +14,7 @@
 #include "cli/common/output.h"
 #include "cli/common/program_name.h"
 #include "cli/common/start_command.h"
+#include "node/config/zoo_cfg.h"
 
 namespace quorate::cli {
 namespace {
@@ -132,7 +133,10 @@ void AddRecover(CLI::App& app, Action* action) {
       "shown by --dry-run.\n"
       "Example:\n"
       "  quorate recover --data-dir /var/lib/quorate");
-  recover->callback([arguments, action] { *action = [arguments] { return RunRecover(*arguments); }; });
+  recover->callback([arguments, action] {
+    arguments->options.data_dir = server::zookeeper::MemberDirectoryOf(arguments->options.data_dir);
+    *action = [arguments] { return RunRecover(*arguments); };
+  });
 }
 
 }  // namespace quorate::cli

@@ -153,7 +153,13 @@ Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
 Status FillInFlags(Properties& properties, ServeFlags* flags) {
   const std::string data_dir = properties.Take("dataDir").value_or(flags->data_dir);
   if (data_dir.empty()) return Status::InvalidArgument("--zoo-cfg: " + flags->zoo_cfg + " has no dataDir");
-  SetIfEmpty(&flags->data_dir, (std::filesystem::path(data_dir) / "quorate").string());
+  const std::string inside = std::filesystem::path(data_dir) / "quorate";
+  if (flags->data_dir.empty() && HasMemberData(data_dir) && !HasMemberData(inside)) {
+    return Status::FailedPrecondition("--zoo-cfg: " + data_dir +
+                                      " holds a member's files, such as those of a restore, " + "but they belong in " +
+                                      inside + ". Move them there, except for myid");
+  }
+  SetIfEmpty(&flags->data_dir, inside);
   SetIfEmpty(&flags->quota_backend_bytes, "-1");  // ZooKeeper has no size quota.
   RETURN_IF_ERROR(FindMyId(data_dir, properties));
   const EnsembleSettings ensemble = ReadEnsemble(properties);

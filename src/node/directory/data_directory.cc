@@ -176,6 +176,7 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   RETURN_IF_ERROR(FinishRecovery(disk).status());
   if (disk.Exists(kClusterName)) {
     RETURN_IF_ERROR(directory.Load(config));
+    RETURN_IF_ERROR(directory.MarkIfAlone(config));
     return directory;
   }
   const Result<std::optional<std::string>> set_back = FinishArchive(disk, kClusterName);
@@ -185,7 +186,17 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
   if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
   RETURN_IF_ERROR(directory.Create(*config, random));
+  RETURN_IF_ERROR(directory.MarkIfAlone(config));
   return directory;
+}
+
+// The mark includes the server's id, because the hosts of an ensemble may be clones of one machine image.
+Status DataDirectory::MarkIfAlone(ServeConfig* config) {
+  if (!server_list_ || cluster_.members.size() != 1) return Status::Ok();
+  const std::uint64_t mark = (cluster_.directory ^ (config->zookeeper->ensemble.myid.value_or(1) << 1)) | 1;
+  if (MarkOf(cluster_.token) == mark) return Status::Ok();
+  config->token = cluster_.token = MarkedToken(cluster_.token, mark);
+  return WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
 }
 
 Status DataDirectory::CheckNew() const {

@@ -91,6 +91,7 @@ class DataDirectory {
   Status Load(ServeConfig* config);
   Status CheckRenamed(const std::string& before, const ServeConfig& config) const;
   Status LoadPeers();
+  Status MarkIfAlone(ServeConfig* config);
   Status LoadServerList(const zookeeper::ServerList& list);
   Status PrepareReturn(const std::string& folder, ServeConfig* config) const;
 

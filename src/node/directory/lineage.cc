@@ -1,5 +1,6 @@
 #include "node/directory/lineage.h"
 
+#include <algorithm>
 #include <charconv>
 
 namespace quorate::server {
@@ -8,6 +9,7 @@ namespace {
 constexpr std::string_view kRestored = "-restored-";
 constexpr std::string_view kSupersedes = "-supersedes-";
 constexpr std::string_view kSwitched = "-etcd-log-";
+constexpr std::string_view kMarked = "-restored-alone-";
 
 }  // namespace
 
@@ -32,6 +34,21 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> SwitchedAt(std::string_vi
   if (term.ec != std::errc() || term.ptr == end || *term.ptr != '-') return std::nullopt;
   if (std::from_chars(term.ptr + 1, end, position.second).ec != std::errc()) return std::nullopt;
   return position;
+}
+
+std::string MarkedToken(std::string token, std::uint64_t mark) {
+  return token.append(kMarked).append(std::to_string(mark));
+}
+
+std::uint64_t MarkOf(std::string_view token) {
+  std::uint64_t mark = 0;
+  if (const std::size_t at = token.rfind(kMarked); at != std::string_view::npos)
+    std::from_chars(token.data() + at + kMarked.size(), token.data() + token.size(), mark);
+  return mark;
+}
+
+std::string_view OriginOf(std::string_view token) {
+  return token.substr(0, std::min({token.find(kRestored), token.find(kSupersedes), token.find(kSwitched)}));
 }
 
 std::set<ClusterId> SupersededClusters(std::string_view token) {

@@ -42,8 +42,9 @@ ServerList ResolveWildcards(ServerList list, const ServerReports& reports) {
 }
 
 bool OtherClusterHasData(ClusterId own, const ServerReports& reports) {
-  return std::ranges::any_of(reports,
-                             [own](const auto& entry) { return entry.second.has_log && entry.second.cluster != own; });
+  return std::ranges::any_of(reports, [own](const auto& entry) {
+    return entry.second.has_log && (entry.second.cluster != own || entry.second.mark != 0);
+  });
 }
 
 ServerListPlanner::ServerListPlanner(Identity self, ServerListRecord record)
@@ -60,12 +61,14 @@ void ServerListPlanner::Update(LocalState state) {
       record_.seen.insert(id);
   }
   record_.confirmed = record_.confirmed || 2 * NeverJoined().size() <= ListedVoters();
+  served_ = served_ || !RefusesClients();
   if (!state_.caught_up) return;
+  used_ = used_ || state_.has_client_data || state_.members.size() > 1;
   const ServerReports reports = AllReports();
   MarkLinesInEffect(&record_, reports);
   // A report that is older than a change must not repeat that change after an operator has reverted it.
   for (auto& [address, report] : reports_) {
-    if (report.cluster == self_.cluster) MarkLinesInEffect(&report.record, reports);
+    if (IsOwnCluster(report)) MarkLinesInEffect(&report.record, reports);
   }
 }
 
@@ -74,7 +77,7 @@ void ServerListPlanner::OnReport(const env::HostPort& peer, std::optional<Server
   asked_.insert(address);
   reports_.erase(address);
   if (!report) return;
-  const bool same_cluster = report->cluster == self_.cluster;
+  const bool same_cluster = IsOwnCluster(*report);
   const bool same_list = SameList(report->record.latest, record_.latest);
   if (same_cluster) joined_.insert(address);
   if (same_cluster && same_list && report->record.confirmed) record_.confirmed = true;
@@ -99,7 +102,7 @@ std::vector<env::HostPort> ServerListPlanner::AddressesToAsk(bool edit_announced
       if (member.id != self_.member) peers.emplace(member.peer.ToString(), member.peer);
     }
     for (const auto& [address, report] : reports_) {
-      if (state_.leads && report.cluster == self_.cluster) ask_listed(report.record.latest);
+      if (state_.leads && IsOwnCluster(report)) ask_listed(report.record.latest);
     }
   }
   if (const auto own = record_.latest.find(self_.id); own != record_.latest.end())
@@ -112,7 +115,7 @@ std::vector<env::HostPort> ServerListPlanner::AddressesToAsk(bool edit_announced
 }
 
 ServerReport ServerListPlanner::OwnReport() const {
-  return {self_.id, self_.cluster, self_.member, state_.has_log, state_.caught_up, record_};
+  return {self_.id, self_.cluster, self_.member, state_.has_log, state_.caught_up, record_, self_.mark, IsUnused()};
 }
 
 // Includes this member's own report, under the address of its line. If that is a wildcard, the address in the other
@@ -120,7 +123,7 @@ ServerReport ServerListPlanner::OwnReport() const {
 ServerReports ServerListPlanner::AllReports() const {
   ServerReports reports = reports_;
   for (auto& [address, report] : reports) {
-    if (report.cluster == self_.cluster && report.member == self_.member) report = OwnReport();
+    if (IsOwnCluster(report) && report.member == self_.member) report = OwnReport();
   }
   reports[record_.latest.contains(self_.id) ? record_.latest.at(self_.id).peer.ToString() : ""] = OwnReport();
   return reports;
@@ -128,7 +131,7 @@ ServerReports ServerListPlanner::AllReports() const {
 
 const ServerReport* ServerListPlanner::ReportOf(const TableRow& member, const ServerReports& reports) const {
   for (const auto& [address, report] : reports) {
-    if (report.cluster == self_.cluster && report.member == member.id) return &report;
+    if (IsOwnCluster(report) && report.member == member.id) return &report;
   }
   return nullptr;
 }
@@ -167,12 +170,26 @@ bool ServerListPlanner::RefusesClients() const {
   if (!record_.confirmed) return true;
   return HalfAreOutsiders() && std::ranges::any_of(Outsiders(), [this](const auto& line) {
            const std::string address = line.second.peer.ToString();
-           return rivals_.contains(address) || !asked_.contains(address);
+           return rivals_.contains(address) || (!served_ && !asked_.contains(address));
          });
 }
 
 bool ServerListPlanner::ShouldAbandonCluster() const {
-  return self_.founder && !state_.has_log && state_.members.size() > 1 && OtherClusterHasData(self_.cluster, reports_);
+  if (!state_.has_log)
+    return self_.founder && state_.members.size() > 1 && OtherClusterHasData(self_.cluster, reports_);
+  return IsUnused() && RefusesClients() && std::ranges::any_of(reports_, [this](const auto& entry) {
+           const ServerReport& report = entry.second;
+           return rivals_.contains(entry.first) && report.caught_up && (!report.unused || report.id < self_.id);
+         });
+}
+
+// Several former standalone servers must not race for the empty ones. Which data survives is the operator's choice.
+bool ServerListPlanner::MustWaitForOtherClusters() const {
+  if (state_.members.size() != 1) return false;
+  return std::ranges::any_of(Outsiders(), [this](const auto& line) {
+    const std::string address = line.second.peer.ToString();
+    return !IsAnyHost(line.second.peer.host) && (rivals_.contains(address) || !asked_.contains(address));
+  });
 }
 
 // ---- Applying edits
@@ -249,7 +266,7 @@ std::optional<ServerListPlanner::Change> ServerListPlanner::ChangeFor(ServerId i
   const ServerReport* const report = found != reports.end() && found->second.id == id ? &found->second : nullptr;
   const bool waits_to_join = report != nullptr && !report->cluster;
   if (outdated != nullptr) {
-    if (report != nullptr && report->cluster == self_.cluster && report->member == outdated->id)
+    if (report != nullptr && IsOwnCluster(*report) && report->member == outdated->id)
       return Change{Kind::kMove, id, outdated->id, line.peer};
     return waits_to_join || current != nullptr ? std::optional(remove(*outdated)) : std::nullopt;
   }
@@ -266,13 +283,13 @@ std::optional<ServerListPlanner::Change> ServerListPlanner::ChangeFor(ServerId i
 }
 
 std::vector<ServerListPlanner::Change> ServerListPlanner::NextChanges() const {
-  if (!state_.leads || !state_.caught_up) return {};
+  if (!state_.leads || !state_.caught_up || MustWaitForOtherClusters()) return {};
   const ServerReports reports = AllReports();
   std::vector<Change> changes;
   std::set<ServerId> decided;
   for (const auto& [address, report] : reports) {
     // Two files without lines describe two standalone servers, not one ensemble.
-    if (report.cluster != self_.cluster || report.record.latest.empty()) continue;
+    if (!IsOwnCluster(report) || report.record.latest.empty()) continue;
     const ServerListRecord edit = Resolved(report.record, reports);
     for (const ServerId id : report.record.Edited()) {
       if (decided.contains(id) || !SupportFor(id, edit.latest, reports).is_majority()) continue;
@@ -289,6 +306,16 @@ std::vector<ServerListPlanner::Change> ServerListPlanner::NextChanges() const {
 
 // ---- Messages
 
+// Returns the listed servers that run with an empty directory.
+std::set<ServerId> ServerListPlanner::WaitingServers() const {
+  std::set<ServerId> ids;
+  for (const auto& [id, server] : record_.latest) {
+    const auto report = reports_.find(server.peer.ToString());
+    if (report != reports_.end() && !report->second.cluster) ids.insert(id);
+  }
+  return ids;
+}
+
 // Returns true if the voters that the file still lists are too few for a quorum of the member table.
 bool ServerListPlanner::ListsNoMajority() const {
   std::size_t voters = 0;
@@ -297,7 +324,8 @@ bool ServerListPlanner::ListsNoMajority() const {
     if (member.learner) continue;
     ++voters;
     const auto has_address = [&member](const auto& line) { return line.second.peer == member.peer; };
-    if (member.id == self_.member || member.linked || ServerNamed(member.name, record_.latest) ||
+    const std::optional<ServerId> named = ServerNamed(member.name, record_.latest);
+    if (member.id == self_.member || member.linked || (named && !WaitingServers().contains(*named)) ||
         std::ranges::any_of(record_.latest, has_address)) {
       ++listed;
     }
@@ -331,7 +359,14 @@ std::string ServerListPlanner::Problem(const std::string& data_dir) const {
            DescribeServers(IdsOf(NeverJoined())) + ". Start them with the same server lines, or remove their lines";
   }
   const std::set<ServerId> edited = record_.Edited();
-  if (edited.empty() || !state_.caught_up) return {};
+  if (!state_.caught_up) return {};
+  if (edited.empty()) {
+    std::set<ServerId> waiting = WaitingServers();
+    std::erase_if(waiting, [this](ServerId id) { return MemberAt(record_.latest.at(id).peer) != nullptr; });
+    if (waiting.empty()) return {};
+    return "these servers wait to be added, but their lines in zoo.cfg were not edited: " + DescribeServers(waiting) +
+           ". Add each with: quorate member add NAME --peer HOST:PORT --data-dir " + data_dir;
+  }
   const Support support = SupportFor(*edited.begin(), record_.latest, AllReports());
   const std::string subject = "the edited lines in zoo.cfg (" + DescribeServers(edited) + ") ";
   if (support.is_majority() && !record_.latest.empty())

@@ -29,6 +29,7 @@ class ServerListPlanner {
     ReplicaId member;
     bool founder = false;
     std::set<ClusterId> superseded = {};  // By `quorate recover`.
+    std::uint64_t mark = 0;               // Clusters with the same id and different marks are different clusters.
   };
   struct TableRow {
     ReplicaId id;
@@ -44,6 +45,7 @@ class ServerListPlanner {
     bool has_leader = false;
     bool caught_up = false;
     bool leads = false;
+    bool has_client_data = true;
   };
   struct Change {
     // In the order of preference, which keeps as many running voters as possible at each step.
@@ -69,8 +71,8 @@ class ServerListPlanner {
   ServerReport OwnReport() const;
 
   bool RefusesClients() const;
-  // Returns true if this member is a founder with an empty log, and must set its directory aside to join a cluster that
-  // has data.
+  // Returns true if this member has nothing to lose, and must set its directory aside to join another cluster. It is a
+  // founder with an empty log, or a former standalone server that no client has used.
   bool ShouldAbandonCluster() const;
   // On the leader, returns the changes that a majority has asked for and that are possible now, best first. Each is
   // valid by itself, so the caller may skip one that the quorum guards refuse.
@@ -90,6 +92,12 @@ class ServerListPlanner {
     const TableRow* outdated = nullptr;  // The server's member at any other address.
   };
 
+  bool IsOwnCluster(const ServerReport& report) const {
+    return report.cluster == self_.cluster && report.mark == self_.mark;
+  }
+  bool IsUnused() const { return state_.caught_up && !used_; }
+  bool MustWaitForOtherClusters() const;
+  std::set<ServerId> WaitingServers() const;
   ServerReports AllReports() const;
   const ServerReport* ReportOf(const TableRow& member, const ServerReports& reports) const;
   const TableRow* MemberAt(const env::HostPort& peer) const;
@@ -109,6 +117,8 @@ class ServerListPlanner {
   ServerListRecord record_;
   LocalState state_;
   ServerReports reports_;
+  bool used_ = false;    // Never reset, so that two servers cannot both yield to the other.
+  bool served_ = false;  // This incarnation has admitted clients.
   // These three hold addresses, and outlive the reports, because a server that stops answering keeps its cluster.
   std::set<std::string> asked_;
   std::set<std::string> joined_;  // Servers of this cluster.

@@ -23,7 +23,7 @@ std::optional<ReportRequest> DecodeReportRequest(std::string_view input, std::st
   Reader r(input);
   if (r.GetRaw(kReportMagic.size()) != kReportMagic) return std::nullopt;
   ReportRequest request{std::string(r.GetBytes()), r.GetBool()};
-  const bool related = TokenDerivesFrom(own_token, request.token) || TokenDerivesFrom(request.token, own_token);
+  const bool related = OriginOf(own_token) == OriginOf(request.token);
   return r.Done() && related ? std::optional(std::move(request)) : std::nullopt;
 }
 
@@ -36,14 +36,16 @@ std::string EncodeServerReport(const ServerReport& report) {
   w.PutBool(report.has_log);
   w.PutBool(report.caught_up);
   PutServerListRecord(report.record, &w);
+  w.PutVarint(report.mark);
+  w.PutBool(report.unused);
   return std::move(w).Take();
 }
 
 std::optional<ServerReport> DecodeServerReport(std::string_view input) {
   Reader r(input);
   if (r.GetRaw(kReportMagic.size()) != kReportMagic) return std::nullopt;
-  ServerReport report{r.GetVarint(), r.GetId<ClusterId>(), r.GetId<ReplicaId>(),
-                      r.GetBool(),   r.GetBool(),          GetServerListRecord(&r)};
+  ServerReport report{r.GetVarint(), r.GetId<ClusterId>(),    r.GetId<ReplicaId>(), r.GetBool(),
+                      r.GetBool(),   GetServerListRecord(&r), r.GetVarint(),        r.GetBool()};
   return r.Done() ? std::optional(std::move(report)) : std::nullopt;
 }
 

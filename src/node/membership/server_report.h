@@ -20,6 +20,8 @@ struct ServerReport {
   bool has_log = false;  // The log of the system group has entries.
   bool caught_up = false;
   ServerListRecord record;
+  std::uint64_t mark = 0;  // Of the cluster's token (node/directory/lineage.h).
+  bool unused = false;     // The server is the only member of its cluster, and has no data of any client.
   friend bool operator==(const ServerReport&, const ServerReport&) = default;
 };
 using ServerReports = std::map<std::string, ServerReport>;  // By the HOST:PORT that was asked.

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/log.h"
 #include "base/time_units.h"
 #include "node/config/secrets.h"
 #include "node/config/zookeeper/settings.h"
@@ -16,6 +17,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 constexpr std::uint64_t kWordTimeoutNs = 2 * kSecond;
+constexpr std::uint64_t kListenRetryNs = 500 * kMillisecond;
 
 std::string EmptyServerAnswer(const std::string& word, const AdminSettings& admin) {
   const auto is_letter = [](char c) { return c >= 'a' && c <= 'z'; };
@@ -36,8 +38,11 @@ EmptyServerPorts::EmptyServerPorts(const ServeConfig& config) : settings_(config
                                                     std::bind_front(&EmptyServerPorts::AnswerFourLetterWord, this));
     if (acceptor->Bind(address.host, address.port).ok()) acceptors_.push_back(std::move(acceptor));
   }
-  thread_ = std::thread([this] {
-    if (transport_) transport_->Start(this);
+  thread_ = std::thread([this, peer = config.listen_peer.ToString()] {
+    if (transport_) {
+      transport_->Start(this);
+      ListenToPeers(peer, /*logged=*/false);
+    }
     for (const auto& acceptor : acceptors_) acceptor->Accept();
     executor_.Run();
     for (const auto& acceptor : acceptors_) acceptor->Close();
@@ -61,7 +66,6 @@ void EmptyServerPorts::OpenPeerPort(const ServeConfig& config) {
   options.cluster = ClusterId(1);  // These three are required, but never sent.
   options.self = ReplicaId(1);
   options.incarnation = Incarnation(1);
-  options.listen = config.listen_peer.ToString();
   options.tls = *std::move(tls);
   options.on_join = [token = config.token, answer = EncodeServerReport(report)](std::string_view request) {
     return DecodeReportRequest(request, token) ? answer : std::string();
@@ -69,6 +73,14 @@ void EmptyServerPorts::OpenPeerPort(const ServeConfig& config) {
   Result<std::unique_ptr<env::TcpTransport>> transport =
       env::TcpTransport::Open(executor_, random_, std::move(options));
   if (transport.ok()) transport_ = *std::move(transport);
+}
+
+void EmptyServerPorts::ListenToPeers(const std::string& address, bool logged) {
+  const Status listening = transport_->Listen(address);
+  if (listening.ok()) return;
+  if (!logged)
+    LogWarn("this server cannot be added until its peer port is open, and will retry: " + listening.message());
+  executor_.After(kListenRetryNs, [this, address] { ListenToPeers(address, /*logged=*/true); });
 }
 
 void EmptyServerPorts::AnswerFourLetterWord(net::Acceptor::Protocol::socket socket) {

@@ -19,12 +19,14 @@ namespace quorate::server::zookeeper {
 
 class EmptyServerPorts : private env::TransportListener {
  public:
-  // A port that cannot be bound stays closed. The node reports that error when it binds the port itself.
+  // A client port that cannot be bound stays closed, and the node reports that error later. The peer port is retried,
+  // because the name of a new host may not resolve yet.
   explicit EmptyServerPorts(const ServeConfig& config);
   ~EmptyServerPorts() override;
 
  private:
   void OpenPeerPort(const ServeConfig& config);
+  void ListenToPeers(const std::string& address, bool logged);
   void AnswerFourLetterWord(net::Acceptor::Protocol::socket socket);
 
   // The transport has no peers, so it never has a link.

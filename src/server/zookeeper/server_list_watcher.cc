@@ -20,8 +20,18 @@ constexpr std::uint64_t kEditAnnouncementNs = 5 * kSecond;
 constexpr std::uint64_t kProblemDelayNs = 2 * kSecond;  // Most problems last only until the next election or restart.
 
 ServerListPlanner::Identity IdentityOf(const ServeConfig& config) {
-  return {config.zookeeper->ensemble.myid.value_or(1), config.cluster, config.self,
-          std::ranges::count(config.initial_voters, config.self) != 0, SupersededClusters(config.token)};
+  return {config.zookeeper->ensemble.myid.value_or(1),
+          config.cluster,
+          config.self,
+          std::ranges::count(config.initial_voters, config.self) != 0,
+          SupersededClusters(config.token),
+          MarkOf(config.token)};
+}
+
+bool HasClientData(const coord::Machine& machine) {
+  const coord::Contents contents = machine.contents();
+  return contents.keys + contents.znodes + contents.consul_keys + contents.consul_services + contents.locks != 0 ||
+         !machine.auth().users().empty() || !machine.spaces().all().empty();
 }
 
 std::string DescribeChange(const ServerListPlanner::Change& change) {
@@ -76,6 +86,7 @@ void ServerListWatcher::UpdatePlanner() {
   state.has_log = deps_.has_log();
   state.has_leader = leader.has_value();
   state.leads = leader == self;
+  state.has_client_data = HasClientData(machine);
   state.caught_up = deps_.host.catch_up_state().caught_up() && machine.feature_level() >= coord::kMembersLevel;
   const std::set<ReplicaId> linked = deps_.linked();
   for (const coord::MemberInfo& member : deps_.host.backend().members()) {
