@@ -71,6 +71,9 @@ constexpr std::uint64_t kWayBackNs = std::uint64_t{86'400} * 1'000'000'000;  // 
 constexpr const char* kEtcdLinkUp = "established TCP streaming connection with remote peer";
 constexpr const char* kEtcdRemoved = "the member has been permanently removed from the cluster";
 
+constexpr const char* kAwaitsConvertedData =
+    "this member refuses clients until it has a leader and the data that was converted from etcd";
+
 class Node {
  public:
   Node(ServeConfig config, NodeParts parts)
@@ -239,7 +242,8 @@ class Node {
     if (!tls.ok()) return tls.status();
     options.tls = *tls;
     options.on_join = [this](std::string_view request) {
-      if (std::optional<std::string> answer = etcd_switch::AnswerAsConverted(config_, request)) return *answer;
+      if (auto answer = etcd_switch::AnswerAsConverted(config_, log_->last(GroupId(1)) != LogIndex(), request))
+        return *answer;
       if (auto report = server_list_ ? server_list_->HandleRequest(request) : std::nullopt) return *report;
       const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
       if (joiner) serving_.OnMemberJoining(joiner->peer);
@@ -298,7 +302,8 @@ class Node {
       if (parts_.on_dismissed) return executor_.Stop();
       if (rejoins) return Return("was removed from the cluster, and its zoo.cfg still lists it");
       Fail(Status::FailedPrecondition("member " + config_.name + " was removed from the cluster. Its data directory " +
-                                      config_.data_dir + " is of no use any more: delete it"));
+                                      config_.data_dir +
+                                      " is of no use any more: " + (server_list_ ? "move it away" : "delete it")));
     });
   }
 
@@ -422,9 +427,11 @@ class Node {
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
     if (config_.uses_etcd_flags) etcd_layout_.emplace(*disk_, host_->backend());
-    RETURN_IF_ERROR(
-        serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
-                       [this] { return OutOfRoom(); }, server_list_ && server_list_->planner().RefusesClients()}));
+    const auto switched_at = SwitchedAt(config_.token);
+    awaits_converted_data_ = switched_at && machine().applied().value <= switched_at->second;
+    if (awaits_converted_data_) LogInfo(kAwaitsConvertedData);
+    RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
+                                   [this] { return OutOfRoom(); }, ReasonToHoldClients()}));
     spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
   }
@@ -500,6 +507,7 @@ class Node {
     set_back_->Tick(now);
     relocation_->Tick();
     if (server_list_ && !stopping_) FollowServerList();
+    if (!stopping_) HoldOrAdmitClients();
     if (etcd_layout_) etcd_layout_->Tick(now);
     if (etcd_peers_) etcd_peers_->Tick(now, UnmetMembers());
     spaces_->manager().Tick();
@@ -515,10 +523,23 @@ class Node {
 
   void FollowServerList() {
     server_list_->Tick();
-    const zookeeper::ServerListPlanner& planner = server_list_->planner();
-    if (planner.ShouldAbandonCluster()) return Return("has no data yet, and a server in its zoo.cfg has");
-    if (planner.RefusesClients() == serving_.holds_clients()) return;
-    if (planner.RefusesClients()) return Restart();  // This closes the connections of all protocols.
+    if (server_list_->planner().ShouldAbandonCluster()) Return("has no data yet, and a server in its zoo.cfg has");
+  }
+
+  // Returns null if clients may be served. Without the converted data, a member would deny that etcd's keys exist.
+  const char* ReasonToHoldClients() const {
+    if (awaits_converted_data_ && !host_->catch_up_state().caught_up_once()) return kAwaitsConvertedData;
+    if (!server_list_ || !server_list_->planner().RefusesClients()) return nullptr;
+    return "this member refuses clients because of the server lines in its zoo.cfg";
+  }
+
+  void HoldOrAdmitClients() {
+    const char* const reason = ReasonToHoldClients();
+    if (returns_ || (reason != nullptr) == serving_.holds_clients()) return;
+    if (reason != nullptr) {
+      LogWarn(reason);
+      return Restart();  // This closes the connections of all protocols.
+    }
     const Status admitted = serving_.AdmitClients();
     admitted.ok() ? serving_.LogServing() : Fail(admitted);
   }
@@ -605,6 +626,7 @@ class Node {
   std::optional<StartupProbeServer> early_port_;
   std::optional<etcd_switch::EtcdSwitch> etcd_switch_;
   std::optional<etcd_switch::EtcdPeerMonitor> etcd_peers_;
+  bool awaits_converted_data_ = false;  // The member started without having applied anything after a switch from etcd.
   ClientEndpoints serving_{config_, edges_, descriptors_, executor_, reactor_};  // last: its threads end first
 };
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Switches clusters of real etcd processes to Quorate in place, with unchanged flags.
 
-Usage: etcd_switch_test.py [case...]. QUORATE_ETCD selects another etcd binary, and QUORATE_ETCDUTL the tool that restores its snapshots.
+Usage: etcd_switch_test.py [--slow | case...]. QUORATE_ETCD selects another etcd binary, and QUORATE_ETCDUTL the tool that restores its snapshots.
 """
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import itertools
@@ -62,6 +63,11 @@ class Host(Member):
         if self.process and self.process.poll() is None:
             self.kill(how)
 
+    def restore(self, backup):
+        members = ",".join(f"{m.name}={m.peer_url}" for m in self.cluster.members)
+        subprocess.run([ETCDUTL, "snapshot", "restore", backup, "--name", self.name, "--data-dir", self.data_dir, "--initial-cluster", members,
+                        "--initial-advertise-peer-urls", self.peer_url], check=True, capture_output=True, env={**CLEAN, "ETCDCTL_API": "3"})
+
     def logs(self, text):
         wait_for(f"{self.name} to log {text!r}", lambda: text in self.log_text())
 
@@ -95,7 +101,9 @@ class Host(Member):
         return sorted((m["ID"], m.get("name", ""), m["peerURLs"], m.get("clientURLs", []), m.get("isLearner", False)) for m in found)
 
     def healthy(self):
-        return self.request("GET", "/health")[0] == 200
+        with contextlib.closing(http.client.HTTPConnection(self.admin, timeout=10)) as connection:
+            connection.request("GET", "/health")
+            return connection.getresponse().status == 200
 
 
 class Hosts(Cluster):
@@ -237,6 +245,19 @@ def first_member_with_stale_flags_waits_and_can_go_back():
         for member in hosts.members:
             member.switch()
         assert set(first.keys()) == {"a", "b"}
+        first.stop()
+        (first.data_dir / "cluster").unlink()
+        first.switch().refuses(f"that was --initial-cluster n1={first.peer_url},n2={hosts.members[1].peer_url}")
+
+
+def no_member_answers_before_it_has_the_converted_data():
+    with Hosts(2) as hosts:
+        hosts.members[0].put("a", "x" * 200_000)
+        hosts.stop()
+        for member in hosts.members:
+            member.switch("--discovery", "http://127.0.0.1:1/unused", QUORATE_SNAPSHOT_RATE="100KiB")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            assert [set(keys) for keys in pool.map(lambda member: member.keys(serializable=True), hosts.members)] == [{"a"}] * 2
 
 
 def lone_etcd_converts_and_the_documented_way_back_works():
@@ -276,6 +297,29 @@ def leases_restart_with_their_ttl_and_two_election_timeouts():
         lease = host.call("lease/grant", TTL=600)["ID"]
         host.switch("--election-timeout", "50000", "--heartbeat-interval", "100")
         assert 600 < int(wait_for("the lease", lambda: host.call("lease/timetolive", ID=lease))["TTL"]) <= 700
+
+
+def members_with_wal_dirs_and_several_peer_urls_switch():
+    with Hosts(3, start=False) as hosts:
+        apart, inside, mounted = hosts.members
+        for member, folder in ((apart, hosts.directory / "fast"), (inside, inside.data_dir / "wal"), (mounted, mounted.data_dir / "wal")):
+            member.data_dir.mkdir(0o700)
+            member.flags = ["--wal-dir", folder, "--listen-peer-urls", f"http://127.0.0.2:{free_ports(1)[0]},{member.peer_url}"]
+            member.start()
+        wait_for("a write", lambda: mounted.put("a"))
+        if os.geteuid() == 0:
+            mounted.stop()
+            mount = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', mounted.data_dir / "wal")
+            mounted.start(program=(*mount, QUORATE, "etcd")).refuses("is a mount point")
+            assert not (mounted.data_dir / "proxy").exists()
+        for member in hosts.members:
+            member.switch()
+        for _ in range(2):
+            assert [set(member.keys()) for member in hosts.members] == [{"a"}] * 3
+            for member in hosts.members:
+                member.switch(how=signal.SIGKILL)
+        assert (apart.data_dir / "wal").resolve().is_relative_to(hosts.directory / "fast") and list(hosts.directory.glob("fast/*.wal"))
+        assert list(inside.data_dir.glob("before-recovery-1/wal/*.wal"))
 
 
 def uncommitted_tail_and_unapplied_membership_change_are_kept():
@@ -336,14 +380,25 @@ def restored_directories_convert_and_an_empty_member_joins_later():
         source.etcdctl("snapshot", "save", backup)
         *restored, empty = hosts.members
         for member in restored:
-            subprocess.run([ETCDUTL, "snapshot", "restore", backup, "--name", member.name, "--data-dir", member.data_dir, "--initial-cluster",
-                            ",".join(f"{m.name}={m.peer_url}" for m in hosts.members), "--initial-advertise-peer-urls", member.peer_url],
-                           check=True, capture_output=True, env={**CLEAN, "ETCDCTL_API": "3"})
+            member.restore(backup)
         restored[0].switch().logs(f"{WAITING} 3 voters")
         empty.switch().logs("the cluster has begun already")
         restored[1].switch()
         for member in hosts.members:
             assert member.keys() == source.members[0].keys()
+
+
+def member_that_is_restored_beside_a_running_cluster_refuses_to_start():
+    with Hosts(3) as hosts:
+        backup, member = str(hosts.directory / "backup.db"), hosts.members[0]
+        hosts.etcdctl("snapshot", "save", backup, endpoints=member.etcd)
+        hosts.stop()
+        for other in hosts.members[1:]:
+            other.switch()
+        hosts.members[1].keys()
+        shutil.rmtree(member.data_dir)
+        member.restore(backup)
+        member.switch().refuses("was restored from a snapshot, but the other members run with other data")
 
 
 def force_new_cluster_recovers_only_without_a_majority():
@@ -407,6 +462,7 @@ def crash_before_any_rename_loses_nothing():
 if __name__ == "__main__":
     run([rolling_switch_with_users_and_tls_keeps_every_write, first_member_with_stale_flags_waits_and_can_go_back,
          lone_etcd_converts_and_the_documented_way_back_works, leases_restart_with_their_ttl_and_two_election_timeouts,
-         uncommitted_tail_and_unapplied_membership_change_are_kept, latecomer_with_later_commits_refuses_to_join,
-         restored_directories_convert_and_an_empty_member_joins_later, force_new_cluster_recovers_only_without_a_majority,
-         crash_before_any_rename_loses_nothing])
+         no_member_answers_before_it_has_the_converted_data, latecomer_with_later_commits_refuses_to_join],
+        slow=[members_with_wal_dirs_and_several_peer_urls_switch, uncommitted_tail_and_unapplied_membership_change_are_kept,
+              restored_directories_convert_and_an_empty_member_joins_later, force_new_cluster_recovers_only_without_a_majority,
+              member_that_is_restored_beside_a_running_cluster_refuses_to_start, crash_before_any_rename_loses_nothing])

@@ -12,7 +12,7 @@ import subprocess
 
 from etcd_start_test import CLEAN, Host, etcdctl, get
 from harness.certificates import Ca
-from harness.cluster import PATIENCE_SECONDS, QUORATE, copy_data_dir, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
 from harness.etcd.peer import ETCD
 
 FAST = "--heartbeat-interval 50 --election-timeout 300"
@@ -112,8 +112,9 @@ def rke2_finds_its_bootstrap_data_with_an_etcd_on_a_copy_of_the_directory():
         for value in "first" * 5000, "rotated":
             members.ctl(0, "put", "/bootstrap/0123", value)
             wait_for("the database", lambda: (data / "member/wal").is_dir() and value.encode() in (data / "member/snap/db").read_bytes())
+        assert not any(path.is_socket() for path in data.iterdir()), "RKE2 copies the directory of a running member, and cannot copy a socket"
         members.stop(0)
-        copy_data_dir(data, host.folder / "m0-tmp")
+        shutil.copytree(data, host.folder / "m0-tmp")
         temporary = Members(host, 1)
         temporary.start(0, "--data-dir m0-tmp --force-new-cluster", program=ETCD)
         assert wait_for("etcd's answer", lambda: temporary.ctl(0, "get", "", "--prefix")).stdout == "/bootstrap/0123\nrotated\n"

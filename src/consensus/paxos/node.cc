@@ -65,6 +65,8 @@ Result<std::unique_ptr<Core>> Node::Make(const Options& options, Recovered recov
   } else if (recovered.snapshot.last && recovered.log.empty()) {
     // A directory that was restored holds a snapshot and nothing else: nobody has promised or accepted anything.
     hard.chosen = recovered.snapshot.last;
+    // Clients see the ballot's number as the term, which must not go back after a switch from etcd.
+    hard.promised.number = recovered.snapshot.ballot.number;
   } else {
     if (!recovered.log.empty() || recovered.applied) {
       return Status::DataLoss("there is a log or an applied index, but no paxos hard state");

@@ -219,6 +219,17 @@ TEST_F(LeaseTest, ClusterTimeAdvancesByTheLeadersMonotonicClockFromTheLastStamp)
   EXPECT_EQ(m_->Lease(1, false)->remaining_ttl, 6);
 }
 
+TEST_F(LeaseTest, LeasesOfAConvertedStateDoNotAgeUntilTheFirstCommandIsApplied) {
+  m_.time_ns = 0;  // A state that was taken from etcd has leases, but no cluster time.
+  EXPECT_TRUE(Grant(1, 10).ok());
+  m_.Reopen();
+  m_->OnLeadership(Leads(true), 1'000 * kSecond);
+  for (const std::uint64_t seconds : {1'060, 1'061, 1'065}) ApplyDue(seconds * kSecond);
+  EXPECT_EQ(m_->Lease(1, false)->remaining_ttl, 5);
+  ApplyDue(1'072 * kSecond);
+  EXPECT_THAT(m_->Leases(), IsEmpty());
+}
+
 TEST_F(LeaseTest, StampsNeverGoBack) {
   m_->OnLeadership(Leads(true), 100 * kSecond);
   const auto stamp = [&](std::uint64_t monotonic_ns) {

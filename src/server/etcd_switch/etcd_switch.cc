@@ -1,8 +1,10 @@
 #include "server/etcd_switch/etcd_switch.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <chrono>
-#include <filesystem>
 #include <future>
 #include <set>
 #include <thread>
@@ -49,6 +51,32 @@ bool AcceptsConnections(const HostPort& peer) {
   return *connected;
 }
 
+// The conversion moves an entry named "wal" aside. It must not find out only then that this is impossible.
+Status CheckLogFolderIsMovable(const std::string& data_dir) {
+  const std::string folder = data_dir + "/wal";
+  struct statx info = {};
+  if (::statx(AT_FDCWD, folder.c_str(), AT_SYMLINK_NOFOLLOW, 0, &info) != 0 ||
+      (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0) {
+    return Status::Ok();
+  }
+  return Status::FailedPrecondition(folder +
+                                    " is a mount point, and Quorate needs that name for its own log. Mount the disk "
+                                    "elsewhere, and set --wal-dir to that place. Nothing was changed");
+}
+
+// A directory that etcdutl has restored can have the ids of a running cluster. As a latecomer, it would silently drop
+// the restored data. It has a snapshot file, but no entry of a leader.
+Status CheckNoRestoreIsIgnored(const env::Disk& disk, const etcd_file::EtcdDirectory& etcd, const LogEnd& chosen) {
+  const Result<std::vector<std::string>> files = disk.List("member/snap");
+  const auto is_snapshot = [](const std::string& name) { return name.ends_with(".snap"); };
+  if (etcd.end().term > 1 || chosen.term <= 1 || !files.ok() || std::ranges::none_of(*files, is_snapshot))
+    return Status::Ok();
+  return Status::FailedPrecondition(
+      etcd.path() +
+      " was restored from a snapshot, but the other members run with other data. To restore the cluster, stop all "
+      "members, and restore each of them before you start any. Nothing was changed");
+}
+
 // --force-new-cluster on a directory of Quorate.
 Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
   const Result<ClusterFile> cluster = ReadClusterFile(disk);
@@ -58,8 +86,10 @@ Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
   options.skip_sole_voter = true;
   const Result<RecoverReport> report = Recover(options);
   if (!report.ok()) {
-    const std::string message = report.status().message();  // Its advice after the semicolon is for `quorate recover`.
-    return {report.status().code(), "--force-new-cluster: " + message.substr(0, message.find("; use --force"))};
+    std::string message = report.status().message();
+    if (const std::size_t advice = message.find("Start it, and"); advice != std::string::npos)
+      message.replace(advice, std::string::npos, "Start it without the flag. Nothing was changed");
+    return {report.status().code(), "--force-new-cluster: " + message};
   }
   if (!report->restored) return Status::Ok();
   LogWarn(Concat("--force-new-cluster: this member is now the only member of the new cluster ",
@@ -86,6 +116,7 @@ Status EtcdSwitch::PrepareDirectory() {
   }
   if (!config_.uses_etcd_flags) return Status::FailedPrecondition(etcd_file::MigrationAdvice(config_));
 
+  RETURN_IF_ERROR(CheckLogFolderIsMovable(config_.data_dir));
   SetStatus("reading etcd's log");
   RETURN_IF_ERROR(OpenEtcdDirectory(*saved));
   Result<std::unique_ptr<StateExchange>> exchange = StateExchange::Open(config_, state_);
@@ -122,9 +153,11 @@ Result<bool> EtcdSwitch::ResumeConversion(env::Disk& disk, const std::optional<S
                                              "not, create that file again. ", kSeeWayBack));
   }
   if (has_cluster || !HoldsEtcdData(disk) || HasArchive(disk)) return true;
-  return Status::FailedPrecondition(Concat(
-      config_.data_dir, " was switched from etcd, but Quorate's files are gone. ",
-      "etcd's files there lack all later writes. To join the cluster again, empty ", "the directory. ", kSeeWayBack));
+  return Status::FailedPrecondition(
+      Concat(config_.data_dir, " was switched from etcd, but Quorate's files are gone, and etcd's files lack all ",
+             "later writes. To join the cluster again, empty the directory, and start with a flag that names the ",
+             "other members, or this one founds a second cluster. At the switch, that was --initial-cluster ",
+             etcd_file::FormatVoters(saved->log.membership), ". ", kSeeWayBack));
 }
 
 Status EtcdSwitch::OpenEtcdDirectory(const std::optional<SwitchState>& saved) {
@@ -197,6 +230,7 @@ Result<bool> EtcdSwitch::Step(env::Disk& disk) {
     by_member[contact.state->log.owner] = *contact.state;
     if (contact.state->phase != Phase::kConverted) continue;
     RETURN_IF_ERROR(CheckNothingIsLost(contact.state->accepted.end));
+    RETURN_IF_ERROR(CheckNoRestoreIsIgnored(disk, *etcd_, contact.state->accepted.end));
     SwitchState next = state_;
     next.phase = Phase::kCommitted;
     RETURN_IF_ERROR(Save(disk, next));

@@ -3,12 +3,18 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <fstream>
+#include <iterator>
 #include <optional>
 #include <random>
 #include <set>
 #include <vector>
 
 #include "base/testing/golden_bytes.h"
+#include "env/disk_testing.h"
+#include "env/memory_disk.h"
+#include "node/directory/sealed_file.h"
+#include "server/etcd_switch/switch_files.h"
 
 namespace quorate::server::etcd_switch {
 namespace {
@@ -121,27 +127,22 @@ TEST(LogElectionTest, ExactlyOneCompleteLogIsChosenDespiteCrashesAndStaleStates)
   }
 }
 
-TEST(LogElectionTest, StateKeepsItsEncodingAndEveryPrefixIsRejected) {
+TEST(LogElectionTest, SavedStateMatchesTheGoldenFileAndEveryPrefixIsRejected) {
   SwitchState state = MakeState(1, {2, 300}, {1, 2}, {1});
   state.log.membership.members[1] = {ReplicaId(2), "b", {"u"}, {}, true};
   state.phase = Phase::kCommitted;
   state.promised = {2, ReplicaId(1)};
   state.accepted_ballot = {1, ReplicaId(1)};
   state.accepted = MakeState(1, {2, 300}, {}).log;
-  const std::string golden = Unhex(
-      "0700000000000000"
-      "01"
-      "0102ac0202"
-      "01000000"
-      "02016201010175"
-      "0101"
-      "0201"
-      "0101"
-      "0102ac020000");
-  EXPECT_EQ(HexBytes(EncodeSwitchState(state)), HexBytes(golden));
-  EXPECT_EQ(DecodeSwitchState(golden), state);
-  for (std::size_t size = 0; size < golden.size(); ++size)
-    EXPECT_FALSE(DecodeSwitchState(golden.substr(0, size))) << size;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ASSERT_TRUE(SaveSwitchState(disk, state).ok());
+  std::ifstream golden("tests/formats/switch-1", std::ios::binary);
+  EXPECT_EQ(HexBytes(*ReadWhole(disk, "switch")), HexBytes(std::string(std::istreambuf_iterator<char>(golden), {})));
+  EXPECT_EQ(*LoadSwitchState(disk), state);
+  const std::string encoded = EncodeSwitchState(state);
+  for (std::size_t size = 0; size < encoded.size(); ++size)
+    EXPECT_FALSE(DecodeSwitchState(encoded.substr(0, size))) << size;
 }
 
 }  // namespace

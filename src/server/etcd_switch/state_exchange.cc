@@ -54,7 +54,7 @@ std::string StateAnswer(const SwitchState& state) {
 
 }  // namespace
 
-std::optional<std::string> AnswerAsConverted(const ServeConfig& config, std::string_view request) {
+std::optional<std::string> AnswerAsConverted(const ServeConfig& config, bool has_data, std::string_view request) {
   const std::optional<StateRequest> asked = DecodeStateRequest(request);
   if (!asked) return std::nullopt;
   if (SupersededClusters(config.token).contains(asked->cluster)) {
@@ -62,7 +62,7 @@ std::optional<std::string> AnswerAsConverted(const ServeConfig& config, std::str
            ("member " + config.name + " has replaced the cluster " + Hex(asked->cluster.value) + " by a recovered one");
   }
   const auto end = SwitchedAt(config.token);
-  if (!end || asked->cluster != config.cluster) return std::string();
+  if (!end || !has_data || asked->cluster != config.cluster) return std::string();
   SwitchState state;
   state.cluster = config.cluster;
   state.phase = Phase::kConverted;
@@ -93,6 +93,7 @@ Result<std::unique_ptr<StateExchange>> StateExchange::Open(const ServeConfig& co
   options.also_listen = config.more_listen_peers;
   options.tls = *std::move(tls);
   options.on_join = std::bind_front(&StateExchange::Answer, exchange.get());
+  options.only_join = true;
   Result<std::unique_ptr<env::TcpTransport>> transport =
       env::TcpTransport::Open(exchange->executor_, exchange->random_, std::move(options));
   if (!transport.ok()) return transport.status();

@@ -25,7 +25,8 @@
 namespace quorate::server::etcd_switch {
 
 // Returns the answer of a member that runs Quorate, or nullopt if `request` does not come from a StateExchange.
-std::optional<std::string> AnswerAsConverted(const ServeConfig& config, std::string_view request);
+// A member counts as converted only if it `has_data`. Otherwise empty members could follow each other.
+std::optional<std::string> AnswerAsConverted(const ServeConfig& config, bool has_data, std::string_view request);
 
 class StateExchange : private env::TransportListener {
  public:

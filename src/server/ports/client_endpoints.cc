@@ -80,7 +80,7 @@ Status ClientEndpoints::Open(Dependencies deps) {
 }
 
 Status ClientEndpoints::AdmitClients() {
-  deps_->holds_clients = false;
+  deps_->hold_reason = nullptr;
   if (quarantined()) return Status::Ok();
   refusal_notice_.Become(nullptr, *space_router_);
   etcd_listener_->Accept();
@@ -122,7 +122,7 @@ void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
 }
 
 void ClientEndpoints::Drain(std::uint64_t deadline_ns, std::function<void()> done) {
-  etcd_listener_->Drain();
+  holds_clients() ? etcd_listener_->Close() : etcd_listener_->Drain();  // Drain() would serve the queued connections.
   if (admin_listener_) admin_listener_->Drain();
   if (zookeeper_) zookeeper_->Drain();
   if (consul_) consul_->Drain();
@@ -202,8 +202,8 @@ void ClientEndpoints::StartFrontends() {
       StatusSources{config_, deps_->host.backend(), traffic_, *health_reporter_, *recovery_,
                     [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
       deps_->spaces.overview(), refusal_notice_);
-  refusal_notice_.Say(quarantined() ? "this member is quarantined because its state has diverged"
-                                    : "this member refuses clients because of the server lines in its zoo.cfg");
+  if (holds_clients()) refusal_notice_.Say(deps_->hold_reason);
+  if (quarantined()) refusal_notice_.Say("this member is quarantined because its state has diverged");
   frontend_->ServeMetrics([this] {
     const bool by_name = config_.require_auth || !machine().auth().enabled();
     return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(by_name) + traffic_.Metrics(by_name);
@@ -283,7 +283,9 @@ void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {
                                                                     space_endpoints_->registry(),
                                                                     fronts_.admin,
                                                                     !quarantined()});
-  admin_socket_->Open();
+  // RKE2 copies etcd's data directory at each start, and fails on a socket. A member with etcd's flags has an etcd
+  // port.
+  if (!config_.uses_etcd_flags) admin_socket_->Open();
 }
 
 void ClientEndpoints::StartHealthReporter() {

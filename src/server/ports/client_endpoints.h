@@ -50,7 +50,7 @@ class ClientEndpoints {
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;
-    bool holds_clients = false;  // If true, no client is served until AdmitClients().
+    const char* hold_reason = nullptr;  // If set, no client is served until AdmitClients().
   };
 
   ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors,
@@ -65,7 +65,7 @@ class ClientEndpoints {
   void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
   // Starts the frontends and worker threads, opens the remaining ports, and begins to accept clients.
   Status Open(Dependencies deps);
-  bool holds_clients() const { return deps_->holds_clients; }
+  bool holds_clients() const { return deps_->hold_reason != nullptr; }
   // Opens the ports that were held. Until then, only four-letter words, probes and the admin socket are served.
   Status AdmitClients();
   // Returns the listener that receives peer messages ahead of the system group.

@@ -57,10 +57,11 @@ bool IsEtcdDefault(const EtcdOption& option, const std::string& value) {
   return option.type == EtcdValueType::kTime && *ParseDuration(value) == *ParseDuration(default_value);
 }
 
-Status CheckUnsupportedOptions(EtcdSettings* settings) {
+Status CheckUnsupportedOptions(bool has_data, EtcdSettings* settings) {
   for (const auto& [name, value] : settings->etcd_flags) {
     const EtcdOption& option = *FindEtcdOption(name);
-    if (IsEtcdDefault(option, value)) continue;
+    // Discovery only founds a cluster, so etcd also ignores it once the member has data.
+    if (IsEtcdDefault(option, value) || (has_data && name.starts_with("discovery"))) continue;
     std::string flag = "--" + name;
     if (option.effect == EtcdEffect::kRefused) {
       return Status::InvalidArgument(std::move(flag.append(": ").append(option.help)));
@@ -195,7 +196,12 @@ LogRotation ReadLogRotation(const EtcdSettings& settings) {
 }  // namespace
 
 Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
-  RETURN_IF_ERROR(CheckUnsupportedOptions(&settings));
+  const std::string data_dir = settings.Get("data-dir");
+  const std::filesystem::path directory(data_dir.empty() ? settings.Get("name") + ".etcd" : data_dir);
+  std::error_code ignored;
+  const bool used = std::filesystem::exists(directory / "cluster", ignored) ||
+                    std::filesystem::exists(directory / "member/snap/db", ignored);
+  RETURN_IF_ERROR(CheckUnsupportedOptions(used, &settings));
   RETURN_IF_ERROR(ValidateRaftTimeouts(settings));
   ClampToLimits(&settings);
   const Result<EtcdPorts> ports = ReadEtcdPorts(settings);
@@ -209,10 +215,6 @@ Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
   SetPorts(*ports, &settings, &*config);
   config->log.rotation = ReadLogRotation(settings);
   config->force_new_cluster = *ParseBoolValue(settings.Get("force-new-cluster"));
-  const std::filesystem::path directory(config->data_dir);
-  std::error_code ignored;
-  const bool used = std::filesystem::exists(directory / "cluster", ignored) ||
-                    std::filesystem::exists(directory / "member/snap/db", ignored);
   RETURN_IF_ERROR(SetEtcdCluster(ports->advertised_peer, used, &settings, &*config));
   return EtcdMember{*std::move(config), std::move(settings.warnings)};
 }

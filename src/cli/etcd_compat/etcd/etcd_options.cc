@@ -36,7 +36,7 @@ std::vector<EtcdOption> MemberOptions() {
   return {
       {"name", kAllVersions, kText, "default", kTranslated, "", "this member's name, and its key in --initial-cluster"},
       {"data-dir", kAllVersions, kText, "", kTranslated, "",
-       "data directory (default: NAME.etcd); a directory written by etcd is refused and left unchanged"},
+       "data directory (default: NAME.etcd); a directory written by etcd is switched in place"},
       {"wal-dir", kAllVersions, kText, "", kServeFlag, "wal-dir",
        "the log is in a subfolder, and a data directory that has been used keeps its log where it is"},
       {"snapshot-count", kAllVersions, kCount, "100000", kIgnored, "", kLogKeptByBytes},
