@@ -76,7 +76,8 @@ set(parsers
     monitor/health/quota_advice.cc
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/x509_subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
-    node/config/zoo_cfg.cc)
+    node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc node/directory/lineage.cc
+    node/membership/server_report.cc server/etcd_switch/log_election.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
 file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # The server has this in monitor/status/, which is not linked here.
 add_library(fuzz_server STATIC ${rest_units} ${parsers} ${CMAKE_CURRENT_BINARY_DIR}/boost_json.cc)

@@ -214,7 +214,8 @@ Inputs DirectoryFileSeeds() {
   env::KnownPeers peers;
   peers[ReplicaId(2)];
   Inputs files = {server::EncodeClusterFile(cluster), server::EncodePeersFile({{ReplicaId(2), 3}}),
-                  server::EncodeLivesFile(peers)};
+                  server::EncodeLivesFile(peers),
+                  server::EncodeServerListFile(zk::ServerListRecord::OfFounder({{1, {member.peer, false}}}))};
   for (std::string& file : files) file.resize(file.size() - 4);
   return files;
 }
@@ -224,7 +225,7 @@ bool RunDirectoryFile(std::string_view input) {
   Writer file{std::string(input)};
   file.Put32(Crc32c(input));
   return server::DecodeClusterFile(file.str()).ok() || server::DecodePeersFile(file.str()).ok() ||
-         server::DecodeLivesFile(file.str()).ok();
+         server::DecodeLivesFile(file.str()).ok() || server::DecodeServerListFile(file.str()).ok();
 }
 
 // ---- reports

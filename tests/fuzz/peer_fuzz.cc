@@ -5,8 +5,10 @@
 #include "env/posix/peer_handshake.h"
 #include "fuzz/target.h"
 #include "node/membership/join.h"
+#include "node/membership/server_report.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
+#include "server/etcd_switch/log_election.h"
 
 namespace quorate::fuzz {
 namespace {
@@ -36,8 +38,11 @@ void ReadPayload(const env::PeerFrame& frame) {
       return CheckText(frame.payload, env::DecodePeerReject, env::EncodePeerReject);
     case env::PeerFrameKind::kJoin:
       CheckText(frame.payload, server::DecodeClaim, server::EncodeClaim);
+      server::zookeeper::DecodeReportRequest(frame.payload.view(), "token");
       return CheckText(frame.payload, server::DecodeJoinRequest, server::EncodeJoinRequest);
     case env::PeerFrameKind::kJoinAnswer:
+      CheckText(frame.payload, server::zookeeper::DecodeServerReport, server::zookeeper::EncodeServerReport);
+      CheckText(frame.payload, server::etcd_switch::DecodeSwitchState, server::etcd_switch::EncodeSwitchState);
       return CheckText(frame.payload, server::DecodeJoinAnswer, server::EncodeJoinAnswer);
     case env::PeerFrameKind::kConfirm:
     case env::PeerFrameKind::kPosition:
@@ -91,11 +96,18 @@ std::vector<std::string> Seeds() {
   };
   consensus::Membership members;
   members.voters = {ReplicaId(1), ReplicaId(2)};
+  server::zookeeper::ServerReport report;
+  report.record.latest[1] = {{"h", 2888}, false};
+  server::etcd_switch::SwitchState state;
+  state.log.membership.members.push_back({ReplicaId(1), "n1", {"http://h:2380"}, {}, false});
   return {"\x07" + Frame(env::PeerFrameKind::kHello, welcome) + Frame(env::PeerFrameKind::kConfirm, ""),
           "\xff" + Frame(env::PeerFrameKind::kWelcome, welcome),
           "\x7f" + Frame(env::PeerFrameKind::kReject, env::EncodePeerReject(env::PeerRejection::kWrongCluster)),
           "\x7f" + Frame(env::PeerFrameKind::kJoin, server::EncodeJoinRequest({"n4", {"10.0.0.4", 2380}, "raft", 2})),
           "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::EncodeJoinAnswer({})),
+          "\x7f" + Frame(env::PeerFrameKind::kJoin, server::zookeeper::EncodeReportRequest({"token", true})),
+          "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::zookeeper::EncodeServerReport(report)),
+          "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::etcd_switch::EncodeSwitchState(state)),
           message(replica::CoreMessage{Bytes("core")}),
           message(replica::ForwardedProposal{{}, Bytes("command")}),
           message(replica::ForwardedChange{{}, members}),
