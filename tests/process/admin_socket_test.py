@@ -6,7 +6,6 @@ import shutil
 import signal
 import stat
 import subprocess
-import sys
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Skipped, free_ports, run, wait_for
 from harness.zookeeper import wire as zk
@@ -130,7 +129,7 @@ def another_user_is_refused_even_if_the_files_are_open_to_all():
                    "s.sendall(b'GET /version HTTP/1.0\\r\\n\\r\\n'); print(s.recv(100))")
 
         def connect(user):
-            return subprocess.run([sys.executable, "-c", request, socket], user=user, cwd="/", capture_output=True, text=True,
+            return subprocess.run(["/usr/bin/python3", "-c", request, socket], user=user, cwd="/", capture_output=True, text=True,
                                   timeout=PATIENCE_SECONDS)
 
         assert "200 OK" in connect(0).stdout

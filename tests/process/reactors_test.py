@@ -200,7 +200,7 @@ def sigterm_under_load_transfers_leadership_and_closes_every_connection():
             load.kill()
             load.wait()
         assert leader.process.returncode == 0
-        assert all(connection.sock.recv(1) in (b"", b"\r") for connection in connections)
+        assert all(b"etcdserver: server stopped" in connection.sock.makefile("rb").read() for connection in connections)
         assert cluster.leader() is not leader
 
 

@@ -60,7 +60,7 @@ def ends_a_pipeline(request):
 
 
 class Generator:
-    def __init__(self, seed, without, version):
+    def __init__(self, seed, without=(), version="3.9"):
         self.random, self.old, self.watch_modes = random.Random(seed), version == "3.8", {}
         self.families = {family for family, share in FAMILIES.items() if self.random.random() < share} - set(without)
 

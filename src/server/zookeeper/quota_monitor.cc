@@ -39,7 +39,8 @@ bool QuotaMonitor::HasFreeSpace() const {
 }
 
 std::optional<coord::Alarm> QuotaMonitor::FindAlarmToClear() const {
-  const bool concerns_zookeeper = context_.config.zookeeper->ensemble.defines_members ||
+  // A space's port runs only while it has clients, so it does not remember whom the alarm has refused.
+  const bool concerns_zookeeper = context_.space_quota_bytes || context_.config.zookeeper->ensemble.defines_members ||
                                   traffic_.over_quota_bytes.count > refused_by_earlier_alarms_;
   if (!concerns_zookeeper || !context_.host.catch_up_state().caught_up() || !HasFreeSpace()) return std::nullopt;
   for (const coord::Alarm& alarm : context_.host.machine().alarms()) {
