@@ -45,9 +45,6 @@ Status QuorumGuards::Check(const coord::Command& command) const {
   const std::vector<coord::MemberInfo> members = machine_.members();
   if (const auto* add = std::get_if<coord::AddMember>(&body)) {
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
-    // The server adds learners for the lines of a zoo.cfg. They need no spare voter, because they vote only once they
-    // have caught up.
-    if (add->learner && command.envelope.auth_revision == coord::kServerAuthRevision) return hooks_.before_add_member();
     return CanAdd(members, ReplicaId());
   }
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) {

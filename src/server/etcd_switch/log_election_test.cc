@@ -77,7 +77,8 @@ class ElectionModel {
     grown.push_back(size + 1);
     shrunk.erase(shrunk.begin() + static_cast<std::ptrdiff_t>(Below(size)));
     for (std::uint64_t id = 1; id <= size + 1; ++id) {
-      const std::uint64_t kind = Below(id <= size / 2 + 1 ? 4 : 6);
+      std::uint64_t kind = Below(id <= size / 2 + 1 ? 4 : 6);
+      if (id > size && kind == 3) kind = 2;  // Only the leader that adds this member sends it a later term's entries.
       if (kind == 0) Add(MakeState(id, kCommittedEnd, voters));
       if (kind == 1) Add(MakeState(id, {2, 11 + Below(3)}, voters));
       if (kind == 2) Add(MakeState(id, {3, 12 + Below(3)}, grown, voters));

@@ -121,7 +121,18 @@ void ServerListWatcher::ProposeNextChange() {
     const std::string message = "cannot " + description + " yet, and will retry: " + status.message();
     if (logged_refusals_.insert(message).second) LogInfo(message);
   };
-  deps_.host.backend().Propose(context, {{}, CommandFor(change)}, lifetime_.Guard(done));
+  coord::Command command{{}, CommandFor(change)};
+  if (change.kind != ChangeKind::kAddLearner)
+    return deps_.host.backend().Propose(context, std::move(command), lifetime_.Guard(done));
+  // The backend would refuse while a voter is down. This learner needs no spare voter, because it
+  // votes only once it has caught up.
+  command.envelope.auth_revision = coord::kServerAuthRevision;
+  deps_.host.group().Propose(coord::EncodeCommand(command, deps_.host.machine().feature_level()), 0,
+                             lifetime_.Guard([done](const replica::ProposeResult& result) {
+                               const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
+                               if (outcome == nullptr) return done(Status::Unavailable("no majority has answered"));
+                               done(*outcome);
+                             }));
 }
 
 coord::CommandBody ServerListWatcher::CommandFor(const ServerListPlanner::Change& change) const {
