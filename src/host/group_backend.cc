@@ -132,7 +132,7 @@ void GroupBackend::ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&
 }
 
 void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
-  Status refused = guards_.Check(command);
+  Status refused = guards_.Check(command.body);
   if (!refused.ok()) {
     return executor_.Post([done = std::move(done), refused = std::move(refused)] { done(refused); });
   }

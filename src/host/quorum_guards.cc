@@ -36,8 +36,7 @@ QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const co
                            const HostHooks& hooks, std::function<std::set<ReplicaId>()> caught_up)
     : self_(self), group_(group), machine_(machine), hooks_(hooks), caught_up_(std::move(caught_up)) {}
 
-Status QuorumGuards::Check(const coord::Command& command) const {
-  const coord::CommandBody& body = command.body;
+Status QuorumGuards::Check(const coord::CommandBody& body) const {
   const auto* raise = std::get_if<coord::RaiseFeatureLevel>(&body);
   if (raise != nullptr && raise->members.empty() && validate_raise_) return validate_raise_(raise->level);
   if (!coord::NeedsMembers(body)) return Status::Ok();                       // The fast path for ordinary writes.

@@ -32,8 +32,8 @@ class QuorumGuards {
 
   std::set<ReplicaId> LinkedMembers() const { return hooks_.linked_members(); }
 
-  // Returns OK if `command` may be proposed. Commands that change neither members nor feature level always pass.
-  Status Check(const coord::Command& command) const;
+  // Returns OK if `body` may be proposed. Commands that change neither the members nor the feature level always pass.
+  Status Check(const coord::CommandBody& body) const;
 
  private:
   using Members = std::vector<coord::MemberInfo>;

@@ -2,7 +2,7 @@
 // no alarms, so its operators expect writes to resume once they have deleted data. It runs on the main thread.
 //
 // etcd's clients expect an alarm to stay until it is disarmed. A member without a zoo.cfg therefore clears an alarm
-// only if that alarm has refused one of the member's ZooKeeper clients.
+// of `default` only if that alarm has refused one of the member's ZooKeeper clients.
 //
 // Apply never sees the quota. It sees only the alarm, which is raised and cleared by ordinary log entries.
 //
