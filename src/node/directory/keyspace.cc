@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/directory/sealed_file.h"
 
 namespace quorate::server {
 namespace {
@@ -17,13 +18,10 @@ Status WriteDurably(env::Disk& disk, const std::string& path, const std::string&
   return disk.SyncDirectory("");
 }
 
-std::string ReadWhole(env::Disk& disk, const std::string& path) {
-  Result<std::unique_ptr<env::File>> file = disk.Open(path);
-  if (!file.ok()) return "";
-  const Result<std::uint64_t> size = (*file)->Size();
-  if (!size.ok()) return "";
-  Result<std::string> content = (*file)->Read(0, *size);
-  return content.ok() ? *std::move(content) : "";
+// A marker counts even if the reason that it holds cannot be read.
+std::string ReasonIn(env::Disk& disk, const std::string& marker) {
+  Result<std::string> reason = ReadWhole(disk, marker);
+  return reason.ok() ? *std::move(reason) : "";
 }
 
 std::string DivergedMarker(GroupId group, ReplicaId replica) {
@@ -63,13 +61,13 @@ Status Keyspace::MarkDiverged(GroupId group, ReplicaId replica, const std::strin
 
 std::optional<std::string> Keyspace::WhyDiverged(GroupId group, ReplicaId replica) const {
   const std::string path = DivergedMarker(group, replica);
-  return disk_.Exists(path) ? std::optional(ReadWhole(disk_, path)) : std::nullopt;
+  return disk_.Exists(path) ? std::optional(ReasonIn(disk_, path)) : std::nullopt;
 }
 
 Status Keyspace::MoveAsideIfMarked() {
   if (!disk_.Exists(kMarker)) return Status::Ok();
   // A crash between the renaming and the removal of the marker leaves no keyspace to move.
-  if (disk_.Exists(kDirectory)) RETURN_IF_ERROR(MoveAside(ReadWhole(disk_, kMarker)));
+  if (disk_.Exists(kDirectory)) RETURN_IF_ERROR(MoveAside(ReasonIn(disk_, kMarker)));
   RETURN_IF_ERROR(disk_.Remove(kMarker));
   return disk_.SyncDirectory("");
 }
