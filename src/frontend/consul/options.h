@@ -38,6 +38,11 @@ struct Options {
   std::uint64_t txn_operations_max = 128;
   AclOptions acl;
   bool can_remove_members = false;  // Allows member removal through /v1/operator. False for spaces.
+  // These control the failure detection of members and the reaping of agents (server/consul/liveness).
+  bool end_sessions_of_dead_members = false;
+  std::uint64_t member_timeout_ns = 15 * kSecond;
+  std::uint64_t stopped_member_timeout_ns = 300 * kSecond;
+  std::uint64_t reconnect_timeout_ns = 72 * (3'600 * kSecond);
 };
 
 }  // namespace quorate::frontend::consul

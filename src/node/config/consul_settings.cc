@@ -55,6 +55,10 @@ void TakeOptions(Properties& properties, Options* options) {
     properties.Refuse("datacenter", "letters, digits, - and _ only");
   TakeDuration(properties, "session_ttl_min", &options->session_ttl_min_ns);
   TakeDuration(properties, "check_deregister_interval_min", &options->deregister_after_min_ns);
+  TakeDuration(properties, "member_timeout", &options->member_timeout_ns);
+  TakeDuration(properties, "stopped_member_timeout", &options->stopped_member_timeout_ns);
+  TakeDuration(properties, "reconnect_timeout", &options->reconnect_timeout_ns);
+  properties.TakeBool("end_sessions_of_dead_members", &options->end_sessions_of_dead_members);
   TakeSize(properties, "kv_max_value_size", &options->value_bytes_max);
   TakeSize(properties, "txn_max_req_len", &options->txn_bytes_max);
   properties.TakeNumber("txn_max_ops", 1, 1 << 16, &options->txn_operations_max);
