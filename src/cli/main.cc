@@ -11,6 +11,7 @@
 #include "base/closest_match.h"
 #include "cli/commands.h"
 #include "cli/common/program_name.h"
+#include "cli/consul_compat/consul_main.h"
 #include "cli/etcd_compat/etcd/etcd_main.h"
 #include "cli/etcd_compat/etcdctl/etcdctl_main.h"
 #include "cli/flag_info.h"
@@ -23,7 +24,7 @@ namespace quorate::cli {
 namespace {
 
 std::vector<std::string> CommandsOf(const CLI::App& app) {
-  std::vector<std::string> names{"etcd", "etcdctl", "etcdutl"};
+  std::vector<std::string> names{"consul", "etcd", "etcdctl", "etcdutl"};
   for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
     names.push_back(command->get_name());
   }
@@ -67,7 +68,7 @@ struct OtherName {
 };
 // Each has its own flags and texts, so that what is written around these programs runs unchanged.
 constexpr std::array kOtherNames = {OtherName{"etcd", EtcdMain}, OtherName{"etcdctl", EtcdctlMain},
-                                    OtherName{"etcdutl", EtcdutlMain}};
+                                    OtherName{"etcdutl", EtcdutlMain}, OtherName{"consul", ConsulMain}};
 
 int Main(int argc, char** argv) {
   const std::string_view path = argc > 0 ? argv[0] : "quorate";
@@ -89,7 +90,7 @@ int Main(int argc, char** argv) {
       "  quorate serve                run one node on 127.0.0.1:2379, data in ./quorate.data\n"
       "  quorate put greeting hello   then: quorate get greeting\n"
       "Help: `quorate COMMAND --help`, or `quorate man | man -l -` for the manual.\n"
-      "Drop-in replacements: quorate etcd, quorate etcdctl, quorate etcdutl");
+      "Drop-in replacements: quorate etcd, quorate etcdctl, quorate etcdutl, quorate consul");
   Action action;
   std::vector<std::string> tail;  // a command to run: the words behind `--`
   AddCommands(app, &action, &tail);

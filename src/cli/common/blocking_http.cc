@@ -7,11 +7,6 @@
 #include "env/posix/tcp_dial.h"
 
 namespace quorate::cli {
-namespace {
-
-constexpr std::size_t kHttpBodyBytesMax = 16 << 20;
-
-}  // namespace
 
 Result<std::shared_ptr<env::TlsContext>> TlsForHttp1(const std::shared_ptr<env::TlsContext>& tls) {
   if (tls == nullptr) return tls;
@@ -20,7 +15,8 @@ Result<std::shared_ptr<env::TlsContext>> TlsForHttp1(const std::shared_ptr<env::
   return env::TlsContext::Open(std::move(options));
 }
 
-Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds) {
+Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds,
+                                std::size_t body_bytes_max) {
   const auto tls = TlsForHttp1(endpoint.tls);
   RETURN_IF_ERROR(tls.status());
   if (endpoint.host.starts_with(env::kSocketFileScheme)) request.headers.emplace_back("host", "localhost");
@@ -31,7 +27,7 @@ Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpReque
   net::HttpClient http(reactor, executor, {endpoint.host, endpoint.port}, *tls);
   const std::uint64_t timeout_ns = SecondsToNs(timeout_seconds);
   std::optional<Result<net::HttpReply>> reply;
-  const auto call = http.Send(request, {timeout_ns, timeout_ns, kHttpBodyBytesMax},
+  const auto call = http.Send(request, {timeout_ns, timeout_ns, body_bytes_max},
                               [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
   while (!reply) executor.RunUntil([&reply] { return reply.has_value(); }, kSecond);
   if (reply->ok()) return *std::move(reply);

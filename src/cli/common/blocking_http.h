@@ -19,7 +19,8 @@ Result<std::shared_ptr<env::TlsContext>> TlsForHttp1(const std::shared_ptr<env::
 // - DATA_LOSS if the server sent something other than complete HTTP headers. The message is the first line received.
 // - UNAUTHENTICATED if TLS fails.
 // - UNAVAILABLE if the server cannot be reached, or sends nothing in time.
-Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds = 5);
+Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds = 5,
+                                std::size_t body_bytes_max = 16 << 20);
 
 // Returns the body of the reply to a GET of `path`, or nullopt if SendHttp fails.
 std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path);

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <set>
+#include <iterator>
+#include <map>
+#include <span>
 #include <utility>
 
 #include "base/log.h"
@@ -14,65 +16,94 @@
 namespace quorate::cli::consul {
 namespace {
 
-namespace json = frontend::json;
 using frontend::consul::Input;
 using frontend::consul::Value;
 
-Result<std::set<std::string>> FilesIn(const std::string& folder) {
-  std::error_code error;
-  std::set<std::string> files;
-  for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
-    if (!at->path().filename().string().starts_with('.')) files.insert(at->path());
-  }
-  if (error) return Status::InvalidArgument(folder + " cannot be read: " + error.message());
+Result<std::vector<std::string>> FilesIn(const std::string& folder) {
+  Result<std::vector<std::string>> files = ListConfigDirectory(folder);
+  if (files.ok()) std::erase_if(*files, [](const std::string& file) { return file[file.rfind('/') + 1] == '.'; });
   return files;
 }
 
-Status ErrorAtLine(const std::string& file, std::string_view text, const char* at, const std::string& message) {
-  return Status::InvalidArgument(file + ":" + std::to_string(1 + std::count(text.data(), at, '\n')) + ": " + message);
+// Returns a key without case or underscores, which is how the API matches it.
+std::string FoldedKey(const ConfigValue& member) {
+  std::string key = coord::consul::Lower(member.key);
+  std::erase(key, '_');
+  return key;
 }
 
-// `part` is a substring of `text` that holds one definition of `kind`, or an array of them.
-Status AddDefinitions(const std::string& file, std::string_view text, std::string_view part, const std::string& kind,
-                      std::vector<AgentDefinition>* definitions) {
-  Input input(part);
-  if (!input.root()) return Status::Ok();
-  for (const Value& item :
-       input.root().kind() == json::Kind::kArray ? input.root().Items() : std::vector{input.root()}) {
-    Result<AgentDefinition> definition = ParseDefinition(kind, item.raw(), item["token"].Text());
-    if (!definition.ok()) return ErrorAtLine(file, text, item.raw().data(), definition.status().message());
-    for (const AgentDefinition& other : *definitions) {
-      if (other.kind != kind || coord::consul::Lower(other.id) != coord::consul::Lower(definition->id)) continue;
-      return ErrorAtLine(file, text, item.raw().data(),
-                         other.file + " has the " + kind + " " + other.id + " too: give each its own id");
+// A block may be written as one object or as a list of objects.
+std::span<const ConfigValue> BlocksOf(const ConfigValue& value) {
+  if (value.kind == ConfigValue::Kind::kNull) return {};
+  return value.kind == ConfigValue::Kind::kList ? std::span(value.children) : std::span(&value, 1);
+}
+
+// Brings the members of a block into the API's form. Repeated blocks are merged, except that repeated checks become one
+// list. A list of one item stands for that item, unless the field is a list.
+ConfigValue NormalizeBlock(ConfigValue block) {
+  using enum ConfigValue::Kind;
+  if (block.kind != kObject) return block;
+  ConfigValue checks{.kind = kList, .key = "checks"};
+  std::map<std::string, ConfigValue> members;
+  for (const ConfigValue& member : block.children) {
+    const std::string key = FoldedKey(member);
+    const bool is_list = key == "tags" || key == "args" || key == "scriptargs" || FoldedKey(block) == "header";
+    if (DefinitionKindOf(key) == "check" && DefinitionKindOf(block.key) == "service") {
+      for (const ConfigValue& check : BlocksOf(member)) {
+        if (key == "check" && members.try_emplace(key, check).second) continue;
+        checks.children.push_back(NormalizeBlock(check));
+      }
+      continue;
     }
-    definitions->emplace_back(*std::move(definition)).file = file;
+    const std::span<const ConfigValue> parts = BlocksOf(member);
+    if (!parts.empty() && std::ranges::all_of(parts, [](const ConfigValue& part) { return part.kind == kObject; })) {
+      ConfigValue& merged = members[member.key];
+      merged.kind = kObject;
+      for (const ConfigValue& part : parts) std::ranges::copy(part.children, std::back_inserter(merged.children));
+    } else {
+      members[member.key] = is_list ? member : member.Single();
+    }
   }
-  return Status::Ok();
+  block.children.clear();
+  for (auto& [key, member] : members) {
+    member.key = key;
+    block.children.push_back(NormalizeBlock(std::move(member)));
+  }
+  if (!checks.children.empty()) block.children.push_back(std::move(checks));
+  return block;
+}
+
+std::string JsonOf(const ConfigValue& value) {
+  using enum ConfigValue::Kind;
+  if (value.kind == kString) return JsonString(value.text);
+  if (value.kind != kList && value.kind != kObject) return value.text;
+  std::string json;
+  for (const ConfigValue& child : value.children) {
+    if (!json.empty()) json += ',';
+    json.append(value.kind == kObject ? JsonString(child.key) + ":" : "").append(JsonOf(child));
+  }
+  return value.kind == kObject ? "{" + json + "}" : "[" + json + "]";
+}
+
+Result<AgentDefinition> DefinitionOfBlock(const std::string& kind, ConfigValue block) {
+  block.key = kind;
+  std::string body = JsonOf(NormalizeBlock(std::move(block)));
+  Input fields(body);
+  const std::string token = fields["token"].Text(), id = fields["id"].Text();
+  // Unlike the API, a file may give a check only an id.
+  if (kind == "check" && !id.empty() && fields["name"].Text().empty())
+    body.insert(body.size() - 1, ",\"name\":" + JsonString(id));
+  return ParseDefinition(kind, body, token, frontend::consul::Scripts::kAccept);
 }
 
 Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>* definitions) {
-  const Result<std::string> text = env::ReadTextFile(file);
-  RETURN_IF_ERROR(text.status());
-  json::Document document{*text, {}};
-  const std::vector<json::Node>& nodes = document.nodes;
-  if (std::string error; !json::ScanWhole(&document, &error)) {
-    return ErrorAtLine(file, *text, text->data() + (nodes.empty() ? 0 : nodes.back().begin),
-                       "no JSON from here on: " + error);
+  const Result<ConfigSource> source = ReadConfigFile(file, FormatOfFileName(file));
+  RETURN_IF_ERROR(source.status());
+  for (const ConfigValue& member : source->root.children) {
+    if (DefinitionKindOf(member.key).empty())
+      LogWarn(Printable((file + ": \"").append(member.key).append("\" is ignored: only services and checks are read")));
   }
-  if (nodes[0].kind != json::Kind::kObject)
-    return ErrorAtLine(file, *text, text->data(), R"(write it like {"service": {...}})");
-  // Iterate over the keys, because a file may repeat the key "service".
-  for (std::size_t at = 1; at < nodes.size(); at = nodes[at + 1].next) {
-    const std::string key = coord::consul::Lower(json::Unescape(document.TextOf(nodes[at])));
-    const std::string kind = key.ends_with('s') ? key.substr(0, key.size() - 1) : key;
-    if (kind == "service" || kind == "check") {
-      RETURN_IF_ERROR(AddDefinitions(file, *text, document.TextOf(nodes[at + 1]), kind, definitions));
-    } else {
-      LogWarn(Printable((file + ": \"").append(key).append("\" is ignored: only services and checks are read")));
-    }
-  }
-  return Status::Ok();
+  return AddDefinitions(*source, nullptr, definitions);
 }
 
 void AppendJsonFields(Value from, std::initializer_list<const char*> names, std::string* object) {
@@ -83,34 +114,61 @@ void AppendJsonFields(Value from, std::initializer_list<const char*> names, std:
 
 }  // namespace
 
-Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token) {
+Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token,
+                                        frontend::consul::Scripts scripts) {
   if (kind == "check") {
-    const Result<coord::consul::Check> check = frontend::consul::ParseAgentCheck(body);
+    const Result<coord::consul::Check> check = frontend::consul::ParseAgentCheck(body, scripts);
     RETURN_IF_ERROR(check.status());
     return AgentDefinition{kind, std::string(body), token, check->id, {*check}};
   }
-  const Result<frontend::consul::Registration> registration = frontend::consul::ParseAgentService(body);
+  const Result<frontend::consul::Registration> registration = frontend::consul::ParseAgentService(body, scripts);
   RETURN_IF_ERROR(registration.status());
   return AgentDefinition{kind, std::string(body), token, registration->service.id, registration->checks};
+}
+
+std::string DefinitionKindOf(std::string_view key) {
+  std::string kind = coord::consul::Lower(key);
+  if (kind.ends_with('s')) kind.pop_back();
+  return kind == "service" || kind == "check" ? kind : "";
+}
+
+Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
+                      std::vector<AgentDefinition>* definitions) {
+  for (const ConfigValue& member : source.root.children) {
+    const std::string kind = DefinitionKindOf(member.key);
+    if (kind.empty()) continue;
+    for (const ConfigValue& block : BlocksOf(member)) {
+      Result<AgentDefinition> definition = DefinitionOfBlock(kind, block);
+      if (!definition.ok()) return source.ErrorAt(block.line, definition.status().message());
+      definition->file = source.name;
+      const auto other = std::ranges::find_if(*definitions, [&](const AgentDefinition& one) {
+        return one.kind == kind && coord::consul::Lower(one.id) == coord::consul::Lower(definition->id);
+      });
+      if (other != definitions->end()) {
+        const std::string clash = other->file + " has the " + kind + " " + other->id + " too: give each its own id";
+        if (warnings == nullptr) return source.ErrorAt(block.line, clash);
+        warnings->push_back(source.Place(block.line).append(": ").append(clash).append(", or only this one is used"));
+        definitions->erase(other);
+      }
+      definitions->push_back(*std::move(definition));
+    }
+  }
+  std::ranges::stable_partition(*definitions, [](const AgentDefinition& one) { return one.kind == "service"; });
+  return Status::Ok();
 }
 
 Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths) {
   std::vector<AgentDefinition> definitions;
   for (const std::string& path : paths) {
     std::error_code ignored;
-    const Result<std::set<std::string>> files =
-        std::filesystem::is_directory(path, ignored) ? FilesIn(path) : std::set{path};
+    const Result<std::vector<std::string>> files =
+        std::filesystem::is_directory(path, ignored) ? FilesIn(path) : std::vector{path};
     RETURN_IF_ERROR(files.status());
     for (const std::string& file : *files) {
-      if (file == path || coord::consul::Lower(file).ends_with(".json")) {
+      if (file == path || FormatOfFileName(file) != ConfigFormat::kUnknown)
         RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions));
-      } else if (file.ends_with(".hcl")) {
-        LogWarn(Printable(file) + " is skipped: write its services and checks as JSON");
-      }
     }
   }
-  std::ranges::stable_partition(definitions,
-                                [](const AgentDefinition& definition) { return definition.kind == "service"; });
   return definitions;
 }
 
@@ -122,7 +180,7 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
                                    " is not a Consul data directory, or cannot be read: no node-id file was found");
   }
   if (!std::filesystem::exists(directory + "/checks", error)) return definitions;
-  const Result<std::set<std::string>> files = FilesIn(directory + "/checks");
+  const Result<std::vector<std::string>> files = FilesIn(directory + "/checks");
   RETURN_IF_ERROR(files.status());
   for (const std::string& file : *files) {
     if (file.ends_with(".tmp") || !std::filesystem::is_regular_file(file, error)) continue;

@@ -1,4 +1,4 @@
-// Reads service and check definitions from the JSON configuration files of a Consul agent, and from its data directory.
+// Reads service and check definitions from the configuration files of a Consul agent, and from its data directory.
 // The data directory is the only source for checks that were registered through the API, because Consul does not return
 // their definitions.
 //
@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cli/common/consul/config_tree.h"
 #include "coord/consul/records.h"
+#include "frontend/consul/parse.h"
 
 namespace quorate::cli::consul {
 
@@ -22,10 +24,18 @@ struct AgentDefinition {
   std::vector<coord::consul::Check> checks = {};
   std::string file = {};
 };
-Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token);
+Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token,
+                                        frontend::consul::Scripts scripts = frontend::consul::Scripts::kRefuse);
 
-// Reads the given files, and the *.json files in the given directories. Returns services before checks. Logs a warning
-// for any other setting in a file, and skips it.
+// Returns "service" or "check" if a top-level key of a configuration file holds definitions, or else an empty string.
+std::string DefinitionKindOf(std::string_view key);
+// Adds the definitions in `source`, and keeps services before checks. If `warnings` is null, a repeated id is an error.
+// Otherwise the later definition replaces the earlier one, as in Consul.
+Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
+                      std::vector<AgentDefinition>* definitions);
+
+// Reads the given files, and the *.hcl and *.json files in the given directories. Returns services before checks. Logs
+// a warning for any other setting in a file, and skips it.
 Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths);
 
 // Reads the checks in a Consul agent's data directory. Unlike those of ReadDefinitions, they have their node set.

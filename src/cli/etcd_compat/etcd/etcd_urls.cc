@@ -47,7 +47,9 @@ bool IsIpAddress(const std::string& host) {
          inet_pton(AF_INET6, without_zone.c_str(), address.data()) == 1;
 }
 
-// Finds the interface of the default route, which has a zero destination and mask in the kernel's routing table.
+}  // namespace
+
+// The default route has a zero destination and mask in the kernel's routing table.
 std::string DefaultInterface() {
   std::ifstream routes("/proc/net/route");
   std::string line;
@@ -61,8 +63,6 @@ std::string DefaultInterface() {
   }
   return {};
 }
-
-}  // namespace
 
 Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list) {
   std::vector<EtcdUrl> urls;

@@ -7,8 +7,8 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "cli/common/go_text.h"
 #include "cli/etcd_compat/etcdctl/flags.h"
-#include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
 
 namespace quorate::cli::etcdctl {

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "cli/common/fields.h"
-#include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/common/go_text.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

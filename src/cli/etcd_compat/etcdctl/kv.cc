@@ -7,9 +7,9 @@
 
 #include "base/prefix.h"
 #include "cli/common/fields.h"
+#include "cli/common/go_text.h"
 #include "cli/common/input.h"
 #include "cli/data/kv_print.h"
-#include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/show.h"
 
 namespace quorate::cli::etcdctl {

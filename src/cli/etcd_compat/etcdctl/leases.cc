@@ -5,10 +5,10 @@
 #include <thread>
 
 #include "base/hex.h"
+#include "cli/common/go_text.h"
 #include "cli/common/lease_id.h"
 #include "cli/data/lease_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/show.h"
 
 namespace quorate::cli::etcdctl {

@@ -4,10 +4,10 @@
 
 #include "base/quantities.h"
 #include "cli/common/fields.h"
+#include "cli/common/go_text.h"
 #include "cli/common/json.h"
 #include "cli/data/endpoint_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/show.h"
 

@@ -6,9 +6,9 @@
 
 #include "base/quantities.h"
 #include "cli/common/fields.h"
+#include "cli/common/go_text.h"
 #include "cli/common/input.h"
 #include "cli/data/kv_print.h"
-#include "cli/etcd_compat/etcdctl/go_text.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/show.h"
 

@@ -1,13 +1,14 @@
-#include "cli/etcd_compat/etcdctl/go_text.h"
+#include "cli/common/go_text.h"
 
 #include <array>
 #include <charconv>
 #include <system_error>
 
 #include "base/quantities.h"
+#include "base/utf8.h"
 #include "cli/common/fields.h"
 
-namespace quorate::cli::etcdctl {
+namespace quorate::cli {
 namespace {
 
 // Consumes the base prefix, as strconv does for base 0, and returns the base.
@@ -41,26 +42,9 @@ Result<Number> ParseNumber(const char* function, std::string_view text, int base
   return value;
 }
 
-void AppendUtf8(std::uint32_t code, std::string* out) {
-  if (code < 0x80) {
-    *out += static_cast<char>(code);
-  } else if (code < 0x800) {
-    *out += static_cast<char>(0xc0 | code >> 6);
-    *out += static_cast<char>(0x80 | (code & 0x3f));
-  } else if (code < 0x10000) {
-    *out += static_cast<char>(0xe0 | code >> 12);
-    *out += static_cast<char>(0x80 | (code >> 6 & 0x3f));
-    *out += static_cast<char>(0x80 | (code & 0x3f));
-  } else {
-    *out += static_cast<char>(0xf0 | code >> 18);
-    *out += static_cast<char>(0x80 | (code >> 12 & 0x3f));
-    *out += static_cast<char>(0x80 | (code >> 6 & 0x3f));
-    *out += static_cast<char>(0x80 | (code & 0x3f));
-  }
-}
+}  // namespace
 
-// Consumes the escape sequence that follows a backslash and appends its value. Returns false if Go would reject it.
-bool TakeEscape(std::string_view* rest, std::string* out) {
+bool TakeGoEscape(std::string_view* rest, std::string* out) {
   constexpr std::string_view kLetters = "abfnrtv\\\"";
   constexpr std::string_view kUnescaped = "\a\b\f\n\r\t\v\\\"";
   if (rest->empty()) return false;
@@ -88,8 +72,6 @@ bool TakeEscape(std::string_view* rest, std::string* out) {
   }
   return true;
 }
-
-}  // namespace
 
 Result<std::int64_t> ParseInt(std::string_view text, int base) {
   return ParseNumber<std::int64_t>("ParseInt", text, base);
@@ -123,11 +105,11 @@ std::optional<std::string> TakeQuoted(std::string_view* rest) {
     if (c == quote) return word;
     if (c != '\\' || quote == '`') {
       word += c;
-    } else if (!TakeEscape(rest, &word)) {
+    } else if (!TakeGoEscape(rest, &word)) {
       return std::nullopt;
     }
   }
   return std::nullopt;
 }
 
-}  // namespace quorate::cli::etcdctl
+}  // namespace quorate::cli

@@ -1,0 +1,28 @@
+// Describes the commands of `consul`. They run on the main thread.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/consul_compat/config/go_flags.h"
+
+namespace quorate::cli::consul {
+
+struct ConsulCommand {
+  std::string_view name;      // One or two words.
+  std::string_view operands;  // For the usage line.
+  std::string_view summary;
+  std::vector<GoFlag> flags;
+  std::function<int(const GoArguments&)> run;  // Returns the exit status.
+};
+
+std::vector<ConsulCommand> LocalConsulCommands();   // agent, validate and version.
+std::vector<ConsulCommand> RemoteConsulCommands();  // info, leave, members and reload.
+std::vector<ConsulCommand> KvConsulCommands();
+
+// Prints `message` as a line on standard error, and returns 1.
+int FailConsulCommand(const std::string& message);
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,60 @@
+// Implements the commands of `consul` that contact no agent.
+#include "base/version.h"
+#include "cli/common/output.h"
+#include "cli/consul_compat/command.h"
+#include "cli/consul_compat/config/agent_flags.h"
+#include "cli/consul_compat/config/load_config.h"
+#include "cli/consul_compat/server/run_agent.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+int RunConsulAgentCommand(const GoArguments& arguments) {
+  const Result<ConsulConfig> config = LoadConsulConfig(arguments, LoadPurpose::kStart);
+  const Status status = config.ok() ? RunConsulAgent(*config) : config.status();
+  return status.ok() ? 0 : FailConsulCommand("==> " + Printable(status.message()));
+}
+
+int RunConsulValidate(const GoArguments& arguments) {
+  if (arguments.positional.empty()) return FailConsulCommand("Must specify at least one config file or directory");
+  GoArguments agent_arguments;
+  agent_arguments.flags.push_back({"config-format", arguments.Text("config-format")});
+  for (const std::string& path : arguments.positional) agent_arguments.flags.push_back({"config-file", path});
+  const Result<ConsulConfig> config = LoadConsulConfig(agent_arguments, LoadPurpose::kValidate);
+  if (!config.ok()) return FailConsulCommand("Config validation failed: " + Printable(config.status().message()));
+  if (arguments.IsOn("quiet")) return 0;
+  for (const std::string& warning : config->warnings) FailConsulCommand(Printable(warning));
+  PrintLine("Configuration is valid!");
+  return 0;
+}
+
+// Scripts parse the first line, so it names the version of Consul whose API Quorate reproduces.
+int RunConsulVersion(const GoArguments& arguments) {
+  const std::string format = arguments.Find("format").value_or("pretty");
+  const std::string version = frontend::consul::kConsulVersion;
+  if (format == "pretty") {
+    PrintLine("Consul v" + version + "\nProtocol 2 spoken by default, understands 2 to 3\nQuorate " +
+              VersionAndCommit());
+  } else if (format == "json") {
+    PrintLine(R"({"Version": ")" + version + R"(", "Revision": "", "Prerelease": "", )" +
+              R"("RPC": {"Default": 2, "Min": 2, "Max": 3}, "Quorate": ")" + std::string(Version()) + "\"}");
+  } else {
+    return FailConsulCommand("Unknown format: " + format);
+  }
+  return 0;
+}
+
+}  // namespace
+
+std::vector<ConsulCommand> LocalConsulCommands() {
+  return {{"agent", "", "Run a server or a client agent.", ConsulAgentFlags(), RunConsulAgentCommand},
+          {"validate",
+           "FILE_OR_DIRECTORY...",
+           "Validate a complete configuration without starting an agent.",
+           {{"config-format", false, "Read all files as hcl or as json, whatever their names."},
+            {"quiet", true, "Print nothing if the configuration is valid."}},
+           RunConsulValidate},
+          {"version", "", "Print the version.", {{"format", false, "Print as pretty or as json."}}, RunConsulVersion}};
+}
+
+}  // namespace quorate::cli::consul
