@@ -4,6 +4,7 @@
 src/server/consul/checks/network_policy_test.cc covers the policy for other networks.
 """
 import concurrent.futures
+import json
 import os
 import signal
 import socket
@@ -14,8 +15,8 @@ import grpc
 
 from harness.certificates import openssl
 from harness.cluster import wait_for
-from harness.consul.servers import Quorate, run, same
-from discovery import LOOPBACK, CheckTarget, checks_of, register, wait_for_check
+from harness.consul.servers import REAL, Quorate, datacenter, run, same
+from discovery import LOOPBACK, Agent, CheckTarget, checks_of, quorate, register, wait_for_check
 
 
 def define(server, name, **options):
@@ -42,7 +43,7 @@ def http_and_tcp_checks_report_status_and_output():
             ({"HTTP": web.url}, "passing", f"HTTP GET {web.url}: 200 OK Output: call 1"),
             ({"HTTP": f"http://localhost:{web.port}/busy"}, "warning", "429"),
             ({"HTTP": f"{web.url}/broken"}, "critical", "503"),
-            ({"HTTP": f"{web.url}/moved"}, "critical", "302"),
+            ({"HTTP": f"{web.url}/moved", "DisableRedirects": True}, "critical", "302"),
             ({"HTTP": f"http://{closed}/"}, "critical", "refused"),
             ({"HTTP": f"{web.url}/forged", "Header": {"A": ["b\r\nC: d"]}}, "critical", "invalid header"),
             ({"HTTP": web.address}, "critical", "begins with http://"),
@@ -58,6 +59,60 @@ def http_and_tcp_checks_report_status_and_output():
         web.answers["/broken"] = 204
         wait_for_check(server, "n1", "case3", "passing")
         same(checks_of(server, "n1")["case1"]["ModifyIndex"], index)  # The index stays although each response has a different body.
+
+
+def redirect(code, location):
+    def answer(call):
+        call.send_response(code)
+        call.send_header("Location", location)
+        call.end_headers()
+    return answer
+
+
+def doctors_findings(server):
+    return [one["what"] for one in json.loads(quorate("doctor", "--json", "--endpoints", server.etcd).stdout)["findings"]
+            if one["check"] == "check-networks" and one["severity"] == "warning"]
+
+
+def http_checks_follow_redirects_by_the_rules_of_go():
+    codes = (301, 302, 303, 307, 308)
+    options = {"settings": {"check_update_interval": "0s"}} if REAL else {"flags": LOOPBACK}
+    with datacenter(**options) as servers, CheckTarget() as web, CheckTarget(host="127.0.0.2") as far:
+        web.answers = {f"/{code}": redirect(code, f"/after{code}") for code in codes}
+        web.answers |= {f"/hop{left}": redirect(302, f"hop{left - 1}") for left in range(1, 11)}
+        web.answers |= {"/a/b/c?q": redirect(302, "../d/./e?f=/../g#h"), "/query?old": redirect(302, "?new"), "/sick": redirect(302, "/503"),
+                        "/far": redirect(307, f"{far.url}/there"), "/503": 503, "/300": redirect(300, "/"),
+                        "/ftp": redirect(302, f"ftp://{web.address}/")}
+        far.answers = {"/there": redirect(302, f"//{web.address}/back")}
+        secrets = {"Header": {"Authorization": ["Bearer x"], "Cookie": ["a=b"], "X-A": ["1"], "Host": ["named"]}}
+        expect(servers.members[0], [
+            *(({"HTTP": f"{web.url}/{code}", "Method": "POST", "Body": "ping", **secrets}, "passing", f"HTTP POST {web.url}/{code}: 200 OK")
+              for code in codes),
+            ({"HTTP": f"{web.url}/far", **secrets}, "passing", "200 OK"), ({"HTTP": f"{web.url}/sick"}, "critical", "503"),
+            ({"HTTP": f"{web.url}/hop9"}, "passing", "200 OK"), ({"HTTP": f"{web.url}/hop10"}, "critical", "stopped after 10 redirects"),
+            ({"HTTP": f"{web.url}/a/b/c?q"}, "passing", "200 OK"), ({"HTTP": f"{web.url}/query?old"}, "passing", "200 OK"),
+            ({"HTTP": f"{web.url}/300"}, "critical", "300"), ({"HTTP": f"{web.url}/ftp"}, "critical", "ftp")])
+        for code in codes:
+            call = web.calls[f"/after{code}"][0]
+            same((code, call.command, call.body), (code, "POST", b"ping") if code > 303 else (code, "GET", b""))
+            same((call.headers["Authorization"], call.headers["Host"]), ("Bearer x", "named"))
+        same([far.calls["/there"][0].headers[name] for name in ("Authorization", "Cookie", "X-A", "Host")], [None, None, "1", far.address])
+        assert REAL or web.calls["/back"][0].headers["Authorization"] is None  # The Go of Consul 1.8.7 sends it again.
+        assert web.calls["/a/d/e?f=/../g"] and web.calls["/query?new"]
+
+
+def disable_redirects_is_shown_and_read_from_an_agents_files():
+    with Quorate(flags=LOOPBACK) as servers, CheckTarget({"/moved": 302}) as web:
+        server, file = servers.members[0], servers.directory / "checks.json"
+        definition = {"Interval": "1s", "HTTP": f"{web.url}/moved", "DisableRedirects": True, "Header": {"X-A": ["1"]}}
+        register(server, "far", Check={"Name": "web", "Definition": definition})
+        wait_for_check(server, "far", "web", "critical", "302")
+        same(checks_of(server, "far")["web"]["Definition"], definition)
+        file.write_text(json.dumps({"checks": [{"name": name, "http": f"{web.url}/moved", "interval": "1s", "disable_redirects": name == "stays"}
+                                               for name in ("stays", "follows")]}))
+        with Agent(servers, "--config-file", file):
+            wait_for_check(server, "host", "stays", "critical", "302")
+            wait_for_check(server, "host", "follows", "passing", "200")
 
 
 def https_and_grpc_checks_report_status_and_verify_certificates():
@@ -76,8 +131,12 @@ def https_and_grpc_checks_report_status_and_verify_certificates():
         plain = rpc.add_insecure_port("127.0.0.1:0")
         secure = rpc.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key.read_bytes(), certificate.read_bytes())]))
         rpc.start()
-        with CheckTarget(tls=tls) as web:
+        with CheckTarget(tls=tls) as web, CheckTarget() as clear:
+            clear.answers = {"/": redirect(301, f"https://localhost:{web.port}/up"), "/ip": redirect(301, f"https://{web.address}")}
+            web.answers = {"/down": redirect(302, f"http://localhost:{clear.port}/down")}
             expect(servers.members[0], [
+                ({"HTTP": f"http://me:pw@localhost:{clear.port}"}, "passing", "200"), ({"HTTP": f"{clear.url}/ip"}, "critical", "certificate"),
+                ({"HTTP": f"https://me:pw@localhost:{web.port}/down"}, "passing", "200"),
                 ({"HTTP": f"https://localhost:{web.port}"}, "passing", "200"),
                 ({"HTTP": f"https://{web.address}"}, "critical", "certificate"),
                 ({"HTTP": f"https://{web.address}", "TLSSkipVerify": True}, "passing", "200"),
@@ -89,6 +148,7 @@ def https_and_grpc_checks_report_status_and_verify_certificates():
                 ({"GRPC": f"127.0.0.1:{plain}/other"}, "critical", "unknown service"),
                 ({"GRPC": f"localhost:{secure}", "GRPCUseTLS": True}, "passing", "success"),
                 ({"GRPC": web.address}, "critical", "connect")])
+            assert web.calls["/up"][0].headers["Authorization"] and not clear.calls["/down"][0].headers["Authorization"]
         rpc.stop(0).wait()
 
 
@@ -126,8 +186,12 @@ def checks_connect_only_to_the_allowed_networks():
     with Quorate(flags=["--check-networks", "0.0.0.0/0, 127.0.0.2"]) as servers, CheckTarget() as forbidden, CheckTarget(host="127.0.0.2") as allowed:
         spellings = ("127.0.0.1", "localhost", "127.1", "[::ffff:127.0.0.1]", "127.0.0.2@127.0.0.1")
         refused = [{"HTTP": f"http://{host}:{forbidden.port}"} for host in spellings] + [{"TCP": forbidden.address}, {"GRPC": forbidden.address}]
+        allowed.answers["/out"] = redirect(302, forbidden.url)
+        refused.append({"HTTP": f"{allowed.url}/out"})
         expect(servers.members[0], [({"HTTP": allowed.url}, "passing", "200"), *((how, "critical", "not in --check-networks") for how in refused)])
         assert not forbidden.calls
+        finding = f"{len(refused)} Consul health checks cannot run, because the target is not in --check-networks"
+        wait_for("the doctor", lambda: doctors_findings(servers.members[0]) == [finding])
 
 
 def without_check_networks_only_alias_checks_run():
@@ -147,6 +211,25 @@ def without_check_networks_only_alias_checks_run():
         server.put("catalog/deregister", {"Node": "db", "ServiceID": "pg"}).good
         wait_for_check(server, "n1", "service", "critical", "could not be found")
         assert not web.calls and checks_of(server, "far")["web"]["Status"] == "warning" and "without --check-networks" in server.log_text()
+
+
+def without_check_networks_the_output_and_the_doctor_name_the_cause(size=1):
+    with Quorate(size) as servers, CheckTarget() as web:
+        server = servers.leader_first()[-1]
+        same(doctors_findings(server), [])
+        register(server, "far", Check={"Name": "web", "Output": "by another program", "Definition": {"HTTP": web.url, "Interval": "1s"}})
+        expect(server, [(how, "critical", "--check-networks") for how in ({"HTTP": web.url}, {"TCP": web.address}, {"GRPC": web.address})])
+        finding = "3 Consul health checks cannot run, because the members were started without --check-networks"
+        wait_for("the doctor", lambda: doctors_findings(server) == [finding] and server.metric("quorate_consul_checks_blocked") == 3)
+        same(checks_of(server, "far")["web"]["Output"], "by another program")
+        server.kill()
+        server.start(*LOOPBACK)
+        wait_for_check(server, server.name, "case0", "passing", "200")
+        wait_for("the doctor to be content", lambda: doctors_findings(server) == [])
+
+
+def without_check_networks_on_three_members_the_cause_is_named():
+    without_check_networks_the_output_and_the_doctor_name_the_cause(3)
 
 
 def consecutive_check_failures_end_sessions_and_remove_the_service():
@@ -201,10 +284,16 @@ def frozen_leader_and_node_without_check_networks_get_no_checks():
         servers.flags = servers.flags[len(LOOPBACK):]
         leader.start()
         checks.wait_divided_among(others, 429, "warning")
+        define(leader, "local", HTTP=web.url)
+        wait_for_check(leader, leader.name, "local", "critical", "is down or has no --check-networks")
+        wait_for("the doctor", lambda: doctors_findings(others[0]))
 
 
 if __name__ == "__main__":
     run([http_and_tcp_checks_report_status_and_output, https_and_grpc_checks_report_status_and_verify_certificates,
          checks_of_hanging_or_endless_targets_are_bounded, checks_connect_only_to_the_allowed_networks,
-         without_check_networks_only_alias_checks_run, checks_are_divided_among_nodes_and_reassigned_on_failure],
-        slow=[consecutive_check_failures_end_sessions_and_remove_the_service, frozen_leader_and_node_without_check_networks_get_no_checks])
+         without_check_networks_only_alias_checks_run, checks_are_divided_among_nodes_and_reassigned_on_failure,
+         http_checks_follow_redirects_by_the_rules_of_go, disable_redirects_is_shown_and_read_from_an_agents_files,
+         without_check_networks_the_output_and_the_doctor_name_the_cause],
+        slow=[without_check_networks_on_three_members_the_cause_is_named,
+              consecutive_check_failures_end_sessions_and_remove_the_service, frozen_leader_and_node_without_check_networks_get_no_checks])

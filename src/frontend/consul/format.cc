@@ -54,6 +54,7 @@ void WriteDefinition(Output& out, const CheckDefinition& definition) {
   out.TextIfNotEmpty("HTTP", definition.http);
   if (definition.tls_skip_verify) out.Bool("TLSSkipVerify", true);
   out.TextIfNotEmpty("TLSServerName", ServerNameOf(definition));
+  if (!FollowsRedirects(definition)) out.Bool("DisableRedirects", true);
   const Pairs header = HeaderOf(definition);
   for (std::size_t i = 0; i < header.size(); ++i) {
     const Pair& field = header[i];

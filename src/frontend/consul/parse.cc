@@ -10,6 +10,8 @@ namespace {
 constexpr std::size_t kMetaPairsMax = 64, kMetaKeyBytesMax = 128, kMetaValueBytesMax = 512;
 constexpr std::int64_t kWeightMax = 65'535;
 constexpr char kServerNameField[] = ":server-name";
+constexpr char kNoRedirectsValue[] = ":disable-redirects";
+constexpr char kScriptArgumentField[] = ":argument";
 
 template <class Record>
 Record WithIndexes(Value json, Record record) {
@@ -23,11 +25,12 @@ std::uint64_t EitherDuration(Value json, const char* name, const char* alias) {
   return std::max(json[name].Duration(), json[alias].Duration());
 }
 
-CheckDefinition ParseDefinition(Value json) {
+CheckDefinition ParseDefinition(Value json, Scripts scripts = Scripts::kRefuse) {
   for (const char* name : {"Args", "ScriptArgs", "Script", "DockerContainerID", "UDP", "H2PING", "OSService"}) {
+    if (scripts == Scripts::kAccept && std::string_view(name).ends_with("Args")) continue;
     if (!json[name] || json[name].raw() == "\"\"" || json[name].raw() == "[]") continue;
     json.Fail(std::string("quorate runs no scripts, and no check with ") + name +
-              ": use HTTP, TCP, GRPC, TTL or an alias");
+              ": use HTTP, TCP, GRPC, TTL or an alias, or Args in a config file of an agent");
   }
   CheckDefinition definition{.http = json["HTTP"].Text(),
                              .method = json["Method"].Text(),
@@ -51,17 +54,24 @@ CheckDefinition ParseDefinition(Value json) {
       json.Fail("the name of a header is too long");
       break;
     }
+    if (name == kScriptArgumentField) json.Fail("the name of a header is invalid");
     for (std::string& value : values.List()) definition.header.push_back({name, std::move(value)});
   }
-  if (std::string name = ParseName(json["TLSServerName"]);
-      !name.empty() && (definition.grpc_tls || Lower(definition.http).starts_with("https:")))
-    definition.header.push_back({kServerNameField, std::move(name)});
+  for (std::string& argument :
+       scripts == Scripts::kAccept ? json[json["Args"] ? "Args" : "ScriptArgs"].List() : Strings())
+    definition.header.push_back({kScriptArgumentField, std::move(argument)});
+  std::string name = ParseName(json["TLSServerName"]);
+  if (!definition.grpc_tls && !Lower(definition.http).starts_with("https:")) name.clear();
+  const bool disable_redirects = json["DisableRedirects"].Bool() && !definition.http.empty();
+  if (!name.empty() || disable_redirects) definition.header.push_back({kServerNameField, std::move(name)});
+  if (disable_redirects) definition.header.push_back({kServerNameField, kNoRedirectsValue});
   return definition;
 }
 
 Status ValidateDefinition(const CheckDefinition& definition) {
   const auto invalid = [](const std::string& reason) { return BadRequest("Invalid check: " + reason); };
-  const bool is_probe = !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty();
+  const bool is_probe =
+      !definition.http.empty() || !definition.tcp.empty() || !definition.grpc.empty() || !ScriptOf(definition).empty();
   const bool alias = !definition.alias_node.empty() || !definition.alias_service.empty();
   if (definition.interval_ns != 0 && definition.ttl_ns != 0)
     return invalid("Interval and TTL cannot both be specified");
@@ -78,18 +88,18 @@ void RejectNonDefaultTenant(Value json) {
   }
 }
 
-Check ParseFlatCheck(Value json) {
+Check ParseFlatCheck(Value json, Scripts scripts) {
   Check check{.id = ParseName(json["ID"]),
               .name = ParseName(json["Name"]),
               .status = json["Status"].Text(),
               .notes = json["Notes"].Text(),
               .service_id = ParseName(json["ServiceID"]),
-              .definition = ParseDefinition(json),
+              .definition = ParseDefinition(json, scripts),
               .definition_hidden = true};
   if (std::string id = ParseName(json["CheckID"]); check.id.empty()) check.id = std::move(id);
   check.type = CheckTypeOf(check.definition);
   RejectNonDefaultTenant(json);
-  json.RejectUnknownFields({"Token", "Shell", "FailuresBeforeWarning", "DisableRedirects"});
+  json.RejectUnknownFields({"Token", "Shell", "FailuresBeforeWarning"});
   return check;
 }
 
@@ -127,6 +137,10 @@ Grants ParseGrants(Value json) {
     grants.services.push_back({identity["ServiceName"].Text(), identity["Datacenters"].List()});
   for (const Value& identity : json["NodeIdentities"].Items())
     grants.nodes.push_back({identity["NodeName"].Text(), {identity["Datacenter"].Text()}});
+  for (const Value& policy : json["TemplatedPolicies"].Items()) {
+    grants.templated.push_back({ParseName(policy["TemplateName"]), ParseTemplateVariables(policy["TemplateVariables"]),
+                                policy["Datacenters"].List()});
+  }
   return grants;
 }
 
@@ -244,12 +258,42 @@ Role ParseRole(Value json) {
 
 Token ParseToken(Value json) {
   const std::string rules = json["Rules"].Text();
-  return WithIndexes(json, Token{json["AccessorID"].Text(), json["SecretID"].Text(), json["Description"].Text(),
-                                 ParseGrants(json), ParseLinks(json["Roles"]), rules.empty() ? "" : "client", rules,
-                                 json["Local"].Bool(), json["CreateTime"].Time(), json["ExpirationTime"].Time()});
+  Token token =
+      WithIndexes(json, Token{json["AccessorID"].Text(), json["SecretID"].Text(), json["Description"].Text(),
+                              ParseGrants(json), ParseLinks(json["Roles"]), rules.empty() ? "" : "client", rules,
+                              json["Local"].Bool(), json["CreateTime"].Time(), json["ExpirationTime"].Time()});
+  token.name = ParseName(json["Name"]);
+  token.auth_method = ParseName(json["AuthMethod"]);
+  return token;
 }
 
-Result<Registration> ParseAgentService(std::string_view body) {
+TemplateVariables ParseTemplateVariables(Value json) {
+  return {static_cast<bool>(json), ParseName(json["Name"])};
+}
+
+AuthMethod ParseAuthMethod(Value json) {
+  const Value config = json["Config"];
+  return WithIndexes(json, AuthMethod{.id = ParseName(json["Name"]),
+                                      .type = json["Type"].Text(),
+                                      .display_name = json["DisplayName"].Text(),
+                                      .description = json["Description"].Text(),
+                                      .token_ttl_ns = json["MaxTokenTTL"].Duration(),
+                                      .token_locality = json["TokenLocality"].Text(),
+                                      .token_name_format = ParseName(json["TokenNameFormat"]),
+                                      .config = std::string(config ? config.ReadRaw() : "{}")});
+}
+
+BindingRule ParseBindingRule(Value json) {
+  return WithIndexes(json, BindingRule{.id = json["ID"].Text(),
+                                       .description = json["Description"].Text(),
+                                       .auth_method = ParseName(json["AuthMethod"]),
+                                       .selector = json["Selector"].Text(),
+                                       .bind_type = json["BindType"].Text(),
+                                       .bind_name = ParseName(json["BindName"]),
+                                       .bind_variables = ParseTemplateVariables(json["BindVars"])});
+}
+
+Result<Registration> ParseAgentService(std::string_view body, Scripts scripts) {
   Input in(body);
   Service service = ParseService(in.root());
   service.name = ParseName(in["Name"]);
@@ -258,9 +302,9 @@ Result<Registration> ParseAgentService(std::string_view body) {
     service.weight_passing = weights["Passing"].Number();
     service.weight_warning = weights["Warning"].Number();
   }
-  std::vector<Check> checks{ParseFlatCheck(in["Check"])};
+  std::vector<Check> checks{ParseFlatCheck(in["Check"], scripts)};
   if (Pack(checks[0]).bytes == Pack(Check{.definition_hidden = true}).bytes) checks.clear();
-  for (const Value& check : CheckValuesOf(in.root())) checks.push_back(ParseFlatCheck(check));
+  for (const Value& check : CheckValuesOf(in.root())) checks.push_back(ParseFlatCheck(check, scripts));
   RejectMeshFields(in.root());
   RejectNonDefaultTenant(in.root());
   in.root().RejectUnknownFields({"Token", "Proxy", "Locality"});
@@ -280,9 +324,9 @@ Result<Registration> ParseAgentService(std::string_view body) {
   return Registration{std::move(service), std::move(checks)};
 }
 
-Result<Check> ParseAgentCheck(std::string_view body) {
+Result<Check> ParseAgentCheck(std::string_view body, Scripts scripts) {
   Input in(body);
-  Check check = ParseFlatCheck(in.root());
+  Check check = ParseFlatCheck(in.root(), scripts);
   RETURN_IF_ERROR(in.status());
   if (check.name.empty()) return BadRequest("Missing check name");
   if (check.id.empty()) check.id = check.name;
@@ -290,6 +334,14 @@ Result<Check> ParseAgentCheck(std::string_view body) {
   if (!IsValidCheckStatus(check.status)) return BadRequest("Bad check status");
   RETURN_IF_ERROR(ValidateDefinition(check.definition));
   return check;
+}
+
+Strings ScriptOf(const CheckDefinition& definition) {
+  Strings command;
+  for (const Pair& field : definition.header) {
+    if (field.name == kScriptArgumentField) command.push_back(field.value);
+  }
+  return command;
 }
 
 Pairs HeaderOf(const CheckDefinition& definition) {
@@ -301,6 +353,10 @@ Pairs HeaderOf(const CheckDefinition& definition) {
 std::string ServerNameOf(const CheckDefinition& definition) {
   const auto found = std::ranges::find(definition.header, kServerNameField, &Pair::name);
   return found == definition.header.end() ? "" : found->value;
+}
+
+bool FollowsRedirects(const CheckDefinition& definition) {
+  return std::ranges::count(definition.header, Pair{kServerNameField, kNoRedirectsValue}) == 0;
 }
 
 std::string ValidateMeta(const Pairs& meta) {
@@ -346,6 +402,7 @@ bool IsValidCheckStatus(std::string_view status) {
 
 std::string CheckTypeOf(const CheckDefinition& definition) {
   const bool periodic = definition.interval_ns != 0;
+  if (periodic && !ScriptOf(definition).empty()) return "script";
   if (periodic && !definition.grpc.empty()) return "grpc";
   if (periodic && !definition.http.empty()) return "http";
   if (definition.ttl_ns != 0) return "ttl";

@@ -30,6 +30,9 @@ Policy ParsePolicy(Value json);
 inline constexpr char kLinkByNamePrefix = '=';
 Role ParseRole(Value json);
 Token ParseToken(Value json);
+TemplateVariables ParseTemplateVariables(Value json);
+AuthMethod ParseAuthMethod(Value json);  // Does not validate the configuration (login/jwt_config.h).
+BindingRule ParseBindingRule(Value json);
 
 // ParseAgentService and ParseAgentCheck parse and validate the bodies of /v1/agent/service/register and
 // /v1/agent/check/register. They fill in default ids and names, but leave the node empty.
@@ -37,17 +40,22 @@ struct Registration {
   Service service;
   std::vector<Check> checks;
 };
-Result<Registration> ParseAgentService(std::string_view body);
-Result<Check> ParseAgentCheck(std::string_view body);
+// Only an agent's local files may define scripts. ScriptOf returns the command of an accepted script.
+enum class Scripts : std::uint8_t { kRefuse, kAccept };
+Result<Registration> ParseAgentService(std::string_view body, Scripts scripts = Scripts::kRefuse);
+Result<Check> ParseAgentCheck(std::string_view body, Scripts scripts = Scripts::kRefuse);
+Strings ScriptOf(const CheckDefinition& definition);
 
 // These fill in defaults and validate a record before it is written to the catalog.
 Status NormalizeNode(const Options& options, Node* node);
 Status NormalizeService(Service* service);
 
 // A definition stores its TLSServerName among its HTTP headers, under a name that is not a valid header name, so that
-// all versions store the same row. These functions return the real headers and the server name.
+// all versions store the same row. DisableRedirects is a second value under that name, which version 0.6 ignores.
+// These functions return the real headers and the two settings.
 Pairs HeaderOf(const CheckDefinition& definition);
 std::string ServerNameOf(const CheckDefinition& definition);
+bool FollowsRedirects(const CheckDefinition& definition);
 
 // Returns Consul's error message if `meta` is invalid, or else an empty string.
 std::string ValidateMeta(const Pairs& meta);

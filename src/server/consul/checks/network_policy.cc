@@ -13,8 +13,10 @@ const std::vector<net::IpNetwork>& LoopbackNetworks() {
   return networks;
 }
 
-const std::vector<net::IpNetwork>& LinkLocalNetworks() {
-  static const auto networks = *net::ParseNetworks("169.254.0.0/16,fe80::/10");
+// The link-local ranges, and the metadata services of AWS, Google and Alibaba that lie outside them.
+const std::vector<net::IpNetwork>& MetadataNetworks() {
+  static const auto networks =
+      *net::ParseNetworks("169.254.0.0/16,fe80::/10,fd00:ec2::/64,fd20:ce::254,100.100.100.200");
   return networks;
 }
 
@@ -28,12 +30,12 @@ const net::IpNetwork* FindContainingNetwork(const std::vector<net::IpNetwork>& n
 
 Status CheckAddressAllowed(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address) {
   const net::IpNetwork* restricted = FindContainingNetwork(LoopbackNetworks(), address);
-  if (restricted == nullptr) restricted = FindContainingNetwork(LinkLocalNetworks(), address);
+  if (restricted == nullptr) restricted = FindContainingNetwork(MetadataNetworks(), address);
   for (const net::IpNetwork& network : networks) {
     if (network.Contains(address) && (restricted == nullptr || restricted->Contains(network))) return Status::Ok();
   }
-  std::string reason = address.ToString() + " is not in --check-networks";
-  if (restricted != nullptr) reason += ", where loopback and link-local addresses must be named themselves";
+  std::string reason = address.ToString() + kAddressRefused;
+  if (restricted != nullptr) reason += ", where loopback, link-local and metadata addresses must be named themselves";
   return {StatusCode::kPermissionDenied, reason};
 }
 

@@ -11,9 +11,11 @@
 
 namespace quorate::server::consul {
 
-// Returns PERMISSION_DENIED unless one of `networks` contains `address`. A loopback or link-local address is allowed
-// only by a network that lies entirely within its range, not by a wider one such as 0.0.0.0/0. Cloud providers serve
-// credentials on link-local addresses.
+inline constexpr char kAddressRefused[] = " is not in --check-networks";  // Follows the address in the error.
+
+// Returns PERMISSION_DENIED unless one of `networks` contains `address`. A loopback, link-local or cloud metadata
+// address is allowed only by a network that lies entirely within its range, not by a wider one such as 0.0.0.0/0. Cloud
+// providers serve credentials on such addresses.
 Status CheckAddressAllowed(const std::vector<net::IpNetwork>& networks, const net::IpAddress& address);
 
 bool IsLoopbackHost(const std::string& host);  // True for "localhost" and for loopback addresses.

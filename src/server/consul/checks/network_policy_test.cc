@@ -31,5 +31,14 @@ TEST(NetworkPolicyTest, LoopbackAndLinkLocalAreAllowedOnlyIfListedExplicitly) {
   EXPECT_FALSE(IsAllowed("0.0.0.0/0, 127.0.0.0/8, 169.254.8.0/24", "169.254.7.7"));
 }
 
+TEST(NetworkPolicyTest, MetadataAddressesOutsideLinkLocalRangesAreAllowedOnlyIfListedExplicitly) {
+  for (const char* address : {"fd00:ec2::254", "fd00:ec2::23", "fd20:ce::254", "100.100.100.200"}) {
+    EXPECT_FALSE(IsAllowed("0.0.0.0/0, ::/0, fd00::/8, 100.64.0.0/10", address)) << address;
+    EXPECT_TRUE(IsAllowed(address, address)) << address;
+  }
+  for (const char* address : {"fd00:ec3::254", "fd20:ce::255", "100.100.100.201"})
+    EXPECT_TRUE(IsAllowed("0.0.0.0/0, ::/0", address)) << address;
+}
+
 }  // namespace
 }  // namespace quorate::server::consul

@@ -24,6 +24,7 @@ constexpr std::uint64_t kProbeTimeoutNs = 10 * kSecond;
 constexpr std::uint64_t kProbeTimeoutNsMax = 3600 * kSecond;
 constexpr std::int64_t kProbeOutputBytes = 4096;
 constexpr int kTooManyRequests = 429;
+constexpr int kRedirectsMax = 10;  // As in Go, the tenth redirect is not followed.
 
 // The probe dials a resolved IP address, but the certificate must be verified against the host name.
 class ServerNameTlsContext final : public env::TlsContext {
@@ -51,34 +52,39 @@ const char* HealthFromHttpStatus(int status) {
 class Prober::ProbeImpl final : public Probe {
  public:
   ProbeImpl(Prober& prober, const coord::consul::CheckDefinition& definition, Done done)
-      : prober_(prober), done_(std::move(done)), timer_(prober.executor_) {
-    const Status prepared = Prepare(definition);
-    if (!prepared.ok()) {
-      timer_.Set(0, [this, prepared] { Finish(kCritical, prepared.message()); });
-      return;
-    }
-    ArmDeadline();
-    resolve_handle_ =
-        prober.resolver_.Resolve(target_.endpoint.host, [this](const auto& resolved) { OnResolved(resolved); });
+      : prober_(prober),
+        done_(std::move(done)),
+        server_name_(frontend::consul::ServerNameOf(definition)),
+        skip_verify_(definition.tls_skip_verify),
+        follows_redirects_(frontend::consul::FollowsRedirects(definition)),
+        timer_(prober.executor_) {
+    if (definition.output_max > 0) body_bytes_ = std::min(definition.output_max, kProbeOutputBytes);
+    deadline_ns_ = net::Reactor::NowNs() +
+                   (definition.timeout_ns == 0 ? kProbeTimeoutNs : std::min(definition.timeout_ns, kProbeTimeoutNsMax));
+    const Status started = StartRequest(ParseTarget(definition));
+    title_ = target_.title;
+    if (!started.ok()) timer_.Set(0, [this, started] { Finish(kCritical, started.message()); });
   }
   ~ProbeImpl() override {
     if (dial_ != nullptr) dial_->Cancel();
   }
 
  private:
-  Status Prepare(const coord::consul::CheckDefinition& definition) {
-    if (definition.output_max > 0) body_bytes_ = std::min(definition.output_max, kProbeOutputBytes);
-    deadline_ns_ = net::Reactor::NowNs() +
-                   (definition.timeout_ns == 0 ? kProbeTimeoutNs : std::min(definition.timeout_ns, kProbeTimeoutNsMax));
-    Result<ProbeTarget> target = ParseTarget(definition);
+  Status StartRequest(Result<ProbeTarget> target) {
     RETURN_IF_ERROR(target.status());
     target_ = *std::move(target);
-    if (!target_.tls) return Status::Ok();
-    const auto tls =
-        prober_.GetTlsContext(definition.tls_skip_verify, target_.protocol == ProbeTarget::Protocol::kGrpc);
-    const std::string name = frontend::consul::ServerNameOf(definition);
-    if (tls.ok()) tls_ = std::make_shared<ServerNameTlsContext>(*tls, name.empty() ? target_.endpoint.host : name);
-    return tls.status();
+    tls_ = nullptr;
+    if (target_.tls) {
+      const auto tls = prober_.GetTlsContext(skip_verify_, target_.protocol == ProbeTarget::Protocol::kGrpc);
+      RETURN_IF_ERROR(tls.status());
+      tls_ = std::make_shared<ServerNameTlsContext>(*tls, server_name_.empty() ? target_.endpoint.host : server_name_);
+    }
+    addresses_.clear();
+    next_address_ = 0;
+    ArmDeadline();
+    resolve_handle_ =
+        prober_.resolver_.Resolve(target_.endpoint.host, [this](const auto& resolved) { OnResolved(resolved); });
+    return Status::Ok();
   }
 
   std::uint64_t remaining_ns() const { return deadline_ns_ - std::min(deadline_ns_, net::Reactor::NowNs()); }
@@ -121,10 +127,18 @@ class Prober::ProbeImpl final : public Probe {
     timer_.Cancel();  // The HTTP call has its own timeout, and still reports the status if the body never ends.
     net::HttpClient client(prober_.reactor_, prober_.executor_, endpoint, tls_);
     http_ = client.Send(
-        target_.request, {remaining_ns(), connect_ns, body_bytes_}, [this](const Result<net::HttpReply>& reply) {
-          if (!reply.ok()) return OnError(reply.status());
-          FinishWithTitle(HealthFromHttpStatus(reply->status), reply->status_text + " Output: " + reply->body);
-        });
+        target_.request, {remaining_ns(), connect_ns, body_bytes_},
+        [this](const Result<net::HttpReply>& reply) { reply.ok() ? OnHttpReply(*reply) : OnError(reply.status()); });
+  }
+
+  void OnHttpReply(const net::HttpReply& reply) {
+    const std::string* location = net::FindHeader(reply.headers, "location");
+    if (!follows_redirects_ || !IsRedirect(reply.status) || location == nullptr || location->empty())
+      return Finish(HealthFromHttpStatus(reply.status), title_ + ": " + reply.status_text + " Output: " + reply.body);
+    if (++redirects_ == kRedirectsMax)
+      return Finish(kCritical, title_ + ": stopped after " + std::to_string(kRedirectsMax) + " redirects");
+    const Status started = StartRequest(RedirectedTarget(target_, reply.status, *location));
+    if (!started.ok()) Finish(kCritical, title_ + ": cannot follow the redirect: " + started.message());
   }
 
   void ProbeGrpc(const env::HostPort& endpoint) {
@@ -139,7 +153,7 @@ class Prober::ProbeImpl final : public Probe {
                                                     : FinishWithTitle(kCritical, error.message());
   }
   void FinishWithTitle(const char* status, const std::string& message) {
-    Finish(status, target_.title + ": " + message);
+    Finish(status, title_ + (redirects_ == 0 ? "" : ": redirected to " + target_.origin) + ": " + message);
   }
   void Finish(const char* status, std::string_view output) {
     CheckResult result{status, ""};
@@ -149,7 +163,11 @@ class Prober::ProbeImpl final : public Probe {
 
   Prober& prober_;
   Done done_;
-  ProbeTarget target_;
+  const std::string server_name_;
+  const bool skip_verify_, follows_redirects_;
+  std::string title_;   // Of the first request.
+  ProbeTarget target_;  // Of the current request.
+  int redirects_ = 0;
   std::shared_ptr<env::TlsContext> tls_;
   std::size_t body_bytes_ = kProbeOutputBytes;
   std::uint64_t deadline_ns_ = 0;

@@ -1,8 +1,8 @@
 // Prober runs single probes of HTTP, TCP and gRPC checks. It runs on the reactor's thread.
 //
 // Invariants:
-// 1. A probe resolves its host name once, and connects only to addresses that network_policy.h allows. It follows no
-//    redirects.
+// 1. A probe resolves the host name once for each request, and connects only to addresses that network_policy.h allows.
+//    This also holds for the requests that follow redirects.
 // 2. A probe ends within its timeout, and reads no more of a response body than its output can hold.
 #pragma once
 

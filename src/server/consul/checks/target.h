@@ -16,6 +16,7 @@ struct ProbeTarget {
   std::string title;  // The prefix of the check's output. Omits the credentials of a URL.
   env::HostPort endpoint = {};
   bool tls = false;
+  std::string origin = {};  // The scheme and the host of the URL, without credentials.
   net::HttpRequest request = {};
   std::string grpc_service = {};
 };
@@ -25,5 +26,13 @@ inline bool HasTarget(const coord::consul::CheckDefinition& definition) {
 }
 // Returns INVALID_ARGUMENT if the URL or the address is malformed. REQUIRES: HasTarget(definition).
 Result<ProbeTarget> ParseTarget(const coord::consul::CheckDefinition& definition);
+
+inline bool IsRedirect(int status) {
+  return (status >= 301 && status <= 303) || status == 307 || status == 308;
+}
+// Returns the request that follows a redirect, by the rules of Go's HTTP client. After 301, 302 and 303 it is a GET or
+// HEAD without a body. Credentials are sent neither to another host nor from HTTPS to HTTP. Returns INVALID_ARGUMENT if
+// `location` is malformed. REQUIRES: IsRedirect(status).
+Result<ProbeTarget> RedirectedTarget(const ProbeTarget& from, int status, const std::string& location);
 
 }  // namespace quorate::server::consul
