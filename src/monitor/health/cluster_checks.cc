@@ -206,6 +206,33 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
   }
 }
 
+// Several members report the same checks, so each space counts with the highest numbers that were reported.
+void CheckBlockedProbes(const ClusterHealth& cluster, Findings* out) {
+  std::map<std::string, BlockedChecks> by_space;
+  for (const HealthReport& member : cluster.reports()) {
+    for (const BlockedChecks& blocked : member.blocked_checks) {
+      BlockedChecks& highest = by_space[blocked.space];
+      highest.not_run = std::max(highest.not_run, blocked.not_run);
+      highest.refused = std::max(highest.refused, blocked.refused);
+    }
+  }
+  for (const auto& [space, blocked] : by_space) {
+    const std::string place = space == "default" ? "" : space.empty() ? " of a space" : " of space " + space;
+    const auto add = [&](std::int64_t count, const char* cause, const char* fix) {
+      if (count <= 0) return;
+      out->push_back({Severity::kWarning,
+                      Check::kCheckNetworks,
+                      "",
+                      Concat(count, count == 1 ? " Consul health check" : " Consul health checks", place, cause),
+                      {{fix}, {"Or register the checks with an agent on the service's host", "quorate agent --help"}}});
+    };
+    add(blocked.not_run, " cannot run, because the members were started without --check-networks",
+        "Restart the members with the networks of the services, such as --check-networks 10.0.0.0/8,127.0.0.1");
+    add(blocked.refused, " cannot run, because the target is not in --check-networks",
+        "Add the address in the check's output to --check-networks on all members");
+  }
+}
+
 }  // namespace
 
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out) {
@@ -216,6 +243,7 @@ void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds,
   CheckClocks(cluster, out);
   CheckVersions(cluster, out);
   CheckLayout(cluster, out);
+  CheckBlockedProbes(cluster, out);
 }
 
 }  // namespace quorate::server::health

@@ -52,7 +52,8 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out);
 void CheckMember(const HealthReport& member, Findings* out);
 // Checks for replicas that have diverged (integrity_checks.cc).
 void CheckIntegrity(const ClusterHealth& cluster, Findings* out);
-// Checks quota and alarms, backups, transactions, clocks, versions and member placement (cluster_checks.cc).
+// Checks quota and alarms, backups, transactions, clocks, versions, member placement and Consul's health checks
+// (cluster_checks.cc).
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out);
 
 // Remedies that the checks of `quorate doctor` use too. `condition` starts the sentence. An empty name or path is shown

@@ -49,6 +49,7 @@ enum class Check : std::uint8_t {
   kEvenVoters,
   kBackup,
   kAccess,
+  kCheckNetworks,
 };
 // Returns the names that --json and --ignore use, in the order of the enum.
 const std::vector<std::string>& CheckNames();

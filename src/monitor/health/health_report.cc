@@ -76,6 +76,12 @@ void ForEachField(Is<Integrity> auto& record, auto visit) {
   visit("examples", record.examples);
 }
 
+void ForEachField(Is<BlockedChecks> auto& record, auto visit) {
+  visit("space", record.space);
+  visit("not_run", record.not_run);
+  visit("refused", record.refused);
+}
+
 void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("cluster", record.cluster);
   visit("id", record.id);
@@ -126,6 +132,7 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("certificates", record.certificates);
   visit("integrity", record.integrity);
   visit("access", record.access);
+  visit("blocked_checks", record.blocked_checks);
 }
 
 template <class T>
@@ -219,6 +226,9 @@ void RedactReport(HealthReport* report) {
   report->port_problem.clear();
   for (Divergence& divergence : report->integrity.examples) {
     if (divergence.space != "default") divergence.space.clear();
+  }
+  for (BlockedChecks& blocked : report->blocked_checks) {
+    if (blocked.space != "default") blocked.space.clear();
   }
   report->access.Redact();
   for (MemberStatus& peer : report->members) {

@@ -66,6 +66,13 @@ struct Integrity {
   std::vector<Divergence> examples;
 };
 
+// The Consul health checks of one space that do not run because of --check-networks.
+struct BlockedChecks {
+  std::string space;
+  std::int64_t not_run = 0;  // No member that could run them has the flag.
+  std::int64_t refused = 0;  // Their targets are outside the networks.
+};
+
 struct HealthReport {
   ClusterId cluster;
   ReplicaId id;
@@ -120,6 +127,7 @@ struct HealthReport {
   std::vector<Certificate> certificates;
   Integrity integrity;
   AccessReport access;
+  std::vector<BlockedChecks> blocked_checks;  // For the first few spaces that have any.
 
   const MemberStatus* FindMember(ReplicaId member) const;  // Null if not found.
   bool CanReach(ReplicaId member) const;

@@ -200,6 +200,7 @@ HealthReport HealthReporter::LocalReport() const {
   report.ports_failing = std::ssize(ports);
   if (!ports.empty()) report.port_problem = ports.front();
   report.integrity = sources_.integrity();
+  report.blocked_checks = sources_.blocked_checks();
   return report;
 }
 

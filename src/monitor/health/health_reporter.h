@@ -46,6 +46,7 @@ class HealthReporter {
     std::function<std::vector<std::string>()> port_problems;
     std::function<Integrity()> integrity;
     const AccessReport& access;
+    std::function<std::vector<BlockedChecks>()> blocked_checks;
   };
 
   explicit HealthReporter(Sources sources);

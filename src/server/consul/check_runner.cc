@@ -8,6 +8,7 @@
 #include "coord/consul/indexes.h"
 #include "monitor/metrics/exposition.h"
 #include "server/consul/checks/alias.h"
+#include "server/consul/checks/network_policy.h"
 #include "server/consul/checks/target.h"
 
 namespace quorate::server::consul {
@@ -17,7 +18,18 @@ using coord::consul::Check;
 
 constexpr std::uint64_t kCheckTickNs = 250 * kMillisecond;
 constexpr int kTicksPerHeartbeat = 5;
+constexpr int kUnprobedAfterTicks = 3 * kTicksPerHeartbeat;
 constexpr std::size_t kReportBatchBytes = 256 << 10;
+constexpr char kUnprobedOutput[] = "No member runs this check, because none that is up has --check-networks";
+
+std::string LoopbackOutput(const Check& check) {
+  return "Only the member " + check.node + " can run this check, and it is down or has no --check-networks";
+}
+
+// A check from the catalogue API that has an output may be run by another program, such as consul-esm.
+bool IsLeftToMembers(const Check& check) {
+  return check.definition_hidden || check.output.empty() || check.output == kUnprobedOutput;
+}
 
 }  // namespace
 
@@ -30,6 +42,7 @@ CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::O
       assigner_(options.node),
       scheduler_(context.reactor, context.executor, networks, connections_max,
                  [this](const std::string& key) { unreported_.insert(key); }),
+      blocked_{context.space},
       tick_timer_(context.executor) {
   tick_timer_.Set(kCheckTickNs, [this] { Tick(); });
 }
@@ -40,8 +53,13 @@ void CheckRunner::Tick() {
   const coord::consul::Store& store = host_.machine().consul().store();
   const coord::ClusterView cluster = backend_.cluster();
   const bool is_leader = cluster.leader == cluster.self;
-  if (assigner_.Refresh(store) || is_leader != is_leader_ || IndexOfCatalog(store) != scanned_index_) {
+  const bool members_changed = assigner_.Refresh(store);
+  if (is_leader != is_leader_) ticks_without_heartbeat_ = 0;
+  const bool no_member_probes = NoMemberProbes();
+  if (members_changed || is_leader != is_leader_ || no_member_probes != no_member_probes_ ||
+      IndexOfCatalog(store) != scanned_index_) {
     is_leader_ = is_leader;
+    no_member_probes_ = no_member_probes;
     ScanChecks(store);
   }
   coord::consul::Operations operations;
@@ -56,23 +74,46 @@ void CheckRunner::Tick() {
                    [proposing = proposing_](const auto&) { *proposing = false; });
 }
 
+// Call once per tick. A member that has --check-networks sends heartbeats as soon as there is a check to probe.
+bool CheckRunner::NoMemberProbes() {
+  if (probes_enabled_) return false;
+  const bool heard = std::exchange(seen_heartbeat_, assigner_.last_heartbeat()) != assigner_.last_heartbeat();
+  ticks_without_heartbeat_ = heard || !has_targets_ ? 0 : std::min(ticks_without_heartbeat_ + 1, kUnprobedAfterTicks);
+  const consensus::Membership& members = host_.group().membership();
+  return ticks_without_heartbeat_ == kUnprobedAfterTicks || (members.voters.size() == 1 && members.learners.empty());
+}
+
+void CheckRunner::CountIfBlocked(const Check& check) {
+  const bool is_own = coord::consul::Lower(check.node) == assigner_.self();
+  if (!probes_enabled_ &&
+      ((no_member_probes_ && IsLeftToMembers(check)) || (is_own && check.output == LoopbackOutput(check)))) {
+    ++blocked_.not_run;
+  } else if (check.status == coord::consul::kCritical &&
+             check.output.find(kAddressRefused) < check.output.find(" Output: ")) {  // A response body follows that.
+    ++blocked_.refused;
+  }
+}
+
 void CheckRunner::ScanChecks(const coord::consul::Store& store) {
   scanned_index_ = IndexOfCatalog(store);
   const bool had_targets = std::exchange(has_targets_, false);
   ProbeScheduler::Checks assigned;
   derived_results_.clear();
+  blocked_.not_run = blocked_.refused = 0;
   AliasEvaluator aliases(store, redact_output_);
   for (const Check& check : store.All<Check>()) {
     if (IsAlias(check.definition)) {
       if (is_leader_) derived_results_[KeyOf(check)] = aliases.Evaluate(check);
     } else if (HasTarget(check.definition) && !check.run_by_agent) {
       has_targets_ = true;
+      CountIfBlocked(check);
+      if (is_leader_ && no_member_probes_ && IsLeftToMembers(check))
+        derived_results_[KeyOf(check)] = {check.status, kUnprobedOutput};
       const CheckAssigner::Assignment assignment =
           probes_enabled_ ? assigner_.AssignmentOf(check) : CheckAssigner::Assignment::kNone;
       if (assignment == CheckAssigner::Assignment::kRun) assigned[KeyOf(check)] = &check;
-      if (assignment != CheckAssigner::Assignment::kMarkCritical) continue;
-      derived_results_[KeyOf(check)] = {coord::consul::kCritical,
-                                        "Only the member " + check.node + " can run this check, and it does not"};
+      if (assignment == CheckAssigner::Assignment::kMarkCritical)
+        derived_results_[KeyOf(check)] = {coord::consul::kCritical, LoopbackOutput(check)};
     }
   }
   for (const auto& derived : derived_results_) unreported_.insert(derived.first);
@@ -103,6 +144,8 @@ std::string CheckRunner::Metrics() const {
   page.Gauge("quorate_consul_checks_run", "HTTP, TCP and gRPC checks that this member runs.", scheduler_.size());
   page.Counter("quorate_consul_probes_total", "Completed runs of HTTP, TCP and gRPC checks.",
                scheduler_.probes_completed());
+  page.Gauge("quorate_consul_checks_blocked", "Checks that do not run because of --check-networks.",
+             blocked_.not_run + blocked_.refused);
   return page.Take();
 }
 

@@ -9,6 +9,7 @@
 // 2. At most one proposal is in flight.
 // 3. Heartbeats (checks/check_assigner.h) are proposed only while there are checks to probe, so an idle space can
 //    quiesce.
+// 4. If no member sends heartbeats, the leader writes the cause into the checks' output, and leaves their status alone.
 #pragma once
 
 #include <cstdint>
@@ -32,10 +33,13 @@ class CheckRunner {
               const std::vector<net::IpNetwork>& networks, std::size_t connections_max);
 
   std::string Metrics() const;
+  const health::BlockedChecks& blocked() const { return blocked_; }
 
  private:
   void Tick();
+  bool NoMemberProbes();
   void ScanChecks(const coord::consul::Store& store);
+  void CountIfBlocked(const coord::consul::Check& check);
   void AddReports(const coord::consul::Store& store, coord::consul::Operations* operations);
 
   host::GroupHost& host_;
@@ -47,9 +51,11 @@ class CheckRunner {
   std::map<std::string, CheckResult> derived_results_;  // Results that are computed without a probe.
   // As of the last ScanChecks().
   coord::consul::Index scanned_index_ = 0;
-  bool is_leader_ = false, has_targets_ = false;
+  bool is_leader_ = false, has_targets_ = false, no_member_probes_ = false;
+  health::BlockedChecks blocked_;
 
-  int ticks_to_heartbeat_ = 0;
+  int ticks_to_heartbeat_ = 0, ticks_without_heartbeat_ = 0;
+  coord::consul::Index seen_heartbeat_ = 0;
   std::shared_ptr<bool> proposing_ = std::make_shared<bool>(false);
   env::ScopedTimer tick_timer_;
 };

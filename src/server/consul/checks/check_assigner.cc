@@ -28,6 +28,7 @@ bool CheckAssigner::Refresh(const coord::consul::Store& store) {
   const bool was_warmed_up = warmed_up();
   const coord::consul::Strings previous_members = std::exchange(members_, {});
   for (const Note& note : store.All<Note>(kCheckerNotePrefix)) {
+    last_heartbeat_ = std::max(last_heartbeat_, note.modify_index);
     const bool is_own = members_.emplace_back(note.id.substr(kCheckerNotePrefix.size())) == self_;
     if (is_own && (heartbeat_indexes_.empty() || heartbeat_indexes_.back() != note.modify_index))
       heartbeat_indexes_.push_back(note.modify_index);

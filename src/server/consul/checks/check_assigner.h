@@ -35,6 +35,9 @@ class CheckAssigner {
   coord::consul::Operations MakeHeartbeat(const coord::consul::Store& store) const;
   // Returns what this member must do about `check`. REQUIRES: HasTarget(check.definition).
   Assignment AssignmentOf(const coord::consul::Check& check) const;
+  const std::string& self() const { return self_; }  // The key of this member's node.
+  // Returns the index of the latest heartbeat of any listed member, or zero.
+  coord::consul::Index last_heartbeat() const { return last_heartbeat_; }
 
  private:
   // Returns true once all live members have had time to send a heartbeat.
@@ -43,6 +46,7 @@ class CheckAssigner {
   const std::string self_;
   coord::consul::Strings members_;                      // The node keys of the live members, sorted.
   std::deque<coord::consul::Index> heartbeat_indexes_;  // This member's most recent heartbeats.
+  coord::consul::Index last_heartbeat_ = 0;
 };
 
 }  // namespace quorate::server::consul
