@@ -1,9 +1,8 @@
 // BuiltinRegistrar creates the records that exist without any client registering them: this member's node, its "consul"
 // service and serfHealth check, and the built-in ACL policy and tokens. It runs on the main thread.
 //
-// A member's serfHealth check always passes, so that sessions and services created through the member survive its
-// failure. Instead, the leader reports an unreachable member by adding a critical check to that member's "consul"
-// service.
+// The leader reports an unreachable member at once by adding a critical check to that member's "consul" service. It is
+// MemberMonitor (server/consul/liveness) that later fails the member's other services and ends its sessions.
 #pragma once
 
 #include <functional>
@@ -16,6 +15,8 @@
 namespace quorate::frontend::consul {
 
 inline constexpr char kConsulService[] = "consul";
+// Followed by the id of an instance, this is the id of the check that fails the instance while its member is dead.
+inline constexpr char kHostCheckPrefix[] = "_member_host:";
 // Returns a Consul node id, a UUID, that is derived from the member's name.
 std::string NodeIdOf(std::string_view member);
 

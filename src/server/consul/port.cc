@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "frontend/consul/api.h"
+#include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/request.h"
 #include "monitor/metrics/exposition.h"
@@ -12,8 +13,12 @@
 #include "node/config/consul_settings.h"
 #include "node/config/secrets.h"
 #include "server/consul/check_runner.h"
+#include "server/consul/dns/forwarded_queries.h"
 #include "server/consul/dns_port.h"
+#include "server/consul/liveness/agent_reaper.h"
+#include "server/consul/liveness/member_monitor.h"
 #include "server/consul/local_requests.h"
+#include "server/consul/login/caching_verifier.h"
 #include "server/consul/ui_redirect.h"
 #include "store/engine_rocksdb/work_pool.h"
 
@@ -42,6 +47,11 @@ void RunLongRead(frontend::consul::RenderQueue queue, std::function<void()> task
   default_pool.Post(std::move(task));
 }
 
+net::HttpFilter FilterFor(const Port::Context& context) {
+  if (context.config.consul->filter && context.space == coord::kDefaultSpace) return context.config.consul->filter;
+  return UiRedirectFilter(context.config, context.space, context.space_ports);
+}
+
 // Divides the port's file descriptors among health checks, DNS and HTTP.
 struct DescriptorShares {
   DescriptorShares(const Port::Context& context, bool has_dns)
@@ -57,14 +67,18 @@ class PortImpl final : public Port {
       : context_(context),
         api_(std::move(options),
              {context.backend, context.host.machine().consul(), context.executor, context.clock, context.random,
-              [this] { return Members(); }, [this] { return Metrics(); }, RunLongRead, context.requests}),
+              [this] { return Members(); }, [this] { return Metrics(); }, RunLongRead, context.requests, &verifier_}),
         listener_(context.reactor,
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
                    .http1_body_bytes = frontend::consul::kBodyBytesMax,
-                   .http_filter = UiRedirectFilter(context.config, context.space, context.space_ports)},
+                   .http_filter = FilterFor(context)},
                   nullptr, &api_),
-        checks_(context, api_.options(), context.config.consul->check_networks, shares.checks) {}
+        checks_(context, api_.options(), context.config.consul->check_networks, shares.checks),
+        monitor_(api_.options(), api_.group(), {[this] { return caught_up(); }, [this] { return Peers(); }}),
+        reaper_(api_.options().reconnect_timeout_ns, api_.group(), [this] { return caught_up(); }) {
+    api_.answer_dns = [this](const frontend::consul::Call& call) { return forwarded_queries_.Answer(call.request); };
+  }
   ~PortImpl() override { listener_.Close(); }
 
   Status Listen(const std::vector<ClientAddress>& addresses) {
@@ -101,9 +115,13 @@ class PortImpl final : public Port {
     local_requests_.Start(std::move(request), peer, as_root, std::move(done));
   }
 
-  void Drain() override { listener_.Drain(); }
+  void Drain() override {
+    listener_.Drain();
+    monitor_.AnnounceStop(context_.config.election_ns);
+  }
   void DrainClients(const std::set<std::string>& clients) override { listener_.DrainClients(clients); }
-  bool drained() const override { return listener_.open_connections() == 0; }
+  bool drained() const override { return listener_.open_connections() == 0 && monitor_.stop_announced(); }
+  const health::BlockedChecks& blocked_checks() const override { return checks_.blocked(); }
 
   std::string Metrics() const override {
     const coord::consul::Store& store = context_.host.machine().consul().store();
@@ -122,7 +140,7 @@ class PortImpl final : public Port {
               store.count<coord::consul::Service>());
     out.Gauge("quorate_consul_checks", "Checks in the catalogue.", store.count<coord::consul::Check>());
     out.Gauge("quorate_consul_state_bytes", "Bytes of Consul data that count towards the quota.", store.bytes());
-    return out.Take() + checks_.Metrics() + (dns_ ? dns_->Metrics() : "");
+    return out.Take() + checks_.Metrics() + monitor_.Metrics() + reaper_.Metrics() + (dns_ ? dns_->Metrics() : "");
   }
 
  private:
@@ -133,11 +151,31 @@ class PortImpl final : public Port {
     return *dns_;
   }
 
+  bool caught_up() const { return context_.host.catch_up_state().caught_up(); }
+  std::vector<coord::MemberInfo> GroupMembers() const {
+    return context_.members ? context_.members() : context_.host.backend().members();
+  }
+
+  std::vector<MemberMonitor::Peer> Peers() const {
+    const std::set<ReplicaId> connected = context_.connected_peers();
+    const std::vector<coord::MemberInfo> replicas = GroupMembers();
+    std::vector<MemberMonitor::Peer> peers;
+    for (const coord::MemberInfo& member : context_.cluster_members ? context_.cluster_members() : replicas) {
+      const auto replica = std::ranges::find(replicas, member.id, &coord::MemberInfo::id);
+      const bool has_replica = replica != replicas.end();
+      peers.push_back(
+          {member.id, member.name, has_replica, has_replica && !replica->learner, connected.contains(member.id)});
+      if (context_.frames_from) peers.back().frames = context_.frames_from(member.id);
+    }
+    return peers;
+  }
+
   std::vector<frontend::consul::Member> Members() const {
     std::set<ReplicaId> alive = context_.connected_peers();
+    std::erase_if(alive, [this](ReplicaId member) { return monitor_.IsSilent(member); });
     alive.insert(context_.backend.cluster().self);
     std::vector<frontend::consul::Member> members;
-    for (const coord::MemberInfo& member : context_.members ? context_.members() : context_.host.backend().members()) {
+    for (const coord::MemberInfo& member : GroupMembers()) {
       const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
       const HostPort address = peer.ok() ? *peer : HostPort{member.name};
       members.push_back(
@@ -147,10 +185,16 @@ class PortImpl final : public Port {
   }
 
   const Context context_;
+  CachingVerifier verifier_{context_.executor, context_.clock, context_.config.consul->check_networks};
   frontend::consul::Api api_;
+  ForwardedQueries forwarded_queries_{context_.host.machine().consul(), api_.acl_resolver(), api_.options().datacenter,
+                                      [this] { return context_.host.catch_up_state().caught_up_once(); },
+                                      context_.random};
   LocalRequests local_requests_{api_, context_.executor};
   net::Listener listener_;
   CheckRunner checks_;
+  MemberMonitor monitor_;
+  AgentReaper reaper_;
   std::optional<DnsPort> dns_;
 };
 
@@ -176,6 +220,7 @@ bool Port::IsEnabled(const ServeConfig& config) {
 }
 
 Result<std::unique_ptr<Port>> Port::Open(const Context& context) {
+  if (context.config.consul->before_listen) context.config.consul->before_listen();
   return OpenAt(context, context.config.consul->listen, context.config.consul->listen_dns, true);
 }
 

@@ -17,6 +17,7 @@
 #include "coord/backend.h"
 #include "env/random.h"
 #include "host/group_host.h"
+#include "monitor/health/health_report.h"
 #include "net/http/http_server.h"
 #include "net/ip_address.h"
 #include "net/reactor.h"
@@ -40,7 +41,10 @@ class Port {
     std::shared_ptr<RequestCounters> requests = nullptr;
     std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // Set for a space, which has no member table.
     std::string space = "default";
-    std::function<std::vector<coord::SpacePort>()> space_ports = nullptr;  // Set for a space.
+    std::function<std::vector<coord::SpacePort>()> space_ports = nullptr;       // Set for a space.
+    std::function<std::vector<coord::MemberInfo>()> cluster_members = nullptr;  // Set for a space.
+    // Counts the frames from a peer. Set if `connected_peers` includes the peers that are silent.
+    std::function<std::uint64_t(ReplicaId)> frames_from = nullptr;
   };
 
   static bool IsEnabled(const ServeConfig& config);
@@ -61,11 +65,13 @@ class Port {
                           std::function<void(net::HttpResponse)> done) = 0;
 
   // These drain the HTTP connections, as net::Listener does. DNS is served until the Port is destroyed.
+  // Drain() also tells the other members that this one stops cleanly.
   virtual void Drain() = 0;
   virtual void DrainClients(const std::set<std::string>& clients) = 0;
   virtual bool drained() const = 0;
 
   virtual std::string Metrics() const = 0;  // In Prometheus format.
+  virtual const health::BlockedChecks& blocked_checks() const = 0;
 };
 
 }  // namespace quorate::server::consul

@@ -243,9 +243,11 @@ std::size_t ClientEndpoints::ConsulDescriptors() const {
 
 Status ClientEndpoints::OpenConsul() {
   if (!consul::Port::IsEnabled(config_)) return Status::Ok();
-  Result<std::unique_ptr<consul::Port>> port =
-      consul::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_, ConsulDescriptors(),
-                          deps_->linked, NewCounters(ClientProtocol::kConsul)});
+  consul::Port::Context context{
+      config_, deps_->host, *backend_,           reactor_,      executor_,
+      clock_,  random_,     ConsulDescriptors(), deps_->linked, NewCounters(ClientProtocol::kConsul)};
+  context.frames_from = [this](ReplicaId peer) { return deps_->transport.peers()[peer].frames; };
+  Result<std::unique_ptr<consul::Port>> port = consul::Port::Open(context);
   if (!port.ok()) return port.status();
   consul_ = *std::move(port);
   return Status::Ok();
@@ -293,7 +295,7 @@ void ClientEndpoints::StartHealthReporter() {
       config_, deps_->host.group(), deps_->host.backend(), deps_->transport, deps_->node.transport, deps_->peer_memory,
       deps_->node.disk, clock_, *reactors_, backup_wall_ns_, *recovery_, descriptors_.client_connections,
       deps_->is_disk_full, [this] { return Problems(); }, [this] { return deps_->spaces.integrity().Report(); },
-      access_->report()});
+      access_->report(), [this] { return space_endpoints_->services().BlockedChecks(consul_.get()); }});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
     return health::EncodeHealthReports(health_reporter_->AllReports());

@@ -79,7 +79,8 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
         {config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_, context_.node.executor,
          context_.node.clock, context_.random, connections_max_, [this] { return LinkedNodes(); },
          NewCounters(group, ClientProtocol::kConsul), [this, group] { return ReplicaNodes(group); },
-         context_.table().Find(group)->name, [this, group] { return PortsOf(group); }},
+         context_.table().Find(group)->name, [this, group] { return PortsOf(group); },
+         [this] { return context_.system_group.backend().members(); }},
         {}, {});
     if (draining_) services->consul->Drain();
   }
@@ -135,6 +136,19 @@ bool SpaceServices::drained() const {
     return (services.zookeeper == nullptr || services.zookeeper->drained()) &&
            (services.consul == nullptr || services.consul->drained());
   });
+}
+
+std::vector<health::BlockedChecks> SpaceServices::BlockedChecks(const consul::Port* default_port) const {
+  constexpr std::size_t kSpacesMax = 8;
+  std::vector<health::BlockedChecks> spaces;
+  const auto add = [&spaces](const consul::Port* port) {
+    if (port == nullptr || spaces.size() == kSpacesMax) return;
+    const health::BlockedChecks& blocked = port->blocked_checks();
+    if (blocked.not_run > 0 || blocked.refused > 0) spaces.push_back(blocked);
+  };
+  add(default_port);
+  for (const auto& [group, services] : services_) add(services.consul.get());
+  return spaces;
 }
 
 std::shared_ptr<RequestCounters> SpaceServices::NewCounters(GroupId group, ClientProtocol protocol) {

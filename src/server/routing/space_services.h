@@ -43,6 +43,8 @@ class SpaceServices {
   void Drain();                        // Drains the connections of all services, and of those that start later.
   void DrainClients(GroupId group, const std::set<std::string>& clients);
   bool drained() const;
+  // Returns the numbers of `default_port`, which may be null, and of the first few spaces that have blocked checks.
+  std::vector<health::BlockedChecks> BlockedChecks(const consul::Port* default_port) const;
 
  private:
   struct Services {

@@ -1,5 +1,5 @@
-// Handlers for /v1/agent: services, checks and maintenance. An agent has no local state in Quorate. Its services and
-// checks are those of its node in the catalog.
+// Handlers for /v1/agent: services, checks and maintenance. A member answers them from the entries of a node in the
+// catalog: its own node, or that of the agent that forwards the request. Only agents use /v1/internal/agent.
 #include <algorithm>
 #include <set>
 
@@ -51,7 +51,8 @@ bool IsBuiltin(const Service& service) {
   return service.id == kConsulService;
 }
 bool IsBuiltin(const Check& check) {
-  return check.id == kSerfHealth || (check.service_id == kConsulService && !check.definition_hidden);
+  return check.id == kSerfHealth || check.id.starts_with(kHostCheckPrefix) ||
+         (check.service_id == kConsulService && !check.definition_hidden);
 }
 
 Status AuthorizeChange(const Call& call, const Service& service) {
@@ -72,8 +73,14 @@ Status ScheduleExpiriesAndRespond(Call& call, const Outcome& outcome) {
   return call.Send(200);
 }
 
+// An agent may register a script check of its files. No member runs it, and its command is not stored.
+Scripts ScriptsOf(const Call& call) {
+  return !call.request.node.empty() && call.request.Has("local-scripts") ? Scripts::kAccept : Scripts::kRefuse;
+}
+
 Status AddCheckDefinition(const Call& call, Check check, Operations* operations) {
   check.run_by_agent = !call.request.node.empty();
+  if (check.type == "script") check.definition.header.clear();
   std::uint64_t& deregister_after_ns = check.definition.deregister_after_ns;
   if (deregister_after_ns != 0)
     deregister_after_ns = std::max(deregister_after_ns, call.options().deregister_after_min_ns);
@@ -82,7 +89,7 @@ Status AddCheckDefinition(const Call& call, Check check, Operations* operations)
 }
 
 Status RegisterService(Call& call) {
-  Result<Registration> registration = ParseAgentService(call.request.body);
+  Result<Registration> registration = ParseAgentService(call.request.body, ScriptsOf(call));
   if (!registration.ok()) return registration.status();
   Service& service = registration->service;
   const Service* existing = FindOnAgent<Service>(call, service.id);
@@ -108,7 +115,7 @@ Status RegisterService(Call& call) {
 }
 
 Status RegisterCheck(Call& call) {
-  Result<Check> check = ParseAgentCheck(call.request.body);
+  Result<Check> check = ParseAgentCheck(call.request.body, ScriptsOf(call));
   if (!check.ok()) return check.status();
   check->node = call.node();
   if (!check->service_id.empty()) {
@@ -354,6 +361,67 @@ Status HealthByName(Call& call) {
   return RespondWithHealth(call, std::move(instances), {404, "ServiceName " + name + " Not Found"}, true);
 }
 
+// ---- /v1/internal/agent
+
+// Removes the target of a check that was registered through /v1/agent, because it may contain credentials.
+Check WithoutHiddenTarget(Check check) {
+  if (!check.definition_hidden) return check;
+  CheckDefinition& definition = check.definition;
+  definition.http = definition.body = definition.tcp = definition.grpc = "";
+  definition.header.clear();
+  return check;
+}
+
+// Lists the records that an agent reconciles. The right to write the node includes the right to delete all of them.
+Status GetRecordsOfNode(Call& call) {
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kNode, call.node()));
+  const std::string name = Lower(call.node());
+  const Node* node = call.store().Find<Node>(name);
+  std::vector<const Service*> services;
+  std::vector<const Check*> checks;
+  for (const Service& service : call.store().Lookup<Service>(By::kNode, name)) {
+    if (!IsBuiltin(service)) services.push_back(&service);
+  }
+  for (const Check& check : call.store().Lookup<Check>(By::kNode, name)) {
+    if (!IsBuiltin(check)) checks.push_back(&check);
+  }
+  return call.RenderJson([node, services = std::move(services), checks = std::move(checks)](Output& out) {
+    out.Object().Base64("Node", node == nullptr ? "" : Pack(*node).bytes).Array("Services");
+    for (const Service* service : services) {
+      if (!out.full()) out.Base64({}, Pack(*service).bytes);
+    }
+    out.End().Array("Checks");
+    for (const Check* check : checks) {
+      if (!out.full()) out.Base64({}, Pack(WithoutHiddenTarget(*check)).bytes);
+    }
+    return Status();
+  });
+}
+
+// Describes what the caller's own token may do on an agent.
+Status GetOwnRights(Call& call) {
+  const Token* token = call.api.acl_resolver().TokenOf(call.store(), call.request.token);
+  auto render = [rights = call.shared_rights(), enabled = call.options().acl.enabled,
+                 expires_ns = token == nullptr ? 0 : token->expires_ns](Output& out) {
+    out.Object().Bool("ACLsEnabled", enabled).Bool("DefaultAllow", rights->default_allow());
+    out.Signed("ExpiresNs", expires_ns).Array("Rules");
+    for (const Resource resource : {Resource::kAgent, Resource::kNode, Resource::kService}) {
+      for (const Rule& rule : rights->RulesFor(resource)) {
+        out.Object().Number("Resource", static_cast<std::uint64_t>(resource)).Text("Name", rule.name);
+        out.Bool("Prefix", rule.prefix).Number("Level", static_cast<std::uint64_t>(rule.level)).End();
+      }
+    }
+    return Status();
+  };
+  return call.RenderJson(std::move(render));
+}
+
+Status AnswerForwardedDns(Call& call) {
+  if (!call.api.answer_dns) return Unsupported("this port answers no DNS queries");
+  Result<std::string> answer = call.api.answer_dns(call);
+  return answer.ok() ? call.Send(200, "application/dns-message", *std::move(answer)) : answer.status();
+}
+
 }  // namespace
 
 Routes AgentRoutes() {
@@ -375,6 +443,9 @@ Routes AgentRoutes() {
       {"GET", "/v1/agent/service/", GetAgentService, Route::kLocal},
       {"GET", "/v1/agent/health/service/id/", HealthById, Route::kLocal, "Bad request: Missing serviceID"},
       {"GET", "/v1/agent/health/service/name/", HealthByName, Route::kLocal, "Bad request: Missing service Name"},
+      {"GET", "/v1/internal/agent/records", GetRecordsOfNode},
+      {"GET", "/v1/internal/agent/rights", GetOwnRights},
+      {"PUT", "/v1/internal/agent/dns", AnswerForwardedDns, Route::kLocal | Route::kNoToken},
   };
 }
 

@@ -1,0 +1,85 @@
+// MemberMonitor fails the service instances on the host of a dead member, and restores them when the member returns. It
+// runs on the main thread of every member that serves Consul's API for a group.
+//
+// Problem: a member is the agent of its own node, so nothing reports the death of that node. But clients on other hosts
+// also register through the member, and their instances and sessions must survive it.
+//
+// Rule: each member counts how long each peer has been silent. If a peer has been silent for its timeout, the leader
+// adds a critical check to each instance on the peer's node that has the node's address or none. With
+// end_sessions_of_dead_members, the same command ends the sessions that depend on the node's serfHealth check. That
+// check becomes critical too, unless it would fail an instance with another address. The leader undoes the checks when
+// it hears the peer again. So does the peer itself, in case the leader runs an older version.
+//
+// A member keeps a Note in the store while it runs, and deletes it when it stops cleanly. The timeout is member_timeout
+// if the note exists, and stopped_member_timeout otherwise.
+//
+// Failure cases:
+//  - Silence is counted in ticks, and only under a known leader. A member that was paused or cut off therefore does not
+//    blame its peers, and an outage of the whole cluster does not count.
+//  - Followers count too, so a new leader does not start from zero. It may have been the only member that could not
+//    hear a peer, so it fails nothing until it has led and heard a majority for two thirds of member_timeout.
+//  - An older version writes no note, and gets the long timeout. A rolling upgrade fails nothing.
+//  - If the whole cluster is stopped, the last members have no quorum and cannot delete their notes. So if any note was
+//    missing at the start, a peer gets the long timeout until it has been heard once.
+//  - Only contact with a peer clears its checks. They survive leader changes and restarts.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "frontend/consul/group_client.h"
+
+namespace quorate::server::consul {
+
+class MemberMonitor {
+ public:
+  // A member of the cluster. The local member is listed too.
+  struct Peer {
+    ReplicaId id;
+    std::string name;
+    bool has_replica = true, voter = true;  // In this group. A member that lost its replica may still have instances.
+    bool connected = true;
+    std::optional<std::uint64_t> frames = {};  // Received from the peer so far. Unset if `connected` detects silence.
+  };
+  struct Hooks {
+    std::function<bool()> caught_up;
+    std::function<std::vector<Peer>()> peers;
+  };
+
+  MemberMonitor(const frontend::consul::Options& options, frontend::consul::GroupClient& group, Hooks hooks);
+
+  // Returns true if nothing has arrived from `member` for a few seconds, even if its link is up.
+  bool IsSilent(ReplicaId member) const;
+  // Records that this member stops cleanly. stop_announced() is true once that has ended, or after `timeout_ns`.
+  void AnnounceStop(std::uint64_t timeout_ns);
+  bool stop_announced() const { return stop_announced_; }
+  std::string Metrics() const;
+
+ private:
+  struct Contact {
+    std::uint64_t frames = 0, silent_ns = 0;
+    bool heard_now = false, heard_once = false;
+    bool failed = false;  // The silence has reached the peer's timeout.
+  };
+
+  void Tick();
+  void UpdateContacts(const std::vector<Peer>& peers);
+  bool LeadsMajority(const std::vector<Peer>& peers) const;
+  void AddNoteChanges(const std::vector<Peer>& peers, coord::consul::Operations* operations) const;
+  void Reconcile(const std::vector<Peer>& peers);
+
+  const frontend::consul::Options& options_;
+  frontend::consul::GroupClient& group_;  // Cancels the callbacks, so it must be destroyed together with this object.
+  const Hooks hooks_;
+  const bool started_after_clean_stop_;
+  std::map<ReplicaId, Contact> contacts_;
+  std::uint64_t term_ = 0, led_ns_ = 0;  // `led_ns_` is the time for which LeadsMajority() has held in `term_`.
+  std::uint64_t sessions_ended_ = 0;
+  bool proposing_ = false, stopping_ = false, stop_announced_ = false;
+};
+
+}  // namespace quorate::server::consul
