@@ -195,6 +195,41 @@ TEST(ConsulStateTest, NodeIsFoundByIdAndRenamedWhenItsIdIsRegisteredUnderAnother
   EXPECT_FALSE(state.TryApply({Op(Verb::kGet, Node{"old"})}));
 }
 
+TEST(ConsulStateTest, LoginRecordEncodingsAreStable) {
+  const Grants grants{.templated = {{"d", {true, "e"}, {"f"}}}};
+  ExpectRow(Role{"a", "b", "c", grants, 1, 2}, 13, "020161016201630000000102010164010165010166");
+  ExpectRow(Token{.id = "a", .name = "b", .auth_method = "c"}, 14, "020161000000000000000000000000000001620163");
+  ExpectRow(AuthMethod{"a", "b", "c", "d", 1, "e", "f", "g", 2, 3}, 16, "010161016201630164010165016601670203");
+  ExpectRow(BindingRule{"a", "b", "c", "d", "e", "f", {true, "g"}, 1, 2}, 17, "010161016201630164016501660101670102");
+  // A record has only one encoding, so format 2 without an extension is damaged.
+  EXPECT_FALSE(Unpack<Role>({Role::kKind, quorate::Unhex("02016101620163000000010200")}));
+}
+
+TEST(ConsulStateTest, LoginRecordsFailBelowTheirFeatureLevel) {
+  MachineHarness state;
+  const auto applies = [&state](const Operation& operation) {
+    return DecodeOutcome(std::get<ConsulChanged>(state.Apply(EncodeOperations({operation})).body)).failures.empty();
+  };
+  for (const std::uint32_t level : {kLoginLevel - 1, kLoginLevel}) {
+    state.Apply(RaiseFeatureLevel{level, {}});
+    EXPECT_TRUE(applies(Op(Verb::kSet, Role{"r", "r"})));
+    EXPECT_EQ(applies(Op(Verb::kImport, Role{"r", "r", "", {.templated = {{"t"}}}})), level == kLoginLevel);
+    EXPECT_EQ(applies(Op(Verb::kSet, AuthMethod{"m"})), level == kLoginLevel);
+  }
+}
+
+TEST(ConsulStateTest, DeletedAuthMethodTakesItsRulesAndTokensAndGetsNoNewOnes) {
+  Harness state;
+  const Operation rule = Op(Verb::kSet, BindingRule{.id = "r", .auth_method = "m"});
+  const Operation token = Op(Verb::kSet, Token{.id = "t", .secret = "t", .expires_ns = 5, .auth_method = "M"});
+  ASSERT_TRUE(state.TryApply({Op(Verb::kSet, AuthMethod{"m"}), rule, token, Op(Verb::kSet, Token{"other", "other"})}));
+  ASSERT_TRUE(state.TryApply({Op(Verb::kDelete, AuthMethod{"m"})}));
+  EXPECT_FALSE(state.TryApply({rule}));
+  EXPECT_FALSE(state.TryApply({token}));
+  EXPECT_EQ(state.store().count<BindingRule>() + state.store().count<Timer>(), 0);
+  EXPECT_EQ(state.store().count<Token>(), 1);
+}
+
 TEST(ConsulStateTest, VerbForChecksFailsOnEntryAndLeavesItLocked) {
   Harness state;
   const Entry entry{"k", "v", 0, "s"};

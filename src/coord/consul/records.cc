@@ -69,6 +69,13 @@ template <>
 inline constexpr auto kFields<consul::AclIdentity> =
     std::tuple(&consul::AclIdentity::name, &consul::AclIdentity::datacenters);
 template <>
+inline constexpr auto kFields<consul::TemplateVariables> =
+    std::tuple(&consul::TemplateVariables::present, &consul::TemplateVariables::name);
+template <>
+inline constexpr auto kFields<consul::TemplatedPolicy> =
+    std::tuple(&consul::TemplatedPolicy::template_name, &consul::TemplatedPolicy::variables,
+               &consul::TemplatedPolicy::datacenters);
+template <>
 inline constexpr auto kFields<consul::Grants> =
     std::tuple(&consul::Grants::policies, &consul::Grants::services, &consul::Grants::nodes);
 template <>
@@ -80,6 +87,17 @@ inline constexpr auto kFields<consul::Token> = std::tuple(
     &consul::Token::id, &consul::Token::secret, &consul::Token::description, &consul::Token::grants,
     &consul::Token::roles, &consul::Token::legacy_type, &consul::Token::legacy_rules, &consul::Token::local,
     &consul::Token::created_ns, &consul::Token::expires_ns, &consul::Token::create_index, &consul::Token::modify_index);
+template <>
+inline constexpr auto kFields<consul::AuthMethod> =
+    std::tuple(&consul::AuthMethod::id, &consul::AuthMethod::type, &consul::AuthMethod::display_name,
+               &consul::AuthMethod::description, &consul::AuthMethod::token_ttl_ns, &consul::AuthMethod::token_locality,
+               &consul::AuthMethod::token_name_format, &consul::AuthMethod::config, &consul::AuthMethod::create_index,
+               &consul::AuthMethod::modify_index);
+template <>
+inline constexpr auto kFields<consul::BindingRule> = std::tuple(
+    &consul::BindingRule::id, &consul::BindingRule::description, &consul::BindingRule::auth_method,
+    &consul::BindingRule::selector, &consul::BindingRule::bind_type, &consul::BindingRule::bind_name,
+    &consul::BindingRule::bind_variables, &consul::BindingRule::create_index, &consul::BindingRule::modify_index);
 template <>
 inline constexpr auto kFields<consul::Note> =
     std::tuple(&consul::Note::id, &consul::Note::text, &consul::Note::create_index, &consul::Note::modify_index);
@@ -94,15 +112,68 @@ inline constexpr auto kFields<consul::TombstoneRange> =
     std::tuple(&consul::TombstoneRange::first, &consul::TombstoneRange::last, &consul::TombstoneRange::index);
 
 namespace consul {
+namespace {
+
+// A role or token has this format if any of its extension fields is set. Those fields follow the ones in kFields. All
+// other records keep format 1, so that every version stores the same bytes for them.
+constexpr char kExtendedRowVersion = 2;
+
+// Returns references to the extension fields of a role or token.
+template <class Record>
+auto ExtensionOf(Record& record) {
+  if constexpr (requires { record.auth_method; }) {
+    return std::tie(record.grants.templated, record.name, record.auth_method);
+  } else {
+    return std::tie(record.grants.templated);
+  }
+}
+
+template <class Record>
+bool HasExtension(const Record& record) {
+  return std::apply([](const auto&... field) { return (!field.empty() || ...); }, ExtensionOf(record));
+}
+
+template <class Record>
+std::string EncodeExtendedRow(const Record& record) {
+  Writer out;
+  out.Put8(kExtendedRowVersion);
+  EncodeFields(record, &out);
+  std::apply([&out](const auto&... field) { (EncodeField(field, &out), ...); }, ExtensionOf(record));
+  return std::move(out).Take();
+}
+
+template <class Record>
+std::optional<Record> DecodeExtendedRow(std::string_view row) {
+  const Bytes memory = Bytes::Copy(row.substr(1));
+  BodyReader in(memory);
+  Record record;
+  DecodeFields(&in, &record);
+  std::apply([&in](auto&... field) { (DecodeField(&in, &field), ...); }, ExtensionOf(record));
+  return in.Done() && HasExtension(record) ? std::optional(std::move(record)) : std::nullopt;
+}
+
+}  // namespace
 
 template <class Record>
 PackedRecord Pack(const Record& record) {
+  if constexpr (requires { record.grants; }) {
+    if (HasExtension(record)) return {Record::kKind, EncodeExtendedRow(record)};
+  }
   return {Record::kKind, EncodeFieldsRow(record)};
 }
 
 template <class Record>
 std::optional<Record> Unpack(const PackedRecord& packed) {
-  return packed.kind == Record::kKind ? DecodeFieldsRow<Record>(packed.bytes) : std::nullopt;
+  if (packed.kind != Record::kKind) return std::nullopt;
+  if constexpr (requires { &Record::grants; }) {
+    if (packed.bytes.starts_with(kExtendedRowVersion)) return DecodeExtendedRow<Record>(packed.bytes);
+  }
+  return DecodeFieldsRow<Record>(packed.bytes);
+}
+
+bool NeedsLoginLevel(const PackedRecord& packed) {
+  return packed.kind == RecordKind::kAuthMethod || packed.kind == RecordKind::kBindingRule ||
+         packed.bytes.starts_with(kExtendedRowVersion);
 }
 
 template <class Record>

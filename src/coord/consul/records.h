@@ -41,7 +41,12 @@ enum class RecordKind : std::uint8_t {
   kRole = 13,
   kToken = 14,
   kNote = 15,
+  kAuthMethod = 16,
+  kBindingRule = 17,
 };
+
+// The feature level that adds auth methods, binding rules, templated policies, and the name and method of a token.
+inline constexpr std::uint32_t kLoginLevel = 11;
 
 struct Pair {
   std::string name = {}, value = {};
@@ -157,9 +162,22 @@ struct AclIdentity {
   Strings datacenters = {};  // Empty means all datacenters.
 };
 
+// The variables of a built-in policy template. Responses distinguish absent variables from empty ones.
+struct TemplateVariables {
+  bool present = false;
+  std::string name = {};
+};
+
+struct TemplatedPolicy {
+  std::string template_name = {};
+  TemplateVariables variables = {};
+  Strings datacenters = {};  // Empty means all datacenters.
+};
+
 struct Grants {
   Strings policies = {};  // Policy ids.
   std::vector<AclIdentity> services = {}, nodes = {};
+  std::vector<TemplatedPolicy> templated = {};
 };
 
 struct Role {
@@ -177,6 +195,27 @@ struct Token {
   std::string legacy_type = {}, legacy_rules = {};  // The type is "client" or "management" for a legacy token.
   bool local = false;
   std::int64_t created_ns = 0, expires_ns = 0;  // Wall-clock times. An expiry of zero means never.
+  Index create_index = 0, modify_index = 0;
+  std::string name = {};
+  std::string auth_method = {};  // Set if a login created the token. The token is deleted with that method.
+};
+
+// Describes which bearer tokens may log in.
+struct AuthMethod {
+  static constexpr RecordKind kKind = RecordKind::kAuthMethod;
+  std::string id = {};  // The method's name.
+  std::string type = {}, display_name = {}, description = {};
+  std::uint64_t token_ttl_ns = 0;  // Zero means that the tokens never expire.
+  std::string token_locality = {}, token_name_format = {};
+  std::string config = {};  // A JSON object, as the client wrote it.
+  Index create_index = 0, modify_index = 0;
+};
+
+// Grants rights to the logins that match its selector. It is deleted with its auth method.
+struct BindingRule {
+  static constexpr RecordKind kKind = RecordKind::kBindingRule;
+  std::string id = {}, description = {}, auth_method = {}, selector = {}, bind_type = {}, bind_name = {};
+  TemplateVariables bind_variables = {};
   Index create_index = 0, modify_index = 0;
 };
 
@@ -218,8 +257,11 @@ struct TombstoneRange {
   Index index = 0;
 };
 
-#define QUORATE_CONSUL_CLIENT_RECORDS(X) \
-  X(Node) X(Service) X(Check) X(Session) X(Entry) X(Event) X(PreparedQuery) X(Policy) X(Role) X(Token) X(Note)
+#define QUORATE_CONSUL_CLIENT_RECORDS(X)                                                                  \
+  X(Node)                                                                                                 \
+  X(Service)                                                                                              \
+  X(Check) X(Session) X(Entry) X(Event) X(PreparedQuery) X(Policy) X(Role) X(Token) X(Note) X(AuthMethod) \
+      X(BindingRule)
 #define QUORATE_CONSUL_RECORDS(X) X(TopicMark) X(Tombstone) X(TombstoneRange) X(Timer) QUORATE_CONSUL_CLIENT_RECORDS(X)
 
 // An encoded record of any kind. `bytes` is the value of its row.
@@ -231,6 +273,7 @@ template <class Record>
 PackedRecord Pack(const Record& record);
 template <class Record>
 std::optional<Record> Unpack(const PackedRecord& packed);  // Returns nullopt if damaged or of another kind.
+bool NeedsLoginLevel(const PackedRecord& packed);  // Returns true if members below kLoginLevel cannot decode it.
 
 // Returns the record's primary key. For most records this is the name or id in lower case. Services and checks use
 // NodeScopedKey, and an entry uses its key unchanged.

@@ -58,7 +58,12 @@ SecondaryKeys SecondaryKeysOf(const Role& role) {
   return {{By::kName, Lower(role.name)}};
 }
 SecondaryKeys SecondaryKeysOf(const Token& token) {
-  return {{By::kName, token.secret}};
+  SecondaryKeys secondary_keys{{By::kName, token.secret}};
+  if (!token.auth_method.empty()) secondary_keys.push_back({By::kAuthMethod, Lower(token.auth_method)});
+  return secondary_keys;
+}
+SecondaryKeys SecondaryKeysOf(const BindingRule& rule) {
+  return {{By::kAuthMethod, Lower(rule.auth_method)}};
 }
 SecondaryKeys SecondaryKeysOf(const Timer& timer) {
   return {{By::kOrder, "", OrderedNumber(timer.due_ns)}};

@@ -27,12 +27,13 @@ namespace quorate::coord::consul {
 enum class By : char {
   // Services, queries, policies and roles by name; checks by service name; nodes by id; tokens by exact secret.
   kName,
-  kNode,      // Services, checks and sessions by node.
-  kInstance,  // Checks by NodeScopedKey(node, service_id).
-  kCheck,     // Sessions by the key of each check that they depend on.
-  kSession,   // Entries and prepared queries by session.
-  kOrder,     // Has no owner. Orders timers by due time, tombstones by index, and held entries by key.
-  kTags,      // Checks with linked tags (check_tags.h), by NodeScopedKey(node, service_id).
+  kNode,        // Services, checks and sessions by node.
+  kInstance,    // Checks by NodeScopedKey(node, service_id).
+  kCheck,       // Sessions by the key of each check that they depend on.
+  kSession,     // Entries and prepared queries by session.
+  kOrder,       // Has no owner. Orders timers by due time, tombstones by index, and held entries by key.
+  kTags,        // Checks with linked tags (check_tags.h), by NodeScopedKey(node, service_id).
+  kAuthMethod,  // Binding rules and tokens by auth method.
 };
 
 class Store {
@@ -116,7 +117,7 @@ class Store {
     std::string key;
     RecordPtr before, after;
   };
-  using AllRows = std::array<Rows, static_cast<std::size_t>(RecordKind::kNote) + 1>;
+  using AllRows = std::array<Rows, static_cast<std::size_t>(RecordKind::kBindingRule) + 1>;
   struct PinState {
     Rows originals;  // The pinned version of each changed row, by row key. Null if the row did not exist.
     std::shared_ptr<const AllRows> orphans;  // Keeps the rows alive after the store is destroyed.

@@ -197,6 +197,7 @@ Status Transaction::Run(Verb verb, const TopicMark& mark) {
 
 Status Transaction::Run(const Operation& operation) {
   if (IsReadOnly(operation.verb)) return results_.Read(store_, operation);
+  if (level_ < kLoginLevel && NeedsLoginLevel(operation.record)) return NoSuchOperation();  // As older members do.
   const auto run = [&](auto record) { return record ? Run(operation.verb, *std::move(record)) : NoSuchOperation(); };
   switch (operation.record.kind) {
 #define QUORATE_CASE(Record) \

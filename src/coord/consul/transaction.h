@@ -53,8 +53,11 @@ class Transaction {
   Status Set(Policy policy);
   Status Set(Role role);
   Status Set(Token token);
+  Status Set(AuthMethod method);
+  Status Set(BindingRule rule);
   Status Set(Note note);
   Status Lock(Entry entry);
+  Status RequireAuthMethod(const std::string& name) const;
   const Check& StoreCheck(Check check);
   void ExpireCheck(TimerKind kind, const Check& check);
 
@@ -63,6 +66,7 @@ class Transaction {
   void Delete(const Node& node);
   void Delete(const Service& service);
   void Delete(const Check& check);
+  void Delete(const AuthMethod& method);
   template <class Record>
   void Delete(const Record& record) {
     Remove(record);

@@ -172,6 +172,9 @@ Status Transaction::Set(Role role) {
 Status Transaction::Set(Token token) {
   if (IsNameTaken(store_, token, token.secret))
     return Status::InvalidArgument("Invalid Token: SecretID is already in use");
+  // A login may race with the deletion of its method. An imported token can be updated without its method.
+  if (!token.auth_method.empty() && store_.Find<Token>(KeyOf(token)) == nullptr)
+    RETURN_IF_ERROR(RequireAuthMethod(token.auth_method));
   RestartTimers(token);
   return UpsertAndReturn(std::move(token));
 }
@@ -180,6 +183,26 @@ Status Transaction::Set(Token token) {
 void Transaction::RestartTimers(const Token& token) {
   const auto ttl_ns = static_cast<std::uint64_t>(token.expires_ns) - static_cast<std::uint64_t>(token.created_ns);
   SetTimer(TimerKind::kToken, KeyOf(token), token.expires_ns == 0 ? 0 : ttl_ns);
+}
+
+Status Transaction::RequireAuthMethod(const std::string& name) const {
+  if (store_.Find<AuthMethod>(Lower(name)) != nullptr) return {};
+  return Status::NotFound("cannot find auth method with name " + Quote(name));
+}
+
+Status Transaction::Set(AuthMethod method) {
+  return UpsertAndReturn(std::move(method));
+}
+
+void Transaction::Delete(const AuthMethod& method) {
+  Remove(method);
+  DeleteAll(store_.Lookup<BindingRule>(By::kAuthMethod, KeyOf(method)));
+  DeleteAll(store_.Lookup<Token>(By::kAuthMethod, KeyOf(method)));
+}
+
+Status Transaction::Set(BindingRule rule) {
+  RETURN_IF_ERROR(RequireAuthMethod(rule.auth_method));
+  return UpsertAndReturn(std::move(rule));
 }
 
 Status Transaction::Set(Note note) {
