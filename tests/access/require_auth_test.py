@@ -15,6 +15,7 @@ import grpc
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, run, wait_for
 from harness.consul import dns_wire
+from harness.consul.jwt import Signer, method_body
 from harness.zookeeper import wire as zk
 from console_test import READS as CONSOLE_READS
 import routes
@@ -268,6 +269,15 @@ def spaces_without_users_admit_only_the_administrator():
         assert "--allow-anonymous-dns" in refused.stderr, refused
 
 
+def token_from_login(cluster, space, management_token):
+    """Logs in with a JWT and no other credentials."""
+    signer = Signer(cluster.directory, space)
+    for path, body in (("auth-method", method_body(JWTValidationPubKeys=[signer.pem])),
+                       ("binding-rule", {"AuthMethod": "m", "BindType": "policy", "BindName": "builtin/global-read-only"})):
+        assert cluster.consul(space, "PUT", f"acl/{path}", body, token=management_token)[0] == 200
+    return json.loads(cluster.consul(space, "POST", "acl/login", {"AuthMethod": "m", "BearerToken": signer.sign()})[1])["SecretID"]
+
+
 def users_and_tokens_admit_clients_without_certificates():
     with SecureCluster("--consul", "acl.enabled=true") as cluster:  # The default policy is allow.
         cluster.start("--allow-anonymous-dns", "--listen-dns", cluster.at["dns"])
@@ -286,6 +296,7 @@ def users_and_tokens_admit_clients_without_certificates():
         for space, certificate in (("default", "app"), ("tenant", "app@tenant")):
             assert cluster.reads(space, certificate, tokens[space]) == ALL
             assert cluster.reads(space, None, tokens[space]) == {"consul"}
+            assert cluster.reads(space, None, token_from_login(cluster, space, tokens[space])) == {"consul"}
             assert SECRET in cluster.quorate("get", SECRET, "--space", space, "--user", "root:password", certificate=None).stdout
             assert "permission denied" in cluster.quorate("put", "k", "v", "--space", space, certificate=certificate, check=False).stderr
             assert "--require-auth" in cluster.quorate("auth", "disable", "--space", space, check=False).stderr

@@ -94,6 +94,8 @@ class Side:
             body = answer.json
         except ValueError:
             body = answer.text
+        if step.path == "acl/policies" and answer.code == 200:  # Consul has this policy only from 1.16.
+            body = [policy for policy in body if policy["Name"] != "builtin/global-read-only"]
         refused = answer.code in (403, 500) or answer.code == 404 and step.path.startswith("acl/")
         headers = {name: value for name, value in answer.headers.items() if not (refused and name.startswith("x-consul"))}
         return {"code": answer.code, "body": self.normalize(body, UNORDERED.match(step.path)),

@@ -129,7 +129,7 @@ def fields_of_newer_consul_clients_are_accepted_or_rejected():
             secret = token(template).good["SecretID"]
             same([member.put("agent/service/register", {"Name": "db"}, token=secret).code,
                   member.put("catalog/register", {"Node": "db", "Address": "127.0.0.2"}, token=secret).code], codes)
-        same(token("nomad-server").code, 501)
+        same([token(template).code for template in ("nomad-server", "unknown")], [200, 500])
 
 
 @quorate_only

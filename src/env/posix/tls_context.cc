@@ -145,20 +145,21 @@ Status LoadKeyStore(const std::string& path, const std::string& password, SSL_CT
   return Status::InvalidArgument("key store " + path + ": it has no certificate for its key");
 }
 
-Result<std::vector<CertificatePtr>> ReadAuthorities(const TlsOptions& options) {
+Result<std::vector<CertificatePtr>> ReadAuthorities(const TlsOptions& options, const std::string& ca_pem) {
+  if (!ca_pem.empty()) return ParseCertificates(ca_pem);
   if (!options.stores) return ReadCertificates("CA", options.ca_file);
   Result<KeyStore> store = ReadKeyStore("trust store", options.ca_file, options.stores->trust_store);
   if (!store.ok()) return store.status();
   return std::move(store->certificates);
 }
 
-Status LoadFiles(const TlsOptions& options, SSL_CTX* context) {
+Status LoadFiles(const TlsOptions& options, const std::string& ca_pem, SSL_CTX* context) {
   if (options.self_signed) UseSelfSignedCertificate(context);
   std::vector<CertificatePtr> authorities;
-  if (options.ca_file.empty()) {
+  if (options.ca_file.empty() && ca_pem.empty()) {
     SSL_CTX_set_default_verify_paths(context);
   } else {
-    Result<std::vector<CertificatePtr>> read = ReadAuthorities(options);
+    Result<std::vector<CertificatePtr>> read = ReadAuthorities(options, ca_pem);
     if (!read.ok()) return read.status();
     authorities = std::move(read).value();
   }
@@ -170,7 +171,7 @@ Status LoadFiles(const TlsOptions& options, SSL_CTX* context) {
   return options.certificate_file.empty() ? Status::Ok() : LoadCertificate(options, authorities, context);
 }
 
-Result<ContextPtr> Load(const TlsOptions& options) {
+Result<ContextPtr> Load(const TlsOptions& options, const std::string& ca_pem) {
   ERR_clear_error();
   ContextPtr context(SSL_CTX_new(TLS_method()));
   CHECK(context != nullptr) << "no TLS context";
@@ -189,18 +190,19 @@ Result<ContextPtr> Load(const TlsOptions& options) {
     SSL_CTX_set_alpn_select_cb(context.get(), SelectProtocol, nullptr);
     SSL_CTX_set_alpn_protos(context.get(), kProtocols.data(), 3);  // dialled: h2 only
   }
-  RETURN_IF_ERROR(LoadFiles(options, context.get()));
+  RETURN_IF_ERROR(LoadFiles(options, ca_pem, context.get()));
   RETURN_IF_ERROR(SetCertificateRules(options, context.get()));
   return context;
 }
 
 class FileContext final : public TlsContext {
  public:
-  explicit FileContext(TlsOptions options) : options_(std::move(options)) {}
+  explicit FileContext(TlsOptions options, std::string server_name = {}, std::string ca_pem = {})
+      : options_(std::move(options)), server_name_(std::move(server_name)), ca_pem_(std::move(ca_pem)) {}
 
   Status Open() {
     tried_ = Stamps();
-    Result<ContextPtr> loaded = Load(options_);
+    Result<ContextPtr> loaded = Load(options_, ca_pem_);
     if (!loaded.ok()) return loaded.status();
     context_ = std::move(loaded).value();
     if (options_.dial_certificate_file.empty()) return Status::Ok();
@@ -219,8 +221,9 @@ class FileContext final : public TlsContext {
     return std::make_unique<TlsSession>(ssl, wire, true);
   }
 
-  std::unique_ptr<TlsSession> Dial(TlsWire& wire, const std::string& host) override {
-    if (dialler_ != nullptr) return dialler_->Dial(wire, host);
+  std::unique_ptr<TlsSession> Dial(TlsWire& wire, const std::string& dialled) override {
+    if (dialler_ != nullptr) return dialler_->Dial(wire, dialled);
+    const std::string& host = server_name_.empty() ? dialled : server_name_;
     SSL* const ssl = NewSsl();
     const bool verifies = !options_.skip_verify && !options_.self_signed;
     SSL_set_verify(ssl, verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
@@ -249,7 +252,7 @@ class FileContext final : public TlsContext {
     const std::array<Stamp, 4> now = Stamps();  // before the files are read: a later change is seen next time
     if (now == tried_) return;
     tried_ = now;
-    Result<ContextPtr> loaded = Load(options_);
+    Result<ContextPtr> loaded = Load(options_, ca_pem_);
     const std::string& named = options_.certificate_file.empty() ? options_.ca_file : options_.certificate_file;
     if (loaded.ok()) {
       context_ = std::move(loaded).value();
@@ -261,11 +264,19 @@ class FileContext final : public TlsContext {
   }
 
   const TlsOptions options_;
-  std::unique_ptr<FileContext> dialler_;  // Set if dialled connections have their own certificate.
+  const std::string server_name_, ca_pem_;  // See OpenTlsToServer.
+  std::unique_ptr<FileContext> dialler_;    // Set if dialled connections have their own certificate.
   std::mutex mutex_;
   ContextPtr context_;
   std::array<Stamp, 4> tried_;
 };
+
+Result<std::shared_ptr<TlsContext>> OpenContext(std::shared_ptr<FileContext> context) {
+  // The machine's openssl.cnf is not ours to follow: the same build behaves the same everywhere.
+  CHECK(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr) == 1);
+  RETURN_IF_ERROR(context->Open());
+  return std::shared_ptr<TlsContext>(std::move(context));
+}
 
 }  // namespace
 
@@ -293,11 +304,13 @@ Result<std::string> ParseCipherSuites(std::string_view list) {
 }
 
 Result<std::shared_ptr<TlsContext>> TlsContext::Open(TlsOptions options) {
-  // The machine's openssl.cnf is not ours to follow: the same build behaves the same everywhere.
-  CHECK(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr) == 1);
-  auto context = std::make_shared<FileContext>(std::move(options));
-  RETURN_IF_ERROR(context->Open());
-  return std::shared_ptr<TlsContext>(std::move(context));
+  return OpenContext(std::make_shared<FileContext>(std::move(options)));
+}
+
+Result<std::shared_ptr<TlsContext>> OpenTlsToServer(const std::string& server_name, const std::string& ca_pem) {
+  const Result<std::string> normalized = ca_pem.empty() ? Result<std::string>(ca_pem) : NormalizePem(ca_pem);
+  RETURN_IF_ERROR(normalized.status());
+  return OpenContext(std::make_shared<FileContext>(TlsOptions(), server_name, *normalized));
 }
 
 }  // namespace quorate::env

@@ -72,4 +72,8 @@ class TlsContext {
   virtual std::unique_ptr<TlsSession> Dial(TlsWire& wire, const std::string& host) = 0;
 };
 
+// Opens a context for dialling one server, whose certificate must name `server_name` whichever address is dialled. The
+// CAs are given as text, and an empty `ca_pem` means the system's. Returns INVALID_ARGUMENT if it has no certificate.
+Result<std::shared_ptr<TlsContext>> OpenTlsToServer(const std::string& server_name, const std::string& ca_pem);
+
 }  // namespace quorate::env

@@ -21,7 +21,8 @@ const std::map<std::string_view, Routes>& RoutesByPath() {
     std::map<std::string_view, Routes> by_path;
     for (const Routes& routes :
          {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
-          EventRoutes(), QueryRoutes(), AclRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
+          EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(), TemplatedPolicyRoutes(),
+          LegacyAclRoutes(), SnapshotRoutes()}) {
       for (const Route& route : routes) by_path[route.path].push_back(route);
     }
     return by_path;

@@ -79,6 +79,7 @@ Status Call::CheckRequiredCredentials() const {
   if (!options().acl.required || request.from_administrator || request.from_root) return {};
   if (!options().acl.enabled)
     return Denied("ACLs are disabled, so this server admits only the certificate of root (--require-auth)");
+  if (route_.Is(Route::kLogin)) return {};
   if (!request.token.empty()) {
     const Token* token = api.acl_resolver().TokenOf(store(), request.token);
     if (token == nullptr) return AclNotFound();
@@ -217,6 +218,12 @@ Status Call::Propose(const Operations& operations, OutcomeHandler then) {
     return Status::OutOfRange(
         "quorate: until the cluster's upgrade is complete, the checks of one request copy at most 4 MiB of tags: see "
         "`quorate upgrade`");
+  }
+  if (api.group().feed.feature_level() < kLoginLevel &&
+      std::ranges::any_of(operations, NeedsLoginLevel, &Operation::record)) {
+    return Unsupported(
+        "auth methods, binding rules and templated policies need the cluster's upgrade to be complete: see `quorate "
+        "upgrade`");
   }
   coord::ChangeConsul change = EncodeOperations(operations);
   if (change.operations.size() > kCommandBytesMax)

@@ -191,6 +191,9 @@ RouteCases AgentCases(std::size_t n) {
       {"PUT agent/maintenance?enable=false"},
       {"GET agent/services?filter=Service+==+local"},
       {"GET agent/checks"},
+      {"GET internal/agent/records"},
+      {"GET internal/agent/rights"},
+      {"PUT internal/agent/dns", "", 501},
       {"GET agent/health/service/id/s1"},
       {"GET agent/health/service/name/local?format=text"},
       {"GET agent/self"},
@@ -248,6 +251,36 @@ RouteCases AclCases(std::size_t n) {
   };
 }
 
+// This server has no SignatureVerifier, so every login is refused.
+RouteCases LoginCases(std::size_t n) {
+  const std::string method = R"({"Name":"m","Type":"jwt","Config":{"JWKSURL":"http://keys","BoundAudiences":[)" +
+                             Repeated(n, R"("a#")") + "]}}";
+  const std::string rule =
+      R"({"AuthMethod":"m","BindType":"role","BindName":"r","Description":")" + std::string(n, 'd') + "\"}";
+  Operations owned{Op(Verb::kAdd, AuthMethod{"m"}), Op(Verb::kSet, BindingRule{.id = kDoomedId, .auth_method = "m"})};
+  for (const std::string& id : Numbered(n, "m#")) {
+    owned.push_back(Op(Verb::kSet, BindingRule{.id = id, .auth_method = "m"}));
+    owned.push_back(Op(Verb::kSet, Token{.id = id, .secret = id, .auth_method = "m"}));
+  }
+  return {
+      {"PUT acl/auth-method", method},
+      {"PUT acl/auth-method/m", method},
+      {"GET acl/auth-methods"},
+      {"GET acl/auth-method/m"},
+      {"PUT acl/binding-rule", rule, 200, owned},
+      {"PUT acl/binding-rule/" + kDoomedId, rule},
+      {"GET acl/binding-rules?authmethod=m"},
+      {"GET acl/binding-rule/" + kDoomedId},
+      {"DELETE acl/binding-rule/" + kDoomedId, "", 200, owned},
+      {"POST acl/login", R"({"AuthMethod":"m","BearerToken":"e30.e30.)" + std::string(n, 'A') + "\"}", 403},
+      {"POST acl/logout", "", 200, owned, "m0"},
+      {"DELETE acl/auth-method/m", "", 200, owned},
+      {"GET acl/templated-policies"},
+      {"GET acl/templated-policy/name/builtin/service"},
+      {"POST acl/templated-policy/preview/builtin/service", R"({"Name":"web"})"},
+  };
+}
+
 RouteCases OtherCases(std::size_t n) {
   const std::string query = R"({"Name":"new","Template":{"Type":"name_prefix_match"},"Service":{"Service":")" +
                             Repeated(n, "${name.full}") + "\"}}";
@@ -279,7 +312,8 @@ RouteCases OtherCases(std::size_t n) {
 // The cases run in this order, and some rely on the writes of earlier ones.
 RouteCases AllCases(std::size_t n) {
   RouteCases all;
-  for (const RouteCases& cases : {KeyAndSessionCases(n), CatalogCases(n), AgentCases(n), AclCases(n), OtherCases(n)})
+  for (const RouteCases& cases :
+       {KeyAndSessionCases(n), CatalogCases(n), AgentCases(n), AclCases(n), LoginCases(n), OtherCases(n)})
     all.insert(all.end(), cases.begin(), cases.end());
   return all;
 }
@@ -298,7 +332,8 @@ TEST_F(ConsulCostTest, EveryRouteHasACostCase) {
   const RouteCases cases = AllCases(1);
   for (const Routes& routes :
        {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
-        EventRoutes(), QueryRoutes(), AclRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
+        EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(), TemplatedPolicyRoutes(),
+        LegacyAclRoutes(), SnapshotRoutes()}) {
     for (const Route& route : routes) {
       if (route.method.empty()) continue;  // Such routes only respond with status 501.
       const std::string line = std::string(route.method) + " " + std::string(route.path.substr(4));

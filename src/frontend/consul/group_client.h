@@ -38,6 +38,8 @@ struct Member {
 // Names the queues of LongReads (long_reads.h). Reads that evaluate regular expressions use kPatterns.
 enum class RenderQueue : std::uint8_t { kPlain, kPatterns };
 
+class SignatureVerifier;
+
 // The dependencies of the API. All of them must outlive it.
 struct ApiContext {
   coord::Backend& backend;
@@ -52,6 +54,7 @@ struct ApiContext {
     task();
   };
   std::shared_ptr<RequestCounters> requests = nullptr;
+  SignatureVerifier* signature_verifier = nullptr;  // Null in the simulator, where no login succeeds.
 };
 
 class GroupClient : public ApiContext {

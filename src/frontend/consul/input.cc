@@ -30,6 +30,7 @@ Input::Input(std::string_view text) : document_{text, {}} {
   if (scanned == json::Scanned::kNothing) error_ = "EOF";
   if (scanned != json::Scanned::kValue) document_.nodes.clear();
   accessed_.resize(document_.nodes.size());
+  read_raw_.resize(document_.nodes.size());
 }
 
 Status Input::status(const char* prefix) const {
@@ -101,6 +102,51 @@ void Value::RejectUnknownFields(std::initializer_list<const char*> ignored) cons
   }
 }
 
+// Go's encoder writes the zero values of nested structs in full, so an object or array is empty if all its values are.
+bool Value::IsEmpty() const {
+  const json::Document& document = input_->document_;
+  const json::Node* const end = document.nodes.data() + node_->next;
+  return std::all_of(node_, end, [&document](const json::Node& node) {
+    const std::string_view text = document.TextOf(node);
+    const std::size_t next = document.text.find_first_not_of(" \t\r\n", node.end);
+    const bool is_key = next != std::string_view::npos && document.text[next] == ':';
+    return is_key || node.kind >= json::Kind::kArray || std::ranges::count(kEmptyValues, text) != 0 ||
+           text == "\"0s\"" || text == "\"0001-01-01T00:00:00Z\"";
+  });
+}
+
+// The recursion enters only fields that a parser has read, so the parser bounds its depth.
+void Value::AddUnreadFields(const std::string& path, Strings* paths) const {
+  if (kind() < json::Kind::kArray) return;
+  const json::Document& document = input_->document_;
+  for (const std::uint32_t at : Children()) {
+    if (input_->read_raw_[at + (kind() == json::Kind::kObject ? 1 : 0)]) continue;
+    if (kind() == json::Kind::kArray) {
+      const Value item(input_, &document.nodes[at], name_);
+      if (item.kind() == json::Kind::kObject) item.AddUnreadFields(path, paths);
+      continue;
+    }
+    const Value field(input_, &document.nodes[at + 1], name_);
+    const std::string field_path = path + json::Unescape(document.TextOf(document.nodes[at]));
+    if (input_->accessed_[at]) {
+      field.AddUnreadFields(field_path + ".", paths);
+    } else if (!field.IsEmpty()) {
+      paths->push_back(field_path);
+    }
+  }
+}
+
+Strings Value::UnreadFields() const {
+  Strings paths;
+  AddUnreadFields("", &paths);
+  return paths;
+}
+
+std::string_view Value::ReadRaw() const {
+  if (is_present()) input_->read_raw_[static_cast<std::size_t>(node_ - input_->document_.nodes.data())] = true;
+  return raw();
+}
+
 std::vector<Value> Value::Items() const {
   std::vector<Value> items;
   if (!ExpectKind(json::Kind::kArray, "slice")) return items;
@@ -115,6 +161,7 @@ std::vector<std::pair<std::string, Value>> Value::Members() const {
   for (const std::uint32_t at : Children()) {
     members.insert_or_assign(json::Unescape(document.TextOf(document.nodes[at])),
                              Value(input_, &document.nodes[at + 1], name_));
+    input_->accessed_[at] = true;
   }
   return {members.begin(), members.end()};
 }

@@ -47,6 +47,11 @@ class Value {
 
   // Records an error if the object has a non-empty field that has not been read and is not in `ignored`.
   void RejectUnknownFields(std::initializer_list<const char*> ignored = {}) const;
+  // Returns the paths of the non-empty fields that have not been read, at any depth, such as "Proxy.Upstreams". A path
+  // omits array positions, and appears once for each occurrence.
+  Strings UnreadFields() const;
+  // Returns the value's JSON text, and counts all its fields as read.
+  std::string_view ReadRaw() const;
   // Records `reason` as the Input's error, unless it already has one.
   void Fail(std::string reason) const;
 
@@ -56,6 +61,8 @@ class Value {
   bool ExpectKind(json::Kind kind, const char* type) const;
   void FailTypeMismatch(const char* type) const;
   std::vector<std::uint32_t> Children() const;
+  bool IsEmpty() const;
+  void AddUnreadFields(const std::string& path, Strings* paths) const;
   template <class Type>
   Type Numeric(const char* type) const;
 
@@ -77,7 +84,7 @@ class Input {
  private:
   friend class Value;
   json::Document document_;
-  std::vector<bool> accessed_;  // Indexed like document_.nodes.
+  std::vector<bool> accessed_, read_raw_;  // Indexed like document_.nodes.
   std::string error_;
 };
 

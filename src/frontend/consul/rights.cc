@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "coord/consul/indexes.h"
+#include "frontend/consul/policy_templates.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -59,6 +60,15 @@ bool Rights::Allows(AccessLevel level, Resource resource, std::string_view name)
     if (rule_level) return *rule_level != AccessLevel::kDeny && *rule_level >= level;
   }
   return default_allow_ && resource != Resource::kAcl;
+}
+
+std::vector<Rule> Rights::RulesFor(Resource resource) const {
+  std::vector<Rule> list;
+  const auto rules = rules_.find(resource);
+  if (rules == rules_.end()) return list;
+  for (const auto& [name, level] : rules->second.exact) list.push_back({resource, name, false, level});
+  for (const auto& [name, level] : rules->second.prefixes) list.push_back({resource, name, true, level});
+  return list;
 }
 
 bool Rights::CanReadAny(Resource resource, std::string_view prefix) const {
@@ -185,6 +195,11 @@ void AclResolver::AddGrants(const Store& store, const Grants& grants, std::set<s
     if (!in_this_datacenter(node.datacenters)) continue;
     rights->Add({Resource::kNode, node.name, false, AccessLevel::kWrite});
     rights->Add({Resource::kService, "", true, AccessLevel::kRead});
+  }
+  for (const TemplatedPolicy& policy : grants.templated) {
+    const PolicyTemplate* base = FindPolicyTemplate(policy.template_name);
+    if (base == nullptr || !in_this_datacenter(policy.datacenters)) continue;
+    for (const Rule& rule : base->Instantiate(policy.variables.name)) rights->Add(rule);
   }
 }
 

@@ -22,6 +22,8 @@
 namespace quorate::frontend::consul {
 
 inline constexpr char kManagementPolicy[] = "00000000-0000-0000-0000-000000000001";
+inline constexpr char kReadOnlyPolicy[] = "00000000-0000-0000-0000-000000000002";
+inline constexpr char kReadOnlyPolicyName[] = "builtin/global-read-only";
 inline constexpr char kAnonymousToken[] = "00000000-0000-0000-0000-000000000002";
 inline constexpr char kAnonymousSecret[] = "anonymous";
 inline constexpr char kBootstrapNote[] = "bootstrap";
@@ -55,6 +57,10 @@ class Rights {
   bool CanChange(const Store& store, const Node& node) const;
   bool CanChange(const Store& store, const Service& service) const;
   bool CanChange(const Store& store, const Check& check) const;
+
+  // These describe the rights, so that an agent can rebuild them.
+  bool default_allow() const { return default_allow_; }
+  std::vector<Rule> RulesFor(Resource resource) const;
 
   std::size_t bytes() const { return bytes_; }  // Estimates the memory in use.
 

@@ -22,6 +22,7 @@ struct Route {
     kDiscovery = 8,   // Supports ?cached, and reports its consistency mode in a header.
     kLargeBody = 16,  // The handler enforces its own limit on the body size.
     kNeedsAcls = 32,  // Fails if ACLs are disabled.
+    kLogin = 64,      // The body holds the credentials, so --require-auth demands no token.
   };
 
   std::string_view method;  // Empty matches any method.
@@ -44,6 +45,9 @@ Routes CoordinateRoutes();
 Routes EventRoutes();
 Routes QueryRoutes();
 Routes AclRoutes();
+Routes AuthMethodRoutes();
+Routes LoginRoutes();
+Routes TemplatedPolicyRoutes();
 Routes LegacyAclRoutes();
 Routes SnapshotRoutes();
 

@@ -1,4 +1,6 @@
 // Handlers for /v1/acl: policies, roles and tokens.
+#include "frontend/consul/routes/acl_routes.h"
+
 #include <algorithm>
 #include <map>
 #include <set>
@@ -7,14 +9,14 @@
 #include "base/quantities.h"
 #include "base/sha256.h"
 #include "base/time_units.h"
-#include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/policy_templates.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";
-constexpr std::uint64_t kTokenTtlMinNs = 60 * kSecond, kTokenTtlMaxNs = 86'400 * kSecond;
+constexpr std::string_view kBuiltinPrefix = "builtin/";
 
 template <class Record>
 std::string KindName() {
@@ -64,8 +66,21 @@ void WriteLinks(Output& out, const auto& store, Output::Name name, const Strings
   if (array_open) out.End();
 }
 
+void WriteTemplatedPolicies(Output& out, const std::vector<TemplatedPolicy>& policies) {
+  if (policies.empty()) return;
+  out.Array("TemplatedPolicies");
+  for (const TemplatedPolicy& policy : policies) {
+    WriteTemplateVariables(out.Object().Text("TemplateName", policy.template_name), "TemplateVariables",
+                           policy.variables);
+    if (!policy.datacenters.empty()) out.List("Datacenters", policy.datacenters);
+    out.End();
+  }
+  out.End();
+}
+
 void WriteGrants(Output& out, const auto& store, const Grants& grants) {
   WriteLinks<Policy>(out, store, "Policies", grants.policies);
+  WriteTemplatedPolicies(out, grants.templated);
   if (!grants.services.empty()) {
     out.Array("ServiceIdentities");
     for (const AclIdentity& identity : grants.services) {
@@ -110,12 +125,20 @@ Output& WriteAcl(Output& out, const auto& store, const Token& token, Detail deta
   WriteLinks<Role>(out, store, "Roles", token.roles);
   if (!token.legacy_rules.empty())
     detail == Detail::kListed ? out.Bool("Legacy", true) : out.Text("Rules", token.legacy_rules);
-  out.Bool("Local", token.local);
+  out.Bool("Local", token.local).TextIfNotEmpty("AuthMethod", token.auth_method).TextIfNotEmpty("Name", token.name);
   if (token.expires_ns != 0) out.Text("ExpirationTime", FormatRfc3339Nano(token.expires_ns));
   return EndAcl(out.Text("CreateTime", FormatRfc3339Nano(token.created_ns)), token);
 }
 
 // ---- Reads
+
+bool HasServiceIdentity(const Grants& grants, const std::string& service) {
+  return std::ranges::any_of(grants.services,
+                             [&](const AclIdentity& identity) { return Lower(identity.name) == service; }) ||
+         std::ranges::any_of(grants.templated, [&](const TemplatedPolicy& policy) {
+           return policy.template_name == kServiceTemplate && Lower(policy.variables.name) == service;
+         });
+}
 
 template <class Record>
 Status ListAcls(Call& call) {
@@ -124,12 +147,17 @@ Status ListAcls(Call& call) {
   [[maybe_unused]] const auto matches_parameter = [&call](const char* parameter, const Strings& ids) {
     return call.request[parameter].empty() || std::ranges::count(ids, call.request[parameter]) != 0;
   };
+  [[maybe_unused]] const std::string method = Lower(call.request["authmethod"]),
+                                     service = Lower(call.request["servicename"]);
   std::vector<const Record*> records;
   for (const Record& record : call.store().All<Record>()) {
     bool wanted = FindAcl<Record>(call, record.id) != nullptr;
     if constexpr (requires { record.grants; }) wanted = wanted && matches_parameter("policy", record.grants.policies);
-    if constexpr (requires { record.roles; })
-      wanted = wanted && matches_parameter("role", record.roles) && matches_parameter("authmethod", {});
+    if constexpr (requires { record.roles; }) {
+      wanted = wanted && matches_parameter("role", record.roles) &&
+               (method.empty() || Lower(record.auth_method) == method) &&
+               (service.empty() || HasServiceIdentity(record.grants, service));
+    }
     if (wanted) records.push_back(&record);
   }
   return call.RenderArray(std::move(records), [targets = LinkTargets(call.store())](Output& out, const Record* record) {
@@ -141,8 +169,10 @@ template <class Record, bool kNamed = false>
 Status GetAcl(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAcl));
   if (call.BlockIfUnchanged(TopicKind::kAcls)) return {};
-  const Record* found = kNamed ? call.store().Lookup<Record>(By::kName, Lower(call.request.name)).first()
-                               : FindAcl<Record>(call, call.request.name);
+  // Consul's Go client escapes a name twice, which matters for the slash in the name of a policy.
+  const std::string name = Lower(UnescapeUrl(call.request.name, false).value_or(""));
+  const Record* found =
+      kNamed ? call.store().Lookup<Record>(By::kName, name).first() : FindAcl<Record>(call, call.request.name);
   if (found == nullptr) return std::is_same_v<Record, Role> ? call.Send(404) : AclNotFound();
   return call.SendJson(WriteAcl(Output().Object(), call.store(), *found,
                                 call.rights().CanWrite(Resource::kAcl) ? Detail::kFull : Detail::kWithoutSecret));
@@ -174,7 +204,20 @@ Status ResolveLinks(const Store& store, Strings* links) {
   return {};
 }
 
-Status ResolveGrants(const Store& store, Grants* grants) {
+// Older members cannot store templated policies, but two templates have an identity with the same rights.
+void ReplaceTemplatesWithIdentities(const std::string& datacenter, Grants* grants) {
+  for (TemplatedPolicy& policy : std::exchange(grants->templated, {})) {
+    if (policy.template_name == kServiceTemplate) {
+      grants->services.push_back({policy.variables.name, policy.datacenters});
+    } else if (policy.template_name != kNodeTemplate) {
+      grants->templated.push_back(std::move(policy));
+    } else if (policy.datacenters.empty() || std::ranges::count(policy.datacenters, datacenter) != 0) {
+      grants->nodes.push_back({policy.variables.name, {datacenter}});
+    }
+  }
+}
+
+Status ResolveGrants(const Call& call, Grants* grants) {
   constexpr char kInvalid[] = " has an invalid name. Only alphanumeric characters, '-' and '_' are allowed";
   for (const AclIdentity& service : grants->services) {
     if (!IsPlainName(service.name)) return Error("Service identity " + Quote(service.name) + kInvalid);
@@ -183,25 +226,10 @@ Status ResolveGrants(const Store& store, Grants* grants) {
     if (!IsPlainName(node.name)) return Error(std::string("Node identity") + kInvalid);
     if (node.datacenters[0].empty()) return Error("Node identity is missing the datacenter field");
   }
-  return ResolveLinks<Policy>(store, &grants->policies);
-}
-
-// Newer clients send service and node identities as templated policies.
-Status AddTemplatedPolicies(const Call& call, Value json, Grants* grants) {
-  for (const Value& templated : json["TemplatedPolicies"].Items()) {
-    const std::string kind = templated["TemplateName"].Text(), name = templated["TemplateVariables"]["Name"].Text();
-    const Strings datacenters = templated["Datacenters"].List();
-    if (kind == "builtin/service") {
-      grants->services.push_back({name, datacenters});
-    } else if (kind == "builtin/node") {
-      const std::string& local_datacenter = call.options().datacenter;
-      if (datacenters.empty() || std::ranges::count(datacenters, local_datacenter) != 0)
-        grants->nodes.push_back({name, {local_datacenter}});
-    } else {
-      return Unsupported("the templates are builtin/service and builtin/node: write a policy");
-    }
-  }
-  return {};
+  for (const TemplatedPolicy& policy : grants->templated) RETURN_IF_ERROR(ValidateTemplatedPolicy(policy));
+  if (call.api.group().feed.feature_level() < kLoginLevel)
+    ReplaceTemplatesWithIdentities(call.options().datacenter, grants);
+  return ResolveLinks<Policy>(call.store(), &grants->policies);
 }
 
 // Uses a compare-and-set, so that an update cannot recreate a record that was deleted concurrently.
@@ -215,6 +243,20 @@ Status SaveAcl(Call& call, Record record) {
   });
 }
 
+// The name of a policy may have a prefix that ends with a slash. The prefix "builtin/" is reserved.
+template <class Record>
+bool IsValidAclName(std::string_view name, std::string_view id) {
+  const std::size_t slash = name.find('/');
+  if (!std::is_same_v<Record, Policy> || slash == name.npos) return IsPlainName(name);
+  return IsPlainName(name.substr(0, slash)) && IsPlainName(name.substr(slash + 1)) &&
+         (id == kReadOnlyPolicy || !Lower(name).starts_with(kBuiltinPrefix));
+}
+
+// Returns the name that errors use for a built-in policy, or an empty string for any other id.
+std::string BuiltinPolicyName(std::string_view id) {
+  return id == kManagementPolicy ? "global-management" : id == kReadOnlyPolicy ? "global-read-only" : "";
+}
+
 // Validates a policy or a role, and sets its id.
 template <class Record>
 Status ValidateAndAssignId(const Call& call, Record* record) {
@@ -224,7 +266,7 @@ Status ValidateAndAssignId(const Call& call, Record* record) {
     return BadRequest("Bad request: " + kind_name + " ID in URL and payload do not match");
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   if (record->name.empty()) return Error("Invalid " + kind_name + ": no Name is set");
-  if (!IsPlainName(record->name))
+  if (!IsValidAclName<Record>(record->name, id))
     return Error("Invalid " + kind_name + ": invalid Name. Only alphanumeric characters, '-' and '_' are allowed");
   if (!id.empty() && FindAcl<Record>(call, id) == nullptr) return Error("cannot find " + Lower(kind_name) + " " + id);
   record->id = id.empty() ? NewUuid(call.api.group().random) : id;
@@ -236,9 +278,9 @@ Status PutPolicy(Call& call) {
   Policy policy = ParsePolicy(in.root());
   RETURN_IF_ERROR(in.status("Bad request: Policy decoding failed: "));
   RETURN_IF_ERROR(ValidateAndAssignId(call, &policy));
-  if (policy.id == kManagementPolicy &&
-      (!policy.datacenters.empty() || policy.rules != FindAcl<Policy>(call, policy.id)->rules)) {
-    return Error("Changing the Rules for the builtin global-management policy is not permitted");
+  if (const std::string builtin = BuiltinPolicyName(policy.id);
+      !builtin.empty() && (!policy.datacenters.empty() || policy.rules != FindAcl<Policy>(call, policy.id)->rules)) {
+    return Error("Changing the Rules for the builtin " + builtin + " policy is not permitted");
   }
   RETURN_IF_ERROR(ParseRules(policy.rules, Syntax::kCurrent).status());
   return SaveAcl(call, std::move(policy));
@@ -247,10 +289,9 @@ Status PutPolicy(Call& call) {
 Status PutRole(Call& call) {
   Input in(call.request.body);
   Role role = ParseRole(in.root());
-  RETURN_IF_ERROR(AddTemplatedPolicies(call, in.root(), &role.grants));
   RETURN_IF_ERROR(in.status("Bad request: Role decoding failed: "));
   RETURN_IF_ERROR(ValidateAndAssignId(call, &role));
-  RETURN_IF_ERROR(ResolveGrants(call.store(), &role.grants));
+  RETURN_IF_ERROR(ResolveGrants(call, &role.grants));
   return SaveAcl(call, std::move(role));
 }
 
@@ -293,6 +334,10 @@ Status ValidateTokenUpdate(const Call& call, std::uint64_t ttl_ns, Token* token)
   if (token->local != old->local) return Error("cannot toggle local mode of " + id);
   if (ttl_ns != 0 || (token->expires_ns != 0 && token->expires_ns != old->expires_ns))
     return Error("Cannot change expiration time of " + id);
+  if (!token->auth_method.empty() && token->auth_method != old->auth_method)
+    return Error("Cannot change AuthMethod of " + id);
+  token->auth_method = old->auth_method;
+  if (token->name.empty()) token->name = old->name;
   token->id = old->id;
   token->secret = old->secret;
   token->created_ns = old->created_ns;
@@ -304,27 +349,29 @@ Status CloneToken(Call& call, const std::string& description) {
   const Token* old = FindAcl<Token>(call, call.request.name.substr(0, call.request.name.rfind('/')));
   if (old == nullptr) return AclNotFound();
   if (!old->legacy_rules.empty()) return Error("Cannot clone a legacy ACL with this endpoint");
+  if (!old->auth_method.empty()) return Error("Cannot clone a token created from an auth method");
   Token token{.description = description.empty() ? old->description : description,
               .grants = old->grants,
               .roles = old->roles,
               .local = old->local,
               .expires_ns = old->expires_ns};
-  RETURN_IF_ERROR(InitNewToken(call, 0, &token));
-  return SaveAcl(call, std::move(token));
+  return CreateToken(call, 0, std::move(token));
 }
 
 Status PutToken(Call& call) {
   Input in(call.request.BodyOrEmptyObject());
   Token token = ParseToken(in.root());
-  RETURN_IF_ERROR(AddTemplatedPolicies(call, in.root(), &token.grants));
   const std::uint64_t ttl_ns = in["ExpirationTTL"].Duration();
   if (in["ExpirationTTL"].raw().find('-') < 2) return Error("Token Expiration TTL should be > 0");
   RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
+  if (call.request.name.empty() && !token.auth_method.empty())
+    return Error("AuthMethod field is disallowed outside of Login");
+  if (call.api.group().feed.feature_level() < kLoginLevel) token.name.clear();  // Older members cannot store it.
   RETURN_IF_ERROR(call.request.name.empty() ? InitNewToken(call, ttl_ns, &token)
                                             : ValidateTokenUpdate(call, ttl_ns, &token));
-  RETURN_IF_ERROR(ResolveGrants(call.store(), &token.grants));
+  RETURN_IF_ERROR(ResolveGrants(call, &token.grants));
   RETURN_IF_ERROR(ResolveLinks<Role>(call.store(), &token.roles));
   return token.legacy_rules.empty() ? SaveAcl(call, std::move(token))
                                     : Error("Rules cannot be specified for this token");
@@ -334,7 +381,8 @@ template <class Record>
 Status DeleteAcl(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   const std::string id = Lower(call.request.name);
-  if (id == kManagementPolicy) return Error("Delete operation not permitted on the builtin global-management policy");
+  if (const std::string builtin = BuiltinPolicyName(id); std::is_same_v<Record, Policy> && !builtin.empty())
+    return Error("Delete operation not permitted on the builtin " + builtin + " policy");
   if (id == kAnonymousToken) return Error("Delete operation not permitted on the anonymous token");
   const Token* request_token = call.api.acl_resolver().TokenOf(call.store(), call.request.token);
   if (request_token != nullptr && KeyOf(*request_token) == id)
@@ -351,9 +399,12 @@ Status Bootstrap(Call& call) {
   };
   if (call.store().Find<Note>(kBootstrapNote) != nullptr || call.store().count<Token>() > 1)
     return kRefusal(call.store());
-  Token token{.description = "Bootstrap Token (Global Management)",
+  Input in(call.request.BodyOrEmptyObject());
+  Token token{.secret = in["BootstrapSecret"].Text(),
+              .description = "Bootstrap Token (Global Management)",
               .grants = {{kManagementPolicy}},
               .legacy_type = "management"};
+  RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
   RETURN_IF_ERROR(InitNewToken(call, 0, &token));
   return call.Propose(
       {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& resumed, const Outcome& outcome) {
@@ -373,6 +424,15 @@ Status GetReplicationStatus(Call& call) {
 }
 
 }  // namespace
+
+Status CreateToken(Call& call, std::uint64_t ttl_ns, Token token) {
+  RETURN_IF_ERROR(InitNewToken(call, ttl_ns, &token));
+  return SaveAcl(call, std::move(token));
+}
+
+void WriteTemplateVariables(Output& out, Output::Name name, const TemplateVariables& variables) {
+  if (variables.present) out.Object(name).TextIfNotEmpty("name", variables.name).End();
+}
 
 Routes AclRoutes() {
   constexpr unsigned kAcl = Route::kNeedsAcls;

@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kPlaceholdersMax = 1'024, kInsertedBytesMax = kPlaceholdersMax * kNameBytesMax;
 constexpr std::size_t kRegexpBytesMax = 512, kRegexpInstructionsMax = 4'000, kRegexpGroupsMax = 32;
 
-struct TemplateVariables {
+struct QueryVariables {
   std::string_view name, prefix;
   Strings groups;
   std::size_t placeholders = 0, inserted_bytes = 0;  // Running totals.
@@ -51,7 +51,7 @@ struct TemplateVariables {
   }
 };
 
-Status MatchRegexp(const std::string& regexp, TemplateVariables* variables) {
+Status MatchRegexp(const std::string& regexp, QueryVariables* variables) {
   if (regexp.size() > kRegexpBytesMax) return Error("Bad Regexp: quorate takes at most 512 bytes");
   const Pattern pattern(regexp);
   if (!pattern.error().empty()) return Error("Bad Regexp: " + pattern.error());
@@ -65,7 +65,7 @@ Status MatchRegexp(const std::string& regexp, TemplateVariables* variables) {
 Result<std::size_t> FillPlaceholders(PreparedQuery* query, std::string_view name) {
   if (query->template_type.empty()) return std::size_t{0};
   if (query->template_type != "name_prefix_match") return Error("Bad Template.Type '" + query->template_type + "'");
-  TemplateVariables variables{name, query->name, {}};
+  QueryVariables variables{name, query->name, {}};
   if (!query->regexp.empty()) RETURN_IF_ERROR(MatchRegexp(query->regexp, &variables));
   for (std::string* text : {&query->service, &query->near}) RETURN_IF_ERROR(variables.Fill(text));
   for (Strings* strings : {&query->tags, &query->ignored_checks, &query->datacenters}) {

@@ -81,20 +81,6 @@ std::string ToBase64Url(std::string_view bytes) {
   return text;
 }
 
-std::optional<std::string> FromBase64Url(std::string_view text) {
-  std::string padded(text);
-  if (padded.find_first_of("+/=") != std::string::npos || padded.size() % 4 == 1) return std::nullopt;
-  std::replace(padded.begin(), padded.end(), '-', '+');
-  std::replace(padded.begin(), padded.end(), '_', '/');
-  const std::size_t padding = (4 - padded.size() % 4) % 4;
-  padded.append(padding, '=');
-  std::string bytes(padded.size() / 4 * 3, '\0');
-  const int length = EVP_DecodeBlock(Data(&bytes), Data(padded), static_cast<int>(padded.size()));
-  if (length < 0) return std::nullopt;
-  bytes.resize(static_cast<std::size_t>(length) - padding);
-  return bytes;
-}
-
 Status NoGood(const std::string& why) {
   return Status::InvalidArgument(why);
 }
@@ -192,6 +178,20 @@ Result<std::string> ReadFile(const std::string& path) {
 }
 
 }  // namespace
+
+std::optional<std::string> FromBase64Url(std::string_view text) {
+  std::string padded(text);
+  if (padded.find_first_of("+/=") != std::string::npos || padded.size() % 4 == 1) return std::nullopt;
+  std::replace(padded.begin(), padded.end(), '-', '+');
+  std::replace(padded.begin(), padded.end(), '_', '/');
+  const std::size_t padding = (4 - padded.size() % 4) % 4;
+  padded.append(padding, '=');
+  std::string bytes(padded.size() / 4 * 3, '\0');
+  const int length = EVP_DecodeBlock(Data(&bytes), Data(padded), static_cast<int>(padded.size()));
+  if (length < 0) return std::nullopt;
+  bytes.resize(static_cast<std::size_t>(length) - padding);
+  return bytes;
+}
 
 Result<JwtKeys> JwtKeys::Make(std::string_view name, const std::string& public_key, const std::string& private_key,
                               std::uint64_t ttl_seconds) {

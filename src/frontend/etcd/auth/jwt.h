@@ -21,6 +21,9 @@ struct evp_pkey_st;
 
 namespace quorate::frontend::etcd {
 
+// Decodes a part of a token, or a number of a JSON Web Key. Returns nullopt unless `text` is base64url without padding.
+std::optional<std::string> FromBase64Url(std::string_view text);
+
 // HS256, RS384, PS512, ES256, EdDSA...: how to sign, with what, and how long what is signed lasts.
 class JwtKeys {
  public:
