@@ -8,6 +8,7 @@ import signal
 
 from harness import cluster
 from harness.cluster import wait_for
+from harness.consul.jwt import Signer, add_method, login
 from harness.consul.servers import Consul, Quorate, needs_consul, run, same
 from discovery import LOOPBACK, Agent, CheckTarget, addresses, make_token, quorate, register, running, token_file, wait_for_check
 
@@ -89,7 +90,9 @@ def fill(server):
 
 
 def without_hashes(answer):
-    return json.loads(answer.body, object_hook=lambda members: {name: value for name, value in members.items() if name != "Hash"})
+    """Also leaves out the built-in policy that Consul 1.8.7 does not have."""
+    items = json.loads(answer.body, object_hook=lambda members: {name: value for name, value in members.items() if name != "Hash"})
+    return [item for item in items if "builtin/global-read-only" not in str(item)] if isinstance(items, list) else items
 
 
 @needs_consul
@@ -131,6 +134,57 @@ def check_refusals(old, new, weak_token):
     new.members[0].put("kv/stray").good
     same(json.loads(quorate(*import_command(old, new, "--once", "--replace", "--json")).stdout)["keys"], 6)
     same(new.members[0].get("kv/?recurse").good, old.members[0].get("kv/?recurse").good)
+
+
+@needs_consul
+def logins_and_the_fields_of_a_newer_consul_are_kept_or_listed():
+    """A proxy adds the fields of later versions to the responses of Consul 1.8.7."""
+    templated = [{"TemplateName": "builtin/service", "TemplateVariables": {"name": "db"}}]
+    later = {("Description", "templated"): {"TemplatedPolicies": [templated[0] | {"TemplateID": "3"}], "Namespace": "default"},
+             ("ID", "pg"): {"Locality": None, "PeerName": "", "Proxy": {"Mode": "", "MeshGateway": {}, "Expose": {"Paths": []}}}}
+
+    def add_fields(members):
+        return members | next((fields for (name, value), fields in later.items() if members.get(name) == value), {})
+
+    def relay(call):
+        answer = source.get(call.path)
+        body = json.dumps(json.loads(answer.body, object_hook=add_fields)).encode() if answer.code == 200 else answer.body
+        call.wfile.write(f"HTTP/1.0 {answer.code} X\r\nX-Consul-Index: {answer.headers.get('x-consul-index')}\r\n\r\n".encode() + body)
+
+    with Consul(acl="deny") as old, Quorate(acl="deny") as new, Consul(start=False) as proxied, CheckTarget(otherwise=relay) as proxy:
+        source, target, signer = *old.members, *new.members, Signer(old.directory, "k")
+        proxied.members[0].address = proxy.address
+        fill(source)
+        add_method(source, fields={"MaxTokenTTL": "1h"}, JWTValidationPubKeys=[signer.pem])
+        logged_in = login(source, signer.sign(service="web")).good["SecretID"]
+        token = source.put("acl/token", {"Description": "templated"}).good
+        with RunningImport(proxied, new) as importer:
+            assert "Cannot carry over" not in importer.log.read_text()
+            same(target.get("acl/token/self", token=token["SecretID"]).good["TemplatedPolicies"], templated)
+            target.put("agent/service/register", {"Name": "db"}, token=token["SecretID"]).good
+            for path in ("acl/auth-method/m", "acl/binding-rules"):
+                same(target.get(path).good, source.get(path).good)
+            same(target.get("acl/token/self", token=logged_in).good["AuthMethod"], "m")
+            login(target, signer.sign(service="web")).good
+
+            later["ID", "pg"] = {"Locality": {"Region": "east"}, "Weights": {"Passing": 3, "Warning": 1, "Future": 2}, "Partition": "p"}
+            later["Name", "r"] = {"TemplatedPolicies": [{"TemplateName": "builtin/future"}]}
+            later["Name", "m"] = {"Type": "kubernetes"}
+            source.put("acl/auth-method/m", source.get("acl/auth-method/m").good | {"Description": "changed"}).good
+            register(source, "db", service={"Service": "proxy", "Kind": "connect-proxy", "Port": 1, "Proxy": {"DestinationServiceName": "pg"}})
+            assert not importer.switch() and "--drop-unsupported" in importer.log.read_text()
+
+        source.put("kv/late").good
+        refused = quorate(*import_command(proxied, new, "--once", "--replace"))
+        same((refused.returncode, target.get("kv/late").code), (1, 404))
+        accepted = quorate(*import_command(proxied, new, "--once", "--replace", "--drop-unsupported", "--json"))
+        same((accepted.returncode, target.get("kv/late").code, json.loads(accepted.stdout)["binding_rules"]), (0, 200, 0))
+        for done in (refused, accepted):
+            same([line.removeprefix("Cannot carry over from ") for line in done.stderr.splitlines() if "carry over" in line],
+                 ["auth methods: all of Type kubernetes, with their binding rules: m.",
+                  "roles: the rights of the templated policy builtin/future: r.",
+                  "services: Locality: db/pg.", "services: Partition: db/pg.", "services: Weights.Future: db/pg.",
+                  "services: all of Kind connect-proxy, with their checks: db/proxy."])
 
 
 @needs_consul
@@ -199,6 +253,6 @@ def checks_of_consul_agents_keep_running_after_the_import():
 
 
 if __name__ == "__main__":
-    run([live_consul_is_imported_while_its_clients_keep_running],
+    run([live_consul_is_imported_while_its_clients_keep_running, logins_and_the_fields_of_a_newer_consul_are_kept_or_listed],
         slow=[import_switches_when_only_the_consul_leader_is_left, switch_needs_an_idle_reachable_consul_and_ttls_start_after_it,
               checks_of_consul_agents_keep_running_after_the_import])

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <set>
 #include <utility>
 
 #include "base/time_units.h"
@@ -99,6 +100,7 @@ class ConsulImporter {
  private:
   Status CopyAll() {
     RETURN_IF_ERROR(WithPrefix("Consul", source_->ReadAll().status()));
+    RETURN_IF_ERROR(RequireNothingDropped());
     RETURN_IF_ERROR(ReadDirectories());
     RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Read()));
     RETURN_IF_ERROR(Write());
@@ -142,8 +144,25 @@ class ConsulImporter {
     RETURN_IF_ERROR(WithPrefix("Consul", changed_list.status()));
     if (!changed_list->empty())
       return Status::FailedPrecondition("Consul's " + *changed_list + " are still being written");
+    RETURN_IF_ERROR(RequireNothingDropped());
     RETURN_IF_ERROR(Write());
     return Renew();
+  }
+
+  // Prints each dropped field once, when it first appears.
+  void PrintDroppedFields(const DroppedFields& dropped) {
+    for (const auto& [field, names] : dropped) {
+      if (printed_fields_.insert(field).second) PrintNames("Cannot carry over from " + field, names);
+    }
+  }
+
+  // A field that appears while the import follows changes does not stop the copying, but it does stop the switchover.
+  Status RequireNothingDropped() {
+    const DroppedFields dropped = source_->records().dropped;
+    PrintDroppedFields(dropped);
+    if (dropped.empty() || arguments_.drop_unsupported) return Status::Ok();
+    return Status::FailedPrecondition(
+        "Consul has data that Quorate cannot keep, as listed above; use --drop-unsupported to go on without it");
   }
 
   Status ReadDirectories() {
@@ -157,7 +176,9 @@ class ConsulImporter {
   }
 
   Status Write() {
-    desired_ = source_->rows();
+    ConvertedRecords records = source_->records();
+    PrintDroppedFields(records.dropped);
+    desired_ = std::move(records.rows);
     for (api::Check& check : RecordsIn<api::Check>(desired_)) {
       if (!LacksDefinition(check)) continue;
       const auto known = definitions_.find(KeyOf(check));
@@ -195,11 +216,20 @@ class ConsulImporter {
             {"policies", counts[kPolicy]},  {"roles", counts[kRole]},       {"tokens", counts[kToken]}};
   }
 
+  std::vector<std::pair<const char*, std::uint64_t>> LoginRecordCounts() const {
+    return {{"auth_methods", RecordsIn<api::AuthMethod>(desired_).size()},
+            {"binding_rules", RecordsIn<api::BindingRule>(desired_).size()}};
+  }
+
   std::string FormatCounts() const {
     std::string text;
     for (const auto& [name, count] : RecordCounts()) {
       if (count != 0 || text.empty()) text += (text.empty() ? "" : ", ") + std::to_string(count) + " " + name;
     }
+    for (const auto& [name, count] : LoginRecordCounts()) {
+      if (count != 0) text += ", " + std::to_string(count) + " " + name;
+    }
+    std::ranges::replace(text, '_', ' ');
     return text;
   }
 
@@ -225,7 +255,9 @@ class ConsulImporter {
                        std::to_string(written_index_) + ".");
     JsonObject line;
     for (const auto& [name, count] : RecordCounts()) line.Add(name, count);
-    PrintLine(line.Add("index", written_index_).Line());
+    line.Add("index", written_index_);
+    for (const auto& [name, count] : LoginRecordCounts()) line.Add(name, count);
+    PrintLine(line.Line());
   }
 
   const ImportArguments& arguments_;
@@ -236,6 +268,7 @@ class ConsulImporter {
   Destination destination_{to_};
   std::map<std::string, api::CheckDefinition> definitions_;  // From --from-dir, indexed by the check's key.
   Rows desired_;
+  std::set<std::string> printed_fields_;
   api::Index written_index_ = 0;
   std::uint64_t renewed_ns_ = 0;
   bool write_pending_ = false, last_sync_failed_ = false;

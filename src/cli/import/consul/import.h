@@ -14,7 +14,7 @@ namespace quorate::cli::consul {
 struct ImportArguments {
   ServerPoolArguments from, to;
   std::vector<std::string> directories;
-  bool once = false, replace = false, json = false;
+  bool once = false, replace = false, drop_unsupported = false, json = false;
 };
 
 int RunImport(const ImportArguments& arguments);  // Returns the exit status.

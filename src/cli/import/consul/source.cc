@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/time_units.h"
-#include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::cli::consul {
@@ -15,36 +14,6 @@ namespace api = frontend::consul;
 using api::RecordKind;
 
 constexpr std::uint64_t kListTimeoutNs = 120 * kSecond;
-
-// Skips the "consul" service of the old servers, service mesh proxies and gateways, and the checks of those services.
-void AddServicesAndChecks(api::Value node, Rows* rows) {
-  for (const api::Value& json : node["Services"].Items()) {
-    api::Service service = api::ParseService(json);
-    service.node = node["Node"].Text();
-    if (service.id != "consul" && json["Kind"].Text().empty()) AddRow(service, rows);
-  }
-  for (const api::Value& json : node["Checks"].Items()) {
-    const api::Check check = api::ParseCheck(json);
-    if (check.service_id.empty() || rows->contains(RowKeyOf(api::Service{check.node, check.service_id})))
-      AddRow(check, rows);
-  }
-}
-
-void AddParsed(RecordKind kind, api::Value json, Rows* rows) {
-  if (kind == RecordKind::kEntry) AddRow(api::ParseEntry(json), rows);
-  if (kind == RecordKind::kSession) AddRow(api::ParseSession(json), rows);
-  if (kind == RecordKind::kNode) AddRow(api::ParseNode(json), rows);
-  if (kind == RecordKind::kService) AddServicesAndChecks(json, rows);
-  if (kind == RecordKind::kPreparedQuery) AddRow(api::ParseQuery(json), rows);
-  if (kind == RecordKind::kPolicy) AddRow(api::ParsePolicy(json), rows);
-  if (kind == RecordKind::kRole) AddRow(api::ParseRole(json), rows);
-  if (kind == RecordKind::kToken) AddRow(api::ParseToken(json), rows);
-}
-
-api::Index IndexOfAclRecord(const api::PackedRecord& packed) {
-  const auto token = api::Unpack<api::Token>(packed);
-  return token ? token->modify_index : api::Unpack<api::Policy>(packed)->modify_index;
-}
 
 }  // namespace
 
@@ -56,9 +25,11 @@ Source::Source(ServerPool& servers, bool with_acls)
              {"services", "internal/ui/nodes?", RecordKind::kService},  // The only complete list.
              {"prepared queries", "query?", RecordKind::kPreparedQuery}} {
   if (!with_acls) return;
-  lists_.push_back({"policies", "acl/policies?", RecordKind::kPolicy});
+  lists_.push_back({"policies", "acl/policies?", RecordKind::kPolicy, "acl/policy/", "ID"});
   lists_.push_back({"roles", "acl/roles?", RecordKind::kRole});
-  lists_.push_back({"tokens", "acl/tokens?", RecordKind::kToken});
+  lists_.push_back({"tokens", "acl/tokens?", RecordKind::kToken, "acl/token/", "AccessorID"});
+  lists_.push_back({"auth methods", "acl/auth-methods?", RecordKind::kAuthMethod, "acl/auth-method/", "Name"});
+  lists_.push_back({"binding rules", "acl/binding-rules?", RecordKind::kBindingRule});
 }
 
 ServerRequest Source::MakeListRequest(const List& list, const std::string& parameters) const {
@@ -113,39 +84,46 @@ Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, co
   if (index < list.index && consistency == "stale")
     return Status::Unavailable(error_prefix + "this server is behind another");
   api::Input input(*body);
-  Rows rows;
+  ConvertedRecords records;
+  FetchedRecords fetched;
   for (const api::Value& item : input.root().Items()) {
-    if (list.kind == RecordKind::kPolicy || list.kind == RecordKind::kToken) {
-      RETURN_IF_ERROR(FetchAclRecord(list, item, consistency, &rows));
+    if (list.record_path != nullptr) {
+      RETURN_IF_ERROR(FetchRecord(list, item, consistency, &fetched));
     } else {
-      AddParsed(list.kind, item, &rows);
+      ConvertRecord(list.kind, item, &records);
     }
   }
   RETURN_IF_ERROR(input.status(error_prefix.c_str()));
-  list.rows = std::move(rows);
+  for (const auto& [id, record] : fetched) records.Add(record.records);
+  list.records = std::move(records);
+  list.fetched = std::move(fetched);
   return std::exchange(list.index, index) != index;
 }
 
-// The lists of policies and tokens omit rules and secrets, so each changed record is fetched separately.
-Status Source::FetchAclRecord(const List& list, api::Value stub, const std::string& consistency, Rows* rows) {
-  const bool is_token = list.kind == RecordKind::kToken;
-  const std::string id = stub[is_token ? "AccessorID" : "ID"].Text();
-  const auto cached = list.rows.find({list.kind, api::Lower(id)});
-  if (cached != list.rows.end() && IndexOfAclRecord(cached->second) == stub["ModifyIndex"].Unsigned()) {
-    rows->insert(*cached);
+// Fetches the record only if it has changed.
+Status Source::FetchRecord(const List& list, api::Value stub, const std::string& consistency, FetchedRecords* fetched) {
+  const std::string id = stub[list.id_field].Text();
+  const auto cached = list.fetched.find(id);
+  if (cached != list.fetched.end() && cached->second.modify_index == stub["ModifyIndex"].Unsigned()) {
+    fetched->insert(*cached);
     return Status::Ok();
   }
-  const std::string path = (is_token ? "acl/token/" : "acl/policy/") + api::EscapeUrl(id);
+  const std::string path = list.record_path + api::EscapeUrl(id);
   const Result<std::string> body = BodyOf(servers_.SendAndWait(servers_.MakeGet(path + "?" + consistency)));
   if (!body.ok()) return Status::Unavailable(path + ": " + body.status().message());
   api::Input input(*body);
-  AddParsed(list.kind, input.root(), rows);
+  FetchedRecord& record = (*fetched)[id];
+  record.modify_index = input["ModifyIndex"].Unsigned();
+  ConvertRecord(list.kind, input.root(), &record.records);
   return input.status((path + ": ").c_str());
 }
 
-Rows Source::rows() const {
-  Rows all;
-  for (const List& list : lists_) all.insert(list.rows.begin(), list.rows.end());
+ConvertedRecords Source::records() const {
+  ConvertedRecords all;
+  for (const List& list : lists_) all.Add(list.records);
+  for (const api::BindingRule& rule : RecordsIn<api::BindingRule>(all.rows)) {
+    if (!all.rows.contains(RowKeyOf(api::AuthMethod{rule.auth_method}))) all.rows.erase(RowKeyOf(rule));
+  }
   return all;
 }
 

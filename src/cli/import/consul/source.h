@@ -5,12 +5,13 @@
 // stale reply that is older than the list it already has.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "cli/common/consul/server_pool.h"
-#include "cli/import/consul/rows.h"
+#include "cli/import/consul/records.h"
 #include "frontend/consul/input.h"
 
 namespace quorate::cli::consul {
@@ -25,24 +26,35 @@ class Source {
   // previous read, or an empty string. Changes to services and checks are not reported.
   Result<std::string> ReadAll();
 
-  Rows rows() const;
+  ConvertedRecords records() const;
   coord::consul::Index index() const;              // The highest index seen.
   bool leaderless() const { return leaderless_; }  // As of the last ReadAll.
 
  private:
+  struct FetchedRecord {
+    coord::consul::Index modify_index = 0;
+    ConvertedRecords records = {};
+  };
+  using FetchedRecords = std::map<std::string, FetchedRecord>;  // By id.
+
   struct List {
     const char* name;
     const char* path;  // Ends in '?' or '&', so that parameters can be appended.
     coord::consul::RecordKind kind;
+    // If set, the list omits fields. Each record is then fetched from this path, followed by its `id_field`.
+    const char* record_path = nullptr;
+    const char* id_field = nullptr;
     coord::consul::Index index = 0;
-    Rows rows = {};
+    ConvertedRecords records = {};
+    FetchedRecords fetched = {};
     ServerPool::Id watch = 0;  // The outstanding blocking query, or zero.
     std::optional<Result<net::HttpReply>> pending_reply = {};
   };
 
   ServerRequest MakeListRequest(const List& list, const std::string& parameters) const;
   Result<bool> ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency);
-  Status FetchAclRecord(const List& list, frontend::consul::Value stub, const std::string& consistency, Rows* rows);
+  Status FetchRecord(const List& list, frontend::consul::Value stub, const std::string& consistency,
+                     FetchedRecords* fetched);
 
   ServerPool& servers_;
   std::vector<List> lists_;
