@@ -114,13 +114,15 @@ class Node {
   Status Run() {
     boost::asio::signal_set signals(executor_.context(), SIGTERM, SIGINT);
     std::optional<ServiceManager::TimeoutExtender> stopping;
-    signals.async_wait([this, &stopping](const boost::system::error_code& error, int signal) {
+    std::function<void(const boost::system::error_code&, int)> on_signal = [&](const auto& error, int signal) {
       if (error) return;
+      if (parts_.intercept_signal && parts_.intercept_signal(signal)) return signals.async_wait(on_signal);
       if (parts_.on_signal) parts_.on_signal(signal);
       manager_.NotifyStopping();
       stopping.emplace(manager_);
       if (!std::exchange(restarts_, false)) DrainAndStop();
-    });
+    };
+    signals.async_wait(on_signal);
     serving_.LogServing();
     leader_report_->Poll(clock_.MonotonicNs());
     manager_.NotifyReady();
@@ -241,14 +243,7 @@ class Node {
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
     options.tls = *tls;
-    options.on_join = [this](std::string_view request) {
-      if (auto answer = etcd_switch::AnswerAsConverted(config_, log_->last(GroupId(1)) != LogIndex(), request))
-        return *answer;
-      if (auto report = server_list_ ? server_list_->HandleRequest(request) : std::nullopt) return *report;
-      const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
-      if (joiner) serving_.OnMemberJoining(joiner->peer);
-      return reception_->HandleRequest(request);
-    };
+    options.on_join = [this](std::string_view request) { return AnswerNewcomer(request); };
     Result<std::unique_ptr<env::TcpTransport>> transport =
         env::TcpTransport::Open(executor_, random_, std::move(options));
     if (!transport.ok()) return transport.status();
@@ -256,6 +251,20 @@ class Node {
     if (SwitchedAt(config_.token)) etcd_peers_.emplace(*transport_, *tls);
     if (parts_.wrap_transport) wrapped_transport_ = parts_.wrap_transport(*transport_, executor_);
     return SetPeers(config_.members);
+  }
+
+  std::string AnswerNewcomer(std::string_view request) {
+    if (auto answer = etcd_switch::AnswerAsConverted(config_, log_->last(GroupId(1)) != LogIndex(), request))
+      return *answer;
+    if (auto report = server_list_ ? server_list_->HandleRequest(request) : std::nullopt) return *report;
+    const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
+    if (joiner) serving_.OnMemberJoining(joiner->peer);
+    std::string encoded = reception_->HandleRequest(request);
+    if (joiner && parts_.on_join_refused) {
+      const std::optional<JoinAnswer> answer = DecodeJoinAnswer(encoded);
+      if (answer && !answer->refusal.empty()) parts_.on_join_refused(*host_, Linked(), *joiner);
+    }
+    return encoded;
   }
 
   coord::Machine& machine() const { return host_->machine(); }
@@ -506,6 +515,7 @@ class Node {
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     set_back_->Tick(now);
     relocation_->Tick();
+    if (parts_.seen_members) DialMovedMembers();
     if (server_list_ && !stopping_) FollowServerList();
     if (!stopping_) HoldOrAdmitClients();
     if (etcd_layout_) etcd_layout_->Tick(now);
@@ -519,6 +529,14 @@ class Node {
       memory_->PersistIfChanged();
     }
     transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
+  }
+
+  void DialMovedMembers() {
+    const std::vector<Member> seen = parts_.seen_members();
+    for (const Member& member : AddressesOf(host_->backend().members())) {
+      const auto found = std::ranges::find(seen, member.name, &Member::name);
+      if (found != seen.end()) transport_->SetOtherAddress(member.id, found->peer);
+    }
   }
 
   void FollowServerList() {
@@ -634,7 +652,7 @@ class Node {
 
 Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performance-unnecessary-value-param)
   SetUpSignalsIfPid1();
-  const Status logs = SetUpLog(config.log);
+  const Status logs = parts.log_is_set_up ? Status::Ok() : SetUpLog(config.log);
   if (!logs.ok()) return {logs.code(), "--log-outputs: " + logs.message()};
   LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + config.etcd_version +
           ", knows feature levels up to " + std::to_string(coord::kFeatureLevelMax));

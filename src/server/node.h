@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <set>
+#include <vector>
 
 #include "base/result.h"
 #include "node/config/config.h"
@@ -35,6 +36,8 @@ class GroupHost;
 
 namespace quorate::server {
 
+struct JoinRequest;
+
 // Parts and amounts of a node that a program may choose; the server leaves all of them empty.
 struct NodeParts {
   std::function<std::unique_ptr<env::Disk>(std::unique_ptr<env::Disk> real, env::Executor&)> wrap_disk;
@@ -45,6 +48,13 @@ struct NodeParts {
   std::function<void(coord::MachineOptions*)> adjust_machine;
   std::function<void(replica::GroupOptions*)> adjust_group;
   std::function<void(int)> on_signal;  // the number of the one that ends it
+  bool log_is_set_up = false;          // The caller has called SetUpLog, and may have its own handler for SIGHUP.
+  // Called first for SIGTERM and SIGINT, on the main thread. If it returns true, the node keeps serving.
+  std::function<bool(int)> intercept_signal;
+  // Called on the main thread for a node that asked to join, and that the member table has no place for.
+  std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked, const JoinRequest&)> on_join_refused;
+  // Polled on the main thread. Returns where members were seen, by name, which finds those that have moved.
+  std::function<std::vector<Member>()> seen_members;
   // About every 100 ms while it serves, on the home thread.
   std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked)> on_chores;
   // It has ended because it was removed or set back. Who listens sees to its return: RunNode does not.

@@ -135,6 +135,9 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   void SetKnownProblem(ReplicaId id, std::string problem) {
     if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second.known_problem = std::move(problem);
   }
+  void SetOtherAddress(ReplicaId id, const HostPort& address) {
+    if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second.other_address = address;
+  }
   void Start(TransportListener* listener);
   void Send(ReplicaId to, Bytes frame);
   void BroadcastOutOfBand(std::string_view frame);
@@ -898,6 +901,9 @@ void TcpTransport::Condemn(ReplicaId peer) {
 }
 void TcpTransport::SetKnownProblem(ReplicaId peer, std::string problem) {
   impl_->SetKnownProblem(peer, std::move(problem));
+}
+void TcpTransport::SetOtherAddress(ReplicaId peer, const HostPort& address) {
+  impl_->SetOtherAddress(peer, address);
 }
 Status TcpTransport::Listen(const std::string& address) {
   return impl_->Listen(address);

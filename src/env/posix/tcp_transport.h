@@ -142,6 +142,8 @@ class TcpTransport final : public Transport {
   void Condemn(ReplicaId peer);
   // Sets the reason that peers() gives while `peer` has no link. An empty reason restores the transport's own.
   void SetKnownProblem(ReplicaId peer, std::string problem);
+  // Makes every second attempt to reach `peer` go to `address`, until SetPeers changes the peer's own address.
+  void SetOtherAddress(ReplicaId peer, const HostPort& address);
   // Opens the port, when Open did not. Errors as Open's.
   Status Listen(const std::string& address);
   bool listening() const;

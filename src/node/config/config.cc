@@ -677,7 +677,8 @@ std::string DescribePorts(const ServeConfig& config) {
                                 : shut += closed("admin port", "listen-admin", kDefaultAdmin);
   config.listen_peer.port != 0 ? open += ", peers on " + config.listen_peer.ToString()
                                : shut += "; no port for other members while there are none";
-  return config.uses_etcd_flags ? open : open + shut;
+  const bool uses_consul_flags = config.consul != nullptr && config.consul->filter;
+  return config.uses_etcd_flags || uses_consul_flags ? open : open + shut;
 }
 
 ReplicaId MakeReplicaId(std::string_view name, const HostPort& peer, std::string_view token) {

@@ -3,12 +3,14 @@
 // server::Validate() creates the settings even if neither port is open. They are plain values.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "frontend/consul/options.h"
 #include "frontend/dns/settings.h"
+#include "net/http/http_filter.h"
 #include "node/config/config.h"
 
 namespace quorate::server::consul {
@@ -20,6 +22,12 @@ struct Settings {
   frontend::consul::Options api;  // The node name and address are not filled in here.
   frontend::dns::Settings dns;
   std::vector<net::IpNetwork> check_networks;
+
+  // `consul agent -server` sets these for the port of `default`, which then serves only agents and other servers.
+  net::HttpFilter filter;               // Replaces the redirection to the console.
+  std::function<void()> before_listen;  // Releases the addresses, which a temporary listener has held until then.
+  // The ports of that server's own agent, which `doctor` reports.
+  std::vector<HostPort> agent_http, agent_https_with_certificate, agent_dns;
 
   bool enabled() const { return !listen.empty() || !listen_dns.empty(); }
 };

@@ -78,6 +78,10 @@ bool HasArchive(const env::Disk& disk) {
   return names.ok() && NewestArchiveNumber(*names) != 0;
 }
 
+bool IsArchiveFolder(const std::string& name) {
+  return ArchiveNumber(name) != 0;
+}
+
 Result<std::optional<std::string>> FinishRecovery(env::Disk& disk) {
   const std::string staging = std::string(kRecoveryFolder) + "/.arriving";  // Exists once the old files are moved out.
   if (disk.Exists(kRecoveredDirectory)) {

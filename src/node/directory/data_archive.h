@@ -24,6 +24,7 @@ Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_fil
 Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::string& cluster_file);
 // Returns true if DIR has an archive folder. If it also lacks the cluster file, the node has yet to rejoin.
 bool HasArchive(const env::Disk& disk);
+bool IsArchiveFolder(const std::string& name);
 
 // `quorate recover` builds a complete data directory. The recovery is committed once that directory has the name
 // kRecoveredDirectory.

@@ -55,11 +55,25 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
                        config.consul->api.acl.default_allow ? ListenerAccess::kAclAllow : ListenerAccess::kAclDeny);
 }
 
+bool IsOnLoopback(const HostPort& address) {
+  return address.host.starts_with("127.") || address.host == "localhost" || address.host == "::1";
+}
+
 const char* ProtectionOfPeerPort(const ServeConfig& config) {
   if (RequiresCertificate(config.peer_tls)) return ListenerAccess::kCertificate;
-  const std::string& host = config.listen_peer.host;
-  const bool loopback = host.starts_with("127.") || host == "localhost" || host == "::1";
-  return loopback ? ListenerAccess::kLoopback : ListenerAccess::kOpen;
+  return IsOnLoopback(config.listen_peer) ? ListenerAccess::kLoopback : ListenerAccess::kOpen;
+}
+
+// Consul's agents trust the programs of their own host by design, so only the ports on the network are listed.
+void AddPortsOfEmbeddedAgent(const ServeConfig& config, std::vector<ListenerAccess>* all) {
+  for (const HostPort& at : config.consul->agent_http) {
+    if (!IsOnLoopback(at)) all->push_back(DescribeListener(config, PortProtocol::kConsul, {at}));
+  }
+  for (const HostPort& at : config.consul->agent_dns) {
+    if (!IsOnLoopback(at)) all->push_back(DescribeListener(config, PortProtocol::kDns, {at}));
+  }
+  for (const HostPort& at : config.consul->agent_https_with_certificate)
+    all->push_back({ListenerAccess::kConsul, ListenerAccess::kCertificate, at.ToString()});
 }
 
 std::vector<ListenerAccess> ListenersOfAllSpaces(const ServeConfig& config) {
@@ -89,6 +103,7 @@ std::vector<ListenerAccess> ListenersOfDefault(const ServeConfig& config) {
   if (config.consul != nullptr) {
     for (const ClientAddress& address : config.consul->listen) add(PortProtocol::kConsul, address);
     for (const HostPort& at : config.consul->listen_dns) add(PortProtocol::kDns, {at});
+    AddPortsOfEmbeddedAgent(config, &all);
   }
   for (const ClientAddress& address : config.listen_metrics) {
     const bool needs_certificate = address.tls && RequiresCertificate(config.etcd_tls);

@@ -79,6 +79,20 @@ CertificateAuthority CertificateAuthority::Create(const std::string& common_name
   return {std::move(certificate), std::move(key)};
 }
 
+CertificateAuthority CertificateAuthority::Derive(const std::string& common_name, const std::string& seed) {
+  const auto* bytes = reinterpret_cast<const unsigned char*>(seed.data());
+  env::KeyPtr key(EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, bytes, seed.size()));
+  CHECK(key != nullptr) << "OpenSSL cannot derive a key";
+  env::CertificatePtr certificate = NewCertificate(common_name, key.get());
+  AddExtension(certificate.get(), certificate.get(), NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
+  X509_set_issuer_name(certificate.get(), X509_get_subject_name(certificate.get()));
+  ASN1_INTEGER_set(X509_get_serialNumber(certificate.get()), 1);
+  ASN1_TIME_set_string(X509_getm_notBefore(certificate.get()), "700101000000Z");
+  ASN1_TIME_set_string(X509_getm_notAfter(certificate.get()), "99991231235959Z");  // RFC 5280: no end is known.
+  CHECK(X509_sign(certificate.get(), key.get(), nullptr) > 0);
+  return {std::move(certificate), std::move(key)};
+}
+
 Result<CertificateAuthority> CertificateAuthority::Load(const std::string& certificate_file,
                                                         const std::string& key_file) {
   Result<std::vector<env::CertificatePtr>> certificates = env::ReadCertificates("the CA certificate", certificate_file);

@@ -1,4 +1,4 @@
-// CertificateAuthority issues the X.509 certificates of `quorate tls`, using OpenSSL. All keys are ECDSA P-256, which
+// CertificateAuthority issues the X.509 certificates of `quorate tls`, using OpenSSL. New keys are ECDSA P-256, which
 // the clients of etcd, ZooKeeper and Consul all accept. It reads files, but writes none. Not thread-safe.
 #pragma once
 
@@ -27,6 +27,9 @@ struct KeyPairPem {
 class CertificateAuthority {
  public:
   static CertificateAuthority Create(const std::string& common_name, int days);
+  // Returns a CA that never expires, whose Ed25519 key is the 32 bytes of `seed`. The same arguments give the same
+  // certificate on every host. The certificate is also valid for a client and for a server.
+  static CertificateAuthority Derive(const std::string& common_name, const std::string& seed);
   // Fails if a file cannot be read, if the key does not match, or if the certificate has expired.
   static Result<CertificateAuthority> Load(const std::string& certificate_file, const std::string& key_file);
 

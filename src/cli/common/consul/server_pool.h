@@ -8,8 +8,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +19,7 @@
 #include "base/time_units.h"
 #include "cli/common/connection.h"
 #include "env/posix/asio_executor.h"
+#include "env/scoped_timer.h"
 #include "net/client/http_client.h"
 
 namespace quorate::cli::consul {
@@ -24,7 +27,17 @@ namespace quorate::cli::consul {
 struct ServerPoolArguments {
   ConnectionArguments connection;  // The endpoints and TLS settings.
   std::string token_file;
+  std::string token;        // Used if `token_file` is empty.
+  std::string server_name;  // If set, a server's certificate must name this host, instead of the address dialed.
+  std::optional<env::TlsOptions> tls;  // If set, replaces all other TLS settings.
+  net::HttpHeaders headers;            // Added to each request.
+  // If set, the pool regularly gets the list of servers from kServerStatusPath, uses those servers besides the
+  // endpoints, and passes each list to this function.
+  std::function<void(const std::vector<env::HostPort>&)> on_server_list;
 };
+
+// Served by `consul agent -server` (cli/consul_compat/server/lan_port.h).
+inline constexpr char kServerStatusPath[] = "/v1/internal/server";
 
 struct ServerRequest {
   net::HttpRequest http;
@@ -40,7 +53,8 @@ class ServerPool {
  public:
   using Id = std::uint64_t;
 
-  ServerPool(env::AsioExecutor& executor, net::Reactor& reactor) : executor_(executor), reactor_(reactor) {}
+  ServerPool(env::AsioExecutor& executor, net::Reactor& reactor)
+      : executor_(executor), reactor_(reactor), list_timer_(executor) {}
   // Call once, before any other method. If `node` is not empty, all requests are made on behalf of that agent's node.
   Status Open(const ServerPoolArguments& arguments, const std::string& node = {});
 
@@ -55,24 +69,32 @@ class ServerPool {
   Result<net::HttpReply> SendAndWait(ServerRequest request);
 
  private:
+  using Server = std::shared_ptr<net::HttpClient>;  // Pending requests keep a server that is no longer listed.
   struct PendingRequest {
     ServerRequest request;
     net::HttpClient::Done done;
-    std::size_t server = 0, failures = 0;
+    Server server = nullptr;
+    std::size_t failures = 0;
     std::unique_ptr<net::HttpClient::Call> call = nullptr;
   };
 
-  void SendTo(Id id, PendingRequest& pending, std::size_t server);
+  void SendTo(Id id, PendingRequest& pending, Server server);
   void OnReply(Id id, Result<net::HttpReply> reply);
-  void FailOver(std::size_t server, Id cause);
+  void FailOver(const Server& server, Id cause);
+  Server NextServer(const Server& server) const;
+  void RequestServerList();
+  void UseServerList(const std::vector<env::HostPort>& list);
 
   env::AsioExecutor& executor_;
   net::Reactor& reactor_;
+  ServerPoolArguments arguments_;
   std::string token_, node_;
-  std::vector<net::HttpClient> clients_;
-  std::size_t current_ = 0;
+  std::shared_ptr<env::TlsContext> tls_;  // For the servers that are not among the endpoints.
+  std::vector<Server> endpoints_, servers_;
+  Server current_;
   std::map<Id, PendingRequest> pending_;
   Id last_id_ = 0;
+  env::ScopedTimer list_timer_;
 };
 
 }  // namespace quorate::cli::consul

@@ -1,0 +1,191 @@
+#!/usr/bin/env python3
+"""Tests how `consul agent` forms and changes a datacenter: founding, joining, leaving, and the protection of its ports."""
+import base64
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import urllib.request
+
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.consul.api import Connection
+from harness.consul.hosts import Hosts
+from harness.consul.servers import CONSUL, ENVIRONMENT, needs_consul, run, same
+from discovery import quorate
+
+KEY, OTHER_KEY = (base64.b64encode(bytes([byte]) * 32).decode() for byte in (1, 2))
+
+
+def write(host, key):
+    assert host.retry("PUT", f"kv/{key}", key).good
+
+
+def keys_of(host):
+    return host.retry("GET", "kv/?keys").good
+
+
+def servers_found_one_cluster_and_later_servers_join_it():
+    with Hosts(encrypt=KEY) as hosts:
+        a, b, c, d = (hosts.server(name, bootstrap_expect=3) for name in "abcd")
+        b.join(a).start()
+        a.start()
+        wait_for("both servers", lambda: [member["Name"] for member in a.get("agent/members").good] == ["a", "b"])
+        same((a.get("status/leader").good, a.put("kv/early").code), ("", 500))
+        c.join(b).start()
+        write(c, "first")
+        d.join(c).start()
+        d.wait_for_servers(a, b, c, d)
+        same(keys_of(d), ["first"])
+        intruder = hosts.server("intruder", encrypt=OTHER_KEY).join(a).start()
+        intruder.wait_for_log("the encrypt key and datacenter")
+        a.wait_for_servers(a, b, c, d)
+        assert "4 of 4 members are up" in quorate("doctor", "--data-dir", d.data_dir).stdout
+
+
+def client_keeps_working_after_its_only_listed_server_dies():
+    with Hosts() as hosts:
+        first, *others = hosts.found(3)
+        client = hosts.client("c").join(first).start()
+        wait_for("the client", client.healthy)
+        wait_for("it to learn the servers", lambda: all(one.ip.encode() in (client.data_dir / "consul-servers").read_bytes() for one in others))
+        first.kill()
+        write(client, "after")
+        client.kill()
+        same(keys_of(client.start()), ["after"])
+        with Connection(others[0].lan) as connection:
+            same(connection.call("GET", "kv/after").code, 403)
+        stranger = hosts.client("stranger", datacenter="other").join(others[0]).start()
+        stranger.wait_for_log("same datacenter")
+
+
+def cluster_survives_new_addresses_and_a_lost_directory():
+    with Hosts() as hosts:
+        servers = hosts.found(3)
+        write(servers[0], "kept")
+        for server in servers:
+            server.kill()
+            server.move()
+        shutil.rmtree(servers[2].data_dir)
+        for server in servers:
+            server.join(servers[0]).start()
+        for server in servers:
+            server.wait_for_servers(*servers)
+            same(keys_of(server), ["kept"])
+
+
+def servers_that_all_leave_keep_the_data_and_join_again():
+    with Hosts(leave_on_terminate=True) as hosts:
+        servers = hosts.found(3)
+        write(servers[0], "kept")
+        servers[0].put("agent/leave").good
+        same(servers[0].exit_status(), 0)
+        servers[1].wait_for_servers(*servers[1:])
+        for _ in range(2):
+            running = [server for server in servers if server.process.poll() is None]
+            for server in running:
+                server.process.send_signal(signal.SIGTERM)
+            same([server.exit_status() for server in running], [0] * len(running))
+            for server in servers:
+                server.start()
+            for server in servers:
+                server.wait_for_servers(*servers)
+                same(keys_of(server), ["kept"])
+        assert all(len(list(server.data_dir.glob("set-back-*"))) <= 1 for server in servers)
+
+
+def new_server_replaces_a_dead_one_which_joins_again_when_it_returns():
+    with Hosts() as hosts:
+        dead, *others = hosts.found(3)
+        write(dead, "kept")
+        dead.kill()
+        new = hosts.server("new", bootstrap_expect=3).join(others[0]).start()
+        new.wait_for_servers(new, *others)
+        dead.start().wait_for_servers(dead, new, *others)
+        same(keys_of(dead), ["kept"])
+        twin = hosts.server("twin", node_name="new").join(dead).start()
+        wait_for("the refusal", lambda: any("has its name or address" in host.log_text() for host in hosts.members))
+        same(twin.get("status/leader").good, "")
+
+
+def second_cluster_is_reported():
+    with Hosts() as hosts:
+        a, b = (hosts.server(name, bootstrap=True).start() for name in "ab")
+        write(a, "a")
+        write(b, "b")
+        b.stop()
+        b.join(a).start()
+        for server in (a, b):
+            server.wait_for_log("belongs to another cluster")
+            same(keys_of(server), [server.name])
+
+
+def default_token_of_a_server_is_not_lent_to_other_agents():
+    secret = "11111111-2222-3333-4444-555555555555"
+    with Hosts() as hosts:
+        acl = {"enabled": True, "default_policy": "deny"}
+        server = hosts.server("s", bootstrap=True, acl={**acl, "tokens": {"initial_management": secret, "default": secret}}).start()
+        client = hosts.client("c", acl={**acl, "tokens": {"agent": secret}}).join(server).start()
+        wait_for("the token", lambda: server.put("kv/a").good)
+        same((client.retry("GET", "kv/a").code, client.get("kv/a", token=secret).code), (403, 200))
+
+
+@needs_consul
+def certificates_of_consul_protect_every_port():
+    with Hosts() as hosts:
+        for words in (["ca", "create"], ["cert", "create", "-server"], ["cert", "create", "-client"]):
+            subprocess.run([CONSUL, "tls", *words], cwd=hosts.directory, env=ENVIRONMENT, check=True, capture_output=True)
+        ca = str(hosts.directory / "consul-agent-ca.pem")
+
+        def files(role):
+            stem = hosts.directory / f"dc1-{role}-consul-0"
+            return {"cert_file": f"{stem}.pem", "key_file": f"{stem}-key.pem"}
+
+        hosts.settings = {"ca_file": ca, "verify_incoming": True, "verify_outgoing": True, "verify_server_hostname": True}
+        servers = hosts.found(2, **files("server"))
+        https, = free_ports(1)
+        client = hosts.client("c", **files("client"), addresses={"https": "127.0.0.1"}, ports={**hosts.ports, "https": https})
+        write(client.join(servers[0]).start(), "secret")
+        context = ssl.create_default_context(cafile=ca)
+        context.load_cert_chain(*files("client").values())
+        with urllib.request.urlopen(f"https://127.0.0.1:{https}/v1/kv/secret?raw", context=context, timeout=PATIENCE_SECONDS) as answer:
+            same(answer.read(), b"secret")
+        hosts.client("bare", verify_incoming=False).join(servers[0]).start().wait_for_log("certificate")
+        hosts.server("posing", **files("client")).join(servers[0]).start().wait_for_log("waiting to join")
+        servers[0].wait_for_servers(*servers)
+
+
+def development_mode_serves_at_once_and_keeps_nothing():
+    with Hosts() as hosts:
+        os.environ["TMPDIR"] = str(hosts.directory)
+        try:
+            dev = hosts.client("dev", pid_file=str(hosts.directory / "pid")).start("-dev")
+        finally:
+            del os.environ["TMPDIR"]
+        write(dev, "a")
+        same((hosts.directory / "pid").read_text(), str(dev.process.pid))
+        dev.stop()
+        same(sorted(path.name for path in hosts.directory.iterdir()), ["dev.json", "dev.log"])
+
+
+def start_fails_with_the_cause():
+    with Hosts() as hosts, socket.socket() as taken:
+        former = hosts.server("former", bootstrap=True)
+        (former.data_dir / "raft").mkdir(parents=True)
+        (former.data_dir / "raft/raft.db").touch()
+        blocked = hosts.server("blocked", bootstrap=True)
+        taken.bind((blocked.ip, hosts.ports["http"]))
+        taken.listen()
+        for host, message in ((former, "quorate import consul"), (blocked, "in use"), (hosts.client("alone"), "retry_join")):
+            same(host.start().exit_status(), 1)
+            assert message in host.log_text(), host.log_text()
+        assert not (blocked.data_dir / "cluster").exists()
+
+
+if __name__ == "__main__":
+    run([servers_found_one_cluster_and_later_servers_join_it, client_keeps_working_after_its_only_listed_server_dies,
+         cluster_survives_new_addresses_and_a_lost_directory, servers_that_all_leave_keep_the_data_and_join_again,
+         second_cluster_is_reported, default_token_of_a_server_is_not_lent_to_other_agents, certificates_of_consul_protect_every_port,
+         development_mode_serves_at_once_and_keeps_nothing, start_fails_with_the_cause],
+        slow=[new_server_replaces_a_dead_one_which_joins_again_when_it_returns])
