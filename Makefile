@@ -47,7 +47,7 @@ test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
 test-full: packages-zookeeper-users packages-zookeeper-3.9 packages-chdb
 test test-full test-sanitize bench: packages-consul
 test test-full test-sanitize bench: packages-dns
-test-full: packages-consul-users packages-resolvers
+test-full: packages-consul-users packages-consul-acl-users packages-traefik packages-resolvers
 
 test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
