@@ -23,6 +23,33 @@ void AddServersOptions(CLI::App& command, const std::string& flag_prefix, const 
   command.add_option(flag_prefix + "key", servers->connection.key, "private key of the client certificate");
 }
 
+void AddAgentNodeOptions(CLI::App& command, AgentArguments* arguments) {
+  command.add_option("--server-name", arguments->servers.server_name,
+                     "name that the members' certificates must have (default: the address dialed)");
+  command.add_option("--node-id", arguments->node_id, "node id, a UUID (default: generated once and stored)");
+  command
+      .add_option("--sync-interval", arguments->sync_seconds,
+                  "compare the services and checks with the catalog this often")
+      ->check(CLI::Range(1.0, 86400.0))
+      ->capture_default_str();
+  command.add_flag("--enable-local-script-checks", arguments->enable_local_script_checks,
+                   "run the script checks that the config files define");
+  command.add_flag("--leave-on-terminate", arguments->leave_on_terminate, "deregister the node on SIGTERM");
+  command.add_flag("--leave-on-interrupt", arguments->leave_on_interrupt, "deregister the node on SIGINT");
+}
+
+void AddAgentPortOptions(CLI::App& command, AgentArguments* arguments) {
+  command.add_option("--listen-https", arguments->listen_https, "addresses that serve the API with TLS: host:port,...");
+  command.add_option("--https-cert", arguments->https.certificate_file, "PEM certificate of the HTTPS addresses");
+  command.add_option("--https-key", arguments->https.key_file, "private key of that certificate");
+  command.add_option("--https-client-ca", arguments->https.ca_file,
+                     "require HTTPS clients to present a certificate from these PEM CAs");
+  command.add_option("--listen-dns", arguments->listen_dns, "addresses that serve DNS over UDP and TCP: host:port,...");
+  command.add_option("--dns", arguments->dns, "DNS settings, as for `quorate serve`; may be repeated");
+  command.add_option("--recursor", arguments->recursors, "resolver for other domains: host[:port]; may be repeated")
+      ->allow_extra_args(false);
+}
+
 }  // namespace
 
 void AddAgent(CLI::App& app, Action* action) {
@@ -30,7 +57,8 @@ void AddAgent(CLI::App& app, Action* action) {
       app.add_subcommand("agent", "Run a host agent with a local Consul port, health checks and a heartbeat.");
   const auto arguments = std::make_shared<AgentArguments>();
   command->add_option("--servers", arguments->servers.connection.endpoints, "the members' Consul ports: host:port,...");
-  command->add_option("--data-dir", arguments->data_dir, "directory where the agent stores its checks");
+  command->add_option("--data-dir", arguments->data_dir,
+                      "directory where the agent stores its node id, services and checks");
   command->add_option("--listen", arguments->listen, "addresses the agent listens on: host:port or unix://PATH,...")
       ->capture_default_str();
   command->add_option("--node", arguments->node, "node name in the catalog (default: the host name)");
@@ -40,7 +68,7 @@ void AddAgent(CLI::App& app, Action* action) {
       ->allow_extra_args(false);
   command
       ->add_option("--config-dir,--config-file", arguments->definitions,
-                   "JSON file, or directory of JSON files, that defines services and checks; may be repeated")
+                   "HCL or JSON file, or directory of them, that defines services and checks; may be repeated")
       ->allow_extra_args(false);
   command->add_flag("--validate", arguments->validate, "list the services and checks in the config files, then exit");
   command->add_option("--ttl", arguments->ttl_seconds, "consider the host dead after this long without a heartbeat")
@@ -52,9 +80,11 @@ void AddAgent(CLI::App& app, Action* action) {
   command->add_option("--default-token-file", arguments->default_token_file,
                       "file with the ACL token for requests that have none");
   AddServersOptions(*command, "--", "the members", &arguments->servers);
+  AddAgentNodeOptions(*command, arguments.get());
+  AddAgentPortOptions(*command, arguments.get());
   command->footer(
       "SIGHUP reloads the config files. Stopping the agent deregisters nothing; use\n"
-      "/v1/agent/leave for that.\n"
+      "/v1/agent/leave or --leave-on-terminate for that.\n"
       "Examples:\n"
       "  quorate agent --servers a:8500,b:8500 --data-dir agent --config-dir consul.d\n"
       "  quorate agent --validate --config-dir consul.d");
@@ -75,6 +105,8 @@ void AddImport(CLI::App& parent, Action* action) {
       ->allow_extra_args(false);
   command->add_flag("--once", arguments->once, "copy once and exit, without following changes");
   command->add_flag("--replace", arguments->replace, "discard the destination's existing keys, sessions and catalog");
+  command->add_flag("--drop-unsupported", arguments->drop_unsupported,
+                    "import even if Consul has fields or records that cannot be kept");
   command->add_flag("--json", arguments->json, "print one JSON object per line");
   AddServersOptions(*command, "--", "the members", &arguments->to);
   AddServersOptions(*command, "--from-", "Consul", &arguments->from);

@@ -24,10 +24,11 @@ struct FlagsOfKind {
 constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
-     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after TTL "},
+     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota "},
     {FlagKind::kList,
-     " --endpoints --to --across --peer --pids --ignore --servers --voters --on SERVERS ENDPOINT DESTINATION "},
+     " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https SERVERS ENDPOINT "
+     "DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--spaces --accounts "
@@ -38,6 +39,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--space --from-space --dest-space --commit "
      "--from-cacert --from-cert --from-key --from-user --from-password --new-user-password --config --consistency "
      "--node --node-meta --advertise --config-dir --token-file --from-token-file --default-token-file "
+     "--server-name --node-id --https-cert --https-key --https-client-ca --recursor "
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "

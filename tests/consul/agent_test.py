@@ -22,7 +22,7 @@ def agent_serves_its_own_node_and_forwards_other_requests():
         agent.put("agent/service/register", {"Name": "web", "Check": {"TTL": "10m"}}).good
         agent.put("agent/check/pass/service:web").good
         node = server.get("health/service/web?passing").good[0]["Node"]
-        same((node["Node"], node["Address"], node["Meta"]), ("host", "127.0.0.1", {"rack": "7"}))
+        same((node["Node"], node["Address"], node["Meta"]), ("host", "127.0.0.1", {"consul-network-segment": "", "rack": "7"}))
         same((services_of(agent), services_of(server)), (["web"], []))
         assert agent.put("kv/a%20b", bytes(range(256)) * 2000).good
         for request in (("GET", "kv/a%20b?raw"), ("GET", "kv/none"), ("POST", "status/leader"), ("PUT", "agent/service/register", "{")):
@@ -54,13 +54,13 @@ def local_checks_and_sessions_outlive_a_restart():
         state_file = agent.data_dir / "agent.json"
         with agent:
             wait_for_check(server, "host", "service:web", "warning")
-            wait_for("it to forget the others", lambda: len(json.loads(state_file.read_text())["checks"]) == 1)
-            same((services_of(agent), agent.get(f"session/info/{session}").good[0]["Node"]), (["web"], "host"))
+            wait_for_check(server, "host", "service:elsewhere", "warning")
+            same((services_of(agent), agent.get(f"session/info/{session}").good[0]["Node"]), (["elsewhere", "web"], "host"))
         state_file.write_text("{")
         assert str(state_file) in quorate(*agent.words).stderr
         state_file.unlink()
         with agent:
-            wait_for_check(server, "host", "service:web", "critical", "no definition")
+            same(services_of(agent), [])
 
 
 def frozen_agent_loses_its_locks_and_fails_its_services():
@@ -95,8 +95,6 @@ def agent_registers_reloads_and_removes_definitions_from_files():
             agent.process.send_signal(signal.SIGHUP)
             wait_for("the reload", lambda: "reloaded the config files" in agent.log_text())
             same((services_of(agent), sorted(checks_of(agent, "host"))), (["by-api", "web"], ["apart", "serfHealth"]))
-        same((agent.data_dir / "agent.json").read_text(),
-             '{"format":1,"checks":[],"files":[{"name":"check/apart","token":""},{"name":"service/web","token":""}]}')
         with Agent(servers) as agent:
             wait_for("what is in no file to go", lambda: services_of(agent) == ["by-api"])
 

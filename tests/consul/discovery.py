@@ -149,6 +149,13 @@ class Agent(Server):
             self.stack = stack.pop_all()
         return self
 
+    @contextlib.contextmanager
+    def started(self):
+        """Runs the agent like `with`, but waits only for its port, so it needs no server."""
+        with running([cluster.QUORATE, *self.words], self.log) as self.process:
+            wait_for("the agent's port", lambda: self.get("status/leader"))
+            yield self
+
     def __exit__(self, *failure):
         return self.stack.__exit__(*failure)
 

@@ -8,10 +8,11 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "cli/agent/dns_forwarder.h"
 #include "cli/agent/local_node.h"
 #include "cli/agent/node_heartbeat.h"
 #include "cli/agent/proxy.h"
-#include "cli/agent/registrar.h"
+#include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/options.h"
@@ -23,6 +24,8 @@
 namespace quorate::cli::consul {
 namespace {
 
+constexpr std::uint64_t kAgentTickNs = 250 * kMillisecond;
+
 // The settings that are derived from the flags and the files they name.
 struct AgentConfig {
   coord::consul::Node node;
@@ -31,25 +34,38 @@ struct AgentConfig {
   std::vector<AgentDefinition> file_definitions, inherited_checks;
 };
 
+Result<std::vector<AgentDefinition>> LoadFileDefinitions(const AgentArguments& arguments) {
+  auto files = arguments.load_definitions ? arguments.load_definitions() : ReadDefinitions(arguments.definitions);
+  if (!files.ok() || arguments.enable_local_script_checks) return files;
+  for (const AgentDefinition& definition : *files) {
+    const auto script = std::ranges::find(definition.checks, "script", &coord::consul::Check::type);
+    if (script == definition.checks.end()) continue;
+    return Status::InvalidArgument(definition.file + ": the check " + script->id +
+                                   " is a script, which needs --enable-local-script-checks");
+  }
+  return files;
+}
+
 Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   if (arguments.servers.connection.endpoints.empty()) return Status::InvalidArgument("--servers is required");
   if (arguments.data_dir.empty()) return Status::InvalidArgument("--data-dir is required");
   const auto node = DescribeLocalNode(arguments);
   const auto networks = net::ParseNetworks(arguments.check_networks);
   const auto token =
-      arguments.default_token_file.empty() ? std::string() : env::ReadTokenFile(arguments.default_token_file);
-  const auto files = ReadDefinitions(arguments.definitions);
+      arguments.default_token_file.empty() ? arguments.default_token : env::ReadTokenFile(arguments.default_token_file);
+  const auto files = LoadFileDefinitions(arguments);
   const auto inherited =
       arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
-  for (const Status& status : {node.status(), networks.status(), token.status(), files.status(), inherited.status()}) {
+  for (const Status& status : {inherited.status(), node.status(), networks.status(), token.status(), files.status()}) {
     RETURN_IF_ERROR(status);
   }
   return AgentConfig{*node, *networks, *token, *files, *inherited};
 }
 
 // Each client connection may need a second descriptor for a server. The last third is for checks and heartbeats.
-net::ServerLimits AgentServerLimits() {
+net::ServerLimits AgentServerLimits(const AgentArguments& arguments) {
   net::ServerLimits limits;
+  limits.http_filter = arguments.http_filter;
   limits.max_connections = std::min<std::size_t>(limits.max_connections, server::RaiseDescriptorLimit() / 3);
   limits.max_unfinished_message_bytes = frontend::consul::kJsonBytesMax;
   limits.http1_body_bytes = frontend::consul::kBodyBytesMax;
@@ -62,47 +78,86 @@ class Agent {
       : arguments_(arguments),
         config_(std::move(config)),
         executor_(executor),
+        state_(state),
         reactor_(executor.context()),
-        signals_(executor.context(), SIGINT, SIGTERM, SIGHUP),
+        signals_(executor.context(), SIGHUP),
         servers_(executor, reactor_),
-        heartbeat_(executor, servers_, config_.node, static_cast<std::uint64_t>(arguments.ttl_seconds * kSecond)),
-        checks_(reactor_, executor, config_.networks, servers_, state),
-        registrar_(servers_, checks_, state),
-        proxy_(servers_, checks_,
-               {config_.node.name, config_.default_token,
+        link_(executor, servers_, [this] { return IsStopping(); }),
+        rights_(link_, state),
+        heartbeat_(
+            executor, link_, state,
+            {config_.node, arguments.servers.connection, static_cast<std::uint64_t>(arguments.ttl_seconds * kSecond),
+             [this] { anti_entropy_.RequestComparison(); }}),
+        checks_(reactor_, executor, config_.networks, link_, state, [this] { anti_entropy_.RequestComparison(); }),
+        registry_(state, checks_),
+        anti_entropy_(link_, state, checks_, registry_,
+                      {config_.node.name, static_cast<std::uint64_t>(arguments.sync_seconds * kSecond),
+                       config_.inherited_checks, [this](const coord::consul::Node& node) { return VerifyNode(node); }}),
+        proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.default_token,
                 [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
-                [this] { stop_requested_ = true; }}),
-        listener_(reactor_, AgentServerLimits(), nullptr, &proxy_) {}
+                [this](const EntryToken& token) { return Leave(token); }}),
+        dns_(executor, reactor_, link_, state),
+        listener_(reactor_, AgentServerLimits(arguments), nullptr, &proxy_) {}
 
-  Status Run(server::ServiceManager& service_manager) {
-    RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
-    RETURN_IF_ERROR(Bind());
-    AwaitSignal();
+  // `service_manager` is null for an embedded agent.
+  Status Run(server::ServiceManager* service_manager) {
+    RETURN_IF_ERROR(Start());
     Status status = Reconcile();  // Register the node first, because a client's session requires it.
     listener_.Accept();
-    LogInfo("serving Consul's API on " + arguments_.listen);
-    service_manager.NotifyReady();
-    service_manager.StartWatchdog(executor_);
-    for (;; status = pending_reloads_.empty() ? Reconcile() : Reload()) {
-      if (status.code() == StatusCode::kAlreadyExists) return status;
-      if (std::exchange(last_logged_error_, status.message()) != status.message() && !status.ok())
-        LogWarn(last_logged_error_);
-      executor_.RunUntil([this] { return stop_requested_ || !pending_reloads_.empty(); }, kSecond);
-      if (stop_requested_) break;
+    LogInfo("serving Consul's API on " + arguments_.listen +
+            (arguments_.listen_https.empty() ? "" : ", and with TLS on " + arguments_.listen_https));
+    if (arguments_.embedding && arguments_.embedding->ready) arguments_.embedding->ready();
+    if (service_manager != nullptr) {
+      service_manager->NotifyReady();
+      service_manager->StartWatchdog(executor_);
     }
-    service_manager.NotifyStopping();
+    while (status.code() != StatusCode::kAlreadyExists && !IsStopping()) {
+      executor_.RunUntil([this] { return IsStopping() || link_.has_queued() || !pending_reloads_.empty(); },
+                         kAgentTickNs);
+      link_.RunQueued();
+      if (!IsStopping()) status = pending_reloads_.empty() ? Reconcile() : Reload();
+    }
+    if (status.code() == StatusCode::kAlreadyExists) return status;
+    if (service_manager != nullptr) service_manager->NotifyStopping();
     listener_.Drain([this] { drained_ = true; });
+    link_.RunQueued();
+    if (leave_requested_) LeaveAfterSignal();
     executor_.RunUntil([this] { return drained_; }, kSecond);
     listener_.Close();
-    return Status::Ok();
+    return state_.Save();
   }
 
  private:
-  Status Bind() {
-    for (const std::string_view text : SplitList(arguments_.listen)) {
+  Status Start() {
+    if (state_.is_new() && !arguments_.from_dir.empty()) state_.header.adopting = true;
+    if (arguments_.embedding) state_.header.address = config_.node.address;
+    if (arguments_.acls_disabled && state_.is_new()) state_.header.acls_disabled = true;
+    RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
+    RETURN_IF_ERROR(Bind(arguments_.listen, nullptr));
+    if (!arguments_.listen_https.empty()) {
+      env::TlsOptions options = arguments_.https;
+      options.http = true;
+      if (!options.enabled()) return Status::InvalidArgument("HTTPS needs a certificate and its key");
+      const Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(options);
+      RETURN_IF_ERROR(tls.ok() ? Bind(arguments_.listen_https, *tls) : tls.status());
+    }
+    RETURN_IF_ERROR(dns_.Listen(arguments_, config_.default_token));
+    if (!arguments_.embedding) {
+      signals_.add(SIGINT);
+      signals_.add(SIGTERM);
+    }
+    AwaitSignal();
+    return registry_.SetFiles(config_.file_definitions, arguments_.registration_token);
+  }
+
+  Status Bind(const std::string& addresses, const std::shared_ptr<env::TlsContext>& tls) {
+    if (addresses.empty()) return Status::Ok();
+    for (const std::string_view text : SplitList(addresses)) {
       const auto address =
           text.starts_with(env::kSocketFileScheme) ? env::ParseSocketFile(text) : env::ParseHostPort(text);
-      RETURN_IF_ERROR(address.ok() ? listener_.Bind(address->host, address->port).status() : address.status());
+      RETURN_IF_ERROR(address.ok() ? listener_.Bind(address->host, address->port, tls).status() : address.status());
+      if (const std::string path = env::SocketPathOf(address->host); !path.empty() && arguments_.on_socket_file)
+        RETURN_IF_ERROR(arguments_.on_socket_file(path));
     }
     return Status::Ok();
   }
@@ -112,67 +167,113 @@ class Agent {
       if (error) return;
       if (signal == SIGHUP) pending_reloads_.emplace_back([](const net::HttpResponse&) {});
       stop_requested_ = stop_requested_ || signal != SIGHUP;
+      leave_requested_ = leave_requested_ || (signal == SIGTERM && arguments_.leave_on_terminate) ||
+                         (signal == SIGINT && arguments_.leave_on_interrupt);
       AwaitSignal();
     });
   }
 
-  // Performs all outstanding work: registers the node and the file definitions, and reports check results.
+  bool IsStopping() const { return stop_requested_ || (arguments_.embedding && arguments_.embedding->stopping()); }
+
+  bool VerifyNode(const coord::consul::Node& in_catalog) {
+    return arguments_.embedding ? !in_catalog.name.empty() : heartbeat_.Verify(in_catalog);
+  }
+
+  // Performs all outstanding work: registers the node, and updates its entries in the catalog.
   Status Reconcile() {
-    if (!heartbeat_.joined()) {
-      registrar_.SetDesired(config_.file_definitions);
+    if (!arguments_.embedding && !heartbeat_.joined()) {
+      if (net::Reactor::NowNs() < next_join_ns_) return Status::Ok();
       const Status joined = heartbeat_.Join();
-      if (!joined.ok()) return {joined.code(), "the node cannot be registered: " + joined.message()};
+      next_join_ns_ = net::Reactor::NowNs() + kSecond;
+      if (joined.code() == StatusCode::kUnavailable) link_.SetOffline();
+      if (!joined.ok()) return LogOnce({joined.code(), "the node cannot be registered: " + joined.message()});
+      anti_entropy_.OnJoined();
+      last_logged_error_.clear();
     }
-    checks_.ReportAll();
-    Status applied = registrar_.Apply();
-    if (!adopted_) RETURN_IF_ERROR(registrar_.AdoptExistingChecks(config_.node.name, config_.inherited_checks));
-    adopted_ = true;
-    return applied;
+    if (!link_.offline()) rights_.VerifyOld();
+    const Status status = anti_entropy_.Run();
+    return status.code() == StatusCode::kAborted ? status : LogOnce(status);  // AntiEntropy logs rejected entries.
+  }
+
+  Status LogOnce(const Status& status) {
+    if (!status.ok() && !IsStopping() && std::exchange(last_logged_error_, status.message()) != status.message())
+      LogWarn(status.message());
+    return status;
   }
 
   Status Reload() {
     const std::vector<Proxy::ResponseCallback> callbacks = std::exchange(pending_reloads_, {});
-    const Result<std::vector<AgentDefinition>> files = ReadDefinitions(arguments_.definitions);
-    if (files.ok()) {
-      config_.file_definitions = *files;
-      registrar_.SetDesired(config_.file_definitions);
-    }
-    Status status = files.ok() ? Reconcile()
+    const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments_);
+    Status status = files.ok() ? registry_.SetFiles(*files, arguments_.registration_token)
                                : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
+    if (!status.ok()) LogWarn(status.message());
+    anti_entropy_.RetryRejected();
+    if (status.ok()) status = Reconcile();
+    if (status.code() == StatusCode::kUnavailable) status = Status::Ok();  // The definitions are sent later.
     if (status.ok()) LogInfo("reloaded the config files");
     for (const Proxy::ResponseCallback& respond : callbacks)
       respond({.status = status.ok() ? 200 : 500, .body = status.message()});
     return status;
   }
 
+  // The local entries stay, so the next start registers them again.
+  Status Leave(const EntryToken& token) {
+    Status status;
+    if (arguments_.embedding) {
+      status = token ? frontend::consul::Denied() : arguments_.embedding->leave();
+    } else {
+      const std::string body = JsonObject().Add("Node", config_.node.name).Line();
+      status = StatusOfReply(link_.Call(link_.MakePut("catalog/deregister", body, token)));
+    }
+    if (!status.ok()) return status;
+    heartbeat_.Stop();
+    stop_requested_ = true;
+    LogInfo("left the cluster");
+    return status;
+  }
+
+  void LeaveAfterSignal() {
+    if (!heartbeat_.joined()) return;  // The name may belong to another host.
+    stop_requested_ = false;           // Another signal ends the wait.
+    const Status status = Leave(std::nullopt);
+    if (!status.ok()) LogWarn("the node cannot be deregistered: " + status.message());
+  }
+
   const AgentArguments& arguments_;
-  AgentConfig config_;
-  bool adopted_ = false, stop_requested_ = false, drained_ = false;
+  const AgentConfig config_;
+  bool stop_requested_ = false, leave_requested_ = false, drained_ = false;
+  std::uint64_t next_join_ns_ = 0;
   std::string last_logged_error_;
   std::vector<Proxy::ResponseCallback> pending_reloads_;
   env::AsioExecutor& executor_;
+  AgentState& state_;
   net::Reactor reactor_;
   boost::asio::signal_set signals_;
   ServerPool servers_;
+  ServerLink link_;
+  TokenRights rights_;
   NodeHeartbeat heartbeat_;
   LocalChecks checks_;
-  Registrar registrar_;
+  Registry registry_;
+  AntiEntropy anti_entropy_;
   Proxy proxy_;
+  DnsForwarder dns_;
   net::Listener listener_;
 };
 
 Status ServeAsAgent(const AgentArguments& arguments) {
-  server::ServiceManager service_manager;
+  // ServiceManager changes the environment, which is unsafe while a member's threads run.
+  const auto service_manager = arguments.embedding ? nullptr : std::make_unique<server::ServiceManager>();
   Result<AgentConfig> config = LoadAgentConfig(arguments);
   RETURN_IF_ERROR(config.status());
   env::AsioExecutor executor;
   AgentState state;
   RETURN_IF_ERROR(state.Open(arguments.data_dir, executor));
-  return Agent(arguments, *std::move(config), executor, state).Run(service_manager);
+  return Agent(arguments, *std::move(config), executor, state).Run(service_manager.get());
 }
 
-Status ListDefinitions(const std::vector<std::string>& paths) {
-  const Result<std::vector<AgentDefinition>> files = ReadDefinitions(paths);
+Status ListDefinitions(const AgentArguments& arguments) {
+  const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments);
   RETURN_IF_ERROR(files.status());
   for (const AgentDefinition& definition : *files) {
     if (definition.kind == "service") PrintLine("service " + Printable(definition.id));
@@ -184,7 +285,7 @@ Status ListDefinitions(const std::vector<std::string>& paths) {
 }  // namespace
 
 int RunAgent(const AgentArguments& arguments) {
-  const Status status = arguments.validate ? ListDefinitions(arguments.definitions) : ServeAsAgent(arguments);
+  const Status status = arguments.validate ? ListDefinitions(arguments) : ServeAsAgent(arguments);
   return status.ok() ? kExitGood : FailToRun("agent", Printable(status.message()));
 }
 

@@ -1,14 +1,19 @@
-// Implements `quorate agent` (docs/guide/discovery.md). The agent serves Consul's API on a host, runs the host's health
-// checks, and sends its heartbeat. It forwards requests to the servers and does not cache their state. It runs on the
-// calling thread.
+// Implements `quorate agent` (docs/guide/discovery.md). The agent serves Consul's API and DNS on a host, owns the
+// host's services and checks, runs those checks, and sends the host's heartbeat. It forwards other requests to the
+// servers and does not cache their state. It runs on the calling thread.
 //
-// The agent deregisters nothing when it exits, so no session is lost if it restarts within its TTL.
+// By default, the agent deregisters nothing when it exits, so no session is lost if it restarts within its TTL.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "cli/common/consul/definitions.h"
 #include "cli/common/consul/server_pool.h"
+#include "env/posix/tls_context.h"
+#include "net/http/http_filter.h"
 
 namespace quorate::cli::consul {
 
@@ -20,7 +25,35 @@ struct AgentArguments {
   std::string data_dir, from_dir, default_token_file;
   std::string check_networks = "0.0.0.0/0,::/0,127.0.0.0/8,::1,0.0.0.0";
   double ttl_seconds = 10;
+  double sync_seconds = 30;  // How often the agent compares its services and checks with the catalog.
   bool validate = false;
+
+  std::string listen_https, listen_dns;  // Lists like `listen`. An empty list closes the port.
+  env::TlsOptions https;
+  net::HttpFilter http_filter;
+  std::function<Status(const std::string& path)>
+      on_socket_file;     // If set, it is called after each socket file is bound.
+  std::string dns;        // The DNS settings, in the syntax of `quorate serve --dns`.
+  std::string dns_token;  // Used for lookups instead of the default token, unless `dns` names a token file.
+  std::vector<std::string> recursors;
+  std::string node_id;                    // If empty, the agent keeps a generated id in its data directory.
+  coord::consul::Pairs tagged_addresses;  // These replace or add to the defaults, which repeat the node's address.
+  std::string default_token;              // Used if `default_token_file` is empty.
+  std::string registration_token;         // For the definitions in files that have no token of their own.
+  bool acls_disabled = false;             // Lets a new agent accept registrations before it has ever reached a server.
+  bool enable_local_script_checks = false;
+  bool leave_on_terminate = false, leave_on_interrupt = false;
+
+  // If set, replaces `definitions`. It is called at the start and for each reload.
+  std::function<Result<std::vector<AgentDefinition>>()> load_definitions;
+  // The agent runs on a thread of the member named `node`, which registers the node and its serfHealth check itself.
+  // The agent then neither handles SIGTERM and SIGINT nor notifies the service manager.
+  struct Embedding {
+    std::function<void()> ready;     // Called once, when the agent listens on all its addresses.
+    std::function<bool()> stopping;  // Polled. The agent exits once it returns true.
+    std::function<Status()> leave;   // Blocks. Replaces the node's deregistration, after the request is authorized.
+  };
+  std::optional<Embedding> embedding;
 };
 
 int RunAgent(const AgentArguments& arguments);  // Returns the exit status.

@@ -1,11 +1,18 @@
-// AgentState stores the data that the agent cannot get from the servers: the definitions and tokens of its checks, and
-// the services and checks that it registered from files. The state is kept in DIR/agent.json
-// (docs/reference/disk-format.md), which only its owner may read. Not thread-safe.
+// AgentState stores the services and checks that the agent owns, and the identity of its node. Not thread-safe.
+//
+// DIR/agent.json holds a snapshot, and DIR/agent.journal the changes since then (docs/reference/disk-format.md). Only
+// their owner may read them. A change is appended to the journal before a snapshot includes it, so replaying the whole
+// journal over a newer snapshot changes nothing.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/result.h"
 #include "coord/consul/records.h"
@@ -14,26 +21,70 @@
 
 namespace quorate::cli::consul {
 
+// Identifies a service or check. Services sort first, which is the order in which they must reach the catalog.
+struct EntryKey {
+  static EntryKey OfService(std::string_view id) { return {false, coord::consul::Lower(id)}; }
+  static EntryKey OfCheck(std::string_view id) { return {true, coord::consul::Lower(id)}; }
+  friend auto operator<=>(const EntryKey&, const EntryKey&) = default;
+
+  bool is_check = false;
+  std::string id;
+};
+
+// An ACL token to send to the servers. nullopt selects the agent's own token, and an empty string is anonymous.
+using EntryToken = std::optional<std::string>;
+
+struct LocalEntry {
+  coord::consul::Service service = {};  // The entry's key tells which of the two records is set.
+  coord::consul::Check check = {};
+  EntryToken token = {};
+  bool from_file = false;
+  bool foreign = false;  // The check was adopted from the catalog without a definition. The agent never runs it.
+  bool removed = false;  // The entry was deregistered here, but is still in the catalog.
+  EntryToken removal_token = {};
+  std::string file = {};  // For error messages. Not stored.
+};
+
 class AgentState {
  public:
-  struct StoredCheck {
-    coord::consul::Check check;
-    std::string token;
+  struct Header {
+    std::string node, node_id, address;  // As last registered.
+    bool adopting = false;               // The node's entries in the catalog have yet to become local entries.
+    bool acls_disabled = false;          // As last reported by a server.
+    friend bool operator==(const Header&, const Header&) = default;
   };
 
   // Loads the state, and locks the directory against other agents. Call it once.
   Status Open(const std::string& directory, env::Executor& executor);
-  // Replaces the file atomically, and blocks until it is durable. Does no I/O if nothing has changed.
+  // Blocks until all changes are durable. The amortized cost is proportional to the size of the changes.
   Status Save();
 
-  std::map<std::string, StoredCheck> checks;       // Indexed by the lower-case check id.
-  std::map<std::string, std::string> file_tokens;  // The token of each "service/ID" and "check/ID" from a file.
+  bool is_new() const { return is_new_; }  // True if the directory held no state.
+  const std::map<EntryKey, LocalEntry>& entries() const { return entries_; }
+  const LocalEntry* Find(const EntryKey& key) const;
+  const LocalEntry* FindLive(const EntryKey& key) const;  // Skips a removed entry.
+  std::vector<EntryKey> ChecksOf(const EntryKey& service) const;
+  void Put(const EntryKey& key, LocalEntry entry);
+  void Erase(const EntryKey& key);
+
+  Header header;
 
  private:
   Status Load();
+  Status LoadObject(std::string_view text);
+  Result<std::string> ReadFile(const char* name);
+  std::string Encode(const std::set<EntryKey>& keys) const;
+  Status WriteSnapshot();
 
   std::unique_ptr<env::Disk> disk_;
-  std::string saved_json_;
+  std::unique_ptr<env::File> journal_;
+  std::uint64_t journal_bytes_ = 0, snapshot_bytes_ = 0;
+  bool is_new_ = false;
+  bool has_journal_ = false;  // True if the loaded snapshot is of a format that has a journal.
+  Header saved_header_;
+  std::map<EntryKey, LocalEntry> entries_;
+  std::set<std::pair<EntryKey, EntryKey>> checks_by_service_;
+  std::set<EntryKey> unsaved_;
 };
 
 }  // namespace quorate::cli::consul

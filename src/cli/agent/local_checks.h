@@ -1,56 +1,78 @@
-// LocalChecks runs the agent's HTTP, TCP and gRPC health checks, and reports their results to the servers. It runs on
-// the agent's thread.
+// LocalChecks runs the agent's HTTP, TCP, gRPC and script checks, keeps the latest result of every check of the node,
+// and reports results to the servers. It runs on the agent's thread.
 //
 // Invariants:
 // 1. It runs only checks that were registered on this host, so a server cannot make the agent connect to an address.
-// 2. A changed result is sent until a server accepts it. An unchanged result is sent once a minute, so that the agent
-//    notices a check that was deregistered elsewhere, and drops it.
+//    It runs a script only if a file has defined it since the agent started.
+// 2. A changed result is sent until a server answers. An unchanged result is not sent.
+// 3. The servers expire TTL checks. LocalChecks tracks their expiry only to answer during an outage, and to restore
+//    them with a true status.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "cli/agent/agent_state.h"
-#include "cli/common/consul/definitions.h"
-#include "cli/common/consul/server_pool.h"
+#include "cli/agent/script_runner.h"
+#include "cli/agent/server_link.h"
 #include "server/consul/checks/probe_scheduler.h"
 
 namespace quorate::cli::consul {
 
-ServerRequest MakeCheckUpdate(const ServerPool& servers, const std::string& check,
-                              const server::consul::CheckResult& verdict, const std::string& token = {});
+using server::consul::CheckResult;
+
+ServerRequest MakeCheckUpdate(const ServerLink& link, const std::string& check, const CheckResult& result,
+                              const EntryToken& token = {});
 bool IsUnknownCheckError(const std::string& message);  // Takes the error text of a rejected check update.
 
 class LocalChecks {
  public:
-  LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerPool& servers,
-              AgentState& state);
+  // Calls `on_unknown` if the servers do not know a check.
+  LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerLink& link,
+              const AgentState& state, std::function<void()> on_unknown);
 
-  // Call these after the servers have accepted the change. They fail only if AgentState cannot be saved.
-  Status Register(const AgentDefinition& definition, bool replaces_checks);
-  Status Deregister(const std::string& kind, const std::string& id);
-  void ReportAll();  // Sends the reports that are due. Call it about once a second.
+  // Call these when a check becomes live in AgentState or changes, and when it stops being live. The other methods
+  // require a tracked check.
+  void Track(const EntryKey& key);
+  void Untrack(const EntryKey& key);
+
+  CheckResult ResultOf(const EntryKey& key) const;
+  // Returns the result of the last probe. Returns null if there is none, or if the check is not tracked.
+  const CheckResult* LatestProbe(const EntryKey& key) const { return schedule_.LatestResult(key.id); }
+  // Returns true if the check has been critical for its DeregisterCriticalServiceAfter.
+  bool IsCriticalForTooLong(const EntryKey& key) const;
+
+  // Records a result that did not come from a probe. Unless the servers have accepted it already, it is sent.
+  void SetResult(const EntryKey& key, CheckResult result, bool accepted);
+  // Reports the local result if the catalog's differs. If there is no local result yet, takes the catalog's.
+  void Reconcile(const EntryKey& key, const coord::consul::Check& in_catalog);
+  void Resend(const EntryKey& key);
+  void SendPending();  // Sends the reports that an outage has delayed.
 
  private:
-  struct ReportState {
-    server::consul::CheckResult verdict;  // The last result that a server accepted.
-    std::uint64_t reported_ns = 0;
+  struct Tracked {
+    CheckResult result, sent;
+    bool authoritative = false;  // The result came from a probe or a client, rather than a definition or the catalog.
+    std::uint64_t updated_ns = 0, critical_since_ns = 0;
     ServerPool::Id in_flight = 0;
     std::string last_logged_error;
   };
 
-  void RemoveCheck(const std::string& key);
-  void RemoveServiceChecks(const std::string& id);
-  void Reschedule();
-  void Report(const std::string& key);
-  void OnReported(const std::string& key, const server::consul::CheckResult& verdict, Status status);
+  static void Update(Tracked& tracked, CheckResult result);
+  std::uint64_t ExpiryOf(const EntryKey& key) const;
+  void Report(const EntryKey& key);
+  void OnReported(const EntryKey& key, const CheckResult& result, const Status& status);
 
-  ServerPool& servers_;
-  AgentState& state_;
+  ServerLink& link_;
+  const AgentState& state_;
+  const std::function<void()> on_unknown_;
+  ScriptRunner scripts_;
   server::consul::ProbeScheduler schedule_;
-  std::map<std::string, ReportState> reports_;
+  std::map<EntryKey, Tracked> tracked_;
+  std::set<EntryKey> pending_;
 };
 
 }  // namespace quorate::cli::consul

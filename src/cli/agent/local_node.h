@@ -1,5 +1,4 @@
-// DescribeLocalNode builds the catalog node that the agent registers. Unless flags override them, the node's name is
-// the host name, and its address is the local address on the route to the servers. It may block on DNS. Any thread.
+// Functions that describe the catalog node that the agent registers. Any thread.
 #pragma once
 
 #include "cli/agent/agent.h"
@@ -7,6 +6,12 @@
 
 namespace quorate::cli::consul {
 
+// Validates the arguments that concern the node. Unless they override it, the node's name is the host name. The address
+// and the id are empty unless the arguments give them.
 Result<coord::consul::Node> DescribeLocalNode(const AgentArguments& arguments);
+
+// Adds the default tagged addresses. If the node has no address, it gets the local address on the route to the servers.
+// That may block on DNS, and fails with UNAVAILABLE if there is no route.
+Status AddAddresses(const ConnectionArguments& servers, coord::consul::Node* node);
 
 }  // namespace quorate::cli::consul

@@ -1,51 +1,32 @@
 #include "cli/agent/proxy.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "base/time_units.h"
-#include "cli/common/json.h"
+#include "frontend/consul/parse.h"
 #include "net/http/grpc.h"
-#include "net/http/header_fields.h"
 
 namespace quorate::cli::consul {
 namespace {
 
 constexpr std::uint64_t kForwardTimeoutNs = 60 * kSecond;
+constexpr std::uint64_t kFallbackTimeoutNs = 4 * kSecond;         // For requests that the agent can answer itself.
 constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kSecond;  // The longest blocking query, plus its jitter.
+constexpr std::size_t kTtlOutputBytesMax = 4'096;
+constexpr char kSelfPath[] = "/v1/agent/self";
 constexpr std::string_view kHopByHopHeaders[] = {
     "connection", "content-length",    "expect",  "host",          "keep-alive",
     "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
-// These writes are idempotent, and losing one can expire a session or check, so they are retried on another server.
-constexpr std::string_view kRenewalPaths[] = {"/v1/session/renew/", "/v1/agent/check/pass/", "/v1/agent/check/warn/",
-                                              "/v1/agent/check/fail/", "/v1/agent/check/update/"};
+// Each path is followed by a check id. An empty status is in the body.
+constexpr std::pair<std::string_view, std::string_view> kCheckUpdatePaths[] = {
+    {"/v1/agent/check/pass/", coord::consul::kPassing},
+    {"/v1/agent/check/warn/", coord::consul::kWarning},
+    {"/v1/agent/check/fail/", coord::consul::kCritical},
+    {"/v1/agent/check/update/", ""}};
 
 bool IsHopByHopHeader(std::string_view header) {
   return std::ranges::find(kHopByHopHeaders, header) != std::end(kHopByHopHeaders);
-}
-
-std::string PathOf(const net::HttpRequest& request) {
-  return net::PercentDecode(std::string_view(request.target).substr(0, request.target.find('?')));
-}
-
-std::optional<std::string> ParameterOf(const net::HttpRequest& request, std::string_view name) {
-  const std::string_view target = request.target;
-  for (std::size_t at = target.find('?'); at != std::string_view::npos; at = target.find('&', at + 1)) {
-    const std::string_view pair = target.substr(at + 1, target.find('&', at + 1) - at - 1);
-    if (pair.substr(0, pair.find('=')) == name)
-      return net::PercentDecode(pair.substr(std::min(pair.size(), name.size() + 1)));
-  }
-  return std::nullopt;
-}
-
-std::string TokenOf(const net::HttpRequest& request, const std::string& default_token) {
-  constexpr std::string_view kBearer = "bearer ";
-  if (const auto token = ParameterOf(request, "token"); token && !token->empty()) return *token;
-  if (const auto* token = net::FindHeader(request.headers, "x-consul-token"); token && !token->empty()) return *token;
-  const std::string* authorization = net::FindHeader(request.headers, "authorization");
-  if (authorization == nullptr || !net::LowerCase(*authorization).starts_with(kBearer)) return default_token;
-  return std::string(Trim(std::string_view(*authorization).substr(kBearer.size())));
 }
 
 net::HttpResponse ToClientResponse(Result<net::HttpReply> reply) {
@@ -56,6 +37,22 @@ net::HttpResponse ToClientResponse(Result<net::HttpReply> reply) {
       response.headers.emplace_back(reply->raw_header_names[i], reply->headers[i].second);
   }
   return response;
+}
+
+net::HttpResponse ResponseFor(const Status& status) {
+  if (status.ok()) return {200, ""};
+  int code = 500;
+  if (status.code() == StatusCode::kInvalidArgument) code = 400;
+  if (status.code() == StatusCode::kPermissionDenied) code = 403;
+  if (status.code() == StatusCode::kNotFound) code = 404;
+  return {.status = code, .body = status.message(), .headers = {{"X-Content-Type-Options", "nosniff"}}};
+}
+
+// Returns true if a server has rejected a request only because the catalog lacks one of the agent's entries.
+bool IsCatalogBehind(const Result<net::HttpReply>& reply) {
+  if (!reply.ok() || (reply->status != 500 && reply->status != 404)) return false;
+  return reply->body.starts_with("Missing node registration") || reply->body.starts_with("ServiceID ") ||
+         reply->body.starts_with("No service registered") || IsUnknownCheckError(reply->body);
 }
 
 class ForwardedRead final : public net::HttpHandler {
@@ -70,63 +67,195 @@ class ForwardedRead final : public net::HttpHandler {
 
 }  // namespace
 
-Proxy::Proxy(ServerPool& servers, LocalChecks& checks, AgentContext context)
-    : servers_(servers), checks_(checks), context_(std::move(context)) {}
-
-ServerRequest Proxy::MakeUpstreamRequest(net::HttpRequest request) const {
-  const std::string token = TokenOf(request, context_.default_token);
-  std::erase_if(request.headers,
+Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback done) const {
+  auto request = std::make_shared<ClientRequest>(ClientRequest{.upstream = {http}, .done = std::move(done)});
+  frontend::consul::Request& parsed = request->parsed;
+  const std::string_view target = http.target, path = target.substr(0, target.find('?'));
+  const bool valid = parsed.Parse(target.substr(std::min(target.size(), path.size() + 1)), http.headers).ok();
+  if (valid && http.body.size() <= frontend::consul::kJsonBytesMax) request->path = net::PercentDecode(path);
+  if (request->path.starts_with("/v1/agent/")) parsed.body = http.body;
+  if (parsed.token.empty()) parsed.token = context_.default_token;
+  net::HttpHeaders& headers = request->upstream.http.headers;
+  std::erase_if(headers,
                 [](const auto& header) { return IsHopByHopHeader(header.first) || header.first == "x-consul-token"; });
-  request.headers.emplace_back("x-consul-token", token);
-  const bool is_read = request.method == "GET";
-  const bool is_blocking = is_read && (ParameterOf(request, "index") || ParameterOf(request, "hash"));
-  const bool is_renewal =
-      std::ranges::any_of(kRenewalPaths, [&](std::string_view path) { return request.target.starts_with(path); });
-  return {std::move(request), is_blocking ? kBlockingQueryTimeoutNs : kForwardTimeoutNs, is_read || is_renewal};
+  headers.emplace_back("x-consul-token", parsed.token);
+  const bool is_read = http.method == "GET";
+  const bool is_blocking = is_read && (parsed.Has("index") || parsed.Has("hash"));
+  request->upstream.timeout_ns = is_blocking ? kBlockingQueryTimeoutNs : kForwardTimeoutNs;
+  // Losing a renewal can expire a session, so it is retried on another server.
+  request->upstream.idempotent = is_read || target.starts_with("/v1/session/renew/");
+  return request;
 }
 
-std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {
-  if (request.method != "GET") return nullptr;
-  const auto respond = [&exchange](Result<net::HttpReply> reply) {
-    exchange.Respond(ToClientResponse(std::move(reply)));
-  };
-  return std::make_unique<ForwardedRead>(servers_, servers_.Send(MakeUpstreamRequest(request), respond));
+// ---- Reads
+
+std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::HttpExchange& exchange) {
+  if (http.method != "GET") return nullptr;
+  ServerPool& servers = context_.link.servers();
+  const RequestPtr request =
+      Prepare(http, [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
+  if (LocalReads::Serves(request->path) && !request->parsed.Has("hash")) {
+    const bool catalog_is_behind = context_.link.offline() || !context_.registry.pending().empty();
+    if (auto response = catalog_is_behind ? ReadLocally(*request) : std::nullopt) {
+      exchange.Respond(*std::move(response));
+      return std::make_unique<ForwardedRead>(servers, 0);
+    }
+    if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
+  }
+  const auto on_reply = [this, request](Result<net::HttpReply> reply) { OnReadReply(*request, std::move(reply)); };
+  return std::make_unique<ForwardedRead>(servers, servers.Send(std::move(request->upstream), on_reply));
 }
 
-void Proxy::Handle(const net::HttpRequest& request, ResponseCallback done) {
-  const std::string put_path = request.method == "PUT" ? PathOf(request) : "";
-  if (put_path.starts_with("/v1/agent/token/")) {
-    return done({.status = 400, .body = "quorate agent has its tokens from --token-file and --default-token-file"});
+std::optional<net::HttpResponse> Proxy::ReadLocally(const ClientRequest& request) const {
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  if (rights == nullptr) return std::nullopt;
+  if (request.path == kSelfPath)
+    return rights->CanRead(frontend::consul::Resource::kAgent, context_.node) ? last_self_ : std::nullopt;
+  if (!LocalReads::Serves(request.path) || request.parsed.Has("hash") || context_.state.header.adopting)
+    return std::nullopt;
+  Result<std::string> json = reads_.Read(request.path, request.parsed, *rights);
+  return json.ok() ? net::HttpResponse{200, "application/json", *std::move(json)} : ResponseFor(json.status());
+}
+
+void Proxy::OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply) {
+  context_.rights.OnReply(request.parsed.token, reply);
+  if (auto response = IsOutage(reply) ? ReadLocally(request) : std::nullopt) return request.done(*std::move(response));
+  net::HttpResponse response = ToClientResponse(std::move(reply));
+  if (response.status == 200 && request.path == "/v1/agent/checks")
+    response.body = reads_.WithLatestProbes(response.body);
+  if (response.status == 200 && request.path == kSelfPath) last_self_ = response;
+  request.done(std::move(response));
+}
+
+// ---- Writes
+
+void Proxy::Handle(const net::HttpRequest& http, ResponseCallback done) {
+  const RequestPtr request = Prepare(http, std::move(done));
+  const std::string path = http.method == "PUT" ? request->path : "";
+  if (path.starts_with("/v1/agent/token/")) {
+    return request->done(
+        {.status = 400, .body = "quorate agent has its tokens from --token-file and --default-token-file"});
   }
-  ServerRequest server_request = MakeUpstreamRequest(request);
-  if (put_path == "/v1/agent/leave") {
-    server_request.http.target = "/v1/catalog/deregister";
-    server_request.http.body = JsonObject().Add("Node", context_.node).Line();
+  if (path == "/v1/agent/reload") return Reload(request);
+  if (path == "/v1/agent/leave") return context_.link.Enqueue([this, request] { Leave(*request); });
+  const Result<std::optional<LocalChange>> change = ParseChange(path, request->parsed);
+  if (!change.ok()) return request->done(ResponseFor(change.status()));
+  if (*change) return StartChange(request, **change);
+  for (const auto& [prefix, status] : kCheckUpdatePaths) {
+    if (!path.starts_with(prefix)) continue;
+    frontend::consul::Input input(request->parsed.body);
+    CheckResult result = status.empty() ? CheckResult{input["Status"].Text(), input["Output"].Text()}
+                                        : CheckResult{std::string(status), request->parsed["note"]};
+    result.output.resize(std::min(result.output.size(), kTtlOutputBytesMax));
+    if (frontend::consul::IsValidCheckStatus(result.status))
+      return UpdateCheck(request, EntryKey::OfCheck(path.substr(prefix.size())), result);
   }
-  const auto agent_request = put_path.starts_with("/v1/agent/") ? std::optional(request) : std::nullopt;
-  servers_.Send(std::move(server_request), [this, agent_request, done = std::move(done)](Result<net::HttpReply> reply) {
-    const bool accepted = agent_request && reply.ok() && reply->status == 200;
-    if (accepted && PathOf(*agent_request) == "/v1/agent/reload")
-      return context_.reload(done);  // The member has only authorized it.
-    const Status status = accepted ? OnAccepted(*agent_request) : Status::Ok();
-    done(status.ok() ? ToClientResponse(std::move(reply)) : net::HttpResponse{.status = 500, .body = status.message()});
+  context_.link.servers().Send(std::move(request->upstream), [this, request](Result<net::HttpReply> reply) {
+    context_.rights.OnReply(request->parsed.token, reply);
+    request->done(ToClientResponse(std::move(reply)));
   });
 }
 
-Status Proxy::OnAccepted(const net::HttpRequest& request) {
-  const std::string path = PathOf(request);
-  if (path == "/v1/agent/leave") context_.on_leave();
-  for (const std::string kind : {"service", "check"}) {
-    const std::string deregister = "/v1/agent/" + kind + "/deregister/";
-    if (path.starts_with(deregister)) return checks_.Deregister(kind, path.substr(deregister.size()));
-    if (path != "/v1/agent/" + kind + "/register") continue;
-    const Result<AgentDefinition> definition =
-        ParseDefinition(kind, request.body, TokenOf(request, context_.default_token));
-    RETURN_IF_ERROR(definition.status());
-    const std::optional<std::string> replace = ParameterOf(request, "replace-existing-checks");
-    return checks_.Register(*definition, replace == "" || replace == "true");
+void Proxy::StartChange(const RequestPtr& request, const LocalChange& change) {
+  if (auto response = context_.link.offline() ? ChangeLocally(*request, change) : std::nullopt)
+    return request->done(*std::move(response));
+  const auto forward = [this, request, change] { ForwardChange(*request, change); };
+  if (context_.rights.acls_disabled()) return context_.link.Enqueue(forward);
+  context_.rights.Verify(request->parsed.token, [this, request, change, forward](Result<net::HttpReply> reply) {
+    // A server that cannot describe rights returns 404. It then authorizes the change alone.
+    if (reply.ok() && (reply->status == 200 || reply->status == 404)) return context_.link.Enqueue(forward);
+    if (IsOutage(reply)) context_.link.SetOffline();
+    auto response = IsOutage(reply) ? ChangeLocally(*request, change) : std::nullopt;
+    request->done(response ? *std::move(response) : ToClientResponse(std::move(reply)));
+  });
+}
+
+void Proxy::ForwardChange(const ClientRequest& request, const LocalChange& change) {
+  const std::string& token = request.parsed.token;
+  if (auto response = context_.link.offline() ? ChangeLocally(request, change) : std::nullopt)
+    return request.done(*std::move(response));
+  const frontend::consul::Rights* rights = context_.rights.Find(token);
+  Status status = rights == nullptr ? Status() : AuthorizeLocalChange(change, *rights, context_.state, context_.node);
+  if (status.ok() && !context_.state.header.adopting) status = RequireServiceOfCheck(change, context_.state);
+  if (!status.ok()) return request.done(ResponseFor(status));
+  ServerRequest upstream = request.upstream;
+  upstream.idempotent = true;
+  Result<net::HttpReply> reply = context_.link.Call(std::move(upstream));
+  context_.rights.OnReply(token, reply);
+  if (IsCatalogBehind(reply)) context_.anti_entropy.RequestComparison();
+  if (auto response = IsOutage(reply) || IsCatalogBehind(reply) ? ChangeLocally(request, change) : std::nullopt)
+    return request.done(*std::move(response));
+  if (reply.ok() && reply->status == 200) {
+    status = context_.registry.Apply(change, token, Registry::Sync::kInCatalog);
+    if (change.service) context_.anti_entropy.RetryRejected();
   }
-  return Status::Ok();
+  request.done(status.ok() ? ToClientResponse(std::move(reply)) : ResponseFor(Status::Internal(status.message())));
+}
+
+// Returns nullopt if only a server can decide.
+std::optional<net::HttpResponse> Proxy::ChangeLocally(const ClientRequest& request, const LocalChange& change) {
+  const AgentState& state = context_.state;
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  if (rights == nullptr || request.parsed.Has("fence")) return std::nullopt;
+  const Status has_service = RequireServiceOfCheck(change, state);
+  if (state.header.adopting && (change.removed || !has_service.ok())) return std::nullopt;
+  const Status allowed = has_service.ok() ? AuthorizeLocalChange(change, *rights, state, context_.node) : has_service;
+  if (!allowed.ok()) return ResponseFor(allowed);
+  const Status saved = context_.registry.Apply(change, request.parsed.token, Registry::Sync::kPending);
+  return ResponseFor(saved.ok() ? saved : Status::Internal(saved.message()));
+}
+
+void Proxy::UpdateCheck(const RequestPtr& request, const EntryKey& key, const CheckResult& result) {
+  const auto ttl_check = [this, key]() -> const coord::consul::Check* {
+    const LocalEntry* entry = context_.state.FindLive(key);
+    return entry != nullptr && !entry->foreign && entry->check.type == "ttl" ? &entry->check : nullptr;
+  };
+  const auto update_locally = [=, this] {
+    const frontend::consul::Rights* rights = context_.rights.Find(request->parsed.token);
+    if (rights == nullptr || ttl_check() == nullptr || request->parsed.Has("fence")) return false;
+    const Status allowed = AuthorizeCheck(*ttl_check(), *rights, context_.state, context_.node);
+    if (allowed.ok()) {
+      context_.checks.SetResult(key, result, /*accepted=*/false);
+      context_.checks.Resend(key);  // Even an unchanged result must restart the servers' TTL.
+    }
+    request->done(ResponseFor(allowed));
+    return true;
+  };
+  if (context_.link.offline() && update_locally()) return;
+  request->upstream.idempotent = true;  // Losing an update can expire the check.
+  if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
+  context_.link.servers().Send(std::move(request->upstream), [=, this](Result<net::HttpReply> reply) {
+    context_.rights.OnReply(request->parsed.token, reply);
+    if (IsOutage(reply)) context_.link.SetOffline();
+    if ((IsOutage(reply) || IsCatalogBehind(reply)) && update_locally()) return;
+    if (reply.ok() && reply->status == 200 && ttl_check() != nullptr)
+      context_.checks.SetResult(key, result, /*accepted=*/true);
+    request->done(ToClientResponse(std::move(reply)));
+  });
+}
+
+// A server only authorizes the request.
+void Proxy::Reload(const RequestPtr& request) {
+  request->upstream.idempotent = true;
+  context_.link.servers().Send(std::move(request->upstream), [this, request](Result<net::HttpReply> reply) {
+    const frontend::consul::Rights* rights = IsOutage(reply) ? context_.rights.Find(request->parsed.token) : nullptr;
+    const bool allowed = rights != nullptr ? rights->CanWrite(frontend::consul::Resource::kAgent, context_.node)
+                                           : reply.ok() && reply->status == 200;
+    allowed ? context_.reload(request->done) : request->done(ToClientResponse(std::move(reply)));
+  });
+}
+
+// A reload needs the right to write the agent, and has no effect on a server.
+void Proxy::Leave(const ClientRequest& request) {
+  const Status authorized =
+      StatusOfReply(context_.link.Call(context_.link.MakePut("agent/reload", "", request.parsed.token)));
+  const bool denied = authorized.code() == StatusCode::kPermissionDenied;
+  if (!authorized.ok() && !denied) return request.done(ResponseFor(Status::Internal(authorized.message())));
+  const Status status = context_.leave(denied ? EntryToken(request.parsed.token) : std::nullopt);
+  const bool refused = status.code() == StatusCode::kPermissionDenied;
+  request.done(ResponseFor(status.ok() ? status
+                           : refused   ? frontend::consul::Denied()
+                                       : Status::Internal(status.message())));
 }
 
 }  // namespace quorate::cli::consul

@@ -1,16 +1,21 @@
-// Proxy serves the agent's HTTP port by forwarding requests to a server. The server answers /v1/agent requests on
-// behalf of the agent's node, and performs all authorization. When the server accepts a registration, Proxy updates
-// LocalChecks before it responds to the client. It runs on the agent's thread.
+// Proxy serves the agent's HTTP port by forwarding requests to a server, which answers /v1/agent requests on behalf of
+// the agent's node. It runs on the agent's thread.
+//
+// When a server accepts a registration, Proxy stores it before it responds. During an outage, Proxy stores
+// registrations and TTL updates for AntiEntropy to send later, and lists the local entries, if TokenRights knows the
+// caller's token. A change is always authorized against the local entries too, because the catalog may lack some.
 //
 // The agent's own token is never attached to a client's request.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
-#include "cli/agent/local_checks.h"
-#include "cli/common/consul/server_pool.h"
+#include "cli/agent/anti_entropy.h"
+#include "cli/agent/local_reads.h"
+#include "cli/agent/token_rights.h"
 #include "net/http/http_server.h"
 
 namespace quorate::cli::consul {
@@ -18,27 +23,51 @@ namespace quorate::cli::consul {
 class Proxy final : public net::HttpService {
  public:
   using ResponseCallback = std::function<void(net::HttpResponse)>;
-  struct AgentContext {
+  struct Context {
+    ServerLink& link;
+    const AgentState& state;
+    LocalChecks& checks;
+    Registry& registry;
+    AntiEntropy& anti_entropy;
+    TokenRights& rights;
     std::string node;
     std::string default_token;                     // Used for requests without a token.
     std::function<void(ResponseCallback)> reload;  // Reloads the definition files.
-    std::function<void()> on_leave;                // Called after the node has been deregistered.
+    // Leaves the cluster and stops the agent. It runs in the main loop. It gets the caller's token, or nullopt if the
+    // caller may write the agent.
+    std::function<Status(const EntryToken&)> leave;
   };
 
-  Proxy(ServerPool& servers, LocalChecks& checks, AgentContext context);
+  explicit Proxy(Context context)
+      : context_(std::move(context)), reads_(context_.state, context_.checks, context_.node) {}
 
   // OpenHttp forwards reads, and cancels them if the client disconnects. Handle forwards writes, and always completes
-  // them, so that LocalChecks misses no registration.
+  // them, so that the agent misses no registration.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   void Handle(const net::HttpRequest& request, ResponseCallback done) override;
 
  private:
-  ServerRequest MakeUpstreamRequest(net::HttpRequest request) const;
-  Status OnAccepted(const net::HttpRequest& request);
+  struct ClientRequest {
+    std::string path = {};                  // Empty if the request is malformed, so that only a server answers it.
+    frontend::consul::Request parsed = {};  // Has a body only below /v1/agent/.
+    ServerRequest upstream;
+    ResponseCallback done;
+  };
+  using RequestPtr = std::shared_ptr<ClientRequest>;
 
-  ServerPool& servers_;
-  LocalChecks& checks_;
-  const AgentContext context_;
+  RequestPtr Prepare(const net::HttpRequest& http, ResponseCallback done) const;
+  std::optional<net::HttpResponse> ReadLocally(const ClientRequest& request) const;
+  void OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply);
+  void StartChange(const RequestPtr& request, const LocalChange& change);
+  void ForwardChange(const ClientRequest& request, const LocalChange& change);
+  std::optional<net::HttpResponse> ChangeLocally(const ClientRequest& request, const LocalChange& change);
+  void UpdateCheck(const RequestPtr& request, const EntryKey& key, const CheckResult& result);
+  void Reload(const RequestPtr& request);
+  void Leave(const ClientRequest& request);
+
+  const Context context_;
+  const LocalReads reads_;
+  std::optional<net::HttpResponse> last_self_;  // The last response to /v1/agent/self.
 };
 
 }  // namespace quorate::cli::consul

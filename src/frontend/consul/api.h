@@ -21,6 +21,8 @@
 
 namespace quorate::frontend::consul {
 
+class Call;
+
 class Api final : public net::HttpService {
  public:
   struct Counts {
@@ -55,6 +57,9 @@ class Api final : public net::HttpService {
   std::uint64_t leaderless_ns() const;
   // Returns true if no leader has been known for longer than an election should take.
   bool isolated() const;
+
+  // Returns the response to a DNS query that an agent has forwarded. Null if the owner serves no DNS.
+  std::function<Result<std::string>(const Call&)> answer_dns;
 
  private:
   void Tick();

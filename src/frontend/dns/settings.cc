@@ -76,7 +76,7 @@ std::uint32_t Settings::ServiceTtl(std::string_view lower_case_name) const {
   return ttl;
 }
 
-Result<Settings> ParseSettings(std::string_view list) {
+Result<Settings> ParseSettings(std::string_view list, TokenFile token_file) {
   std::vector<std::pair<std::string, std::string>> pairs;
   for (const std::string_view part : SplitList(list)) {
     if (const std::size_t equals = part.find('='); equals != std::string_view::npos) {
@@ -89,6 +89,7 @@ Result<Settings> ParseSettings(std::string_view list) {
   }
   Settings settings;
   for (const auto& [key, value] : pairs) {
+    if (key == "token_file" && token_file == TokenFile::kIgnore) continue;
     const Status status = ApplySetting(key, value, settings);
     if (!status.ok()) return Status::InvalidArgument(key + ": " + status.message());
   }

@@ -26,6 +26,8 @@ struct Settings {
 };
 
 // Parses "KEY=VALUE,KEY=VALUE". The value of `trusted` may contain commas. Fails with INVALID_ARGUMENT.
-Result<Settings> ParseSettings(std::string_view list);
+// A list that came over the network must not name a local file, so it is parsed with TokenFile::kIgnore.
+enum class TokenFile : std::uint8_t { kRead, kIgnore };
+Result<Settings> ParseSettings(std::string_view list, TokenFile token_file = TokenFile::kRead);
 
 }  // namespace quorate::frontend::dns

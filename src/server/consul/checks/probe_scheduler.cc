@@ -47,7 +47,7 @@ struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
   env::ScopedTimer timer;
   std::unique_ptr<Prober::Probe> probe;
   std::int64_t successes = 0, failures = 0;
-  CheckResult reported;
+  CheckResult reported, latest;
   std::uint64_t reported_at_ns = 0;
 };
 
@@ -67,15 +67,28 @@ void ProbeScheduler::SetChecks(const Checks& checks) {
     if (stale && entry.second->probe != nullptr) ++free_slots_;
     return stale;
   });
-  // Probe a single new check almost at once. Spread a large batch, such as a dead member's share, over the interval.
-  const std::uint64_t spread_ns = (checks.size() - entries_.size()) * kSpreadPerCheckNs;
-  for (const auto& [key, check] : checks) {
-    std::shared_ptr<Entry>& entry = entries_[key];
-    if (entry != nullptr) continue;
-    entry = std::make_shared<Entry>(key, *check, executor_);
-    ScheduleProbe(*entry, StableHash(key) % std::min(spread_ns, entry->interval_ns()));
-  }
+  const std::size_t batch_size = checks.size() - entries_.size();
+  for (const auto& [key, check] : checks) SetCheck(key, *check, batch_size);
   StartDueProbes();
+}
+
+void ProbeScheduler::SetCheck(const std::string& key, const coord::consul::Check& check, std::size_t batch_size) {
+  if (const auto old = entries_.find(key); old != entries_.end() && old->second->Matches(check)) return;
+  RemoveCheck(key);
+  Entry& entry = *(entries_[key] = std::make_shared<Entry>(key, check, executor_));
+  // Probe a single new check almost at once. Spread a large batch, such as a dead member's share, over the interval.
+  ScheduleProbe(entry, StableHash(key) % std::min(batch_size * kSpreadPerCheckNs, entry.interval_ns()));
+}
+
+void ProbeScheduler::RemoveCheck(const std::string& key) {
+  const auto removed = entries_.extract(key);
+  if (!removed || removed.mapped()->probe == nullptr) return;
+  ++free_slots_;
+  StartDueProbes();
+}
+
+const CheckResult* ProbeScheduler::LatestResult(const std::string& key) const {
+  return LastResult(key) == nullptr ? nullptr : &entries_.at(key)->latest;
 }
 
 const CheckResult* ProbeScheduler::LastResult(const std::string& key) const {
@@ -95,8 +108,9 @@ void ProbeScheduler::StartDueProbes() {
     Entry* const entry = due_.front().lock().get();
     if (entry == nullptr) continue;
     --free_slots_;
-    entry->probe =
-        prober_.Start(entry->definition, [this, entry](CheckResult result) { OnProbeDone(*entry, std::move(result)); });
+    const Prober::Done done = [this, entry](CheckResult result) { OnProbeDone(*entry, std::move(result)); };
+    if (start_probe_) entry->probe = start_probe_(entry->definition, done);
+    if (entry->probe == nullptr) entry->probe = prober_.Start(entry->definition, done);
   }
 }
 
@@ -107,6 +121,7 @@ void ProbeScheduler::OnProbeDone(Entry& entry, CheckResult result) {
   ScheduleProbe(entry, entry.interval_ns());
   StartDueProbes();
   if (!entry.CountTowardsThreshold(result.status == coord::consul::kCritical)) return;
+  entry.latest = result;
   const std::uint64_t now_ns = net::Reactor::NowNs();
   if (result.status != entry.reported.status || now_ns - entry.reported_at_ns >= kOutputRefreshNs) {
     entry.reported = std::move(result);

@@ -36,7 +36,16 @@ class ProbeScheduler {
   // Replaces the set of checks. A check with the same key, definition and create index keeps its schedule and its
   // state.
   void SetChecks(const Checks& checks);
-  const CheckResult* LastResult(const std::string& key) const;  // The last reported result, or null.
+  // These add, replace or remove one check, at a cost that does not grow with the number of checks. `batch_size` is the
+  // number of checks that are being added together.
+  void SetCheck(const std::string& key, const coord::consul::Check& check, std::size_t batch_size);
+  void RemoveCheck(const std::string& key);
+  // If `start` returns a probe, that probe replaces the Prober's. Its check need not have a target.
+  using ProbeStarter =
+      std::function<std::unique_ptr<Prober::Probe>(const coord::consul::CheckDefinition&, const Prober::Done&)>;
+  void SetProbeStarter(ProbeStarter start) { start_probe_ = std::move(start); }
+  const CheckResult* LastResult(const std::string& key) const;    // The last reported result, or null.
+  const CheckResult* LatestResult(const std::string& key) const;  // The same, but with the latest output.
   std::size_t size() const { return entries_.size(); }
   std::uint64_t probes_completed() const { return probes_completed_; }
 
@@ -49,6 +58,7 @@ class ProbeScheduler {
   env::Executor& executor_;
   Prober prober_;
   const ResultCallback on_result_;
+  ProbeStarter start_probe_;
   std::size_t free_slots_;  // How many more probes may start.
   std::uint64_t probes_completed_ = 0;
   std::map<std::string, std::shared_ptr<Entry>> entries_;

@@ -49,7 +49,7 @@ class DnsTcpServer::Connection final : public net::StreamEvents,
     Disarm();  // A connection that waits for the pacer is not idle.
     server_.pacer_.Run([weak = weak_from_this()] {
       const auto self = weak.lock();
-      if (self != nullptr && !self->closed_) self->AnswerNextQuery() ? self->Flush() : self->Close();
+      if (self != nullptr && !self->closed_) self->AnswerNextQuery();
     });
   }
 
@@ -65,15 +65,21 @@ class DnsTcpServer::Connection final : public net::StreamEvents,
     return input_.size() >= kLengthBytes && input_.size() >= kLengthBytes + frontend::dns::Read16(input_);
   }
 
-  bool AnswerNextQuery() {
-    const std::size_t size = frontend::dns::Read16(input_);
-    std::string answer;
-    server_.responder_.AnswerOnStream(std::string_view(input_).substr(kLengthBytes, size), from_, &answer);
-    input_.erase(0, kLengthBytes + size);
+  void AnswerNextQuery() {
+    const std::string query = input_.substr(kLengthBytes, frontend::dns::Read16(input_));
+    input_.erase(0, kLengthBytes + query.size());
+    server_.handler_(query, from_, [weak = weak_from_this()](std::string_view answer) {
+      const auto self = weak.lock();
+      if (self != nullptr && !self->closed_) self->SendAnswer(answer);
+    });
+  }
+
+  void SendAnswer(std::string_view answer) {
+    if (answer.empty()) return Close();
     frontend::dns::Append16(answer.size(), &output_);
     output_ += answer;
     MarkActive();
-    return !answer.empty();
+    Flush();
   }
 
   void MarkActive() {
@@ -91,7 +97,17 @@ class DnsTcpServer::Connection final : public net::StreamEvents,
 
 DnsTcpServer::DnsTcpServer(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer,
                            std::size_t connections_max)
-    : reactor_(reactor), responder_(responder), pacer_(pacer), connections_max_(connections_max) {
+    : DnsTcpServer(
+          reactor,
+          [&responder](std::string_view query, const net::IpAddress& from, const Reply& reply) {
+            std::string answer;
+            responder.AnswerOnStream(query, from, &answer);
+            reply(answer);
+          },
+          pacer, connections_max) {}
+
+DnsTcpServer::DnsTcpServer(net::Reactor& reactor, QueryHandler handler, env::Pacer& pacer, std::size_t connections_max)
+    : reactor_(reactor), handler_(std::move(handler)), pacer_(pacer), connections_max_(connections_max) {
   const auto on_accept = [this](net::Acceptor::Protocol::socket socket) {
     boost::system::error_code error;
     const auto from = net::IpAddress::FromSockaddr(*socket.remote_endpoint(error).data());

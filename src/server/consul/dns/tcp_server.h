@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 
@@ -29,6 +30,11 @@ class DnsTcpServer {
  public:
   DnsTcpServer(net::Reactor& reactor, frontend::dns::Responder& responder, env::Pacer& pacer,
                std::size_t connections_max);
+  // With this constructor, `handler` answers each query by calling `reply` once, possibly later. An empty answer closes
+  // the connection.
+  using Reply = std::function<void(std::string_view answer)>;
+  using QueryHandler = std::function<void(std::string_view query, const net::IpAddress& from, Reply reply)>;
+  DnsTcpServer(net::Reactor& reactor, QueryHandler handler, env::Pacer& pacer, std::size_t connections_max);
   DnsTcpServer(const DnsTcpServer&) = delete;
   DnsTcpServer& operator=(const DnsTcpServer&) = delete;
   ~DnsTcpServer();
@@ -40,7 +46,7 @@ class DnsTcpServer {
   class Connection;
 
   net::Reactor& reactor_;
-  frontend::dns::Responder& responder_;
+  const QueryHandler handler_;
   env::Pacer& pacer_;
   const std::size_t connections_max_;
   std::shared_ptr<net::Acceptor> acceptor_;

@@ -1,0 +1,42 @@
+// Registry makes all changes to the agent's services and checks. It updates AgentState and LocalChecks together, and
+// tracks the entries that AntiEntropy has yet to send to the servers. It runs on the agent's thread.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cli/agent/local_change.h"
+#include "cli/agent/local_checks.h"
+#include "cli/common/consul/definitions.h"
+
+namespace quorate::cli::consul {
+
+class Registry {
+ public:
+  // kInCatalog means that the catalog has the change already.
+  enum class Sync : std::uint8_t { kInCatalog, kPending };
+
+  Registry(AgentState& state, LocalChecks& checks);
+
+  // These two are durable when they return. They fail only if AgentState cannot be saved.
+  Status Apply(const LocalChange& change, const std::string& token, Sync sync);
+  // Replaces the entries that came from files. A definition without a token uses `fallback_token`.
+  Status SetFiles(const std::vector<AgentDefinition>& files, const std::string& fallback_token);
+
+  // The caller of these three saves AgentState. Removing a service also removes its checks.
+  void Put(const EntryKey& key, LocalEntry entry, Sync sync);
+  void Remove(const EntryKey& key, const EntryToken& token, Sync sync);
+  void UndoRemoval(const EntryKey& key);
+
+  std::set<EntryKey>& pending() { return pending_; }  // May also name entries that only the catalog has.
+
+ private:
+  void PutFromFile(const EntryKey& key, LocalEntry entry);
+
+  AgentState& state_;
+  LocalChecks& checks_;
+  std::set<EntryKey> pending_;
+};
+
+}  // namespace quorate::cli::consul

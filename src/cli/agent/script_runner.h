@@ -1,0 +1,37 @@
+// ScriptRunner runs the commands of script checks. It runs on the agent's thread.
+//
+// Exit status 0 is passing, 1 is a warning, and anything else is critical. The output is the end of what the command
+// wrote to its standard output and error. Each command leads a process group, which is killed if the probe times out
+// or is cancelled.
+//
+// The runner polls, because a SIGCHLD handler would interrupt the system calls of a member in the same process.
+#pragma once
+
+#include <sys/types.h>
+
+#include <map>
+#include <memory>
+
+#include "env/scoped_timer.h"
+#include "server/consul/checks/prober.h"
+
+namespace quorate::cli::consul {
+
+class ScriptRunner {
+ public:
+  explicit ScriptRunner(env::Executor& executor) : executor_(executor), timer_(executor) {}
+
+  // Behaves like Prober::Start, but returns null if `definition` has no script.
+  std::unique_ptr<server::consul::Prober::Probe> Start(const coord::consul::CheckDefinition& definition,
+                                                       const server::consul::Prober::Done& done);
+
+ private:
+  class Script;
+  void Poll();
+
+  env::Executor& executor_;
+  env::ScopedTimer timer_;
+  std::map<pid_t, Script*> children_;  // The children that are not yet reaped. Null if the probe has ended.
+};
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,277 @@
+#!/usr/bin/env python3
+"""Tests that `quorate agent` owns its node: its identity, anti-entropy, outages, and the files that it stores."""
+import json
+import shutil
+import signal
+
+from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
+from harness.consul.servers import Quorate, run, same
+from discovery import Agent, CheckTarget, checks_of, make_token, register, token_file, wait_for_check
+
+OFTEN = ("--sync-interval", "1s")
+# The golden files name a target outside these networks, so the agent reports that and connects to nothing.
+NO_TARGETS = ("--check-networks", "192.0.2.0/24")
+OF_HOST = {"X-Quorate-Node": "host"}
+ID = "11111111-2222-3333-4444-555555555555"
+
+
+def node_of(server, name="host"):
+    return server.get(f"catalog/node/{name}").good["Node"]
+
+
+def in_catalog(server):
+    return (server.get("catalog/node/host").good or {"Services": {}})["Services"]
+
+
+def wait_for_services(server, *names):
+    wait_for(f"the services {names}", lambda: sorted(in_catalog(server)) == sorted(names))
+
+
+def compared(server):
+    """Waits for a comparison that starts after this call, by giving the agent a service to delete."""
+    register(server, "host", service={"Service": "stray"}, SkipNodeUpdate=True)
+    wait_for("a comparison", lambda: "stray" not in in_catalog(server))
+
+
+def nodes_have_distinct_stable_ids_and_tagged_addresses():
+    with Quorate() as servers:
+        server = servers.members[0]
+        with Agent(servers, *OFTEN) as agent, Agent(servers, name="other"):
+            node = node_of(server)
+            assert len(node["ID"]) == 36 and node["ID"] != node_of(server, "other")["ID"]
+            same(node["TaggedAddresses"], dict.fromkeys(("lan", "lan_ipv4", "wan", "wan_ipv4"), "127.0.0.1"))
+            same(agent.get("agent/self").good["Config"]["NodeID"], node["ID"])
+            register(server, "host", "10.0.0.9")
+            wait_for("its own record", lambda: {**node_of(server), "ModifyIndex": node["ModifyIndex"]} == node)
+        server.put("catalog/deregister", {"Node": "host"}).good
+        with agent:
+            same(node_of(server)["ID"], node["ID"])
+        shutil.copytree(agent.data_dir, servers.directory / "clone")
+        with Agent(servers, name="clone"):
+            assert node_of(server, "clone")["ID"] != node_of(server)["ID"] == node["ID"]
+        with Agent(servers, "--node-id", ID):
+            wait_for("the configured id", lambda: node_of(server)["ID"] == ID)
+
+
+def imported_node_keeps_its_id_and_its_services():
+    with Quorate() as servers:
+        server = servers.members[0]
+        register(server, "host", service={"Service": "web"}, ID=ID, Checks=[
+            {"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "ServiceID": "web", "Status": "passing", "Type": "http"}])
+        with Agent(servers, *OFTEN) as agent:
+            wait_for("the agent", lambda: "adopted" in agent.log_text())
+            compared(server)
+            same((node_of(server)["ID"], node_of(server)["Address"], list(in_catalog(server))), (ID, "127.0.0.1", ["web"]))
+            assert "no definition" in agent.log_text()
+            server.put("catalog/deregister", {"Node": "host"}).good
+            wait_for_check(server, "host", "up", "critical")
+        (old := servers.directory / "old").mkdir()
+        (old / "node-id").write_text(ID.replace("1", "9"))
+        with Agent(servers, "--from-dir", old, name="other"):
+            same(node_of(server, "other")["ID"], ID.replace("1", "9"))
+
+
+def reinstalled_host_drops_old_services_but_a_live_host_keeps_its_name():
+    with Quorate() as servers:
+        server = servers.members[0]
+        with Agent(servers) as agent:
+            agent.put("agent/service/register", {"Name": "old"}).good
+            node = node_of(server)
+            with Agent(servers, "--advertise", "127.0.0.2", "--data-dir", servers.directory / "second") as second:
+                wait_for("its complaint", lambda: "a live agent at 127.0.0.1 has the name host" in second.log_text())
+                same((node_of(server), list(in_catalog(server))), (node, ["old"]))
+        shutil.rmtree(agent.data_dir)
+        with agent:
+            wait_for_services(server)
+            same(node_of(server)["ID"], node["ID"])
+
+
+def agent_repairs_a_catalog_that_was_restored_from_a_backup():
+    with Quorate() as servers, CheckTarget() as web, Agent(servers, *OFTEN) as agent:
+        server = servers.members[0]
+        agent.put("agent/service/register", {"Name": "dead"}).good
+        agent.put("agent/service/register", {"Name": "moved", "Port": 1, "Check": {"TTL": "10m", "Status": "passing"}}).good
+        backup = server.get("snapshot").body
+        agent.put("agent/service/deregister/dead").good
+        agent.put("agent/service/register", {"Name": "moved", "Port": 2}).good
+        agent.put("agent/check/fail/service:moved?note=broken").good
+        agent.put("agent/service/register", {
+            "Name": "live", "Address": "10.0.0.7", "Tags": ["a"], "Meta": {"b": "c"}, "Weights": {"Passing": 3, "Warning": 0},
+            "Checks": [{"HTTP": web.url, "Interval": "1s"}, {"TTL": "10m"}, {"AliasService": "moved"}]}).good
+        agent.put("agent/check/warn/service:live:2?note=slow").good
+        agent.put("agent/service/maintenance/live?enable=true&reason=a%26b").good
+        services = agent.get("agent/services").good
+        server.put("snapshot", backup).good
+        wait_for("the services", lambda: server.get("agent/services", headers=OF_HOST).good == services)
+        for name, status, output in (("moved", "critical", "broken"), ("live:1", "passing", "200 OK"), ("live:2", "warning", "slow")):
+            wait_for_check(server, "host", f"service:{name}", status, output)
+        wait_for_check(server, "host", "_service_maintenance:live", "critical")
+        wait_for_check(server, "host", "service:live:3", "critical", "broken")
+        same(checks_of(server, "host")["_service_maintenance:live"]["Notes"], "a&b")
+        before = in_catalog(server), checks_of(server, "host")
+        compared(server)
+        same((in_catalog(server), checks_of(server, "host")), before)
+
+
+def catalog_tags_win_only_with_tag_override():
+    with Quorate() as servers, Agent(servers, *OFTEN) as agent:
+        server = servers.members[0]
+        for name, override in (("free", True), ("fixed", False)):
+            agent.put("agent/service/register", {"Name": name, "Tags": ["own"], "EnableTagOverride": override}).good
+            register(server, "host", service={"Service": name, "Tags": ["other"], "EnableTagOverride": override}, SkipNodeUpdate=True)
+        compared(server)
+        server.put("catalog/deregister", {"Node": "host"}).good
+        wait_for_services(server, "free", "fixed")
+        same({name: service["Tags"] for name, service in in_catalog(server).items()}, {"free": ["other"], "fixed": ["own"]})
+
+
+def service_that_was_critical_for_too_long_is_not_restored():
+    with Quorate(settings={"check_deregister_interval_min": "1s"}) as servers, Agent(servers, *OFTEN) as agent:
+        agent.put("agent/service/register", {"Name": "web", "Check": {"TTL": "10m", "DeregisterCriticalServiceAfter": "1s"}}).good
+        wait_for_services(servers.members[0])
+        compared(servers.members[0])
+        servers.members[0].kill()
+        same(agent.get("agent/services").good, {})
+
+
+def changes_without_a_quorum_survive_a_restart_and_are_synced():
+    with Quorate(3) as servers, CheckTarget() as web:
+        server = servers.members[0]
+        with Agent(servers) as agent:
+            agent.put("agent/service/register", {"Name": "old", "Check": {"TTL": "10m"}}).good
+            for member in servers.members[1:]:
+                member.kill()
+            agent.put("agent/service/register", {"Name": "web", "Tags": ["a"], "Check": {"HTTP": web.url, "Interval": "1s"}}).good
+            agent.put("agent/service/deregister/old").good
+            same(agent.put("agent/check/register", {"Name": "x", "ServiceID": "old", "TTL": "1m"}).code, 500)
+            same(agent.put("agent/service/register?fence=1", {"Name": "fenced"}).code, 500)
+        server.kill()
+        with agent.started():
+            agent.put("agent/check/register", {"Name": "ttl", "TTL": "10m"}).good
+            agent.put("agent/check/pass/ttl?note=fine").good
+            same(list(agent.get("agent/services?filter=a+in+Tags").good), ["web"])
+            wait_for("both to pass", lambda: [check["Status"] for check in agent.get("agent/checks").good.values()] == ["passing"] * 2)
+            for member in servers.members:
+                member.start()
+            wait_for_services(server, "web")
+            wait_for_check(server, "host", "service:web", "passing")
+            wait_for_check(server, "host", "ttl", "passing", "fine")
+
+
+def agent_that_never_reached_a_server_serves_but_accepts_nothing():
+    with Quorate(start=False) as servers:
+        (file := servers.directory / "web.json").write_text('{"service": {"name": "web"}}')
+        with Agent(servers, "--config-file", file).started() as agent:
+            same((agent.put("agent/service/register", {"Name": "x"}).code, agent.get("agent/services").code), (500, 500))
+            wait_for_services(servers.members[0].start(), "web")
+
+
+def outage_admits_only_verified_tokens_with_their_own_rights():
+    with Quorate(acl="deny") as servers:
+        server = servers.members[0]
+        own, web, db, unseen, revoked = (make_token(server, f"p{i}", rules) for i, rules in enumerate((
+            'node "host" { policy = "write" } service_prefix "" { policy = "write" }',
+            'service_prefix "web" { policy = "write" } service "web-admin" { policy = "deny" }',
+            *(f'service_prefix "{name}" {{ policy = "write" }}' for name in ("db", "web", "cache")))))
+        with Agent(servers, "--token-file", token_file(servers, own), *OFTEN) as agent:
+            for name, token in (("web", web), ("db", db), ("cache", revoked)):
+                agent.put("agent/service/register", {"Name": name, "Check": {"TTL": "10m"}}, token=token).good
+            server.kill()
+            for token, path, body, code in (
+                    (web, "service/register", {"Name": "web-2"}, 200), (unseen, "service/register", {"Name": "web-3"}, 500),
+                    (web, "service/register", {"Name": "db-2"}, 403), (web, "service/register", {"Name": "web-admin"}, 403),
+                    (web, "service/register", {"Name": "web", "ID": "DB"}, 403), (db, "service/deregister/web-2", None, 403),
+                    (web, "service/register", {"Name": "web", "Check": {"CheckID": "service:db", "TTL": "1m"}}, 403),
+                    (web, "check/register", {"Name": "x", "TTL": "1m"}, 403), (web, "check/deregister/service:db", None, 403),
+                    (web, "check/register", {"Name": "x", "ServiceID": "db", "TTL": "1m"}, 403), (web, "check/pass/service:db", None, 403),
+                    (web, "maintenance?enable=true", None, 403), (web, "service/maintenance/db?enable=true", None, 403),
+                    (revoked, "service/register", {"Name": "cache-2"}, 200), (revoked, "service/deregister/cache", None, 200)):
+                same((path, body, agent.put(f"agent/{path}", body, token=token).code), (path, body, code))
+            same((sorted(agent.get("agent/services", token=web).good), list(agent.get("agent/checks", token=db).good)),
+                 (["web", "web-2"], ["service:db"]))
+            assert agent.put("agent/service/register", {"Name": "web"}, token="").code in (403, 500)
+
+            address, server.address = server.address, f"127.0.0.1:{free_ports(1)[0]}"  # The agent cannot reach this one.
+            wait_for("its return", server.start().healthy)
+            server.delete("acl/token/" + server.get("acl/token/self", token=revoked).good["AccessorID"]).good
+            server.kill()
+            server.address = address
+            wait_for_services(server.start(), "web", "web-2", "db", "cache")
+            compared(server)
+            same(sorted(in_catalog(server)), ["cache", "db", "web", "web-2"])
+            assert "service cache-2: 403" in agent.log_text()
+            same(agent.put("agent/service/deregister/cache-2", token=web).code, 403)  # The catalog does not have this service.
+            assert not any(secret in agent.log_text() for secret in (own, web, db, revoked))
+
+
+def directory_of_format_1_adopts_the_entries_in_the_catalog():
+    with Quorate() as servers:
+        server = servers.members[0]
+        register(server, "host", "127.0.0.1")
+        for kind, body in (("check", {"ID": "serfHealth", "Name": "Serf Health Status", "TTL": "10m", "Status": "passing"}),
+                           ("service", {"Name": "web", "Port": 80, "Checks": [{"TCP": "127.0.0.1:9", "Interval": "1s"}, {"TTL": "10m"}]}),
+                           ("service", {"Name": "filed"})):
+            server.put(f"agent/{kind}/register", body, headers=OF_HOST).good
+        agent = Agent(servers, *NO_TARGETS, *OFTEN)
+        agent.data_dir.mkdir()
+        shutil.copy(ROOT / "tests/formats/agent-1.json", agent.data_dir / "agent.json")
+        with agent:
+            wait_for_services(server, "web")
+            compared(server)
+        server.put("catalog/deregister", {"Node": "host"}).good
+        with agent:
+            wait_for_check(server, "host", "service:web:1", "critical", "127.0.0.1")
+            agent.put("agent/check/pass/service:web:2").good
+            wait_for_check(server, "host", "service:web:2", "passing")
+            same(in_catalog(server)["web"]["Port"], 80)
+
+
+def directory_of_format_2_is_read_and_written_unchanged():
+    with Quorate() as servers:
+        server, agent, golden = servers.members[0], Agent(servers, *NO_TARGETS), ROOT / "tests/formats"
+        agent.data_dir.mkdir()
+        shutil.copy(golden / "agent-2.json", agent.data_dir / "agent.json")
+        with agent:
+            same((agent.data_dir / "agent.json").read_text(), (golden / "agent-2.json").read_text())
+        (agent.data_dir / "agent.journal").write_text((golden / "agent-2.journal").read_text() + '{"format":2,"entr')
+        with agent:
+            wait_for_services(server, "web", "db")
+            wait_for_check(server, "host", "service:web:1", "critical", "127.0.0.1")
+            same(node_of(server)["ID"], ID)
+
+
+def registration_appends_to_the_journal_until_it_outgrows_the_snapshot():
+    with Quorate() as servers:
+        with Agent(servers) as agent, agent.connect() as connection:
+            snapshots = set()
+            for i in range(100):
+                connection.call("PUT", "agent/service/register", {"Name": f"s{i}", "Tags": ["x" * 2000]}).good
+                snapshots.add(len(json.loads((agent.data_dir / "agent.json").read_text())["entries"]))
+            assert 2 <= len(snapshots) <= 5, snapshots
+            same((agent.data_dir / "agent.journal").stat().st_mode & 0o77, 0)
+        servers.members[0].put("catalog/deregister", {"Node": "host"}).good
+        with agent:
+            wait_for_services(servers.members[0], *(f"s{i}" for i in range(100)))
+
+
+def agent_leaves_only_on_the_signals_that_it_is_told_to():
+    with Quorate() as servers:
+        server = servers.members[0]
+        for flags, number, leaves in (((), signal.SIGTERM, False), (("--leave-on-terminate",), signal.SIGINT, False),
+                                      (("--leave-on-terminate",), signal.SIGTERM, True), (("--leave-on-interrupt",), signal.SIGINT, True)):
+            with Agent(servers, *flags) as agent:
+                if not flags:
+                    agent.put("agent/service/register", {"Name": "web"}).good
+                wait_for_services(server, "web")
+                agent.process.send_signal(number)
+                same((agent.process.wait(PATIENCE_SECONDS), server.get("catalog/node/host").good is None), (0, leaves))
+
+
+if __name__ == "__main__":
+    run([nodes_have_distinct_stable_ids_and_tagged_addresses, imported_node_keeps_its_id_and_its_services,
+         reinstalled_host_drops_old_services_but_a_live_host_keeps_its_name, agent_repairs_a_catalog_that_was_restored_from_a_backup,
+         agent_that_never_reached_a_server_serves_but_accepts_nothing, outage_admits_only_verified_tokens_with_their_own_rights,
+         directory_of_format_1_adopts_the_entries_in_the_catalog, directory_of_format_2_is_read_and_written_unchanged,
+         agent_leaves_only_on_the_signals_that_it_is_told_to],
+        slow=[catalog_tags_win_only_with_tag_override, service_that_was_critical_for_too_long_is_not_restored,
+              changes_without_a_quorum_survive_a_restart_and_are_synced, registration_appends_to_the_journal_until_it_outgrows_the_snapshot])
