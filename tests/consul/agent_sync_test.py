@@ -5,6 +5,7 @@ import shutil
 import signal
 
 from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
+from harness.consul.hosts import Hosts
 from harness.consul.servers import Quorate, run, same
 from discovery import Agent, CheckTarget, checks_of, make_token, register, token_file, wait_for_check
 
@@ -267,11 +268,30 @@ def agent_leaves_only_on_the_signals_that_it_is_told_to():
                 same((agent.process.wait(PATIENCE_SECONDS), server.get("catalog/node/host").good is None), (0, leaves))
 
 
+def agent_of_a_server_owns_all_but_the_entries_of_its_member():
+    with Hosts() as hosts:
+        (file := hosts.directory / "web.json").write_text(json.dumps({"service": {"name": "web", "check": {"args": ["true"], "interval": "1s"}}}))
+        host = hosts.server("host", bootstrap_expect=2, enable_local_script_checks=True).start("-config-file", file)
+        wait_for("a registration before there is a cluster", lambda: host.put("agent/service/register", {"Name": "early"}).code == 200)
+        other = hosts.server("other", bootstrap_expect=2).join(host).start()
+        wait_for_services(other, "consul", "early", "web")
+        wait_for_check(other, "host", "service:web", "passing")
+        file.write_text('{"service": {"name": "db"}}')
+        host.process.send_signal(signal.SIGHUP)
+        wait_for_services(other, "consul", "early", "db")
+        register(other, "host", service={"Service": "stray"}, SkipNodeUpdate=True)
+        host.stop()
+        wait_for_services(host.start("-config-file", file), "consul", "early", "db")
+        serf = wait_for("its check", lambda: checks_of(host, "host"))["serfHealth"]
+        same((serf["Status"], serf["Type"]), ("passing", ""))
+
+
 if __name__ == "__main__":
     run([nodes_have_distinct_stable_ids_and_tagged_addresses, imported_node_keeps_its_id_and_its_services,
          reinstalled_host_drops_old_services_but_a_live_host_keeps_its_name, agent_repairs_a_catalog_that_was_restored_from_a_backup,
          agent_that_never_reached_a_server_serves_but_accepts_nothing, outage_admits_only_verified_tokens_with_their_own_rights,
          directory_of_format_1_adopts_the_entries_in_the_catalog, directory_of_format_2_is_read_and_written_unchanged,
          agent_leaves_only_on_the_signals_that_it_is_told_to],
-        slow=[catalog_tags_win_only_with_tag_override, service_that_was_critical_for_too_long_is_not_restored,
+        slow=[agent_of_a_server_owns_all_but_the_entries_of_its_member,
+              catalog_tags_win_only_with_tag_override, service_that_was_critical_for_too_long_is_not_restored,
               changes_without_a_quorum_survive_a_restart_and_are_synced, registration_appends_to_the_journal_until_it_outgrows_the_snapshot])
