@@ -5,6 +5,7 @@ quorate_process_test(consul.bad_input bad_input_test.py)
 quorate_process_test(consul.large_requests large_requests_test.py)
 quorate_process_test(consul.extensions extensions_test.py)
 quorate_process_test(consul.operating operating_test.py)
+quorate_process_test(consul.command_line command_line_test.py)
 quorate_process_test(consul.datacenter datacenter_test.py)
 quorate_labelled_test(consul.datacenter_slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/datacenter_test.py --slow)
 # Debian's Python has python-consul2.

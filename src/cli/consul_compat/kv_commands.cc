@@ -69,7 +69,7 @@ void PrintKvEntry(const GoArguments& arguments, const coord::consul::Entry& entr
                                     {"Session", entry.session.empty() ? "-" : entry.session},
                                     {"Value", value}};
   for (const coord::consul::Pair& field : fields)
-    PrintLine(field.name + std::string(17 - field.name.size(), ' ') + field.value);
+    PrintLine(field.name + std::string(field.value.empty() ? 0 : 17 - field.name.size(), ' ') + field.value);
 }
 
 int RunKvGet(const KvInvocation& kv) {

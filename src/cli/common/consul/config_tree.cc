@@ -58,6 +58,22 @@ class JsonTreeBuilder {
   std::size_t line_ = 1, counted_ = 0;
 };
 
+// Replaces each comma that precedes a closing bracket with a space.
+std::string WithoutTrailingCommas(std::string json) {
+  bool in_string = false;
+  for (std::size_t at = 0; at < json.size(); ++at) {
+    if (json[at] == '\\') {
+      ++at;
+    } else if (json[at] == '"') {
+      in_string = !in_string;
+    } else if (json[at] == ',' && !in_string) {
+      const std::size_t next = json.find_first_not_of(" \t\r\n", at + 1);
+      if (next != std::string::npos && (json[next] == '}' || json[next] == ']')) json[at] = ' ';
+    }
+  }
+  return json;
+}
+
 }  // namespace
 
 const ConfigValue& ConfigValue::Single() const {
@@ -81,8 +97,13 @@ ConfigFormat FormatOfFileName(std::string_view path) {
 Result<ConfigSource> ParseConfig(const std::string& name, std::string_view text, ConfigFormat format) {
   ConfigSource source{name, {}};
   if (text.size() > kConfigBytesMax) return source.ErrorAt(0, "a configuration file may have at most 8 MiB");
-  const bool is_hcl = format == ConfigFormat::kHcl && !Trim(text).starts_with('{');
-  RETURN_IF_ERROR(is_hcl ? ParseHcl(text, &source) : JsonTreeBuilder(text, &source).Run());
+  if (format != ConfigFormat::kHcl) {
+    RETURN_IF_ERROR(JsonTreeBuilder(text, &source).Run());
+  } else if (Trim(text).starts_with('{')) {
+    RETURN_IF_ERROR(JsonTreeBuilder(WithoutTrailingCommas(std::string(text)), &source).Run());
+  } else {
+    RETURN_IF_ERROR(ParseHcl(text, &source));
+  }
   return source;
 }
 

@@ -41,7 +41,8 @@ struct ConfigSource {
 enum class ConfigFormat : std::uint8_t { kUnknown, kJson, kHcl };
 ConfigFormat FormatOfFileName(std::string_view path);
 
-// These return INVALID_ARGUMENT with the name and the line. As in Consul, HCL text that starts with a brace is JSON.
+// These return INVALID_ARGUMENT with the name and the line. As in Consul, HCL text that starts with a brace is JSON
+// that may have trailing commas.
 Result<ConfigSource> ParseConfig(const std::string& name, std::string_view text, ConfigFormat format);
 Result<ConfigSource> ReadConfigFile(const std::string& path, ConfigFormat format);  // Blocks.
 

@@ -64,6 +64,11 @@ ConfigValue NormalizeBlock(ConfigValue block) {
       members[member.key] = is_list ? member : member.Single();
     }
   }
+  if (FoldedKey(block) == "weights") {  // In a file, unlike in the API, each weight defaults to one.
+    for (const char* name : {"passing", "warning"}) {
+      if (std::ranges::count(block.children, name, FoldedKey) == 0) members[name] = {.kind = kNumber, .text = "1"};
+    }
+  }
   block.children.clear();
   for (auto& [key, member] : members) {
     member.key = key;
@@ -76,6 +81,7 @@ ConfigValue NormalizeBlock(ConfigValue block) {
 std::string JsonOf(const ConfigValue& value) {
   using enum ConfigValue::Kind;
   if (value.kind == kString) return JsonString(value.text);
+  if (value.kind == kNumber && value.text.ends_with(".0")) return value.text.substr(0, value.text.size() - 2);
   if (value.kind != kList && value.kind != kObject) return value.text;
   std::string json;
   for (const ConfigValue& child : value.children) {
@@ -85,9 +91,15 @@ std::string JsonOf(const ConfigValue& value) {
   return value.kind == kObject ? "{" + json + "}" : "[" + json + "]";
 }
 
-Result<AgentDefinition> DefinitionOfBlock(const std::string& kind, ConfigValue block) {
-  block.key = kind;
-  std::string body = JsonOf(NormalizeBlock(std::move(block)));
+// Returns true if the service had a sidecar proxy.
+bool RemoveSidecar(ConfigValue* service) {
+  const auto connect = std::ranges::find(service->children, "connect", FoldedKey);
+  const auto is_sidecar = [](const ConfigValue& member) { return FoldedKey(member) == "sidecarservice"; };
+  return connect != service->children.end() && std::erase_if(connect->children, is_sidecar) > 0;
+}
+
+Result<AgentDefinition> DefinitionOfBlock(const std::string& kind, const ConfigValue& block) {
+  std::string body = JsonOf(block);
   Input fields(body);
   const std::string token = fields["token"].Text(), id = fields["id"].Text();
   // Unlike the API, a file may give a check only an id.
@@ -137,7 +149,11 @@ Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warn
   for (const ConfigValue& member : source.root.children) {
     const std::string kind = DefinitionKindOf(member.key);
     if (kind.empty()) continue;
-    for (const ConfigValue& block : BlocksOf(member)) {
+    for (ConfigValue block : BlocksOf(member)) {
+      block.key = kind;
+      block = NormalizeBlock(std::move(block));
+      if (warnings != nullptr && RemoveSidecar(&block))
+        warnings->push_back(source.Place(block.line) + ": sidecar_service has no effect: there is no service mesh");
       Result<AgentDefinition> definition = DefinitionOfBlock(kind, block);
       if (!definition.ok()) return source.ErrorAt(block.line, definition.status().message());
       definition->file = source.name;
@@ -165,6 +181,7 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
         std::filesystem::is_directory(path, ignored) ? FilesIn(path) : std::vector{path};
     RETURN_IF_ERROR(files.status());
     for (const std::string& file : *files) {
+      if (std::filesystem::is_directory(file, ignored)) continue;
       if (file == path || FormatOfFileName(file) != ConfigFormat::kUnknown)
         RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions));
     }

@@ -29,8 +29,8 @@ Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_vie
 
 // Returns "service" or "check" if a top-level key of a configuration file holds definitions, or else an empty string.
 std::string DefinitionKindOf(std::string_view key);
-// Adds the definitions in `source`, and keeps services before checks. If `warnings` is null, a repeated id is an error.
-// Otherwise the later definition replaces the earlier one, as in Consul.
+// Adds the definitions in `source`, and keeps services before checks. If `warnings` is null, a repeated id or a sidecar
+// proxy is an error. Otherwise the later definition replaces the earlier one, as in Consul, and sidecars are skipped.
 Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
                       std::vector<AgentDefinition>* definitions);
 

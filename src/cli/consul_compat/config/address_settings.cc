@@ -83,7 +83,7 @@ class AddressReader {
 
   void ReadNodeAddresses() {
     const std::optional<net::IpAddress> bind = SingleIp("bind_addr", config_.dev ? "127.0.0.1" : "0.0.0.0");
-    if (!bind) return settings_.Fail("bind_addr", "cannot be empty");
+    if (!bind) return settings_.Fail("bind_addr", "is empty, or its template matches no address of this host");
     config_.bind_address = bind->ToString();
     config_.lan_address = SingleIp("serf_lan").value_or(*bind).ToString();
     net::IpAddress lan = AdvertisedIp("advertise_addr").value_or(*bind);

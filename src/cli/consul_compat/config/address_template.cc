@@ -25,6 +25,15 @@ constexpr std::string_view kUnforwardableNetworks =
     "::/127, 2001:db8::/32, 2001:10::/28, fe80::/10";
 constexpr std::string_view kNeverGlobalNetworks = "0.0.0.0, 127.0.0.0/8, 169.254.0.0/16, ::/127, fe80::/10";
 
+const std::map<std::string_view, unsigned>& InterfaceFlags() {
+  static const std::map<std::string_view, unsigned> kFlags{{"up", IFF_UP},
+                                                           {"broadcast", IFF_BROADCAST},
+                                                           {"loopback", IFF_LOOPBACK},
+                                                           {"multicast", IFF_MULTICAST},
+                                                           {"point-to-point", IFF_POINTOPOINT}};
+  return kFlags;
+}
+
 // The first error is kept, and ends the evaluation.
 class AddressPipeline {
  public:
@@ -100,12 +109,13 @@ class AddressPipeline {
 
   void SelectReachable(bool private_addresses) {
     selected_ = interfaces_;
-    Filter("flag", "forwardable|up", true);
+    Filter("flag", "forwardable", true);
+    Filter("flag", "up", true);
     Filter("rfc", "6890", private_addresses);
     Sort("default,type,size");
   }
 
-  // An address must have all the flags in `argument`, but needs to match only one of several networks, RFCs or types.
+  // An address must have all the interface flags in `argument`, or match any of the other terms, as in go-sockaddr.
   void Filter(const std::string& selector, std::string argument, bool include) {
     if (selector == "name" || selector == "address") {
       const frontend::consul::Pattern pattern(argument);
@@ -116,10 +126,15 @@ class AddressPipeline {
     std::ranges::replace(argument, '|', ',');
     argument = coord::consul::Lower(argument);
     const std::vector<std::string_view> terms = SplitList(argument);
-    const std::ptrdiff_t needed = selector.starts_with("flag") ? std::ssize(terms) : 1;
+    const auto is_interface_flag = [](std::string_view term) { return InterfaceFlags().contains(term); };
+    const std::ptrdiff_t flags_needed = std::ranges::count_if(terms, is_interface_flag);
     std::erase_if(selected_, [&](const InterfaceAddress& one) {
-      const auto matches = std::ranges::count_if(terms, [&](auto term) { return Matches(one, selector, term); });
-      return (matches >= needed) != include;
+      std::ptrdiff_t flags = 0;
+      bool matched = false;
+      for (const std::string_view term : terms) {
+        if (Matches(one, selector, term) && (!is_interface_flag(term) || ++flags == flags_needed)) matched = true;
+      }
+      return matched != include;
     });
   }
 
@@ -128,13 +143,8 @@ class AddressPipeline {
         {"1122", "0.0.0.0/8, 127.0.0.0/8"}, {"1918", "10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16"},
         {"3927", "169.254.0.0/16"},         {"4193", "fc00::/7"},
         {"6598", "100.64.0.0/10"},          {"6890", kSpecialPurposeNetworks}};
-    static const std::map<std::string_view, unsigned> kFlags{{"up", IFF_UP},
-                                                             {"broadcast", IFF_BROADCAST},
-                                                             {"loopback", IFF_LOOPBACK},
-                                                             {"multicast", IFF_MULTICAST},
-                                                             {"point-to-point", IFF_POINTOPOINT}};
     if (selector == "flag" || selector == "flags") {
-      if (kFlags.contains(term)) return (one.flags & kFlags.at(term)) != 0;
+      if (InterfaceFlags().contains(term)) return (one.flags & InterfaceFlags().at(term)) != 0;
       if (term == "down") return (one.flags & IFF_UP) == 0;
       if (term == "forwardable") return !IsInNetworks(one.address, kUnforwardableNetworks);
       if (term == "global unicast") return !IsInNetworks(one.address, kNeverGlobalNetworks);

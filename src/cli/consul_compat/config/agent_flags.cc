@@ -141,6 +141,7 @@ Status AddFileSources(const std::string& path, ConfigFormat forced_format, std::
       warnings->push_back("skipping file " + reason);
       continue;
     }
+    if (std::filesystem::file_size(file, ignored) == 0) continue;  // Consul accepts an empty file, even as JSON.
     Result<ConfigSource> source = ReadConfigFile(file, format);
     RETURN_IF_ERROR(source.status());
     sources->push_back(*std::move(source));

@@ -11,6 +11,7 @@
 #include "base/quantities.h"
 #include "cli/consul_compat/config/address_settings.h"
 #include "cli/consul_compat/config/agent_flags.h"
+#include "cli/consul_compat/config/http_settings.h"
 #include "cli/consul_compat/config/security_settings.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
@@ -34,8 +35,6 @@ void ReadModeSettings(MergedSettings& settings, bool dev, ConsulConfig* config) 
   if (expected > 1 && dev) settings.Fail("bootstrap_expect", "is not allowed in dev mode");
   if (expected > 1 && bootstrap) settings.Fail("bootstrap_expect", "and 'bootstrap = true' are mutually exclusive");
   config->bootstrap_expect = bootstrap || config->dev ? 1 : expected;
-  config->join_attempts_max = ReadCount(settings, "retry_max");
-  config->join_interval_ns = settings.Duration("retry_interval", config->join_interval_ns);
   config->agent.leave_on_terminate = settings.Bool("leave_on_terminate", !config->server);
   config->agent.leave_on_interrupt = !settings.Bool("skip_leave_on_interrupt", config->server);
 
@@ -144,6 +143,7 @@ Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, LoadPurpose
   ReadAddressSettings(settings, ListInterfaceAddresses(), &config);
   ReadDnsSettings(settings, &config);
   ReadSecuritySettings(settings, purpose == LoadPurpose::kStart, &config);
+  ReadHttpSettings(settings, &config.agent);
   if (config.server) ReadServerSettings(settings, &config);
   ReadLogSettings(settings, &config);
   RETURN_IF_ERROR(settings.status());

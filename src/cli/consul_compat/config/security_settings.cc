@@ -116,11 +116,13 @@ void ReadAclSettings(MergedSettings& settings, ConsulConfig* config) {
     return token.empty() ? agent.default_token : token;
   };
   agent.default_token = settings.Text("acl.tokens.default");
+  agent.dns_token = settings.Text("acl.tokens.dns");
   agent.servers.token = token_or_default("acl.tokens.agent");
   agent.registration_token = token_or_default("acl.tokens.config_file_service_registration");
 
   frontend::consul::AclOptions& acl = config->member.api.acl;
   acl.enabled = settings.Bool("acl.enabled");
+  agent.acls_disabled = !acl.enabled;
   const std::string policy = settings.Text("acl.default_policy", "allow");
   if (!acl.enabled) {
     if (policy != "allow") config->warnings.emplace_back("acl.default_policy has no effect without acl.enabled = true");
@@ -151,13 +153,6 @@ void RefuseUnenforceableSettings(MergedSettings& settings, ConsulConfig* config)
   // A client has no port for other agents.
   if (config->server && !settings.List("serf_lan_allowed_cidrs").empty())
     refuse("serf_lan_allowed_cidrs", "restrict the servers' ports with a firewall or TLS, and remove this setting");
-  if (!settings.List("http_config.block_endpoints").empty()) refuse("http_config.block_endpoints", "use ACLs");
-  if (!settings.List("http_config.allow_write_http_from").empty())
-    refuse("http_config.allow_write_http_from", "restrict writes with ACLs, and remove this setting");
-  if ((config->agent.listen + config->agent.listen_https).find(env::kSocketFileScheme) == std::string::npos) return;
-  for (const char* path : {"unix_sockets.user", "unix_sockets.group", "unix_sockets.mode"}) {
-    if (!settings.Text(path).empty()) refuse(path, "restrict the socket's directory instead");
-  }
 }
 
 }  // namespace
