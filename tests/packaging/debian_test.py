@@ -59,7 +59,10 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     for name in ("etcd", "etcdctl", "etcdutl"):
         assert machine.run("readlink", f"/usr/bin/{name}") == "quorate\n"
     zkserver_runs_debians_configuration(machine, new)
-    machine.run("dpkg", "-r", "quorate-etcd", "quorate-zookeeper", "quorate")
+    assert not machine.path("/usr/bin/consul").exists()
+    machine.run("dpkg", "-i", new["quorate-consul"])
+    assert "\nQuorate " in machine.run("consul", "version")
+    machine.run("dpkg", "-r", "quorate-consul", "quorate-etcd", "quorate-zookeeper", "quorate")
     assert machine.run("systemctl", "is-active", "quorate.service", check=False) == ""
     assert not machine.path(f"/proc/{server()}").exists() and machine.path(CONFIGURATION).exists()
 

@@ -2,7 +2,7 @@
 """Unpacks the container image and runs it as a container runtime would: as PID 1, with a numeric user and a read-only root.
 
 The image is started once with its default command and once with an etcd command line. The ZooKeeper image is started as each of the
-images that it stands in for.
+images that it stands in for, and the Consul image as the official one.
 """
 import hashlib
 import json
@@ -120,6 +120,20 @@ def zookeeper_image_stands_in_for_the_common_images(folder, config):
     chart.stops_on_sigterm()
 
 
+def consul_image_stands_in_for_the_official_image(folder, config):
+    variables = ["CONSUL_BIND_INTERFACE=lo", "CONSUL_CLIENT_INTERFACE=lo", "CONSUL_ALLOW_PRIVILEGED_PORTS=",
+                 'CONSUL_LOCAL_CONFIG={"datacenter": "east", "ports": {"dns": 53}}']
+    container = Container(folder, {**config, "Env": [*config["Env"], *variables]},
+                          [*config["Entrypoint"], "agent", "-server", "-bootstrap-expect=1", "-ui"], ["/consul/config"])
+    wait_for("the server", lambda: container.process.poll() is not None or "Success!" in container.run("consul", "kv", "put", "a", "b"))
+    assert container.process.poll() is None, container.log.read_text()
+    assert container.run("docker-entrypoint.sh", "kv", "get", "a") == "b\n"
+    assert container.run("curl", "-sf", "http://127.0.0.1:8500/v1/catalog/datacenters") == '["east"]'
+    assert container.run("stat", "-c", "%U:%G", "/consul/data/cluster") == "consul:consul\n"
+    assert "no IPv4 address" in container.run("env", "CONSUL_BIND_INTERFACE=none0", "docker-entrypoint.sh", "agent")
+    container.stops_on_sigterm()
+
+
 def main():
     if os.geteuid() != 0:
         print("skipped: wants root")
@@ -134,6 +148,7 @@ def main():
                                    "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().stops_on_sigterm()
         zookeeper = folder / "zookeeper"
         zookeeper_image_stands_in_for_the_common_images(zookeeper, unpack(folder / "quorate-zookeeper-image.tar", zookeeper))
+        consul_image_stands_in_for_the_official_image(folder / "consul", unpack(folder / "quorate-consul-image.tar", folder / "consul"))
 
 
 if __name__ == "__main__":
