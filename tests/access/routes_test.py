@@ -254,7 +254,7 @@ def an_agent_never_uses_its_own_token_for_anonymous_requests():
             for method, route, access, *more in [*routes.CONSUL, ("PUT", "agent/leave", GUARDED)]:
                 path = "/v1/" + route + (more[0].format(**member.consul_ids["default"]) if more else "")
                 status, text = exchange(agent, method, path, *more[1:])
-                denied = status == 403 or (status == 409 and "Permission denied" in text) or (status, route) == (400, "agent/token/")
+                denied = status == 403 or (status == 409 and "Permission denied" in text)
                 assert denied == (access in (GUARDED, MANAGEMENT)), (method, path, status, text)
                 assert token not in text and not (status == 200 and SECRET in text), (method, path, text)
 

@@ -12,7 +12,7 @@ import urllib.request
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
 from harness.consul.api import Connection
 from harness.consul.hosts import Hosts
-from harness.consul.servers import CONSUL, ENVIRONMENT, needs_consul, run, same
+from harness.consul.servers import CONSUL, ENVIRONMENT, Quorate, needs_consul, run, same
 from discovery import quorate
 
 KEY, OTHER_KEY = (base64.b64encode(bytes([byte]) * 32).decode() for byte in (1, 2))
@@ -56,6 +56,7 @@ def client_keeps_working_after_its_only_listed_server_dies():
         same(keys_of(client.start()), ["after"])
         with Connection(others[0].lan) as connection:
             same(connection.call("GET", "kv/after").code, 403)
+        same(client.get("internal/server").code, 404)
         stranger = hosts.client("stranger", datacenter="other").join(others[0]).start()
         stranger.wait_for_log("same datacenter")
 
@@ -131,6 +132,32 @@ def default_token_of_a_server_is_not_lent_to_other_agents():
         same((client.retry("GET", "kv/a").code, client.get("kv/a", token=secret).code), (403, 200))
 
 
+def tokens_that_are_set_after_the_bootstrap_take_effect_and_persist():
+    with Hosts(acl={"enabled": True, "default_policy": "deny", "enable_token_persistence": True}) as hosts:
+        server = hosts.server("s", bootstrap=True).start()
+        client = hosts.client("c", service={"name": "web"}).join(server).start()
+        secret = wait_for("the bootstrap", lambda: server.put("acl/bootstrap").good)["SecretID"]
+        same(client.retry("PUT", "agent/token/agent", {"Token": secret}).code, 403)
+        for kind in ("agent", "config_file_service_registration"):
+            client.put(f"agent/token/{kind}", {"Token": secret}, token=secret).good
+        wait_for("the service", lambda: server.get("health/service/web?passing", token=secret).good)
+        same(client.put("kv/a").code, 403)
+        client.put("agent/token/default", {"Token": secret}, token=secret).good
+        client.stop()
+        write(client.start(), "a")
+        same(server.get("kv/a").code, 403)
+
+
+def server_on_a_members_directory_keeps_the_services_of_its_node():
+    with Quorate() as before, Hosts() as hosts:
+        member = before.members[0]
+        member.put("agent/service/register", {"Name": "web"}).good
+        member.kill(signal.SIGTERM)
+        server = hosts.server(member.name, data_dir=str(member.data_dir)).start()
+        server.wait_for_log("adopted")
+        same(list(server.get("agent/services").good), ["web"])
+
+
 @needs_consul
 def certificates_of_consul_protect_every_port():
     with Hosts() as hosts:
@@ -177,7 +204,7 @@ def start_fails_with_the_cause():
         blocked = hosts.server("blocked", bootstrap=True)
         taken.bind((blocked.ip, hosts.ports["http"]))
         taken.listen()
-        for host, message in ((former, "quorate import consul"), (blocked, "in use"), (hosts.client("alone"), "retry_join")):
+        for host, message in ((former, "quorate import consul"), (blocked, "in use")):
             same(host.start().exit_status(), 1)
             assert message in host.log_text(), host.log_text()
         assert not (blocked.data_dir / "cluster").exists()
@@ -187,5 +214,6 @@ if __name__ == "__main__":
     run([servers_found_one_cluster_and_later_servers_join_it, client_keeps_working_after_its_only_listed_server_dies,
          cluster_survives_new_addresses_and_a_lost_directory, servers_that_all_leave_keep_the_data_and_join_again,
          second_cluster_is_reported, default_token_of_a_server_is_not_lent_to_other_agents, certificates_of_consul_protect_every_port,
+         tokens_that_are_set_after_the_bootstrap_take_effect_and_persist, server_on_a_members_directory_keeps_the_services_of_its_node,
          development_mode_serves_at_once_and_keeps_nothing, start_fails_with_the_cause],
         slow=[new_server_replaces_a_dead_one_which_joins_again_when_it_returns])

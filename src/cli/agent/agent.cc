@@ -14,7 +14,6 @@
 #include "cli/agent/proxy.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
-#include "env/posix/text_file.h"
 #include "frontend/consul/options.h"
 #include "frontend/consul/request.h"
 #include "net/server/listener.h"
@@ -30,7 +29,7 @@ constexpr std::uint64_t kAgentTickNs = 250 * kMillisecond;
 struct AgentConfig {
   coord::consul::Node node;
   std::vector<net::IpNetwork> networks;
-  std::string default_token;
+  AgentTokens tokens;
   std::vector<AgentDefinition> file_definitions, inherited_checks;
 };
 
@@ -51,15 +50,14 @@ Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   if (arguments.data_dir.empty()) return Status::InvalidArgument("--data-dir is required");
   const auto node = DescribeLocalNode(arguments);
   const auto networks = net::ParseNetworks(arguments.check_networks);
-  const auto token =
-      arguments.default_token_file.empty() ? arguments.default_token : env::ReadTokenFile(arguments.default_token_file);
+  const auto tokens = AgentTokens::Load(arguments);
   const auto files = LoadFileDefinitions(arguments);
   const auto inherited =
       arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
-  for (const Status& status : {inherited.status(), node.status(), networks.status(), token.status(), files.status()}) {
+  for (const Status& status : {inherited.status(), node.status(), networks.status(), tokens.status(), files.status()}) {
     RETURN_IF_ERROR(status);
   }
-  return AgentConfig{*node, *networks, *token, *files, *inherited};
+  return AgentConfig{*node, *networks, *tokens, *files, *inherited};
 }
 
 // Each client connection may need a second descriptor for a server. The last third is for checks and heartbeats.
@@ -93,10 +91,11 @@ class Agent {
         anti_entropy_(link_, state, checks_, registry_,
                       {config_.node.name, static_cast<std::uint64_t>(arguments.sync_seconds * kSecond),
                        config_.inherited_checks, [this](const coord::consul::Node& node) { return VerifyNode(node); }}),
-        proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.default_token,
+        proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.tokens,
                 [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
-                [this](const EntryToken& token) { return Leave(token); }}),
-        dns_(executor, reactor_, link_, state),
+                [this](const EntryToken& token) { return Leave(token); },
+                [this](const std::string& kind, const std::string& token) { return SetToken(kind, token); }}),
+        dns_(executor, reactor_, link_, state, config_.tokens),
         listener_(reactor_, AgentServerLimits(arguments), nullptr, &proxy_) {}
 
   // `service_manager` is null for an embedded agent.
@@ -129,10 +128,11 @@ class Agent {
 
  private:
   Status Start() {
-    if (state_.is_new() && !arguments_.from_dir.empty()) state_.header.adopting = true;
+    if (state_.is_new() && (arguments_.adopts_entries || !arguments_.from_dir.empty())) state_.header.adopting = true;
     if (arguments_.embedding) state_.header.address = config_.node.address;
     if (arguments_.acls_disabled && state_.is_new()) state_.header.acls_disabled = true;
     RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
+    servers_.set_token(config_.tokens.for_agent());
     RETURN_IF_ERROR(Bind(arguments_.listen, nullptr));
     if (!arguments_.listen_https.empty()) {
       env::TlsOptions options = arguments_.https;
@@ -141,13 +141,13 @@ class Agent {
       const Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(options);
       RETURN_IF_ERROR(tls.ok() ? Bind(arguments_.listen_https, *tls) : tls.status());
     }
-    RETURN_IF_ERROR(dns_.Listen(arguments_, config_.default_token));
+    RETURN_IF_ERROR(dns_.Listen(arguments_));
     if (!arguments_.embedding) {
       signals_.add(SIGINT);
       signals_.add(SIGTERM);
     }
     AwaitSignal();
-    return registry_.SetFiles(config_.file_definitions, arguments_.registration_token);
+    return registry_.SetFiles(config_.file_definitions, config_.tokens.for_files());
   }
 
   Status Bind(const std::string& addresses, const std::shared_ptr<env::TlsContext>& tls) {
@@ -204,8 +204,9 @@ class Agent {
   Status Reload() {
     const std::vector<Proxy::ResponseCallback> callbacks = std::exchange(pending_reloads_, {});
     const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments_);
-    Status status = files.ok() ? registry_.SetFiles(*files, arguments_.registration_token)
+    Status status = files.ok() ? registry_.SetFiles(*files, config_.tokens.for_files())
                                : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
+    if (files.ok()) config_.file_definitions = *files;
     if (!status.ok()) LogWarn(status.message());
     anti_entropy_.RetryRejected();
     if (status.ok()) status = Reconcile();
@@ -214,6 +215,17 @@ class Agent {
     for (const Proxy::ResponseCallback& respond : callbacks)
       respond({.status = status.ok() ? 200 : 500, .body = status.message()});
     return status;
+  }
+
+  // What the previous token was denied is tried again.
+  Status SetToken(const std::string& kind, const std::string& token) {
+    const std::string former_for_files = config_.tokens.for_files();
+    RETURN_IF_ERROR(config_.tokens.Set(kind, token, executor_));
+    servers_.set_token(config_.tokens.for_agent());
+    next_join_ns_ = 0;
+    anti_entropy_.RequestComparison();
+    if (config_.tokens.for_files() == former_for_files) return Status::Ok();
+    return registry_.SetFiles(config_.file_definitions, config_.tokens.for_files());
   }
 
   // The local entries stay, so the next start registers them again.
@@ -240,7 +252,7 @@ class Agent {
   }
 
   const AgentArguments& arguments_;
-  const AgentConfig config_;
+  AgentConfig config_;
   bool stop_requested_ = false, leave_requested_ = false, drained_ = false;
   std::uint64_t next_join_ns_ = 0;
   std::string last_logged_error_;

@@ -31,16 +31,19 @@ struct AgentArguments {
   std::string listen_https, listen_dns;  // Lists like `listen`. An empty list closes the port.
   env::TlsOptions https;
   net::HttpFilter http_filter;
-  std::function<Status(const std::string& path)>
-      on_socket_file;     // If set, it is called after each socket file is bound.
-  std::string dns;        // The DNS settings, in the syntax of `quorate serve --dns`.
-  std::string dns_token;  // Used for lookups instead of the default token, unless `dns` names a token file.
+  std::function<Status(const std::string& path)> on_socket_file;  // If set, called after each socket file is bound.
+  std::string dns;  // The DNS settings, in the syntax of `quorate serve --dns`.
   std::vector<std::string> recursors;
   std::string node_id;                    // If empty, the agent keeps a generated id in its data directory.
   coord::consul::Pairs tagged_addresses;  // These replace or add to the defaults, which repeat the node's address.
-  std::string default_token;              // Used if `default_token_file` is empty.
-  std::string registration_token;         // For the definitions in files that have no token of their own.
-  bool acls_disabled = false;             // Lets a new agent accept registrations before it has ever reached a server.
+  bool adopts_entries = false;  // At its first start, the agent keeps the entries that its node has in the catalog.
+
+  std::string agent_token, default_token;  // Each is used if its file is not given.
+  std::string dns_token;           // Used for lookups instead of the default token, unless `dns` names a token file.
+  std::string registration_token;  // For the definitions in files that have no token of their own.
+  bool default_token_is_fallback = false;  // The default token stands in for a missing agent or registration token.
+  std::string token_directory;             // If set, tokens that are set through the API are persisted there.
+  bool acls_disabled = false;              // Lets a new agent accept registrations before it has ever reached a server.
   bool enable_local_script_checks = false;
   bool leave_on_terminate = false, leave_on_interrupt = false;
 

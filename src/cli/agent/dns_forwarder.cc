@@ -24,21 +24,21 @@ bool IsLoopbackAddress(const net::IpAddress& address) {
 }  // namespace
 
 DnsForwarder::DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, ServerLink& link,
-                           const AgentState& state)
+                           const AgentState& state, const AgentTokens& tokens)
     : reactor_(reactor),
       link_(link),
       state_(state),
+      tokens_(tokens),
       limiter_(settings_, env::OsRandom().Next()),
       recursors_(executor),
       pacer_(executor, clock_) {}
 
-Status DnsForwarder::Listen(const AgentArguments& arguments, const std::string& default_token) {
+Status DnsForwarder::Listen(const AgentArguments& arguments) {
   if (arguments.listen_dns.empty()) return Status::Ok();
   Result<frontend::dns::Settings> settings = frontend::dns::ParseSettings(arguments.dns);
   if (!settings.ok()) return Status::InvalidArgument("--dns: " + settings.status().message());
   settings_ = *std::move(settings);
   settings_text_ = arguments.dns;
-  if (settings_.token.empty()) settings_.token = arguments.dns_token.empty() ? default_token : arguments.dns_token;
   RETURN_IF_ERROR(recursors_.Open(arguments.recursors));
   const auto handler = [this](bool over_tcp) {
     return [this, over_tcp](std::string_view query, const net::IpAddress& from, const Reply& reply) {
@@ -103,7 +103,7 @@ void DnsForwarder::AskServers(const std::string& message, const net::IpAddress& 
       IsLoopbackAddress(from) ? net::IpAddress::Parse(state_.header.address).value_or(from) : from;
   const std::string path = "internal/agent/dns?settings=" + EscapeUrl(settings_text_) +
                            "&client=" + EscapeUrl(client.ToString()) + (over_tcp ? "&tcp" : "");
-  ServerRequest request = link_.MakePut(path, message, settings_.token);
+  ServerRequest request = link_.MakePut(path, message, settings_.token.empty() ? tokens_.for_dns() : settings_.token);
   request.timeout_ns = kDnsTimeoutNs;
   link_.servers().Send(std::move(request), [done = std::move(done)](Result<net::HttpReply> reply) {
     done(reply.ok() && reply->status == 200 ? std::move(reply->body) : "");

@@ -9,7 +9,7 @@
 #include <list>
 #include <string>
 
-#include "cli/agent/agent.h"
+#include "cli/agent/agent_tokens.h"
 #include "cli/agent/recursors.h"
 #include "cli/agent/server_link.h"
 #include "env/pacer.h"
@@ -22,9 +22,10 @@ namespace quorate::cli::consul {
 
 class DnsForwarder {
  public:
-  DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, ServerLink& link, const AgentState& state);
+  DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, ServerLink& link, const AgentState& state,
+               const AgentTokens& tokens);
 
-  Status Listen(const AgentArguments& arguments, const std::string& default_token);  // Call once.
+  Status Listen(const AgentArguments& arguments);  // Call once.
 
  private:
   using Reply = server::consul::DnsUdpServer::Reply;
@@ -38,6 +39,7 @@ class DnsForwarder {
   net::Reactor& reactor_;
   ServerLink& link_;
   const AgentState& state_;
+  const AgentTokens& tokens_;
   frontend::dns::Settings settings_;
   std::string settings_text_;
   frontend::dns::AmplificationLimiter limiter_;

@@ -15,6 +15,7 @@ constexpr std::uint64_t kFallbackTimeoutNs = 4 * kSecond;         // For request
 constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kSecond;  // The longest blocking query, plus its jitter.
 constexpr std::size_t kTtlOutputBytesMax = 4'096;
 constexpr char kSelfPath[] = "/v1/agent/self";
+constexpr std::string_view kTokenPath = "/v1/agent/token/";
 constexpr std::string_view kHopByHopHeaders[] = {
     "connection", "content-length",    "expect",  "host",          "keep-alive",
     "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
@@ -74,7 +75,7 @@ Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback 
   const bool valid = parsed.Parse(target.substr(std::min(target.size(), path.size() + 1)), http.headers).ok();
   if (valid && http.body.size() <= frontend::consul::kJsonBytesMax) request->path = net::PercentDecode(path);
   if (request->path.starts_with("/v1/agent/")) parsed.body = http.body;
-  if (parsed.token.empty()) parsed.token = context_.default_token;
+  if (parsed.token.empty()) parsed.token = context_.tokens.for_clients();
   net::HttpHeaders& headers = request->upstream.http.headers;
   std::erase_if(headers,
                 [](const auto& header) { return IsHopByHopHeader(header.first) || header.first == "x-consul-token"; });
@@ -132,10 +133,7 @@ void Proxy::OnReadReply(const ClientRequest& request, Result<net::HttpReply> rep
 void Proxy::Handle(const net::HttpRequest& http, ResponseCallback done) {
   const RequestPtr request = Prepare(http, std::move(done));
   const std::string path = http.method == "PUT" ? request->path : "";
-  if (path.starts_with("/v1/agent/token/")) {
-    return request->done(
-        {.status = 400, .body = "quorate agent has its tokens from --token-file and --default-token-file"});
-  }
+  if (path.starts_with(kTokenPath)) return context_.link.Enqueue([this, request] { SetToken(*request); });
   if (path == "/v1/agent/reload") return Reload(request);
   if (path == "/v1/agent/leave") return context_.link.Enqueue([this, request] { Leave(*request); });
   const Result<std::optional<LocalChange>> change = ParseChange(path, request->parsed);
@@ -243,6 +241,17 @@ void Proxy::Reload(const RequestPtr& request) {
                                            : reply.ok() && reply->status == 200;
     allowed ? context_.reload(request->done) : request->done(ToClientResponse(std::move(reply)));
   });
+}
+
+// A server only authorizes and validates the request.
+void Proxy::SetToken(const ClientRequest& request) {
+  ServerRequest upstream = request.upstream;
+  upstream.idempotent = true;
+  Result<net::HttpReply> reply = context_.link.Call(std::move(upstream));
+  if (!reply.ok() || reply->status != 200) return request.done(ToClientResponse(std::move(reply)));
+  const std::string token = frontend::consul::Input(request.parsed.body)["Token"].Text();
+  const Status status = context_.set_token(request.path.substr(kTokenPath.size()), token);
+  request.done(ResponseFor(status.ok() ? status : Status::Internal(status.message())));
 }
 
 // A reload needs the right to write the agent, and has no effect on a server.

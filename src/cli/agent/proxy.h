@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 
+#include "cli/agent/agent_tokens.h"
 #include "cli/agent/anti_entropy.h"
 #include "cli/agent/local_reads.h"
 #include "cli/agent/token_rights.h"
@@ -31,11 +32,12 @@ class Proxy final : public net::HttpService {
     AntiEntropy& anti_entropy;
     TokenRights& rights;
     std::string node;
-    std::string default_token;                     // Used for requests without a token.
+    const AgentTokens& tokens;
     std::function<void(ResponseCallback)> reload;  // Reloads the definition files.
     // Leaves the cluster and stops the agent. It runs in the main loop. It gets the caller's token, or nullopt if the
     // caller may write the agent.
     std::function<Status(const EntryToken&)> leave;
+    std::function<Status(const std::string& kind, const std::string& token)> set_token;  // Runs in the main loop.
   };
 
   explicit Proxy(Context context)
@@ -64,6 +66,7 @@ class Proxy final : public net::HttpService {
   void UpdateCheck(const RequestPtr& request, const EntryKey& key, const CheckResult& result);
   void Reload(const RequestPtr& request);
   void Leave(const ClientRequest& request);
+  void SetToken(const ClientRequest& request);
 
   const Context context_;
   const LocalReads reads_;

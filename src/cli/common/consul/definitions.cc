@@ -146,6 +146,9 @@ std::string DefinitionKindOf(std::string_view key) {
 
 Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
                       std::vector<AgentDefinition>* definitions) {
+  const auto key_of = [](const AgentDefinition& one) { return std::pair(one.kind, coord::consul::Lower(one.id)); };
+  std::map<std::pair<std::string, std::string>, std::size_t> positions;
+  for (std::size_t i = 0; i < definitions->size(); ++i) positions[key_of((*definitions)[i])] = i;
   for (const ConfigValue& member : source.root.children) {
     const std::string kind = DefinitionKindOf(member.key);
     if (kind.empty()) continue;
@@ -157,16 +160,14 @@ Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warn
       Result<AgentDefinition> definition = DefinitionOfBlock(kind, block);
       if (!definition.ok()) return source.ErrorAt(block.line, definition.status().message());
       definition->file = source.name;
-      const auto other = std::ranges::find_if(*definitions, [&](const AgentDefinition& one) {
-        return one.kind == kind && coord::consul::Lower(one.id) == coord::consul::Lower(definition->id);
-      });
-      if (other != definitions->end()) {
-        const std::string clash = other->file + " has the " + kind + " " + other->id + " too: give each its own id";
+      const auto [position, is_new] = positions.emplace(key_of(*definition), definitions->size());
+      AgentDefinition& slot = is_new ? definitions->emplace_back() : (*definitions)[position->second];
+      if (!is_new) {
+        const std::string clash = slot.file + " has the " + kind + " " + slot.id + " too: give each its own id";
         if (warnings == nullptr) return source.ErrorAt(block.line, clash);
         warnings->push_back(source.Place(block.line).append(": ").append(clash).append(", or only this one is used"));
-        definitions->erase(other);
       }
-      definitions->push_back(*std::move(definition));
+      slot = *std::move(definition);
     }
   }
   std::ranges::stable_partition(*definitions, [](const AgentDefinition& one) { return one.kind == "service"; });
@@ -209,7 +210,7 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
     AppendJsonFields(stored["ChkType"],
                      {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
                       "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
-                      "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"},
+                      "FailuresBeforeCritical", "DeregisterCriticalServiceAfter", "TLSServerName", "DisableRedirects"},
                      &body);
     Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
     if (!definition.ok()) {

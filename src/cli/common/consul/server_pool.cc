@@ -44,7 +44,7 @@ Result<std::string> BodyOf(Result<net::HttpReply> reply) {
 
 Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string& node) {
   const Result<std::string> token =
-      arguments.token_file.empty() ? arguments.token : env::ReadTokenFile(arguments.token_file);
+      arguments.token_file.empty() ? std::string() : env::ReadTokenFile(arguments.token_file);
   RETURN_IF_ERROR(token.status());
   const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
   RETURN_IF_ERROR(endpoints.status());

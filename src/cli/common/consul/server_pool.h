@@ -27,7 +27,6 @@ namespace quorate::cli::consul {
 struct ServerPoolArguments {
   ConnectionArguments connection;  // The endpoints and TLS settings.
   std::string token_file;
-  std::string token;        // Used if `token_file` is empty.
   std::string server_name;  // If set, a server's certificate must name this host, instead of the address dialed.
   std::optional<env::TlsOptions> tls;  // If set, replaces all other TLS settings.
   net::HttpHeaders headers;            // Added to each request.
@@ -58,6 +57,7 @@ class ServerPool {
   // Call once, before any other method. If `node` is not empty, all requests are made on behalf of that agent's node.
   Status Open(const ServerPoolArguments& arguments, const std::string& node = {});
 
+  void set_token(std::string token) { token_ = std::move(token); }  // Replaces the token from the token file.
   // `path` is relative to /v1/. Unless `token` is given, the request uses the token from the token file.
   ServerRequest MakeGet(const std::string& path) const;
   ServerRequest MakePut(const std::string& path, std::string body, const std::string& token = {}) const;

@@ -40,7 +40,7 @@ struct ConsulConfig {
 
   // The settings of a server's Consul API. The listen addresses are empty, because the agent serves the clients.
   server::consul::Settings member;
-  // The agent's settings. `node`, `advertise` and `servers.token` are always set. The server addresses, their TLS
+  // The agent's settings. `node` and `advertise` are always set. The server addresses, their TLS
   // settings, `data_dir` and `embedding` are not.
   AgentArguments agent;
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/agent/agent_tokens.h"
 #include "cli/consul_compat/config/address_template.h"
 #include "cli/consul_compat/config/agent_flags.h"
 #include "cli/consul_compat/config/load_config.h"
@@ -153,7 +154,8 @@ TEST(ConsulConfigTest, FormerAndCurrentNamesHaveTheSameEffect) {
     const ConsulConfig config = *LoadFlags({"-server", "-https-port=8501", "-hcl", hcl});
     const frontend::consul::AclOptions& acl = config.member.api.acl;
     EXPECT_TRUE(acl.enabled && !acl.default_allow);
-    EXPECT_EQ(acl.master_token + config.agent.servers.token + config.agent.registration_token, "mdd");
+    const Result<AgentTokens> tokens = AgentTokens::Load(config.agent);
+    EXPECT_EQ(acl.master_token + tokens->for_agent() + tokens->for_files(), "mdd");
     EXPECT_EQ(acl.default_token, "");
     EXPECT_TRUE(config.tls.verify_incoming && config.tls.verify_outgoing && config.tls.only_tls13);
     EXPECT_EQ(config.tls.ca_file + config.agent.https.certificate_file, "cac");

@@ -111,14 +111,12 @@ void ReadEncryptKey(MergedSettings& settings, ConsulConfig* config) {
 void ReadAclSettings(MergedSettings& settings, ConsulConfig* config) {
   // Each agent adds its default token to requests. The member gets none, or it would apply it for other agents too.
   AgentArguments& agent = config->agent;
-  const auto token_or_default = [&](const char* path) {
-    const std::string token = settings.Text(path);
-    return token.empty() ? agent.default_token : token;
-  };
   agent.default_token = settings.Text("acl.tokens.default");
   agent.dns_token = settings.Text("acl.tokens.dns");
-  agent.servers.token = token_or_default("acl.tokens.agent");
-  agent.registration_token = token_or_default("acl.tokens.config_file_service_registration");
+  agent.agent_token = settings.Text("acl.tokens.agent");
+  agent.registration_token = settings.Text("acl.tokens.config_file_service_registration");
+  agent.default_token_is_fallback = true;
+  if (settings.Bool("acl.enable_token_persistence") && !config->dev) agent.token_directory = config->data_dir;
 
   frontend::consul::AclOptions& acl = config->member.api.acl;
   acl.enabled = settings.Bool("acl.enabled");

@@ -12,8 +12,8 @@
 #include <thread>
 #include <utility>
 
-#include "base/quantities.h"
 #include "base/log.h"
+#include "base/quantities.h"
 #include "cli/common/output.h"
 #include "cli/consul_compat/server/autopilot.h"
 #include "cli/consul_compat/server/embedded_agent.h"
@@ -140,6 +140,7 @@ class ConsulServer {
 
   AgentArguments MakeAgentArguments() const {
     AgentArguments arguments = config_.agent;
+    arguments.adopts_entries = context_.disk.Exists(kClusterFileName);  // `quorate serve` may have used the directory.
     const std::string& bound = config_.lan_address;
     const std::string host = !server::IsWildcard(bound) ? bound : bound == "0.0.0.0" ? "127.0.0.1" : "::1";
     arguments.servers.connection.endpoints = env::HostPort{host, config_.lan_port}.ToString();

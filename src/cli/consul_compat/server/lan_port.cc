@@ -34,7 +34,8 @@ net::HttpFilter LanPort::filter() const {
       return {net::HttpResponse{.status = 403,
                                 .body = "This port serves only agents with the same datacenter and encrypt key.\n"}};
     }
-    if (request.target != kServerStatusPath) return {};
+    // An agent adds a token header to all that it forwards, and its clients must not reach this route.
+    if (request.target != kServerStatusPath || net::FindHeader(request.headers, "x-consul-token") != nullptr) return {};
     if (const std::string* sender = net::FindHeader(request.headers, kSenderAddressHeader)) {
       if (const Result<env::HostPort> address = env::ParseHostPort(*sender); address.ok())
         context_.finder.AddAddress(*address);

@@ -67,9 +67,8 @@ Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
     if (std::ranges::find(servers, address) == servers.end()) servers.push_back(address);
   }
   if (servers.empty()) {
-    return Status::InvalidArgument(
-        "a client needs retry_join with the address of a server: there is no gossip to join "
-        "later");
+    LogWarn("this client looks for a server only on its own host: name a server in retry_join");
+    servers.push_back({config.agent.advertise, config.lan_port});
   }
   AgentArguments arguments = config.agent;
   std::string& endpoints = arguments.servers.connection.endpoints;

@@ -138,19 +138,20 @@ Status GetMetrics(Call& call) {
   return call.SendJson(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
 }
 
-// Only the default token has an effect. Members need no tokens to talk to each other.
+// Only the default token has an effect, because members need no tokens to talk to each other. An agent that forwards
+// the request stores the token itself.
 Status SetAgentToken(Call& call) {
-  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.options().node));
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.node()));
   Input in(call.request.body);
   std::string secret = in["Token"].Text();
   RETURN_IF_ERROR(in.status());
   const std::string& kind = call.request.name;
   if (kind == "default" || kind == "acl_token") {
-    if (!call.request.node.empty()) return Unsupported("an agent's token is set when it starts");
-    call.api.acl_resolver().SetDefaultToken(std::move(secret));
+    if (call.request.node.empty()) call.api.acl_resolver().SetDefaultToken(std::move(secret));
     return call.Send(200);
   }
-  if (kind == "dns") return Unsupported("the token of DNS is in --dns token_file");
+  if (kind == "dns")
+    return call.request.node.empty() ? Unsupported("the token of DNS is in --dns token_file") : call.Send(200);
   for (const std::string name :
        {"agent", "agent_master", "agent_recovery", "replication", "config_file_service_registration"}) {
     if (kind == name || kind == "acl_" + name + "_token") return call.Send(200);
