@@ -93,6 +93,9 @@ void ReadDnsSettings(MergedSettings& settings, ConsulConfig* config) {
 
 void ReadServerSettings(MergedSettings& settings, ConsulConfig* config) {
   config->cleanup_dead_servers = settings.Bool("autopilot.cleanup_dead_servers", config->cleanup_dead_servers);
+  const std::int64_t multiplier = settings.Integer("performance.raft_multiplier", config->raft_multiplier);
+  if (multiplier < 1 || multiplier > 10) settings.Fail("performance.raft_multiplier", "must be between 1 and 10");
+  config->raft_multiplier = static_cast<std::uint32_t>(multiplier);
   frontend::consul::Options& api = config->member.api;
   api.end_sessions_of_dead_members = true;
   // Zero selects the default.

@@ -110,7 +110,8 @@ Result<LoginIdentity> IdentityOfClaims(const JwtConfig& config, std::string_view
   std::size_t bytes = 0;
   const auto find = [&](const Pair& mapping) -> std::optional<Value> {
     const std::optional<Value> claim = FindClaim(claims, mapping.name);
-    if (!claim || (bytes += claim->raw().size()) <= kMappedClaimBytesMax) return claim;
+    bytes += claim ? claim->raw().size() : 0;
+    if (bytes <= kMappedClaimBytesMax) return claim;
     claims.Fail("the mapped claims have more than 256 KiB");
     return std::nullopt;
   };

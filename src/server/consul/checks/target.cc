@@ -50,8 +50,9 @@ Result<ProbeTarget> ParseUrl(const std::string& url, net::HttpRequest request) {
   set_default_header("accept", "text/plain, text/*, */*");
   set_default_header("connection", "close");
 
+  const std::string title = "HTTP " + request.method + " " + scheme + host + rest;
   ProbeTarget target{.protocol = ProbeTarget::Protocol::kHttp,
-                     .title = "HTTP " + request.method + " " + scheme + host + rest,
+                     .title = title,
                      .tls = tls,
                      .origin = scheme + host,
                      .request = std::move(request)};
