@@ -64,7 +64,7 @@ void AddLoadOptions(CLI::App& command, LoadOptions* load) {
       ->capture_default_str();
 }
 
-JsonObject ToJson(LoadKind kind, int conns, const LoadReport& report, bool with_servers) {
+JsonObject ReportToJson(LoadKind kind, int conns, const LoadReport& report, bool with_servers) {
   JsonObject out;
   out.Add("op", NameOf(kind)).Add("conns", conns).Add("seconds", report.seconds).Add("ops", report.ops);
   out.Add("ops_per_s", report.ops_per_second());
@@ -134,7 +134,7 @@ int RunOneLoad(const std::string& command, Load& arguments) {
     return IsNobodyThere(report.status()) ? Fail(command, report.status())
                                           : FailToRun(command, report.status().message());
   if (arguments.connection.json) {
-    std::puts(ToJson(load.kind, load.conns, *report, !load.pids.empty()).Line().c_str());
+    std::puts(ReportToJson(load.kind, load.conns, *report, !load.pids.empty()).Line().c_str());
   } else {
     PrintText(load.kind, load, *report);
   }
@@ -194,10 +194,10 @@ void PrintCell(const Compare& arguments, const CompareCell& cell, const std::vec
     const double ratio = median.ops > 0 ? first.ops_per_second() / median.ops_per_second() : 0;
     if (arguments.json) {
       JsonObject line;
-      line.Add("target", target.name).Add("median", ToJson(cell.kind, cell.conns, median, !target.pids.empty()));
+      line.Add("target", target.name).Add("median", ReportToJson(cell.kind, cell.conns, median, !target.pids.empty()));
       std::vector<JsonObject> all;
       for (const LoadReport& round : rounds[i])
-        all.push_back(ToJson(cell.kind, cell.conns, round, !target.pids.empty()));
+        all.push_back(ReportToJson(cell.kind, cell.conns, round, !target.pids.empty()));
       line.Add("first_to_this_ratio", ratio).Add("rounds", all);
       std::puts(line.Line().c_str());
     } else {
@@ -271,7 +271,7 @@ struct Availability {
   AvailabilityOptions options;
 };
 
-JsonObject ToJson(const AvailabilityReport& report) {
+JsonObject ReportToJson(const AvailabilityReport& report) {
   JsonObject out;
   out.Add("op", "availability").Add("acked", report.Count(WriteOutcome::kAcked));
   out.Add("failed", report.Count(WriteOutcome::kFailed)).Add("unknown", report.Count(WriteOutcome::kUnknown));
@@ -332,7 +332,7 @@ int RunAvailabilityCheck(Availability& arguments) {
                                           : FailToRun("bench availability", report.status().message());
   }
   if (arguments.connection.json) {
-    std::puts(ToJson(*report).Line().c_str());
+    std::puts(ReportToJson(*report).Line().c_str());
   } else {
     PrintText(*report, arguments.options);
   }

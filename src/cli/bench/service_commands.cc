@@ -36,7 +36,7 @@ void PrintUsage(const WindowUsage& usage, double seconds) {
               100 * usage.other_cpu_seconds / seconds, Mebibytes(usage.server_resident_bytes));
 }
 
-int Print(const FanOutReport& report, bool json) {
+int PrintMeasured(const FanOutReport& report, bool json) {
   if (json) {
     JsonObject out;
     out.Add("op", "watch").Add("seconds", report.seconds).Add("events", report.events);
@@ -67,7 +67,7 @@ int Print(const FanOutReport& report, bool json) {
   return report.wrong > 0 || report.events == 0 ? kExitRefused : kExitGood;
 }
 
-int Print(const RangeLoadReport& report, bool json) {
+int PrintMeasured(const RangeLoadReport& report, bool json) {
   if (json) {
     JsonObject out;
     out.Add("op", "range").Add("seconds", report.seconds).Add("passes", report.passes).Add("keys", report.keys);
@@ -87,7 +87,7 @@ int Print(const RangeLoadReport& report, bool json) {
   return kExitGood;
 }
 
-int Print(const LeaseStormReport& report, bool json) {
+int PrintMeasured(const LeaseStormReport& report, bool json) {
   if (json) {
     JsonObject out;
     out.Add("op", "leases").Add("gone", report.gone).Add("early", report.early);
@@ -109,7 +109,7 @@ int Print(const LeaseStormReport& report, bool json) {
   return report.early > 0 ? kExitRefused : kExitGood;
 }
 
-int Print(const LockLoadReport& report, bool json) {
+int PrintMeasured(const LockLoadReport& report, bool json) {
   const auto grants = static_cast<double>(report.grants);
   const double cpu_us = report.grants == 0 ? 0 : report.server_cpu_seconds * 1e6 / grants;
   if (json) {
@@ -135,7 +135,7 @@ int Print(const LockLoadReport& report, bool json) {
   return report.exclusion_violations > 0 || report.stale_tokens > 0 || report.grants == 0 ? kExitRefused : kExitGood;
 }
 
-int Print(const DtxLoadReport& report, bool json) {
+int PrintMeasured(const DtxLoadReport& report, bool json) {
   const auto commits = static_cast<double>(report.commits);
   const double each = report.commits == 0 ? 0 : 1 / commits;
   if (json) {
@@ -168,7 +168,7 @@ int RunService(const std::string& name, ServiceLoad<Options>& arguments, const L
   arguments.options.endpoints = *std::move(endpoints);
   arguments.options.pids = *std::move(pids);
   const auto report = load(arguments.options);
-  return report.ok() ? Print(*report, arguments.connection.json) : Fail(name, report.status());
+  return report.ok() ? PrintMeasured(*report, arguments.connection.json) : Fail(name, report.status());
 }
 
 // A command with the options that all of these share.

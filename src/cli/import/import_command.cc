@@ -24,7 +24,7 @@ constexpr const char* kNotCopied =
     "are\n"
     "the destination's own, so that a client that keeps revisions must read again after the switch.\n";
 
-void Print(const ImportArguments& arguments, const ImportReport& report) {
+void PrintReport(const ImportArguments& arguments, const ImportReport& report) {
   if (arguments.to.json) {
     JsonObject line;
     line.Add("keys", report.keys)
@@ -65,7 +65,7 @@ int RunImport(const ImportArguments& arguments) {
   Importer importer(options);
   const Result<ImportReport> report = importer.Run();
   if (!report.ok()) return Fail("import etcd", report.status());
-  Print(arguments, *report);
+  PrintReport(arguments, *report);
   return kExitGood;
 }
 

@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view kGeneratedHeader =
     "# Written from the environment at each start. Remove this line to keep your changes.";
 
-struct Image {
+struct ImageLayout {
   std::string_view name;
   std::string config_file, data_dir, log_dir;
   Result<ImageConfig> (*translate)(const Variables&);
@@ -39,7 +39,7 @@ Variables ReadImageVariables() {
   return variables;
 }
 
-std::vector<Image> KnownImages(const Variables& variables, const std::string& root) {
+std::vector<ImageLayout> KnownImages(const Variables& variables, const std::string& root) {
   const std::string bitnami_log_dir = ValueOf(variables, "ZOO_DATA_LOG_DIR");
   return {{"official",
            root + ValueOf(variables, "ZOO_CONF_DIR", "/conf") + "/zoo.cfg",
@@ -68,11 +68,11 @@ bool PathExists(const std::string& path) {
   return std::filesystem::exists(path, error);
 }
 
-bool HasServerData(const Image& image) {
+bool HasServerData(const ImageLayout& image) {
   return PathExists(image.data_dir + "/quorate") || PathExists(image.data_dir + "/version-2");
 }
 
-bool HasMountedConfig(const Image& image) {
+bool HasMountedConfig(const ImageLayout& image) {
   if (image.overwrites_files || !PathExists(image.config_file)) return false;
   std::ifstream file(image.config_file);
   std::string first_line;
@@ -88,7 +88,7 @@ bool IsOnVolume(const std::string& directory, const std::string& root) {
   return false;
 }
 
-std::size_t CountOwnVariables(const Image& image, const Variables& variables) {
+std::size_t CountOwnVariables(const ImageLayout& image, const Variables& variables) {
   std::size_t count = 0;
   for (const auto& [name, value] : variables) {
     count += std::ranges::any_of(image.own_variables, [&name = name](auto prefix) { return name.starts_with(prefix); });
@@ -101,14 +101,14 @@ std::size_t CountOwnVariables(const Image& image, const Variables& variables) {
 
 // Compose files often carry variables of several images, so variables are the weakest evidence. Only Bitnami's volume
 // tells anything: the image declares the other two, so they are always mounted.
-Result<Image> ChooseImage(const Variables& variables, const std::string& root) {
-  const std::vector<Image> images = KnownImages(variables, root);
+Result<ImageLayout> ChooseImage(const Variables& variables, const std::string& root) {
+  const std::vector<ImageLayout> images = KnownImages(variables, root);
   if (const std::string name = ValueOf(variables, "ZOO_IMAGE"); !name.empty()) {
-    const auto named = std::ranges::find(images, name, &Image::name);
+    const auto named = std::ranges::find(images, name, &ImageLayout::name);
     if (named == images.end()) return Status::InvalidArgument("ZOO_IMAGE must be official, bitnami or confluent");
     return *named;
   }
-  return *std::ranges::max_element(images, {}, [&](const Image& image) {
+  return *std::ranges::max_element(images, {}, [&](const ImageLayout& image) {
     return std::tuple(HasServerData(image), HasMountedConfig(image),
                       image.name == "bitnami" && IsOnVolume(image.data_dir, root), CountOwnVariables(image, variables));
   });
@@ -131,7 +131,7 @@ Status ReplacePrivateFile(const std::string& path, std::string_view text) {
 
 // Returns the lines for the JAAS file, which it also writes. In Bitnami's image, server 1 restricts the root to the
 // users if it starts with an empty data directory. A marker file keeps that decision across a crash.
-Result<std::string> ConfigureSasl(const Image& image, const ImageConfig& config) {
+Result<std::string> ConfigureSasl(const ImageLayout& image, const ImageConfig& config) {
   if (config.jaas.empty()) return std::string();
   const std::string jaas_file = std::filesystem::path(image.config_file).replace_filename("zoo_jaas.conf");
   RETURN_IF_ERROR(ReplacePrivateFile(jaas_file, config.jaas));
@@ -142,7 +142,7 @@ Result<std::string> ConfigureSasl(const Image& image, const ImageConfig& config)
   return *lines + *ConfigLine("initialSaslUsers", config.sasl_users, "");
 }
 
-Status WriteZooCfg(const Image& image, const ImageConfig& config) {
+Status WriteZooCfg(const ImageLayout& image, const ImageConfig& config) {
   std::string text = std::string(kGeneratedHeader) + "\n";
   for (const Result<std::string>& lines :
        {ConfigLine("dataDir", image.data_dir, "ZOO_DATA_DIR"),
@@ -158,7 +158,7 @@ Status WriteZooCfg(const Image& image, const ImageConfig& config) {
 
 Result<std::string> ConfigureFromEnvironment(const std::string& root) {
   const Variables variables = ReadImageVariables();
-  const Result<Image> image = ChooseImage(variables, root);
+  const Result<ImageLayout> image = ChooseImage(variables, root);
   if (!image.ok()) return image.status();
   const Result<ImageConfig> config = image->translate(variables);
   if (!config.ok()) return config.status();

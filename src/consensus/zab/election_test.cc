@@ -14,14 +14,14 @@ Notification LookingWith(const Election& election) {
   return said;
 }
 
-Vote VoteFor(ReplicaId leader, std::uint64_t last) {
+Vote VoteNaming(ReplicaId leader, std::uint64_t last) {
   return {.epoch = Epoch(1), .last = {Epoch(1), LogIndex(last)}, .nominated = false, .leader = leader};
 }
 
 TEST(Election, AMemberThatNoticedLateIsToldTheBetterVote) {
   Election better(kTwo), late(kOne);
-  better.Begin(VoteFor(kTwo, 8));  // member 1 was still following then, and did not keep what it was told
-  late.Begin(VoteFor(kOne, 7));
+  better.Begin(VoteNaming(kTwo, 8));  // member 1 was still following then, and did not keep what it was told
+  late.Begin(VoteNaming(kOne, 7));
 
   EXPECT_EQ(better.OnLooking(kOne, LookingWith(late)), Election::Effect::kAnswer);
   EXPECT_EQ(late.OnLooking(kTwo, LookingWith(better)), Election::Effect::kTell);
@@ -31,26 +31,26 @@ TEST(Election, AMemberThatNoticedLateIsToldTheBetterVote) {
 
 TEST(Election, WhoAgreesIsNotAnswered) {
   Election one(kOne), two(kTwo);
-  one.Begin(VoteFor(kOne, 7));
-  two.Begin(VoteFor(kOne, 7));
+  one.Begin(VoteNaming(kOne, 7));
+  two.Begin(VoteNaming(kOne, 7));
   EXPECT_EQ(one.OnLooking(kTwo, LookingWith(two)), Election::Effect::kNothing);
 }
 
 TEST(Election, AnEarlierRoundIsAnsweredAndNotCounted) {
   Election one(kOne), two(kTwo);
-  one.Begin(VoteFor(kOne, 7));
-  two.Begin(VoteFor(kTwo, 9));
+  one.Begin(VoteNaming(kOne, 7));
+  two.Begin(VoteNaming(kTwo, 9));
   const Notification old = LookingWith(two);
-  one.Begin(VoteFor(kOne, 7));
+  one.Begin(VoteNaming(kOne, 7));
   EXPECT_EQ(one.OnLooking(kTwo, old), Election::Effect::kAnswer);
   EXPECT_EQ(one.vote().leader, kOne);
 }
 
 TEST(Election, ALaterRoundIsJoinedWithTheBetterOfBothVotes) {
   Election one(kOne), two(kTwo);
-  one.Begin(VoteFor(kOne, 9));
-  two.Begin(VoteFor(kTwo, 7));
-  two.Begin(VoteFor(kTwo, 7));
+  one.Begin(VoteNaming(kOne, 9));
+  two.Begin(VoteNaming(kTwo, 7));
+  two.Begin(VoteNaming(kTwo, 7));
   EXPECT_EQ(one.OnLooking(kTwo, LookingWith(two)), Election::Effect::kTell);
   EXPECT_EQ(one.round(), 2u);
   EXPECT_EQ(one.vote().leader, kOne);
@@ -58,7 +58,7 @@ TEST(Election, ALaterRoundIsJoinedWithTheBetterOfBothVotes) {
 
 TEST(Election, WhoFollowsSinceAnotherRoundHasNoVoteInThisOne) {
   Election one(kOne);
-  one.Begin(VoteFor(kOne, 7));
+  one.Begin(VoteNaming(kOne, 7));
   const Membership members{{kOne, kTwo, ReplicaId(3)}, {}, {}};
   Notification settled = LookingWith(one);
   settled.state = State::kFollowing;

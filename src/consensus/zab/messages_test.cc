@@ -22,7 +22,7 @@ Entry EntryWith(std::uint64_t index, std::uint64_t epoch, std::string payload) {
           {ReplicaId(2), Incarnation(7), ProposalId(index)},
           Bytes(std::move(payload))};
 }
-Zxid At(std::uint64_t index, std::uint64_t epoch) {
+Zxid ZxidAt(std::uint64_t index, std::uint64_t epoch) {
   return {Epoch(epoch), LogIndex(index)};
 }
 Message Of(Body body) {
@@ -30,23 +30,23 @@ Message Of(Body body) {
 }
 
 std::vector<Message> OneOfEach() {
-  const Vote vote{Epoch(3), At(9, 2), true, ReplicaId(5)};
+  const Vote vote{Epoch(3), ZxidAt(9, 2), true, ReplicaId(5)};
   return {
-      {Epoch(), SessionNumber(), Notification{State::kObserving, true, 12, vote, At(7, 2)}},
+      {Epoch(), SessionNumber(), Notification{State::kObserving, true, 12, vote, ZxidAt(7, 2)}},
       {Epoch(), SessionNumber(9), CEpoch{{3, ReplicaId(2)}}},
       Of(NewEpoch{true}),
-      Of(AckEpoch{Epoch(3), LogIndex(2), {{Epoch(1), LogIndex(2)}, {Epoch(3), LogIndex(300)}}, At(5, 2)}),
-      Of(Trunc{At(5, 2)}),
-      Of(Snap{At(5, 2)}),
-      Of(Diff{At(5, 2), {EntryWith(6, 2, "x"), EntryWith(7, 4, "")}}),
+      Of(AckEpoch{Epoch(3), LogIndex(2), {{Epoch(1), LogIndex(2)}, {Epoch(3), LogIndex(300)}}, ZxidAt(5, 2)}),
+      Of(Trunc{ZxidAt(5, 2)}),
+      Of(Snap{ZxidAt(5, 2)}),
+      Of(Diff{ZxidAt(5, 2), {EntryWith(6, 2, "x"), EntryWith(7, 4, "")}}),
       Of(Received{LogIndex(300)}),
-      Of(NewLeader{At(7, 3)}),
+      Of(NewLeader{ZxidAt(7, 3)}),
       Of(AckLeader{}),
       Of(UpToDate{LogIndex(7)}),
-      Of(Propose{At(7, 3), LogIndex(5), {EntryWith(8, 4, "y")}}),
+      Of(Propose{ZxidAt(7, 3), LogIndex(5), {EntryWith(8, 4, "y")}}),
       Of(Ack{LogIndex(8)}),
       Of(Commit{LogIndex(8)}),
-      Of(Inform{At(7, 3), {EntryWith(8, 4, "y")}}),
+      Of(Inform{ZxidAt(7, 3), {EntryWith(8, 4, "y")}}),
       Of(Ping{ReadRound(6)}),
       Of(Pong{ReadRound(6)}),
       Of(Restart{}),
@@ -71,12 +71,12 @@ TEST(ZabMessages, EveryKindSurvivesTheWire) {
 
 // A change here is a change of the wire format: it needs a new version, and a decoder for the old one.
 TEST(ZabMessages, TheFormatIsFixed) {
-  EXPECT_EQ(HexBytes(EncodeMessage(Of(AckEpoch{Epoch(3), LogIndex(2), {{Epoch(1), LogIndex(2)}}, At(5, 2)}))),
+  EXPECT_EQ(HexBytes(EncodeMessage(Of(AckEpoch{Epoch(3), LogIndex(2), {{Epoch(1), LogIndex(2)}}, ZxidAt(5, 2)}))),
             "01040409"
             "0302"
             "010102"
             "0205");
-  EXPECT_EQ(HexBytes(EncodeMessage(Of(Propose{At(7, 3), LogIndex(5), {EntryWith(8, 4, "y")}}))),
+  EXPECT_EQ(HexBytes(EncodeMessage(Of(Propose{ZxidAt(7, 3), LogIndex(5), {EntryWith(8, 4, "y")}}))),
             "010c0409"
             "030705"
             "01"
@@ -137,14 +137,14 @@ TEST(ZabMessages, GarbageIsRefusedOrHarmless) {
 }
 
 TEST(ZabMessages, EntriesThatDoNotFitTheirMessageAreRefused) {
-  EXPECT_FALSE(Decodes(Of(Diff{At(1, 2), {EntryWith(2, 1, "x")}}))) << "the epoch falls";
-  EXPECT_FALSE(Decodes(Of(Diff{At(1, 1), {EntryWith(2, 5, "x")}}))) << "of an epoch to come";
-  EXPECT_FALSE(Decodes(Of(Propose{At(1, 1), {}, {EntryWith(2, 3, "x")}}))) << "not of the leader's epoch";
-  EXPECT_FALSE(Decodes(Of(Inform{At(1, 1), {EntryWith(2, 5, "x")}})));
-  EXPECT_FALSE(Decodes(Of(Diff{At(kHuge, 1), {EntryWith(2, 3, "x")}})));
+  EXPECT_FALSE(Decodes(Of(Diff{ZxidAt(1, 2), {EntryWith(2, 1, "x")}}))) << "the epoch falls";
+  EXPECT_FALSE(Decodes(Of(Diff{ZxidAt(1, 1), {EntryWith(2, 5, "x")}}))) << "of an epoch to come";
+  EXPECT_FALSE(Decodes(Of(Propose{ZxidAt(1, 1), {}, {EntryWith(2, 3, "x")}}))) << "not of the leader's epoch";
+  EXPECT_FALSE(Decodes(Of(Inform{ZxidAt(1, 1), {EntryWith(2, 5, "x")}})));
+  EXPECT_FALSE(Decodes(Of(Diff{ZxidAt(kHuge, 1), {EntryWith(2, 3, "x")}})));
   Entry bad = EntryWith(2, 4, "junk");
   bad.kind = EntryKind::kMembership;
-  EXPECT_FALSE(Decodes(Of(Propose{At(1, 1), {}, {bad}})));
+  EXPECT_FALSE(Decodes(Of(Propose{ZxidAt(1, 1), {}, {bad}})));
 }
 
 TEST(ZabMessages, AnOutlineRisesAndHasAnEnd) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "cli/common/fields.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
 
 namespace quorate::cli {
@@ -21,10 +22,6 @@ std::string EtcdEnvVariableName(std::string_view flag, std::string_view prefix =
   std::string variable(prefix);
   for (const char c : flag) variable += c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return variable;
-}
-
-std::string GoQuoted(const std::string& text) {
-  return "\"" + text + "\"";
 }
 
 // Parses the flag at `*pos`, and the next argument if that is its value. Advances `*pos` past them.
