@@ -515,7 +515,8 @@ class Node {
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
     set_back_->Tick(now);
     relocation_->Tick();
-    if (parts_.seen_members) DialMovedMembers();
+    for (const Member& seen : parts_.seen_members ? parts_.seen_members() : std::vector<Member>())
+      transport_->SetOtherAddress(seen.id, seen.peer);
     if (server_list_ && !stopping_) FollowServerList();
     if (!stopping_) HoldOrAdmitClients();
     if (etcd_layout_) etcd_layout_->Tick(now);
@@ -529,14 +530,6 @@ class Node {
       memory_->PersistIfChanged();
     }
     transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
-  }
-
-  void DialMovedMembers() {
-    const std::vector<Member> seen = parts_.seen_members();
-    for (const Member& member : AddressesOf(host_->backend().members())) {
-      const auto found = std::ranges::find(seen, member.name, &Member::name);
-      if (found != seen.end()) transport_->SetOtherAddress(member.id, found->peer);
-    }
   }
 
   void FollowServerList() {

@@ -53,7 +53,7 @@ struct NodeParts {
   std::function<bool(int)> intercept_signal;
   // Called on the main thread for a node that asked to join, and that the member table has no place for.
   std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked, const JoinRequest&)> on_join_refused;
-  // Polled on the main thread. Returns where members were seen, by name, which finds those that have moved.
+  // Polled on the main thread. Returns where members were seen, which finds those that have moved.
   std::function<std::vector<Member>()> seen_members;
   // About every 100 ms while it serves, on the home thread.
   std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked)> on_chores;

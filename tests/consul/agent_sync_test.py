@@ -201,8 +201,28 @@ def outage_admits_only_verified_tokens_with_their_own_rights():
             compared(server)
             same(sorted(in_catalog(server)), ["cache", "db", "web", "web-2"])
             assert "service cache-2: 403" in agent.log_text()
+            assert "cache-2" in agent.get("agent/services").good
             same(agent.put("agent/service/deregister/cache-2", token=web).code, 403)  # The catalog does not have this service.
             assert not any(secret in agent.log_text() for secret in (own, web, db, revoked))
+
+
+def changes_of_a_token_that_is_denied_after_an_outage_are_undone():
+    with Quorate(acl="deny") as servers:
+        server = servers.members[0]
+        owner, revoked = (make_token(server, name, 'service "web" { policy = "write" }') for name in ("owner", "revoked"))
+        with Agent(servers, "--token-file", token_file(servers, servers.token)) as agent:
+            for token in (revoked, owner):
+                agent.put("agent/service/register", {"Name": "web", "Port": 1, "Check": {"TTL": "10m"}}, token=token).good
+            agent.put("agent/check/pass/service:web", token=owner).good
+            server.delete("acl/token/" + server.get("acl/token/self", token=revoked).good["AccessorID"]).good
+            server.kill()
+            agent.put("agent/check/fail/service:web", token=revoked).good
+            agent.put("agent/service/register", {"Name": "web", "Port": 2}, token=revoked).good
+            wait_for("its return", server.start().healthy)
+            wait_for("the denial", lambda: "service web: 403" in agent.log_text())
+            wait_for("the former port", lambda: agent.get("agent/service/web").good["Port"] == 1)
+            wait_for("the former status", lambda: agent.get("agent/checks").good["service:web"]["Status"] == "passing")
+            same((in_catalog(server)["web"]["Port"], checks_of(server, "host")["service:web"]["Status"]), (1, "passing"))
 
 
 def directory_of_format_1_adopts_the_entries_in_the_catalog():
@@ -291,7 +311,7 @@ if __name__ == "__main__":
          reinstalled_host_drops_old_services_but_a_live_host_keeps_its_name, agent_repairs_a_catalog_that_was_restored_from_a_backup,
          agent_that_never_reached_a_server_serves_but_accepts_nothing, outage_admits_only_verified_tokens_with_their_own_rights,
          directory_of_format_1_adopts_the_entries_in_the_catalog, directory_of_format_2_is_read_and_written_unchanged,
-         agent_leaves_only_on_the_signals_that_it_is_told_to],
+         agent_leaves_only_on_the_signals_that_it_is_told_to, changes_of_a_token_that_is_denied_after_an_outage_are_undone],
         slow=[agent_of_a_server_owns_all_but_the_entries_of_its_member,
               catalog_tags_win_only_with_tag_override, service_that_was_critical_for_too_long_is_not_restored,
               changes_without_a_quorum_survive_a_restart_and_are_synced, registration_appends_to_the_journal_until_it_outgrows_the_snapshot])

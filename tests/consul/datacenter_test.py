@@ -61,13 +61,15 @@ def client_keeps_working_after_its_only_listed_server_dies():
         stranger.wait_for_log("same datacenter")
 
 
-def cluster_survives_new_addresses_and_a_lost_directory():
+def cluster_survives_new_names_and_addresses_and_a_lost_directory():
     with Hosts() as hosts:
         servers = hosts.found(3)
         write(servers[0], "kept")
         for server in servers:
             server.kill()
             server.move()
+        servers[1].name = "renamed"
+        servers[0].name = "also-renamed"
         shutil.rmtree(servers[2].data_dir)
         for server in servers:
             server.join(servers[0]).start()
@@ -80,9 +82,13 @@ def servers_that_all_leave_keep_the_data_and_join_again():
     with Hosts(leave_on_terminate=True) as hosts:
         servers = hosts.found(3)
         write(servers[0], "kept")
+        servers[0].put("agent/service/register", {"Name": "web"}).good
+        assert servers[0].retry("PUT", f"kv/kept?acquire={servers[0].session()}").good
         servers[0].put("agent/leave").good
         same(servers[0].exit_status(), 0)
         servers[1].wait_for_servers(*servers[1:])
+        wait_for("its node to go", lambda: servers[1].get("catalog/node/s1").good is None)
+        assert "Session" not in servers[1].retry("GET", "kv/kept").good[0]
         for _ in range(2):
             running = [server for server in servers if server.process.poll() is None]
             for server in running:
@@ -108,6 +114,71 @@ def new_server_replaces_a_dead_one_which_joins_again_when_it_returns():
         twin = hosts.server("twin", node_name="new").join(dead).start()
         wait_for("the refusal", lambda: any("has its name or address" in host.log_text() for host in hosts.members))
         same(twin.get("status/leader").good, "")
+
+
+def dead_servers_beyond_the_expected_number_are_removed():
+    with Hosts() as hosts:
+        *dead, first = hosts.found(3)
+        new = [hosts.server(name).join(first).start() for name in "ab"]
+        first.wait_for_servers(*dead, first, *new)
+        for server in dead:
+            server.kill()
+        first.wait_for_servers(first, *new)
+        # The quorum follows the member list in two steps, and each write commits after one of them.
+        wait_for("the change", lambda: any("change to 3 voters and 0 learners" in host.log_text() for host in hosts.members))
+        write(first, "joint")
+        write(first, "final")
+        first.kill()
+        wait_for("its failure", lambda: not new[0].get("operator/autopilot/health").json["Healthy"])
+        new[0].retry("PUT", f"agent/force-leave/{first.name}").good
+        new[0].wait_for_servers(*new)
+
+
+def server_cannot_take_the_name_of_a_live_client():
+    with Hosts() as hosts:
+        server, = hosts.found(1)
+        client = hosts.client("c", service={"name": "web"}).join(server).start()
+        wait_for("the service", lambda: server.get("health/service/web?passing").good)
+        hosts.server("twin", node_name="c").join(server).start()
+        server.wait_for_log("a running client has its name")
+        same([one["Node"]["Address"] for one in server.get("health/service/web?passing").good], [client.ip])
+
+
+def agents_follow_a_changed_retry_join_to_another_cluster():
+    with Hosts() as hosts:
+        old, new = (hosts.server(name, bootstrap=True).start() for name in ("old", "new"))
+        write(old, "old")
+        write(new, "new")
+        client, server = hosts.client("c").join(old).start(), hosts.server("s").join(old).start()
+        old.wait_for_servers(old, server)
+        for host in (client, server):
+            same(keys_of(host), ["old"])
+            host.put("agent/leave").good
+            same(host.exit_status(), 0)
+            same(keys_of(host.join(new).start()), ["new"])
+
+
+def agents_without_a_cluster_describe_themselves_and_leave():
+    with Hosts() as hosts:
+        for host in (hosts.client("c").start(), hosts.server("s", bootstrap_expect=3).start()):
+            same([(one["Name"], one["Port"]) for one in host.retry("GET", "agent/members").good], [(host.name, hosts.ports["serf_lan"])])
+            same(host.get("agent/self").good["Config"]["Server"], host.name == "s")
+            host.put("agent/leave").good
+            same(host.exit_status(), 0)
+
+
+def server_that_has_left_can_be_recovered_from_its_archive():
+    with Hosts() as hosts:
+        left, last = hosts.found(2)
+        write(left, "kept")
+        left.put("agent/leave").good
+        same(left.exit_status(), 0)
+        last.kill()
+        archive = left.data_dir / "set-back-1"
+        done = quorate("recover", "--data-dir", archive)
+        assert done.returncode == 0, done
+        left.settings["data_dir"] = str(archive)
+        same(keys_of(left.start()), ["kept"])
 
 
 def second_cluster_is_reported():
@@ -212,8 +283,11 @@ def start_fails_with_the_cause():
 
 if __name__ == "__main__":
     run([servers_found_one_cluster_and_later_servers_join_it, client_keeps_working_after_its_only_listed_server_dies,
-         cluster_survives_new_addresses_and_a_lost_directory, servers_that_all_leave_keep_the_data_and_join_again,
+         cluster_survives_new_names_and_addresses_and_a_lost_directory, servers_that_all_leave_keep_the_data_and_join_again,
          second_cluster_is_reported, default_token_of_a_server_is_not_lent_to_other_agents, certificates_of_consul_protect_every_port,
          tokens_that_are_set_after_the_bootstrap_take_effect_and_persist, server_on_a_members_directory_keeps_the_services_of_its_node,
-         development_mode_serves_at_once_and_keeps_nothing, start_fails_with_the_cause],
-        slow=[new_server_replaces_a_dead_one_which_joins_again_when_it_returns])
+         server_cannot_take_the_name_of_a_live_client, agents_follow_a_changed_retry_join_to_another_cluster,
+         agents_without_a_cluster_describe_themselves_and_leave, development_mode_serves_at_once_and_keeps_nothing,
+         start_fails_with_the_cause],
+        slow=[new_server_replaces_a_dead_one_which_joins_again_when_it_returns, dead_servers_beyond_the_expected_number_are_removed,
+              server_that_has_left_can_be_recovered_from_its_archive])

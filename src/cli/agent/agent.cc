@@ -94,7 +94,8 @@ class Agent {
         proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.tokens,
                 [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
                 [this](const EntryToken& token) { return Leave(token); },
-                [this](const std::string& kind, const std::string& token) { return SetToken(kind, token); }}),
+                [this](const std::string& kind, const std::string& token) { return SetToken(kind, token); },
+                arguments.describe_alone}),
         dns_(executor, reactor_, link_, state, config_.tokens),
         listener_(reactor_, AgentServerLimits(arguments), nullptr, &proxy_) {}
 
@@ -236,11 +237,14 @@ class Agent {
     } else {
       const std::string body = JsonObject().Add("Node", config_.node.name).Line();
       status = StatusOfReply(link_.Call(link_.MakePut("catalog/deregister", body, token)));
+      if (status.code() == StatusCode::kUnavailable && !token) {
+        LogWarn("the node stays in the catalog until it is reaped: " + std::exchange(status, Status::Ok()).message());
+      }
     }
     if (!status.ok()) return status;
     heartbeat_.Stop();
     stop_requested_ = true;
-    LogInfo("left the cluster");
+    LogInfo("leaving the cluster");
     return status;
   }
 

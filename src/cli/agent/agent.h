@@ -47,6 +47,8 @@ struct AgentArguments {
   bool enable_local_script_checks = false;
   bool leave_on_terminate = false, leave_on_interrupt = false;
 
+  // If set, it may return the JSON for a GET of `path` while no server answers. It must need no ACL rights.
+  std::function<std::optional<std::string>(const std::string& path)> describe_alone;
   // If set, replaces `definitions`. It is called at the start and for each reload.
   std::function<Result<std::vector<AgentDefinition>>()> load_definitions;
   // The agent runs on a thread of the member named `node`, which registers the node and its serfHealth check itself.

@@ -57,6 +57,7 @@ Status AntiEntropy::Run() {
     const Status status = Send(key);
     if (status.code() == StatusCode::kUnavailable) pending.insert(key);
     if (status.ok()) rejected_.erase(key);
+    if (status.ok() || status.code() == StatusCode::kPermissionDenied) registry_.SettleReplacement(key, status.ok());
     if (status.ok() || link_.offline()) continue;
     const LocalEntry* entry = state_.Find(key);
     const std::string file = entry == nullptr || entry->file.empty() ? "" : entry->file + ": ";

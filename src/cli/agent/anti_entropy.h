@@ -9,7 +9,8 @@
 // 3. While AgentState::Header::adopting is set, entries that only the catalog has become local entries.
 //
 // If the servers deny a deregistration that a client requested during an outage, the entry becomes live again. Deleting
-// it with the agent's token would give the client that token's rights.
+// it with the agent's token would give the client that token's rights. Likewise, a denied registration
+// restores the entry that it replaced.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +38,7 @@ class AntiEntropy {
   void RequestComparison() { comparison_due_ns_ = 0; }
   void OnJoined();       // Call after the node has been registered.
   void RetryRejected();  // Call after a registration, which may have added the service of a rejected check.
+  bool has_rejected() const { return !rejected_.empty(); }
   // Compares if that is due, and sends the pending entries. A rejected entry does not block the others. It is logged,
   // and the last such error is returned as ABORTED.
   Status Run();

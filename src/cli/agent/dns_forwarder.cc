@@ -105,6 +105,7 @@ void DnsForwarder::AskServers(const std::string& message, const net::IpAddress& 
                            "&client=" + EscapeUrl(client.ToString()) + (over_tcp ? "&tcp" : "");
   ServerRequest request = link_.MakePut(path, message, settings_.token.empty() ? tokens_.for_dns() : settings_.token);
   request.timeout_ns = kDnsTimeoutNs;
+  request.needs_quorum = false;
   link_.servers().Send(std::move(request), [done = std::move(done)](Result<net::HttpReply> reply) {
     done(reply.ok() && reply->status == 200 ? std::move(reply->body) : "");
   });

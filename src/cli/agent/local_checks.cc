@@ -85,10 +85,11 @@ bool LocalChecks::IsCriticalForTooLong(const EntryKey& key) const {
   return limit_ns != 0 && since_ns < now_ns && now_ns - since_ns >= limit_ns;
 }
 
-void LocalChecks::SetResult(const EntryKey& key, CheckResult result, bool accepted) {
+void LocalChecks::SetResult(const EntryKey& key, CheckResult result, bool accepted, EntryToken client) {
   Tracked& tracked = tracked_.at(key);
   Update(tracked, std::move(result));
   tracked.authoritative = true;
+  tracked.client = std::move(client);
   if (accepted && tracked.in_flight == 0) tracked.sent = tracked.result;
   Report(key);
 }
@@ -125,7 +126,7 @@ void LocalChecks::Report(const EntryKey& key) {
   const LocalEntry& entry = *state_.Find(key);
   tracked.sent = {};  // Even a failed report may change the servers' result.
   tracked.in_flight = link_.servers().Send(
-      MakeCheckUpdate(link_, entry.check.id, ResultOf(key), entry.token),
+      MakeCheckUpdate(link_, entry.check.id, ResultOf(key), tracked.client ? tracked.client : entry.token),
       [this, key, result = tracked.result](const auto& reply) { OnReported(key, result, StatusOfReply(reply)); });
 }
 
@@ -137,7 +138,11 @@ void LocalChecks::OnReported(const EntryKey& key, const CheckResult& result, con
     return;
   }
   tracked.sent = result;  // If it was rejected, the next comparison with the catalog sends it again.
-  if (IsUnknownCheckError(status.message()) && !state_.Find(key)->foreign) {
+  if (status.ok() && tracked.result == result) tracked.client.reset();
+  if (status.code() == StatusCode::kPermissionDenied && tracked.client && tracked.result == result) {
+    tracked.authoritative = false;
+    on_unknown_();
+  } else if (IsUnknownCheckError(status.message()) && !state_.Find(key)->foreign) {
     on_unknown_();
   } else if (std::exchange(tracked.last_logged_error, status.message()) != status.message() && !status.ok()) {
     LogWarn("check " + Printable(key.id) + ": " + status.message());

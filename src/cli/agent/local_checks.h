@@ -30,7 +30,7 @@ bool IsUnknownCheckError(const std::string& message);  // Takes the error text o
 
 class LocalChecks {
  public:
-  // Calls `on_unknown` if the servers do not know a check.
+  // Calls `on_unknown` if the servers do not know a check, or if the agent no longer knows the check's result.
   LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerLink& link,
               const AgentState& state, std::function<void()> on_unknown);
 
@@ -46,7 +46,8 @@ class LocalChecks {
   bool IsCriticalForTooLong(const EntryKey& key) const;
 
   // Records a result that did not come from a probe. Unless the servers have accepted it already, it is sent.
-  void SetResult(const EntryKey& key, CheckResult result, bool accepted);
+  // If a client has supplied it, it is sent with that client's token, and dropped if the servers deny the token.
+  void SetResult(const EntryKey& key, CheckResult result, bool accepted, EntryToken client = {});
   // Reports the local result if the catalog's differs. If there is no local result yet, takes the catalog's.
   void Reconcile(const EntryKey& key, const coord::consul::Check& in_catalog);
   void Resend(const EntryKey& key);
@@ -56,6 +57,7 @@ class LocalChecks {
   struct Tracked {
     CheckResult result, sent;
     bool authoritative = false;  // The result came from a probe or a client, rather than a definition or the catalog.
+    EntryToken client;           // Of a result that the servers have yet to accept.
     std::uint64_t updated_ns = 0, critical_since_ns = 0;
     ServerPool::Id in_flight = 0;
     std::string last_logged_error;

@@ -83,6 +83,7 @@ Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback 
   const bool is_read = http.method == "GET";
   const bool is_blocking = is_read && (parsed.Has("index") || parsed.Has("hash"));
   request->upstream.timeout_ns = is_blocking ? kBlockingQueryTimeoutNs : kForwardTimeoutNs;
+  request->upstream.needs_quorum = !is_read || is_blocking || !parsed.Has("stale");
   // Losing a renewal can expire a session, so it is retried on another server.
   request->upstream.idempotent = is_read || target.starts_with("/v1/session/renew/");
   return request;
@@ -96,7 +97,8 @@ std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::H
   const RequestPtr request =
       Prepare(http, [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
   if (LocalReads::Serves(request->path) && !request->parsed.Has("hash")) {
-    const bool catalog_is_behind = context_.link.offline() || !context_.registry.pending().empty();
+    const bool catalog_is_behind =
+        context_.link.offline() || !context_.registry.pending().empty() || context_.anti_entropy.has_rejected();
     if (auto response = catalog_is_behind ? ReadLocally(*request) : std::nullopt) {
       exchange.Respond(*std::move(response));
       return std::make_unique<ForwardedRead>(servers, 0);
@@ -121,6 +123,8 @@ std::optional<net::HttpResponse> Proxy::ReadLocally(const ClientRequest& request
 void Proxy::OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply) {
   context_.rights.OnReply(request.parsed.token, reply);
   if (auto response = IsOutage(reply) ? ReadLocally(request) : std::nullopt) return request.done(*std::move(response));
+  if (auto json = IsOutage(reply) && context_.describe_alone ? context_.describe_alone(request.path) : std::nullopt)
+    return request.done({200, "application/json", *std::move(json)});
   net::HttpResponse response = ToClientResponse(std::move(reply));
   if (response.status == 200 && request.path == "/v1/agent/checks")
     response.body = reads_.WithLatestProbes(response.body);
@@ -213,7 +217,7 @@ void Proxy::UpdateCheck(const RequestPtr& request, const EntryKey& key, const Ch
     if (rights == nullptr || ttl_check() == nullptr || request->parsed.Has("fence")) return false;
     const Status allowed = AuthorizeCheck(*ttl_check(), *rights, context_.state, context_.node);
     if (allowed.ok()) {
-      context_.checks.SetResult(key, result, /*accepted=*/false);
+      context_.checks.SetResult(key, result, /*accepted=*/false, request->parsed.token);
       context_.checks.Resend(key);  // Even an unchanged result must restart the servers' TTL.
     }
     request->done(ResponseFor(allowed));
@@ -259,7 +263,11 @@ void Proxy::Leave(const ClientRequest& request) {
   const Status authorized =
       StatusOfReply(context_.link.Call(context_.link.MakePut("agent/reload", "", request.parsed.token)));
   const bool denied = authorized.code() == StatusCode::kPermissionDenied;
-  if (!authorized.ok() && !denied) return request.done(ResponseFor(Status::Internal(authorized.message())));
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  const bool allowed_locally = authorized.code() == StatusCode::kUnavailable && rights != nullptr &&
+                               rights->CanWrite(frontend::consul::Resource::kAgent, context_.node);
+  if (!authorized.ok() && !denied && !allowed_locally)
+    return request.done(ResponseFor(Status::Internal(authorized.message())));
   const Status status = context_.leave(denied ? EntryToken(request.parsed.token) : std::nullopt);
   const bool refused = status.code() == StatusCode::kPermissionDenied;
   request.done(ResponseFor(status.ok() ? status

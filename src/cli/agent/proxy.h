@@ -38,6 +38,7 @@ class Proxy final : public net::HttpService {
     // caller may write the agent.
     std::function<Status(const EntryToken&)> leave;
     std::function<Status(const std::string& kind, const std::string& token)> set_token;  // Runs in the main loop.
+    decltype(AgentArguments::describe_alone) describe_alone;
   };
 
   explicit Proxy(Context context)

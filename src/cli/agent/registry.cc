@@ -52,17 +52,31 @@ Status Registry::Apply(const LocalChange& change, const std::string& token, Sync
   for (const coord::consul::Check& check : change.checks) {
     const EntryKey key = *added.insert(EntryKey::OfCheck(check.id)).first;
     if (check.type != kMaintenanceType || state_.FindLive(key) == nullptr)
-      Put(key, {.check = check, .token = token}, sync);
+      PutFromClient(key, {.check = check, .token = token}, sync);
     if (sync == Sync::kInCatalog && checks_.LatestProbe(key) != nullptr) checks_.Resend(key);
   }
   if (change.service) {
     const EntryKey key = EntryKey::OfService(change.service->id);
-    Put(key, {.service = *change.service, .token = token}, sync);
+    PutFromClient(key, {.service = *change.service, .token = token}, sync);
     for (const EntryKey& check : change.replaces_checks ? state_.ChecksOf(key) : std::vector<EntryKey>()) {
       if (!added.contains(check)) Remove(check, token, sync);
     }
   }
   return state_.Save();
+}
+
+void Registry::PutFromClient(const EntryKey& key, LocalEntry entry, Sync sync) {
+  const LocalEntry* old = state_.FindLive(key);
+  if (sync == Sync::kInCatalog) replaced_.erase(key);
+  if (sync == Sync::kPending && old != nullptr && old->token != entry.token) replaced_.try_emplace(key, *old);
+  Put(key, std::move(entry), sync);
+}
+
+void Registry::SettleReplacement(const EntryKey& key, bool accepted) {
+  if (pending_.contains(key)) return;
+  for (const EntryKey& check : state_.ChecksOf(key)) SettleReplacement(check, accepted);
+  auto replaced = replaced_.extract(key);
+  if (replaced && !accepted) Put(key, std::move(replaced.mapped()), Sync::kPending);
 }
 
 Status Registry::SetFiles(const std::vector<AgentDefinition>& files, const std::string& fallback_token) {
@@ -82,6 +96,7 @@ void Registry::PutFromFile(const EntryKey& key, LocalEntry entry) {
   if (old != nullptr && old->service.tag_override && entry.service.tag_override) entry.service.tags = old->service.tags;
   const bool unchanged = old != nullptr && Pack(old->service).bytes == Pack(entry.service).bytes &&
                          Pack(old->check).bytes == Pack(entry.check).bytes;
+  replaced_.erase(key);
   if (unchanged && old->token == entry.token && old->file == entry.file) return;
   Put(key, std::move(entry), unchanged ? Sync::kInCatalog : Sync::kPending);
 }
@@ -94,6 +109,7 @@ void Registry::Put(const EntryKey& key, LocalEntry entry, Sync sync) {
 
 void Registry::Remove(const EntryKey& key, const EntryToken& token, Sync sync) {
   if (key.is_check) checks_.Untrack(key);
+  replaced_.erase(key);
   for (const EntryKey& check : state_.ChecksOf(key)) Remove(check, token, sync);
   if (sync == Sync::kInCatalog) {
     pending_.erase(key);

@@ -9,6 +9,7 @@
 #include "cli/agent/local_change.h"
 #include "cli/agent/local_checks.h"
 #include "cli/common/consul/definitions.h"
+#include "map"
 
 namespace quorate::cli::consul {
 
@@ -24,19 +25,24 @@ class Registry {
   // Replaces the entries that came from files. A definition without a token uses `fallback_token`.
   Status SetFiles(const std::vector<AgentDefinition>& files, const std::string& fallback_token);
 
-  // The caller of these three saves AgentState. Removing a service also removes its checks.
+  // The caller of these four saves AgentState. Removing a service also removes its checks.
   void Put(const EntryKey& key, LocalEntry entry, Sync sync);
   void Remove(const EntryKey& key, const EntryToken& token, Sync sync);
   void UndoRemoval(const EntryKey& key);
+  // Call when the servers have accepted or denied an entry. A denial restores what a client has replaced during an
+  // outage, unless the agent has restarted since. A service's checks that were sent with it are settled too.
+  void SettleReplacement(const EntryKey& key, bool accepted);
 
   std::set<EntryKey>& pending() { return pending_; }  // May also name entries that only the catalog has.
 
  private:
+  void PutFromClient(const EntryKey& key, LocalEntry entry, Sync sync);
   void PutFromFile(const EntryKey& key, LocalEntry entry);
 
   AgentState& state_;
   LocalChecks& checks_;
   std::set<EntryKey> pending_;
+  std::map<EntryKey, LocalEntry> replaced_;
 };
 
 }  // namespace quorate::cli::consul

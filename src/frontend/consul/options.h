@@ -37,6 +37,9 @@ struct Options {
   std::uint64_t txn_bytes_max = 512 << 10;
   std::uint64_t txn_operations_max = 128;
   AclOptions acl;
+  // `consul agent -server` sets these two, which the API only reports.
+  std::uint16_t lan_port = 0;
+  bool removes_dead_members = false;
   bool can_remove_members = false;  // Allows member removal through /v1/operator. False for spaces.
   // These control the failure detection of members and the reaping of agents (server/consul/liveness).
   bool end_sessions_of_dead_members = false;

@@ -61,6 +61,8 @@ Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string&
   node_ = node;
   servers_ = endpoints_;
   current_ = servers_[node.empty() ? 0 : StableHash(node) % servers_.size()];  // Spreads agents over the servers.
+  last_answered_ = current_;
+  UseServerList(arguments.last_server_list);
   if (arguments.on_server_list) RequestServerList();
   return Status::Ok();
 }
@@ -75,7 +77,12 @@ void ServerPool::RequestServerList() {
         if (const Result<env::HostPort> address = env::ParseHostPort(text); address.ok()) list.push_back(*address);
       }
     }
-    if (!list.empty()) UseServerList(list);
+    std::ranges::sort(list, {}, &env::HostPort::ToString);
+    if (!list.empty() && std::exchange(server_list_, list) != list) {
+      UseServerList(list);
+      current_ = *std::ranges::find(servers_, list[StableHash(node_) % list.size()], &net::HttpClient::server);
+      arguments_.on_server_list(list);
+    }
     // While a cluster is starting, its servers do not know each other yet.
     list_timer_.Set(list.size() < 3 ? 2 * kSecond : kServerListIntervalNs, [this] { RequestServerList(); });
   });
@@ -90,7 +97,6 @@ void ServerPool::UseServerList(const std::vector<env::HostPort>& list) {
     servers_.push_back(known != before.end() ? *known
                                              : std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
   }
-  arguments_.on_server_list(list);
 }
 
 ServerRequest ServerPool::MakeGet(const std::string& path) const {
@@ -105,7 +111,8 @@ ServerPool::Id ServerPool::Send(ServerRequest request, net::HttpClient::Done don
   if (!node_.empty()) request.http.headers.emplace_back("x-quorate-node", node_);
   request.http.headers.insert(request.http.headers.begin(), arguments_.headers.begin(), arguments_.headers.end());
   const Id id = ++last_id_;
-  SendTo(id, pending_[id] = {std::move(request), std::move(done)}, current_);
+  Server server = request.needs_quorum ? current_ : last_answered_;
+  SendTo(id, pending_[id] = {std::move(request), std::move(done)}, std::move(server));
   return id;
 }
 
@@ -126,6 +133,7 @@ void ServerPool::SendTo(Id id, PendingRequest& pending, Server server) {
 void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
   PendingRequest& pending = pending_.at(id);
   if (reply.ok() && !reply->complete) reply = Status::Unavailable("the answer broke off");
+  if (reply.ok()) last_answered_ = pending.server;
   const StatusCode code = reply.status().code();
   const bool no_leader = reply.ok() && reply->status == 500 && reply->body.starts_with("No cluster leader");
   if (no_leader || code == StatusCode::kFailedPrecondition || code == StatusCode::kUnavailable) {
@@ -147,7 +155,8 @@ void ServerPool::FailOver(const Server& server, Id cause) {
   if (server != current_) return;
   current_ = NextServer(server);
   for (auto& [id, pending] : pending_) {
-    if (id == cause || pending.server != server || !pending.request.idempotent) continue;
+    if (id == cause || pending.server != server || !pending.request.idempotent || !pending.request.needs_quorum)
+      continue;
     if (++pending.failures < servers_.size()) SendTo(id, pending, current_);
   }
 }

@@ -33,6 +33,7 @@ struct ServerPoolArguments {
   // If set, the pool regularly gets the list of servers from kServerStatusPath, uses those servers besides the
   // endpoints, and passes each list to this function.
   std::function<void(const std::vector<env::HostPort>&)> on_server_list;
+  std::vector<env::HostPort> last_server_list;  // Used after the endpoints, until a server sends a list.
 };
 
 // Served by `consul agent -server` (cli/consul_compat/server/lan_port.h).
@@ -42,6 +43,8 @@ struct ServerRequest {
   net::HttpRequest http;
   std::uint64_t timeout_ns = 15 * kSecond;  // Applies to each attempt.
   bool idempotent = true;
+  bool needs_quorum =
+      true;  // If false, the request goes first to the server that answered last, with or without a leader.
 };
 
 // Returns the body of a 200 response. Any other status becomes an error with the server's message: PERMISSION_DENIED
@@ -91,7 +94,8 @@ class ServerPool {
   std::string token_, node_;
   std::shared_ptr<env::TlsContext> tls_;  // For the servers that are not among the endpoints.
   std::vector<Server> endpoints_, servers_;
-  Server current_;
+  Server current_, last_answered_;
+  std::vector<env::HostPort> server_list_;
   std::map<Id, PendingRequest> pending_;
   Id last_id_ = 0;
   env::ScopedTimer list_timer_;

@@ -33,7 +33,6 @@ struct ConsulConfig {
   std::string lan_address = "0.0.0.0";  // Where `lan_port` is bound: `serf_lan`, or else `bind_address`.
   std::uint16_t lan_port = 8301, server_port = 8300;
   std::vector<env::HostPort> join;    // From `retry_join` and `start_join`. The default port is `lan_port`.
-  bool cleanup_dead_servers = true;   // `autopilot.cleanup_dead_servers`
   std::uint32_t raft_multiplier = 5;  // Scales the election timeout.
   std::string encrypt_key;            // The decoded bytes. Empty if there is no key.
   InternalTls tls;

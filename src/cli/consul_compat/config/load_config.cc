@@ -92,7 +92,7 @@ void ReadDnsSettings(MergedSettings& settings, ConsulConfig* config) {
 }
 
 void ReadServerSettings(MergedSettings& settings, ConsulConfig* config) {
-  config->cleanup_dead_servers = settings.Bool("autopilot.cleanup_dead_servers", config->cleanup_dead_servers);
+  config->member.api.removes_dead_members = settings.Bool("autopilot.cleanup_dead_servers", true);
   const std::int64_t multiplier = settings.Integer("performance.raft_multiplier", config->raft_multiplier);
   if (multiplier < 1 || multiplier > 10) settings.Fail("performance.raft_multiplier", "must be between 1 and 10");
   config->raft_multiplier = static_cast<std::uint32_t>(multiplier);

@@ -8,15 +8,42 @@
 #include "base/time_units.h"
 #include "cli/common/output.h"
 #include "coord/auth/types.h"
+#include "coord/consul/change_feed.h"
+#include "coord/consul/store.h"
+#include "node/config/consul_settings.h"
 
 namespace quorate::cli::consul {
 namespace {
 
-constexpr std::uint64_t kDeadAfterNs = 10 * kSecond;
+constexpr std::size_t kMembersMin = 3;
 constexpr std::uint64_t kLeaveTimeoutNs = 5 * kSecond;  // Docker kills a container ten seconds after SIGTERM.
 constexpr std::uint64_t kProposalTimeoutNs = 10 * kSecond;
 
+// A client that is made a server keeps its address, and may take its own node over.
+bool IsNameOfLiveClient(const coord::consul::Store& store, const server::JoinRequest& request) {
+  const auto* node = store.Find<coord::consul::Node>(coord::consul::Lower(request.name));
+  const auto* serf =
+      store.Find<coord::consul::Check>(coord::consul::NodeScopedKey(request.name, coord::consul::kSerfHealth));
+  return node != nullptr && serf != nullptr && serf->run_by_agent && serf->status != coord::consul::kCritical &&
+         node->address != request.peer.host;
+}
+
 }  // namespace
+
+Autopilot::Autopilot(const server::ServeConfig& config, std::size_t bootstrap_expect, const env::Clock& clock,
+                     env::Random& random)
+    : config_(config), members_min_(std::max(bootstrap_expect, kMembersMin)), clock_(clock), random_(random) {}
+
+std::optional<server::Member> Autopilot::FindDeadMember(host::GroupHost& host) const {
+  const frontend::consul::Options& options = config_.consul->api;
+  for (const server::Member& member : server::AddressesOf(host.backend().members())) {
+    const auto since = unreachable_since_ns_.find(member.id);
+    if (options.removes_dead_members && since != unreachable_since_ns_.end() &&
+        clock_.MonotonicNs() - since->second >= options.member_timeout_ns)
+      return member;
+  }
+  return std::nullopt;
+}
 
 void Autopilot::Tick(host::GroupHost& host, const std::set<ReplicaId>& linked) {
   std::map<ReplicaId, std::uint64_t> unreachable;
@@ -27,6 +54,12 @@ void Autopilot::Tick(host::GroupHost& host, const std::set<ReplicaId>& linked) {
   }
   unreachable_since_ns_ = std::move(unreachable);
   if (give_up_) ContinueLeaving(host);
+  const coord::ClusterView view = host.backend().cluster();
+  if (!view.leader) unreachable_since_ns_.clear();  // After an outage, the last servers to start get the full timeout.
+  const std::ptrdiff_t voters = std::ranges::count(host.backend().members(), false, &coord::MemberInfo::learner);
+  if (view.leader != view.self || leaving() || std::cmp_less_equal(voters, members_min_)) return;
+  if (const std::optional<server::Member> dead = FindDeadMember(host))
+    ProposeChange(host, coord::RemoveMember{dead->id}, "remove the dead server at " + Printable(dead->peer.ToString()));
 }
 
 void Autopilot::Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, const server::JoinRequest& request) {
@@ -38,6 +71,8 @@ void Autopilot::Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, 
   const ReplicaId id((random_.Next() >> 1) | 1);  // Some etcd clients print ids as signed numbers.
   const std::vector<std::string> urls{server::PeerUrl(config_, request.peer)};
   const std::string newcomer = Printable("server " + request.name + " at " + request.peer.ToString());
+  if (IsNameOfLiveClient(host.machine().consul().store(), request))
+    return WarnOnce(newcomer + " cannot join, because a running client has its name");
   std::vector<server::Member> members = server::AddressesOf(host.backend().members());
   auto same = std::ranges::find(members, request.name, &server::Member::name);
   if (same == members.end()) same = std::ranges::find(members, request.peer, &server::Member::peer);
@@ -46,13 +81,11 @@ void Autopilot::Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, 
       return WarnOnce(newcomer + " cannot join, because a running member has its name or address");
     return ProposeChange(host, coord::ReplaceMember{same->id, id, urls}, "replace the former " + newcomer);
   }
-  if (!replaces_dead_members_ || unreachable_since_ns_.empty())
+  if (!config_.consul->api.removes_dead_members || unreachable_since_ns_.empty())
     return ProposeChange(host, coord::AddMember{id, urls, false}, "add " + newcomer);
-  for (const server::Member& member : members) {
-    const auto since = unreachable_since_ns_.find(member.id);
-    if (since == unreachable_since_ns_.end() || clock_.MonotonicNs() - since->second < kDeadAfterNs) continue;
-    return ProposeChange(host, coord::ReplaceMember{member.id, id, urls},
-                         "replace the dead server at " + Printable(member.peer.ToString()) + " with " + newcomer);
+  if (const std::optional<server::Member> dead = FindDeadMember(host)) {
+    ProposeChange(host, coord::ReplaceMember{dead->id, id, urls},
+                  "replace the dead server at " + Printable(dead->peer.ToString()) + " with " + newcomer);
   }
 }
 

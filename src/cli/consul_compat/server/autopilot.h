@@ -1,9 +1,10 @@
 // Autopilot makes the membership changes that Consul makes automatically. On the leader, it adds each server that asks
 // to join. The peer port has authenticated that server. On any member, it removes the member itself when it leaves.
 //
-// A newcomer replaces the member that has its name or address, if that member is unreachable. Otherwise it replaces a
-// member that has been unreachable for a while, so that dead servers do not pile up in the quorum. No member is removed
-// without a replacement. A removed server that returns joins again as a newcomer.
+// A newcomer replaces the member that has its name or address, if that member is unreachable. Dead servers must not
+// pile up in the quorum, so a newcomer also replaces a member that has been unreachable for member_timeout. Such a
+// member is removed without a replacement if bootstrap_expect members, and at least three, remain. A removed server
+// that returns joins again as a newcomer.
 //
 // It runs on the main thread.
 #pragma once
@@ -21,13 +22,14 @@
 #include "host/group_host.h"
 #include "node/config/config.h"
 #include "node/membership/join.h"
+#include "optional"
 
 namespace quorate::cli::consul {
 
 class Autopilot {
  public:
-  Autopilot(const server::ServeConfig& config, bool replaces_dead_members, const env::Clock& clock, env::Random& random)
-      : config_(config), replaces_dead_members_(replaces_dead_members), clock_(clock), random_(random) {}
+  Autopilot(const server::ServeConfig& config, std::size_t bootstrap_expect, const env::Clock& clock,
+            env::Random& random);
 
   void Tick(host::GroupHost& host, const std::set<ReplicaId>& linked);  // Call about every 100 ms.
   void Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, const server::JoinRequest& request);
@@ -37,12 +39,13 @@ class Autopilot {
   bool leaving() const { return leave_deadline_ns_ != 0; }
 
  private:
+  std::optional<server::Member> FindDeadMember(host::GroupHost& host) const;
   void ContinueLeaving(host::GroupHost& host);
   void ProposeChange(host::GroupHost& host, coord::CommandBody change, const std::string& description);
   void WarnOnce(const std::string& message);
 
   const server::ServeConfig& config_;
-  const bool replaces_dead_members_;
+  const std::size_t members_min_;
   const env::Clock& clock_;
   env::Random& random_;
   std::map<ReplicaId, std::uint64_t> unreachable_since_ns_;

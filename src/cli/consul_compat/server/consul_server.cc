@@ -97,7 +97,7 @@ class ConsulServer {
     service_manager_.NotifyReady();
     for (;;) {
       server::ServeConfig member = MakeServeConfig();
-      if (finder_.self().state != ServerStatus::State::kMember) RETURN_IF_ERROR(FindCluster(&member));
+      if (finder_.self().state != ServerStatus::State::kMember) RETURN_IF_ERROR(FindCluster(agent, &member));
       if (stopping_) return Status::Ok();
       bool dismissed = false;
       Status ended = RunMember(member, agent, &dismissed);
@@ -151,6 +151,7 @@ class ConsulServer {
   server::ServeConfig MakeServeConfig() {
     server::consul::Settings settings = config_.member;
     settings.listen = {{{config_.lan_address, config_.lan_port}, context_.accept_tls != nullptr}};
+    settings.api.lan_port = config_.lan_port;
     settings.advertise_address = config_.agent.advertise;
     settings.api.acl.default_token.clear();  // It belongs to this host's clients, and not to those of other agents.
     const AgentArguments& agent = config_.agent;
@@ -166,28 +167,34 @@ class ConsulServer {
   }
 
   // Returns when this server has founded a cluster or was admitted to one, or when it is stopped.
-  Status FindCluster(server::ServeConfig* member) {
+  Status FindCluster(const EmbeddedAgent& agent, server::ServeConfig* member) {
     boost::asio::io_context waiter;
     boost::asio::signal_set signals(waiter, SIGTERM, SIGINT);
     signals.async_wait([this](const boost::system::error_code& error, int) { stopping_ = !error; });
     std::string last_reason;
-    for (int repeats = 0; !stopping_; ++repeats) {
-      const ServerFinder::Round round = finder_.WaitForRound();
-      FoundingStep step = PlanFounding(finder_.self(), round.servers);
+    const auto stopped = [&] {
+      waiter.poll();
+      stopping_ = stopping_ || agent.leave_requested() || agent.exited();
+      return stopping_;
+    };
+    for (int repeats = 0; !stopped(); ++repeats) {
+      const std::optional<ServerFinder::Round> round = finder_.WaitForRound(stopped);
+      if (!round) break;
+      FoundingStep step = PlanFounding(finder_.self(), round->servers);
       if (step.kind == FoundingStep::Kind::kPromise) {
         RETURN_IF_ERROR(context_.file.SetPromise(step.founders));
         finder_.EditSelf([&step](ServerStatus& self) { self.promise = step.founders; });
         continue;
       }
       if (step.kind == FoundingStep::Kind::kFound) ConfigureAsFounder(step, member);
-      if (step.kind == FoundingStep::Kind::kJoin) step.reason = RequestAdmission(step.token, round.servers, member);
+      if (step.kind == FoundingStep::Kind::kJoin) step.reason = RequestAdmission(step.token, round->servers, member);
       if (step.reason.empty()) {
         BecomeMember(step.token);
         waiter.poll();
         break;
       }
       if (std::exchange(last_reason, step.reason) != step.reason) repeats = 0;
-      if (repeats == kRoundsBeforeLogging) LogWarn(Printable(step.reason + round.failures));
+      if (repeats == kRoundsBeforeLogging) LogWarn(Printable(step.reason + round->failures));
       waiter.run_for(kDiscoveryPause);
     }
     return Status::Ok();
@@ -231,7 +238,7 @@ class ConsulServer {
   }
 
   Status RunMember(const server::ServeConfig& member, const EmbeddedAgent& agent, bool* dismissed) {
-    Autopilot autopilot(member, config_.cleanup_dead_servers, clock_, random_);
+    Autopilot autopilot(member, config_.bootstrap_expect, clock_, random_);
     const auto leave = [&] {
       stopping_ = true;
       autopilot.Leave([] { std::raise(SIGINT); });
@@ -249,7 +256,7 @@ class ConsulServer {
       if (agent.leave_requested()) leave();
       if (agent.exited() && !std::exchange(stopping_, true)) std::raise(SIGINT);
       autopilot.Tick(host, linked);
-      PublishPeers(server::AddressesOf(host.backend().members()));
+      PublishMembership(host.backend().cluster().self, server::AddressesOf(host.backend().members()));
     };
     parts.on_join_refused = std::bind_front(&Autopilot::Admit, &autopilot);
     parts.seen_members = [this] { return SeenMembers(); };
@@ -257,8 +264,9 @@ class ConsulServer {
     return server::RunNode(member, std::move(parts));
   }
 
-  void PublishPeers(const std::vector<server::Member>& members) {
-    finder_.EditSelf([&members](ServerStatus& self) {
+  void PublishMembership(ReplicaId id, const std::vector<server::Member>& members) {
+    finder_.EditSelf([&](ServerStatus& self) {
+      self.member_id = id.value;
       self.peers.clear();
       for (const server::Member& member : members) self.peers.push_back(member.peer);
     });
@@ -269,7 +277,7 @@ class ConsulServer {
     std::vector<server::Member> members;
     for (const ServerStatus& other : finder_.last_round().servers) {
       if (other.state == ServerStatus::State::kMember && server::OriginOf(other.token) == server::OriginOf(token))
-        members.push_back({{}, other.self.name, other.self.peer});
+        members.push_back({ReplicaId(other.member_id), other.self.name, other.self.peer});
     }
     return members;
   }

@@ -30,9 +30,9 @@ env::HostPort GetHostPort(Reader* r) {
 
 }  // namespace
 
-Status DiscoveryFile::Open(std::uint64_t new_nonce) {
+Status DiscoveryFile::Open(std::uint64_t new_nonce, const std::vector<env::HostPort>& retry_join) {
   const std::lock_guard lock(mutex_);
-  contents_ = {new_nonce};
+  contents_ = {.nonce = new_nonce, .retry_join = retry_join};
   if (!disk_.Exists(kDiscoveryFileName)) return Save();
   const Result<std::string> content = server::ReadWhole(disk_, kDiscoveryFileName);
   RETURN_IF_ERROR(content.status());
@@ -46,10 +46,13 @@ Status DiscoveryFile::Open(std::uint64_t new_nonce) {
     founder.nonce = r.Get64();
     founder.peer = GetHostPort(&r);
   }
-  contents_.servers.resize(r.GetCount());
-  for (env::HostPort& address : contents_.servers) address = GetHostPort(&r);
-  return r.Done() ? Status::Ok()
-                  : Status::DataLoss("the file \"consul-servers\" in the data directory does not decode");
+  for (std::vector<env::HostPort>* list : {&contents_.servers, &contents_.retry_join}) {
+    list->resize(r.GetCount());
+    for (env::HostPort& address : *list) address = GetHostPort(&r);
+  }
+  if (!r.Done()) return Status::DataLoss("the file \"consul-servers\" in the data directory does not decode");
+  if (std::exchange(contents_.retry_join, retry_join) != retry_join) contents_.servers.clear();
+  return Status::Ok();
 }
 
 DiscoveryFile::Contents DiscoveryFile::contents() const {
@@ -86,8 +89,10 @@ Status DiscoveryFile::Save() const {
     w.Put64(founder.nonce);
     PutHostPort(founder.peer, &w);
   }
-  w.PutVarint(contents_.servers.size());
-  for (const env::HostPort& address : contents_.servers) PutHostPort(address, &w);
+  for (const std::vector<env::HostPort>* list : {&contents_.servers, &contents_.retry_join}) {
+    w.PutVarint(list->size());
+    for (const env::HostPort& address : *list) PutHostPort(address, &w);
+  }
   return server::WriteWhole(disk_, kDiscoveryFileName, server::Seal(std::move(w)));
 }
 

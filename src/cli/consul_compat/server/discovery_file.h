@@ -19,13 +19,15 @@ class DiscoveryFile {
   struct Contents {
     std::uint64_t nonce = 0;
     Founders promise = {};
-    std::vector<env::HostPort> servers = {};  // The most recently discovered come first.
+    std::vector<env::HostPort> servers = {};     // The most recently discovered come first.
+    std::vector<env::HostPort> retry_join = {};  // Through which they were discovered.
   };
 
   explicit DiscoveryFile(env::Disk& disk) : disk_(disk) {}
 
-  // Reads the file, or creates it with `new_nonce`. Call it first.
-  Status Open(std::uint64_t new_nonce);
+  // Reads the file, or creates it with `new_nonce`. Call it first. If `retry_join` has changed, it may lead to another
+  // cluster, so the servers are forgotten.
+  Status Open(std::uint64_t new_nonce, const std::vector<env::HostPort>& retry_join);
   Contents contents() const;
   Status SetPromise(const Founders& promise);
   // Forgets the oldest other addresses if there are too many. Logs a failure, because the addresses are only hints.

@@ -24,7 +24,9 @@ class FoundingPlanner {
   FoundingStep Plan() const {
     if (std::optional<FoundingStep> step = FollowMember()) return *std::move(step);
     if (self_.state == ServerStatus::State::kLeft)
-      return Wait("this server has left its cluster, and joins again when it reaches a member");
+      return Wait(
+          "this server has left its cluster, and joins again when it reaches a member. If no member is left, see "
+          "\"Leaving\" in docs/reference/consul-agent.md");
     if (std::string conflict = FindConflict(); !conflict.empty()) return Wait(std::move(conflict));
     if (!self_.promise.empty() && !IsDead(self_.promise)) return AwaitPromises();
     for (const Founders& list : LiveLists()) {

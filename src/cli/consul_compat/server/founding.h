@@ -46,6 +46,7 @@ struct ServerStatus {
   env::HostPort lan = {};                   // Where the server answers agents and other servers.
   std::vector<env::HostPort> servers = {};  // The LAN addresses of the servers that it reaches, and its own.
   std::vector<env::HostPort> peers = {};    // The peer addresses in a member's table.
+  std::uint64_t member_id = 0;              // Zero until the member runs.
 };
 
 struct FoundingStep {
@@ -57,8 +58,8 @@ struct FoundingStep {
   std::string token = {};   // Of the cluster to found or to join.
 };
 
-// `others` are the answers from one round of requests to all known addresses. The promise in `self` must be durable,
-// and must have been so before the round began.
+// `others` are the answers from one round of requests to all known addresses, those from `retry_join` first. The
+// promise in `self` must be durable, and must have been so before the round began.
 FoundingStep PlanFounding(const ServerStatus& self, const std::vector<ServerStatus>& others);
 
 // Returns the token of the cluster that these servers found.

@@ -118,7 +118,7 @@ TEST(Founding, ReachableMemberOverridesACompletePromise) {
 TEST(ServerStatusCodec, StatusSurvivesEncodingAndTruncationIsRefused) {
   const Founder self{"a\"", ~std::uint64_t{0}, {"::1", 8300}};
   const std::string json = EncodeServerStatus(
-      {self, ServerStatus::State::kLeft, 3, {self}, "token", {"a", 8301}, {{"b", 1}}, {{"c", 2}, {"d", 3}}});
+      {self, ServerStatus::State::kLeft, 3, {self}, "token", {"a", 8301}, {{"b", 1}}, {{"c", 2}, {"d", 3}}, 9});
   const Result<ServerStatus> decoded = DecodeServerStatus(json);
   ASSERT_TRUE(decoded.ok());
   EXPECT_EQ(EncodeServerStatus(*decoded), json);
@@ -130,20 +130,22 @@ TEST(DiscoveryFileFormat, EncodingMatchesTheGoldenFileAndDamageIsRefused) {
   env::ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
   DiscoveryFile file(disk);
-  ASSERT_TRUE(file.Open(7).ok());
+  ASSERT_TRUE(file.Open(7, {{"j", 8301}}).ok());
   ASSERT_TRUE(file.SetPromise({{"a", 7, {"h", 8300}}}).ok());
   file.RememberServers({{"h", 8301}});
   std::ifstream stream("tests/formats/consul-servers-1", std::ios::binary);
   const std::string golden(std::istreambuf_iterator<char>(stream), {});
   EXPECT_EQ(HexBytes(*server::ReadWhole(disk, "consul-servers")), HexBytes(golden));
   DiscoveryFile reopened(disk);
-  ASSERT_TRUE(reopened.Open(8).ok());
+  ASSERT_TRUE(reopened.Open(8, {{"j", 8301}}).ok());
   EXPECT_EQ(reopened.contents().nonce, 7U);
   EXPECT_EQ(reopened.contents().promise, file.contents().promise);
   EXPECT_EQ(reopened.contents().servers, file.contents().servers);
+  ASSERT_TRUE(reopened.Open(8, {{"other", 8301}}).ok());
+  EXPECT_TRUE(reopened.contents().servers.empty());
   for (std::size_t size = 0; size < golden.size(); ++size) {
     ASSERT_TRUE(server::WriteWhole(disk, "consul-servers", golden.substr(0, size)).ok());
-    EXPECT_EQ(DiscoveryFile(disk).Open(8).code(), StatusCode::kDataLoss) << size;
+    EXPECT_EQ(DiscoveryFile(disk).Open(8, {{"j", 8301}}).code(), StatusCode::kDataLoss) << size;
   }
 }
 

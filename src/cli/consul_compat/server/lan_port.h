@@ -37,7 +37,6 @@ class LanPort final : private net::HttpService {
 
  private:
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
-  std::optional<std::string> AnswerWithoutMember(const std::string& path) const;
   Status RunAndWait(const std::function<Status()>& task);
 
   const Context context_;

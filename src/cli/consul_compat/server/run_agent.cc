@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -14,6 +13,7 @@
 #include "cli/consul_compat/server/agent_security.h"
 #include "cli/consul_compat/server/consul_server.h"
 #include "cli/consul_compat/server/discovery_file.h"
+#include "cli/consul_compat/server/lone_agent.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "node/process/init_process.h"
@@ -54,6 +54,9 @@ Status CheckDataDirectory(const ConsulConfig& config, const env::Disk& disk) {
         "its data with `quorate import consul` to servers that have other data directories "
         "(docs/guide/from-consul.md)");
   }
+  if (config.server && disk.Exists("raft/peers.json"))
+    LogError("raft/peers.json has no effect. If a majority is lost, run `quorate recover --data-dir " +
+             config.data_dir + "`");
   if (!config.server && disk.Exists("cluster")) {
     return Status::FailedPrecondition(config.data_dir + " holds the data of a server: start it with -server, or " +
                                       "give the client another data directory");
@@ -63,9 +66,6 @@ Status CheckDataDirectory(const ConsulConfig& config, const env::Disk& disk) {
 
 Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
   std::vector<env::HostPort> servers = config.join;
-  for (const env::HostPort& address : file.contents().servers) {
-    if (std::ranges::find(servers, address) == servers.end()) servers.push_back(address);
-  }
   if (servers.empty()) {
     LogWarn("this client looks for a server only on its own host: name a server in retry_join");
     servers.push_back({config.agent.advertise, config.lan_port});
@@ -74,6 +74,8 @@ Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
   std::string& endpoints = arguments.servers.connection.endpoints;
   endpoints.clear();
   for (const env::HostPort& address : servers) endpoints += (endpoints.empty() ? "" : ",") + address.ToString();
+  arguments.describe_alone = [&config](const std::string& path) { return DescribeWithoutCluster(config, path, {}); };
+  arguments.servers.last_server_list = file.contents().servers;
   arguments.servers.on_server_list = [&file](const std::vector<env::HostPort>& list) { file.RememberServers(list); };
   return RunAgent(arguments) == kExitGood ? Status::Ok() : Status::Unavailable("the agent has failed");
 }
@@ -99,7 +101,7 @@ Status RunConsulAgent(const ConsulConfig& given) {
     pid_file.Set(config.pid_file);
   }
   DiscoveryFile file(disk);
-  RETURN_IF_ERROR(file.Open(env::OsRandom().Next()));
+  RETURN_IF_ERROR(file.Open(env::OsRandom().Next(), config.join));
   const Result<AgentSecurity> security = SetUpAgentSecurity(config, disk, config.data_dir);
   RETURN_IF_ERROR(security.status());
   config.agent.data_dir = config.data_dir + "/agent";

@@ -1,7 +1,7 @@
 #include "cli/consul_compat/server/server_finder.h"
 
 #include <algorithm>
-#include <boost/asio/io_context.hpp>
+#include <chrono>
 #include <utility>
 
 #include "base/log.h"
@@ -23,10 +23,7 @@ constexpr int kFailuresBeforeForgetting = 60;
 }  // namespace
 
 ServerFinder::ServerFinder(Context context, ServerStatus self)
-    : context_(std::move(context)),
-      resolver_(context_.executor.context()),
-      timer_(context_.executor),
-      self_(std::move(self)) {
+    : context_(std::move(context)), resolver_(context_.executor), timer_(context_.executor), self_(std::move(self)) {
   self_.servers = {self_.lan};
   context_.executor.Post([this] { BeginRound(); });
 }
@@ -46,11 +43,14 @@ ServerFinder::Round ServerFinder::last_round() const {
   return last_;
 }
 
-ServerFinder::Round ServerFinder::WaitForRound() {
+std::optional<ServerFinder::Round> ServerFinder::WaitForRound(const std::function<bool()>& cancelled) {
   std::unique_lock lock(mutex_);
   rounds_wanted_ = rounds_begun_ + 1;
   context_.executor.Post([this] { BeginRound(); });
-  round_ended_.wait(lock, [this] { return rounds_ended_ >= rounds_wanted_; });
+  while (!round_ended_.wait_for(lock, std::chrono::milliseconds(100),
+                                [this] { return rounds_ended_ >= rounds_wanted_; })) {
+    if (cancelled()) return std::nullopt;
+  }
   return last_;
 }
 
@@ -78,16 +78,17 @@ void ServerFinder::BeginRound() {
 
 // A round waits only for the first lookup of a name. The name of a container that does not run may take seconds.
 void ServerFinder::ResolveSeed(const env::HostPort& seed) {
-  boost::system::error_code not_numeric;
-  boost::asio::ip::make_address(seed.host, not_numeric);
-  if (!not_numeric) return Probe(seed);
-  if (!resolving_.insert(seed.ToString()).second) return;
-  resolver_.async_resolve(seed.host, "", [this, seed](const boost::system::error_code& error, const auto& found) {
-    resolving_.erase(seed.ToString());
-    resolved_once_.insert(seed.ToString());
-    if (error && in_round_) current_.failures += "; " + seed.host + ": " + error.message();
-    for (const auto& entry : found) {
-      const env::HostPort address{entry.endpoint().address().to_string(), seed.port};
+  const std::string key = seed.ToString();
+  const auto [lookup, is_first] = lookups_.try_emplace(key);
+  if (is_first) first_lookups_.insert(key);
+  if (lookup->second != nullptr) return;
+  lookup->second = resolver_.Resolve(seed.host, [this, seed, key](const auto& found) {
+    lookups_[key] = nullptr;
+    first_lookups_.erase(key);
+    if (!found.ok() && in_round_) current_.failures += "; " + seed.host + ": " + found.status().message();
+    for (const net::IpAddress& ip : found.ok() ? *found : std::vector<net::IpAddress>()) {
+      const env::HostPort address{ip.ToString(), seed.port};
+      seed_addresses_.insert(address.ToString());
       in_round_ ? Probe(address) : AddAddress(address);
     }
     EndRoundIfComplete();
@@ -120,8 +121,10 @@ void ServerFinder::OnStatus(const std::string& address, const Result<ServerStatu
     target.client.CloseIdle();
   } else if (status->self != self().self) {
     // A server may answer at several addresses.
-    if (std::ranges::find(current_.servers, status->self, &ServerStatus::self) == current_.servers.end())
-      current_.servers.push_back(*status);
+    std::vector<ServerStatus>& servers = current_.servers;
+    auto known = std::ranges::find(servers, status->self, &ServerStatus::self);
+    if (known == servers.end()) known = servers.insert(known, *status);
+    if (seed_addresses_.contains(address)) std::rotate(servers.begin(), known, known + 1);
     for (const env::HostPort& listed : status->servers) Probe(listed);
   }
   target.call.reset();
@@ -129,7 +132,7 @@ void ServerFinder::OnStatus(const std::string& address, const Result<ServerStatu
 }
 
 void ServerFinder::EndRoundIfComplete() {
-  if (!in_round_ || !std::ranges::includes(resolved_once_, resolving_) ||
+  if (!in_round_ || !first_lookups_.empty() ||
       std::ranges::any_of(targets_, [](const auto& entry) { return entry.second.call != nullptr; }))
     return;
   in_round_ = false;

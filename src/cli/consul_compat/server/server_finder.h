@@ -5,7 +5,6 @@
 // The rounds run on the executor's thread. The public methods may be called on any other thread.
 #pragma once
 
-#include <boost/asio/ip/tcp.hpp>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -21,6 +20,8 @@
 #include "env/posix/asio_executor.h"
 #include "env/scoped_timer.h"
 #include "net/client/http_client.h"
+#include "optional"
+#include "server/consul/checks/resolver.h"
 
 namespace quorate::cli::consul {
 
@@ -47,8 +48,8 @@ class ServerFinder {
   ServerStatus self() const;
   void EditSelf(const std::function<void(ServerStatus&)>& edit);
   Round last_round() const;
-  // Blocks until a round has ended that began after this call.
-  Round WaitForRound();
+  // Returns a round that began after this call. Polls `cancelled` while it waits, and returns nullopt if that is true.
+  std::optional<Round> WaitForRound(const std::function<bool()>& cancelled);
   void AddAddress(const env::HostPort& address);
 
  private:
@@ -67,10 +68,11 @@ class ServerFinder {
   void Publish();
 
   const Context context_;
-  boost::asio::ip::tcp::resolver resolver_;
+  server::consul::Resolver resolver_;
   env::ScopedTimer timer_;
   std::map<std::string, Target> targets_;
-  std::set<std::string> resolving_, resolved_once_, reported_clusters_;
+  std::map<std::string, std::shared_ptr<server::consul::Resolver::Done>> lookups_;  // By seed. Null between lookups.
+  std::set<std::string> first_lookups_, seed_addresses_, reported_clusters_;
   std::uint64_t round_ = 0;
   bool in_round_ = false;
   Round current_;

@@ -48,7 +48,7 @@ std::string EncodeServerStatus(const ServerStatus& status) {
   JsonObject json;
   json.Add("Self", FounderToJson(status.self)).Add("State", kServerStateNames[static_cast<std::size_t>(status.state)]);
   json.Add("BootstrapExpect", std::uint64_t{status.bootstrap_expect}).Add("Promise", promise);
-  json.Add("Token", status.token).Add("LAN", status.lan.ToString());
+  json.Add("Token", status.token).Add("LAN", status.lan.ToString()).Add("MemberID", status.member_id);
   return json.Add("Servers", AddressesToText(status.servers)).Add("Peers", AddressesToText(status.peers)).Line();
 }
 
@@ -59,6 +59,7 @@ Result<ServerStatus> DecodeServerStatus(std::string_view json) {
   status.bootstrap_expect = static_cast<std::uint32_t>(input["BootstrapExpect"].Unsigned());
   for (const frontend::consul::Value& item : input["Promise"].Items()) status.promise.push_back(FounderFromJson(item));
   status.token = input["Token"].Text();
+  status.member_id = input["MemberID"].Unsigned();
   status.lan = AddressFromJson(input["LAN"]);
   status.servers = AddressesFromJson(input["Servers"]);
   status.peers = AddressesFromJson(input["Peers"]);

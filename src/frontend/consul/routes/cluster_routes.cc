@@ -35,12 +35,12 @@ Status ListPeers(Call& call) {
 // ---- /v1/agent
 
 // `member` is a member of the cluster or, if it has no id, a host that runs `quorate agent`.
-void WriteMember(Output& out, const Member& member, const Node* node, const std::string& datacenter,
-                 const std::string& suffix = {}) {
+void WriteMember(Output& out, const Member& member, const Node* node, const Options& options, bool wan = false) {
+  const std::string& datacenter = options.datacenter;
   out.Object()
-      .Text("Name", member.name + suffix)
+      .Text("Name", wan ? member.name + "." + datacenter : member.name)
       .Text("Addr", node == nullptr ? member.host : node->address)
-      .Number("Port", member.port);
+      .Number("Port", options.lan_port != 0 ? options.lan_port : member.port);
   out.Object("Tags").Text("build", std::string(kConsulVersion) + ":quorate").Text("dc", datacenter);
   out.Text("id", node == nullptr ? NodeIdOf(member.name) : node->id).Text("port", std::to_string(member.port));
   out.Text("role", member.id ? "consul" : "node").Text("segment", "").Text("vsn", "2").End();
@@ -67,10 +67,9 @@ Status ListMembers(Call& call) {
     const Node* node = call.store().Find<Node>(Lower(member.name));
     if (call.rights().CanRead(Resource::kNode, member.name)) items.emplace_back(std::move(member), node);
   }
-  return call.RenderArray(std::move(items),
-                          [wan, datacenter = call.options().datacenter](Output& out, const auto& item) {
-                            WriteMember(out, item.first, item.second, datacenter, wan ? "." + datacenter : "");
-                          });
+  return call.RenderArray(std::move(items), [wan, options = call.options()](Output& out, const auto& item) {
+    WriteMember(out, item.first, item.second, options, wan);
+  });
 }
 
 void WriteStats(Output& out, const Call& call, const Member& self) {
@@ -115,7 +114,7 @@ Status GetSelf(Call& call) {
       .Text("PrimaryDatacenter", options.datacenter)
       .Text("SessionTTLMin", FormatGoDuration(options.session_ttl_min_ns))
       .End();
-  WriteMember(out.Raw("Coord", kDefaultCoordinateJson).Key("Member"), self, stored, options.datacenter);
+  WriteMember(out.Raw("Coord", kDefaultCoordinateJson).Key("Member"), self, stored, options);
   WriteStats(out, call, self);
   return call.SendJson(out.Map("Meta", node.meta, "{}"));
 }
@@ -174,12 +173,18 @@ Status Join(Call& call) {
   return Unsupported("there is no gossip to join: use `quorate member add`, or `quorate agent`");
 }
 
+Status RemoveFromCluster(Call& call, const Member& member) {
+  if (!call.options().can_remove_members) return Unsupported("the members of a space are placed by the cluster");
+  call.api.group().RemoveMember(member.id, call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
+  return {};
+}
+
 Status ForceLeave(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kOperator));
   for (const Member& member : MembersAndAgents(call)) {
     if (member.name != call.request.name) continue;
     if (member.alive) return call.Send(200);
-    if (member.id) return Unsupported("a member leaves by `quorate member remove`");
+    if (member.id) return RemoveFromCluster(call, member);
     return call.Write({Op(Verb::kDelete, Node{member.name})}, Call::RespondEmpty);
   }
   return Error("agent: No node found with name '" + call.request.name + "'");
@@ -210,9 +215,7 @@ Status RemovePeer(Call& call) {
   const std::string parameter = by_id ? "id" : "address";
   for (const Member& member : call.api.group().members()) {
     if (call.request[parameter] != (by_id ? NodeIdOf(member.name) : AddressOf(member))) continue;
-    if (!call.options().can_remove_members) return Unsupported("the members of a space are placed by the cluster");
-    call.api.group().RemoveMember(member.id, call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
-    return {};
+    return RemoveFromCluster(call, member);
   }
   return Error(parameter + " " + Quote(call.request[parameter]) + " was not found in the Raft configuration");
 }
@@ -240,13 +243,12 @@ Status GetAutopilotHealth(Call& call) {
   return call.SendJson(out, healthy ? 200 : 429);
 }
 
-// Describes Quorate's fixed behavior in autopilot's terms: dead members are not removed, and a member may vote once it
-// has caught up.
+// Describes Quorate's fixed behavior in autopilot's terms: a member may vote once it has caught up.
 Status GetAutopilotConfiguration(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
   Output out;
   out.Object()
-      .Bool("CleanupDeadServers", false)
+      .Bool("CleanupDeadServers", call.options().removes_dead_members)
       .Text("LastContactThreshold", "0s")
       .Number("MaxTrailingLogs", 1'000)
       .Number("MinQuorum", 0);

@@ -132,6 +132,42 @@ TEST_F(LivenessTest, NewLeaderKeepsItsCountButWaitsTenSeconds) {
   EXPECT_TRUE(WebFails());
 }
 
+TEST_F(LivenessTest, RemovedMemberLosesItsNodeAtOnceEvenIfTheLeaderChanges) {
+  Elect(2);
+  Pass(1);
+  peers_.pop_back();
+  Pass(5);
+  EXPECT_TRUE(HasSession());
+  Elect(1);
+  Pass(3);
+  EXPECT_TRUE(!HasSession() && !HasNode("n3"));
+}
+
+TEST_F(LivenessTest, ByDefaultRemovedMemberKeepsItsSessionsAndARenamedOneFailsNothing) {
+  options_.end_sessions_of_dead_members = false;
+  Pass(1);
+  peers_[2].name = "renamed";
+  Pass(20);
+  EXPECT_FALSE(WebFails());
+  peers_[2].name = "n3";
+  Pass(1);
+  peers_.pop_back();
+  Pass(14);
+  EXPECT_FALSE(WebFails());
+  Pass(3);
+  EXPECT_TRUE(WebFails() && HasSession());
+}
+
+TEST_F(LivenessTest, InstanceWithAnotherAddressFailsIfTheDeadHostRanItsCheck) {
+  Apply({Op(Verb::kSet, state::Service{.node = "n3", .id = "web", .name = "web", .address = "192.0.2.9"})});
+  peers_[2].connected = false;
+  Pass(20);
+  EXPECT_FALSE(WebFails());
+  Apply({Op(Verb::kSet, state::Check{.node = "n3", .id = "up", .service_id = "web", .run_by_agent = true})});
+  Pass(1);
+  EXPECT_TRUE(WebFails());
+}
+
 TEST_F(LivenessTest, OnlyDeadAgentsAreReaped) {
   SetAgent("dead", state::kCritical);
   SetAgent("alive", state::kPassing, 10 * kReapSeconds * kSecond);

@@ -76,6 +76,8 @@ void MemberMonitor::UpdateContacts(const std::vector<Peer>& peers) {
     // The peer may have died just before this tick, so the first tick that misses it counts nothing.
     const bool missed_before = previous.contains(peer.id) && !previous[peer.id].heard_now;
     Contact& contact = contacts_[peer.id] = previous[peer.id];
+    previous.erase(peer.id);
+    contact.name = peer.name;
     contact.heard_now = peer.id == self || (peer.connected && peer.frames != contact.frames);
     contact.heard_once = contact.heard_once || contact.heard_now;
     contact.frames = peer.frames.value_or(0);
@@ -85,6 +87,9 @@ void MemberMonitor::UpdateContacts(const std::vector<Peer>& peers) {
     contact.failed =
         contact.silent_ns >= (may_have_stopped ? options_.stopped_member_timeout_ns : options_.member_timeout_ns);
   }
+  for (auto& [name, elapsed_ns] : removed_ns_) elapsed_ns += kMonitorTickNs;
+  for (const auto& [id, removed] : previous) removed_ns_.emplace(removed.name, 0);
+  for (const Peer& peer : peers) removed_ns_.erase(peer.name);
 }
 
 bool MemberMonitor::LeadsMajority(const std::vector<Peer>& peers) const {
@@ -110,12 +115,29 @@ void MemberMonitor::AddNoteChanges(const std::vector<Peer>& peers, coord::consul
   }
 }
 
+// Every member computes the changes, so that it can forget a removal once the leader has made them.
+std::size_t MemberMonitor::RetireRemovedMembers(coord::consul::Operations* operations) {
+  std::size_t sessions = 0;
+  std::erase_if(removed_ns_, [&](const auto& removed) {
+    const bool end_sessions = options_.end_sessions_of_dead_members;
+    if (!end_sessions && removed.second < options_.member_timeout_ns) return false;
+    coord::consul::Operations changes;
+    const std::size_t ended = RetireMemberNode(group_.store(), removed.first, end_sessions, &changes);
+    if (led_ns_ > 0) {
+      sessions += ended;
+      operations->insert(operations->end(), changes.begin(), changes.end());
+    }
+    return changes.empty();
+  });
+  return sessions;
+}
+
 void MemberMonitor::Reconcile(const std::vector<Peer>& peers) {
   const bool may_fail_peers = led_ns_ >= options_.member_timeout_ns / 3 * 2;
   const ReplicaId self = group_.view().self;
   coord::consul::Operations operations;
   AddNoteChanges(peers, &operations);
-  std::size_t sessions = 0;
+  std::size_t sessions = RetireRemovedMembers(&operations);
   coord::consul::Strings events;
   for (const Peer& peer : peers) {
     const Contact& contact = contacts_.at(peer.id);

@@ -22,6 +22,9 @@
 //  - If the whole cluster is stopped, the last members have no quorum and cannot delete their notes. So if any note was
 //    missing at the start, a peer gets the long timeout until it has been heard once.
 //  - Only contact with a peer clears its checks. They survive leader changes and restarts.
+//  - A peer that is removed from the cluster is dead at once with end_sessions_of_dead_members, and otherwise after
+//    member_timeout, which leaves time for a replacement with the same name. Only members that saw the removal know of
+//    it, so a renamed member or a backup of another cluster fails nothing.
 #pragma once
 
 #include <cstdint>
@@ -61,6 +64,7 @@ class MemberMonitor {
 
  private:
   struct Contact {
+    std::string name;
     std::uint64_t frames = 0, silent_ns = 0;
     bool heard_now = false, heard_once = false;
     bool failed = false;  // The silence has reached the peer's timeout.
@@ -70,6 +74,7 @@ class MemberMonitor {
   void UpdateContacts(const std::vector<Peer>& peers);
   bool LeadsMajority(const std::vector<Peer>& peers) const;
   void AddNoteChanges(const std::vector<Peer>& peers, coord::consul::Operations* operations) const;
+  std::size_t RetireRemovedMembers(coord::consul::Operations* operations);
   void Reconcile(const std::vector<Peer>& peers);
 
   const frontend::consul::Options& options_;
@@ -77,6 +82,7 @@ class MemberMonitor {
   const Hooks hooks_;
   const bool started_after_clean_stop_;
   std::map<ReplicaId, Contact> contacts_;
+  std::map<std::string, std::uint64_t> removed_ns_;  // The time since the removal, by the name of the former member.
   std::uint64_t term_ = 0, led_ns_ = 0;  // `led_ns_` is the time for which LeadsMajority() has held in `term_`.
   std::uint64_t sessions_ended_ = 0;
   bool proposing_ = false, stopping_ = false, stop_announced_ = false;

@@ -48,7 +48,11 @@ const Check* SerfCheckOfMember(const coord::consul::Store& store, const std::str
   return registered ? check : nullptr;
 }
 
-bool RunsOnHost(const Service& service, const Node& node) {
+// The agent of a Consul server dies with its member, and nobody takes over its checks.
+bool DependsOnHost(const coord::consul::Store& store, const Service& service, const Node& node) {
+  for (const Check& check : store.Lookup<Check>(By::kInstance, KeyOf(service))) {
+    if (check.run_by_agent) return true;
+  }
   return service.address.empty() || service.address == node.address ||
          std::ranges::count(node.tagged_addresses, service.address, &coord::consul::Pair::value) > 0;
 }
@@ -79,7 +83,7 @@ std::size_t FailMemberNode(const coord::consul::Store& store, const std::string&
                       "",
                       "The member on this host does not answer",
                       service.id};
-    const bool on_host = RunsOnHost(service, node);
+    const bool on_host = DependsOnHost(store, service, node);
     has_other_hosts = has_other_hosts || !on_host;
     if (on_host == (store.Find<Check>(KeyOf(check)) == nullptr)) batch.Add(on_host ? Verb::kSet : Verb::kDelete, check);
   }
@@ -90,6 +94,16 @@ std::size_t FailMemberNode(const coord::consul::Store& store, const std::string&
     ++sessions;
   }
   SetSerfStatus(*serf_check, /*alive=*/has_other_hosts, &batch);
+  return sessions;
+}
+
+std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
+                             coord::consul::Operations* operations) {
+  const std::size_t count_before = operations->size();
+  const std::size_t sessions = FailMemberNode(store, member, end_sessions, operations);
+  const Check* serf_check = SerfCheckOfMember(store, member);
+  if (operations->size() == count_before && serf_check != nullptr && serf_check->status == kCritical && end_sessions)
+    operations->push_back(Op(Verb::kDelete, Node{member}));
   return sessions;
 }
 

@@ -15,6 +15,10 @@ namespace quorate::server::consul {
 // Returns the number of sessions that the added operations end.
 std::size_t FailMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
                            coord::consul::Operations* operations);
+// The same for a member that was removed. With `end_sessions`, the node is then deleted, unless an instance stays
+// healthy.
+std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
+                             coord::consul::Operations* operations);
 void RestoreMemberNode(const coord::consul::Store& store, const std::string& member,
                        coord::consul::Operations* operations);
 
