@@ -82,6 +82,9 @@ class GroupMachine final : public Machine {
   std::string StopOf(const RangeRequest& request, std::size_t max_keys, std::uint64_t max_bytes) const override {
     return keyspace().FindChunkEnd(request.key, request.end, max_keys, max_bytes);
   }
+  std::string FindCountChunkEnd(const RangeRequest& request, std::size_t max_keys) const override {
+    return keyspace().FindCountChunkEnd(request.key, request.end, std::max<Revision>(request.revision, 0), max_keys);
+  }
   std::uint64_t answer_bytes_max() const override { return options_.answer_bytes_max; }
   Result<RangeResponse> Range(const RangeRequest& request) const override {
     return RangeWith(ServerIdentity(), request, nullptr);

@@ -103,6 +103,8 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t ReadBytes(const RangeRequest& request) const = 0;
   // Where a read of the range may stop, see Keyspace::StopOf: for who reads a long one part by part.
   virtual std::string StopOf(const RangeRequest& request, std::size_t max_keys, std::uint64_t max_bytes) const = 0;
+  // See Keyspace::FindCountChunkEnd. Apply must not use it.
+  virtual std::string FindCountChunkEnd(const RangeRequest& request, std::size_t max_keys) const = 0;
   virtual std::uint64_t answer_bytes_max() const = 0;  // of MachineOptions, whatever the number of parts; 0 = no bound
   virtual Revision revision() const = 0;
   virtual Revision compact_revision() const = 0;

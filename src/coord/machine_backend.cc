@@ -232,6 +232,7 @@ void MachineBackend::RunQuery(const Identity& identity, QueryType&& query, ReadC
 std::string MachineBackend::PageEndOf(const RangeQuery& query) {
   const PageLimits& limits = query.page;
   if (limits.keys == 0 || query.range.end.empty()) return {};
+  if (query.range.count_only) return machine().FindCountChunkEnd(query.range, limits.keys);
   return machine().StopOf(query.range, limits.keys, limits.bytes);
 }
 

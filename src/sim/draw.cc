@@ -66,8 +66,11 @@ void DrawSmallSteps(SeededRandom& random, StorageOptions& storage) {
                      .delivery_cost = draw(3),
                      .group = draw(3),
                      .chunk_bytes = draw(400)};
-  machine.rows = {
-      .compaction_chunk = draw(8), .compaction_step = draw(4), .compaction_run = draw(3), .hash_chunk = draw(8)};
+  machine.rows = {.compaction_chunk = draw(8),
+                  .compaction_step = draw(4),
+                  .compaction_run = draw(3),
+                  .hash_chunk = draw(8),
+                  .segment_keys = 4};
   machine.balance_entries = draw(16);
   storage.watch_appetite = draw(8);
 }

@@ -123,6 +123,7 @@ void Compactor::Judge(std::shared_ptr<std::vector<Row>> rows, std::size_t from) 
       if (empty) {
         timeline_.cache.Remove(history);
         parts_.index.CountOlder(1);
+        parts_.range_counter.RemoveKey(history->key());
         parts_.index.Erase(history);
         history = nullptr;
       }

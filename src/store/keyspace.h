@@ -108,6 +108,10 @@ class Keyspace {
   // bytes, or an empty string if the whole range fits.
   virtual std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                                    std::uint64_t max_bytes) const = 0;
+  // Like FindChunkEnd, for a chunk whose keys can be counted at `at` in about the time of visiting `max_keys` keys. The
+  // result differs between replicas, so apply must not use it.
+  virtual std::string FindCountChunkEnd(std::string_view key, std::string_view end, Revision at,
+                                        std::size_t max_keys) const = 0;
 
   // Prefetches into the CPU cache the memory that puts of these keys will touch. This is only a hint.
   virtual void PrefetchForPuts(std::span<const std::string_view> keys) const = 0;

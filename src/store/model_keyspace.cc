@@ -67,16 +67,20 @@ RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, con
   RangeResult result;
   state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     const Point* point = options.revision == 0 ? &history.newest() : history.At(options.revision);
-    if (point == nullptr || point->tombstone != 0) return;
+    if (point == nullptr || point->tombstone != 0) return true;
+    if (options.count_only || (options.limit > 0 && result.count == options.limit)) {
+      result.count += state_.range_counter.Count(history.key(), end, options.revision);
+      return false;
+    }
     ++result.count;
-    if (options.count_only || (options.limit > 0 && result.count > options.limit)) return;
     const std::uint64_t bytes = options.keys_only ? history.key().size() : point->record_size;
-    if (options.budget != nullptr && !options.budget->TryConsume(bytes + kResponseOverheadBytes)) return;
+    if (options.budget != nullptr && !options.budget->TryConsume(bytes + kResponseOverheadBytes)) return true;
     if (options.keys_only) {
       if (std::optional<KeyValue> kv = KeyOnly(history, *point, reads)) result.kvs.push_back(*std::move(kv));
     } else if (const std::optional<Bytes> record = timeline().FindRecord(history, *point, reads)) {
       result.kvs.push_back(MustDecodePut(*record));
     }
+    return true;
   });
   return result;
 }
@@ -97,8 +101,9 @@ std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, 
   std::int64_t count = 0;
   state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     const Point* point = at == 0 ? &history.newest() : history.At(at);
-    if (point == nullptr || point->tombstone != 0 || (limit > 0 && ++count > limit)) return;
+    if (point == nullptr || point->tombstone != 0) return true;
     bytes += point->record_size;
+    return ++count != limit;
   });
   return bytes;
 }

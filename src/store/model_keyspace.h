@@ -37,6 +37,10 @@ class ModelKeyspace final : public Keyspace {
   std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const override;
   std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                            std::uint64_t max_bytes) const override;
+  std::string FindCountChunkEnd(std::string_view key, std::string_view end, Revision at,
+                                std::size_t max_keys) const override {
+    return state_.range_counter.FindChunkEnd(key, end, at, max_keys);
+  }
 
   void PrefetchForPuts(std::span<const std::string_view> keys) const override;
   void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data) override;

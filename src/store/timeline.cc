@@ -360,14 +360,17 @@ KeyHistory* KeyspaceState::Add(KeyHistory* history, std::string_view key, const 
     ++live_keys;
   }
   if (history != nullptr) {
+    const bool was_alive = history->alive();
     history->Append(point, meta);
     index.CountOlder(1);
+    if (history->alive() != was_alive) range_counter.ToggleKey(*history);
     return history;
   }
   std::unique_ptr<KeyHistory> new_history = KeyHistory::Make(key);
   new_history->Append(point, meta);
   history = new_history.get();
   index.Insert(std::move(new_history));
+  range_counter.AddKey(*history);
   return history;
 }
 

@@ -38,12 +38,13 @@ struct HistoryChunk {
   std::vector<Event> events;
 };
 
-// Batch sizes, in rows, for background scans of the records.
+// Batch sizes, in rows, for scans of the records and keys.
 struct RowLimits {
   std::size_t compaction_chunk = 4'096;  // Rows per read.
   std::size_t compaction_step = 256;     // Rows examined per turn of the event loop.
   std::size_t compaction_run = 32;       // This many consecutive obsolete rows are deleted as a range.
   std::size_t hash_chunk = 1'024;
+  std::size_t segment_keys = 2'048;  // The most keys in a segment of RangeCounter.
 };
 
 struct TimelineOptions {

@@ -14,6 +14,7 @@
 #include "base/lifetime_guard.h"
 #include "store/key_index.h"
 #include "store/keyspace.h"
+#include "store/range_counter.h"
 #include "store/record_counts.h"
 #include "store/timeline.h"
 #include "store/value_cache.h"
@@ -78,11 +79,13 @@ struct TimelineState {
 
 // The state of one model.
 struct KeyspaceState {
-  KeyspaceState(TimelineState& t, Model m) : timeline(t), model(m), index(t.indexes[m]) {}
+  KeyspaceState(TimelineState& t, Model m)
+      : timeline(t), model(m), index(t.indexes[m]), range_counter(index, t.rows.segment_keys) {}
 
   TimelineState& timeline;
   const Model model;
   KeyIndex& index;
+  RangeCounter range_counter;
   Revision compact_revision = 0;
   std::uint64_t size_bytes = 0;
   std::uint64_t size_in_use_bytes = 0;
