@@ -457,6 +457,7 @@ void AddBench(CLI::App& app, Action* action) {
   AddRangeLoad(*bench, action);
   AddLeaseStorm(*bench, action);
   AddLockLoad(*bench, action);
+  AddKubernetesLoad(*bench, action);
   bench->footer("Run `quorate bench COMMAND --help` for details.");
 }
 

@@ -39,5 +39,6 @@ void AddDtxLoad(CLI::App& bench, Action* action);
 void AddRangeLoad(CLI::App& bench, Action* action);
 void AddLockLoad(CLI::App& bench, Action* action);
 void AddLeaseStorm(CLI::App& bench, Action* action);
+void AddKubernetesLoad(CLI::App& bench, Action* action);
 
 }  // namespace quorate::cli

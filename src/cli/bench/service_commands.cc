@@ -1,5 +1,6 @@
-// `quorate bench watch`, `range`, `leases`, `locks` and `dtx`: what single puts and gets do not show.
+// `quorate bench watch`, `range`, `leases`, `locks`, `dtx` and `kubernetes`: what single puts and gets do not show.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -7,11 +8,13 @@
 
 #include "cli/bench/dtx_load.h"
 #include "cli/bench/fan_out.h"
+#include "cli/bench/kubernetes_load.h"
 #include "cli/bench/lease_storm.h"
 #include "cli/bench/lock_load.h"
 #include "cli/bench/range_load.h"
 #include "cli/bench/report.h"
 #include "cli/common/connection.h"
+#include "cli/common/output.h"
 
 namespace quorate::cli {
 namespace {
@@ -133,6 +136,43 @@ int PrintMeasured(const LockLoadReport& report, bool json) {
     }
   }
   return report.exclusion_violations > 0 || report.stale_tokens > 0 || report.grants == 0 ? kExitRefused : kExitGood;
+}
+
+int PrintMeasured(const KubernetesReport& report, bool json) {
+  const double writes_per_s = static_cast<double>(report.writes) / report.seconds;
+  const double amplification = static_cast<double>(report.server_disk_write_bytes) /
+                               static_cast<double>(std::max<std::uint64_t>(report.value_bytes, 1));
+  if (json) {
+    JsonObject out;
+    out.Add("op", "kubernetes").Add("nodes", report.nodes).Add("met", report.met_objectives());
+    out.Add("fill_seconds", report.fill_seconds).Add("seconds", report.seconds).Add("writes", report.writes);
+    out.Add("writes_per_s", writes_per_s).Add("events", report.events);
+    out.Add("write_p50_ms", Milliseconds(report.write_p50_ns)).Add("write_p99_ms", Milliseconds(report.write_p99_ns));
+    out.Add("lag_p50_ms", Milliseconds(report.lag_p50_ns)).Add("lag_p99_ms", Milliseconds(report.lag_p99_ns));
+    out.Add("windows", report.windows).Add("slow_windows", report.slow_windows);
+    if (report.relist_seconds) out.Add("relist_seconds", *report.relist_seconds);
+    out.Add("wrong", report.failure.code() == StatusCode::kDataLoss).Add("failure", report.failure.message());
+    out.Add("disk_bytes_per_byte", amplification);
+    AddUsage(report, report.seconds, &out);
+    std::puts(out.Line().c_str());
+  } else {
+    std::printf("%llu nodes: objectives %s; %llu of %llu windows were too slow\n",
+                static_cast<unsigned long long>(report.nodes), report.met_objectives() ? "met" : "missed",
+                static_cast<unsigned long long>(report.slow_windows), static_cast<unsigned long long>(report.windows));
+    if (!report.failure.ok())
+      std::printf("  failed after %.0f s: %s\n", report.seconds, Printable(report.failure.message()).c_str());
+    std::printf("  %.0f writes/s: p50 %.1f ms  p99 %.1f ms; watch lag p50 %.1f ms  p99 %.1f ms\n", writes_per_s,
+                Milliseconds(report.write_p50_ns), Milliseconds(report.write_p99_ns), Milliseconds(report.lag_p50_ns),
+                Milliseconds(report.lag_p99_ns));
+    if (report.relist_seconds) {
+      std::printf("  an API server listed all pods and caught up in %.1f s\n", *report.relist_seconds);
+    } else {
+      std::puts("  the API server that listed all pods did not catch up");
+    }
+    if (amplification > 0) std::printf("  %.2f bytes written to disk per byte of values\n", amplification);
+    PrintUsage(report, report.seconds);
+  }
+  return report.failure.ok() ? kExitGood : kExitRefused;
 }
 
 int PrintMeasured(const DtxLoadReport& report, bool json) {
@@ -291,6 +331,28 @@ void AddLockLoad(CLI::App& bench, Action* action) {
       "at once (detectable only with --hold).\n"
       "Example:\n"
       "  quorate bench locks --clients 64 --hold 1ms --seconds 30");
+}
+
+void AddKubernetesLoad(CLI::App& bench, Action* action) {
+  const auto arguments = std::make_shared<ServiceLoad<KubernetesOptions>>();
+  KubernetesOptions& options = arguments->options;
+  CLI::App* command = AddService(bench, action, "kubernetes", "Simulate the API servers of a Kubernetes cluster.",
+                                 RunKubernetesLoad, arguments);
+  const auto add = [command](const char* name, auto& value, const char* about, const CLI::Range& range) {
+    command->add_option(name, value, about)->check(range)->capture_default_str();
+  };
+  add("--nodes", options.nodes, "number of Kubernetes nodes", CLI::Range(1, 10'000'000));
+  // Events expire after an hour, and the checks do not expect their deletion.
+  add("--seconds", options.seconds, "duration of the measurement", CLI::Range(1.0, 1800.0));
+  add("--warmup", options.warmup_seconds, "warm-up time before the measurement", CLI::Range(0.0, 600.0));
+  command->footer(
+      "Writes 110 MB per 1,000 nodes below bench/ and COMPACTS THE WHOLE STORE, so use a\n"
+      "server whose data is disposable. The objectives are a write p99 under 50 ms and\n"
+      "a watch lag p99 under 100 ms in 99 % of the ten-second windows.\n"
+      "Exit status is 1 if a result was wrong, a call failed, or the run fell ten\n"
+      "seconds behind. A missed objective alone does not change it.\n"
+      "Example:\n"
+      "  quorate bench kubernetes --nodes 5000 --seconds 900");
 }
 
 void AddLeaseStorm(CLI::App& bench, Action* action) {

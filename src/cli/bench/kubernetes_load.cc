@@ -1,0 +1,267 @@
+#include "cli/bench/kubernetes_load.h"
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <chrono>
+#include <memory>
+#include <random>
+#include <utility>
+
+#include "base/hex.h"
+#include "base/time_units.h"
+#include "cli/bench/api_server.h"
+#include "cli/bench/event_checker.h"
+#include "cli/bench/kubernetes_traffic.h"
+#include "cli/bench/latency_objective.h"
+#include "net/reactor.h"
+
+namespace quorate::cli {
+namespace {
+
+constexpr std::uint64_t kWriteLimitNs = 50 * kMillisecond;
+constexpr std::uint64_t kLagLimitNs = 100 * kMillisecond;
+constexpr std::uint64_t kProgressIntervalNs = 100 * kMillisecond;
+constexpr std::uint64_t kBacklogMaxNs = 10 * kSecond;  // A run that falls this far behind is abandoned.
+constexpr std::uint64_t kDrainTimeoutNs = 30 * kSecond;
+constexpr std::size_t kFillCallsMax = 32;  // Per API server.
+constexpr std::size_t kLoadCallsMax = 512;
+constexpr std::size_t kRelistingServer = 0;
+
+// These are the API server's defaults for the leases of events.
+constexpr std::int64_t kEventTtlSeconds = 3'660;
+constexpr std::uint64_t kLeaseReuseNs = 60 * kSecond;
+constexpr std::uint64_t kEventsPerLease = 1'000;
+
+class KubernetesRun {
+ public:
+  explicit KubernetesRun(const KubernetesOptions& options)
+      : options_(options),
+        duration_ns_(SecondsToNs(options.seconds)),
+        reactor_(context_),
+        timer_(context_),
+        traffic_(options.nodes, "bench/" + Hex(std::random_device()(), 8) + "/") {}
+
+  Result<KubernetesReport> Run() {
+    for (std::size_t i = 0; i < EventChecker::kWatchers; ++i) {
+      SimulatedApiServer::Hooks hooks{
+          .connected = [this] { OnConnected(); },
+          .changed = [this, i](auto kind, auto revision, const auto& change) { OnEvent(i, kind, revision, change); },
+          .failed = [this](const Status& status) { Check(status); }};
+      servers_.push_back(std::make_unique<SimulatedApiServer>(reactor_, traffic_, std::move(hooks)));
+      servers_.back()->Connect(options_.endpoints[i % options_.endpoints.size()]);
+    }
+    context_.run();
+    if (phase_ == Phase::kMeasuring) EndMeasurement();
+    if (phase_ != Phase::kDraining) return report_.failure;
+    report_.nodes = options_.nodes;
+    report_.writes = writes_.histogram().count();
+    report_.write_p50_ns = writes_.histogram().Percentile(0.5);
+    report_.write_p99_ns = writes_.histogram().Percentile(0.99);
+    report_.lag_p50_ns = lag_.histogram().Percentile(0.5);
+    report_.lag_p99_ns = lag_.histogram().Percentile(0.99);
+    report_.windows = (duration_ns_ - 1) / LatencyObjective::kWindowNs + 1;
+    for (std::size_t window = 0; window < report_.windows; ++window) {
+      if (writes_.IsMissedIn(window) || lag_.IsMissedIn(window)) ++report_.slow_windows;
+    }
+    return report_;
+  }
+
+ private:
+  enum class Phase : std::uint8_t { kFilling, kWarmingUp, kMeasuring, kDraining };
+
+  void Check(const Status& status) {
+    if (status.ok()) return;
+    if (report_.failure.ok()) report_.failure = status;
+    context_.stop();
+  }
+
+  void OnConnected() {
+    if (++connected_ < servers_.size()) return;
+    fill_start_ns_ = net::Reactor::NowNs();
+    RenewLease(fill_start_ns_);
+    Fill();
+    Tick();
+  }
+
+  bool HasCallsInFlight() const {
+    return std::ranges::any_of(servers_, [](const auto& server) { return server->calls_in_flight() > 0; });
+  }
+
+  void Fill() {
+    for (const auto& server : servers_) {
+      while (server->calls_in_flight() < kFillCallsMax && report_.failure.ok()) {
+        const std::optional<ObjectWrite> write = traffic_.NextInitialWrite(net::Reactor::NowNs());
+        if (!write) return;
+        Send(*server, *write);
+      }
+    }
+  }
+
+  void Tick() {
+    const std::uint64_t now = net::Reactor::NowNs();
+    if (phase_ == Phase::kFilling && !HasCallsInFlight()) StartLoad(now);
+    if (phase_ == Phase::kWarmingUp && now >= measure_ns_) {
+      Check(usage_.Begin(options_.pids));
+      phase_ = Phase::kMeasuring;
+    }
+    if (phase_ == Phase::kWarmingUp || phase_ == Phase::kMeasuring) {
+      SendDueWrites(now);
+      RunPeriodicTasks(now);
+    }
+    if (phase_ == Phase::kMeasuring && now >= end_ns() && next_write_ns() >= end_ns()) EndMeasurement();
+    if (phase_ == Phase::kDraining) Drain(now);
+    timer_.expires_after(std::chrono::milliseconds(1));
+    timer_.async_wait([this](const boost::system::error_code& error) {
+      if (!error) Tick();
+    });
+  }
+
+  void StartLoad(std::uint64_t now) {
+    report_.fill_seconds = NsToSeconds(now - fill_start_ns_);
+    for (const auto& server : servers_) {
+      for (const ResourceKind kind : kResourceKinds) server->Watch(kind, revision_);
+    }
+    phase_ = Phase::kWarmingUp;
+    start_ns_ = now;
+    measure_ns_ = now + SecondsToNs(options_.warmup_seconds);
+    next_compaction_ns_ = measure_ns_;
+    compaction_revision_ = revision_;
+  }
+
+  std::uint64_t next_write_ns() const { return start_ns_ + traffic_.NextOffsetNs(); }
+  std::uint64_t end_ns() const { return measure_ns_ + duration_ns_; }
+
+  void SendDueWrites(std::uint64_t now) {
+    while (next_write_ns() <= now && next_write_ns() < end_ns() && report_.failure.ok()) {
+      if (now - next_write_ns() > kBacklogMaxNs)
+        return Check(Status(StatusCode::kDeadlineExceeded, "the writes fell ten seconds behind their plan"));
+      SimulatedApiServer& server = *servers_[sent_ % servers_.size()];
+      if (server.calls_in_flight() >= kLoadCallsMax) return;
+      const std::optional<ObjectWrite> write = traffic_.NextWrite(start_ns_);
+      if (!write) return;
+      ++sent_;
+      if (write->kind == kClusterEvents && ++lease_events_ == kEventsPerLease) RenewLease(now);
+      Send(server, *write);
+    }
+  }
+
+  void RunPeriodicTasks(std::uint64_t now) {
+    if (now >= next_lease_ns_) RenewLease(now);
+    if (now >= next_progress_ns_) {
+      next_progress_ns_ = now + kProgressIntervalNs;
+      for (const auto& server : servers_) server->RequestProgress();
+    }
+    // As the API server does, compact up to the revision that was current one interval ago.
+    if (now >= next_compaction_ns_ && now < end_ns()) {
+      next_compaction_ns_ += (duration_ns_ + 2) / 3;
+      etcdserverpb::CompactionRequest request;
+      request.set_revision(std::exchange(compaction_revision_, revision_));
+      if (std::exchange(compacted_revision_, request.revision()) < request.revision()) {
+        servers_.back()->Call<etcdserverpb::CompactionResponse>(client::path::kCompact, request.SerializeAsString(),
+                                                                [](const auto&) {});
+      }
+    }
+    // The last compaction stays below the revision of this list, however long the list takes.
+    if (relist_ns_ == 0 && now >= measure_ns_ + duration_ns_ / 5 * 2) {
+      relist_ns_ = now;
+      servers_[kRelistingServer]->Relist(
+          kPods, [this](Revision revision) { checker_.SkipUpTo(kRelistingServer, kPods, revision); });
+    }
+  }
+
+  // Events use the previous lease until the new one is granted.
+  void RenewLease(std::uint64_t now) {
+    lease_events_ = 0;
+    next_lease_ns_ = now + kLeaseReuseNs;
+    etcdserverpb::LeaseGrantRequest request;
+    request.set_ttl(kEventTtlSeconds);
+    servers_.back()->Call<etcdserverpb::LeaseGrantResponse>(client::path::kLeaseGrant, request.SerializeAsString(),
+                                                            [this](const auto& granted) { lease_ = granted.id(); });
+  }
+
+  void Send(SimulatedApiServer& server, const ObjectWrite& write) {
+    server.Call<etcdserverpb::TxnResponse>(client::path::kTxn, traffic_.Encode(write, lease_),
+                                           [this, write](const auto& response) { OnWrite(write, response); });
+  }
+
+  void OnWrite(const ObjectWrite& write, const etcdserverpb::TxnResponse& response) {
+    Check(traffic_.Finish(write, response));
+    revision_ = std::max(revision_, response.header().revision());
+    if (phase_ == Phase::kFilling) return Fill();
+    if (!write.stale)
+      Check(checker_.Report(EventChecker::kWriter, write.kind, response.header().revision(), write.change));
+    if (write.planned_ns < measure_ns_) return;
+    writes_.Record(write.planned_ns - measure_ns_, net::Reactor::NowNs() - write.planned_ns);
+    if (!write.stale && write.change.stamp != 0) report_.value_bytes += KubernetesTraffic::ValueBytes(write.kind);
+  }
+
+  void OnEvent(std::size_t watcher, ResourceKind kind, Revision revision, const ObjectChange& change) {
+    Check(checker_.Report(watcher, kind, revision, change));
+    const std::uint64_t now = net::Reactor::NowNs();
+    if (phase_ != Phase::kWarmingUp) ++report_.events;
+    if (change.stamp < measure_ns_ || change.stamp > now) return;  // A deletion has no stamp.
+    // An API server serves nobody until its cache has caught up, so that time is reported separately.
+    if (watcher == kRelistingServer && kind == kPods && relist_ns_ != 0 && !report_.relist_seconds) {
+      if (now - change.stamp >= kLagLimitNs) return;
+      report_.relist_seconds = NsToSeconds(now - relist_ns_);
+    }
+    lag_.Record(change.stamp - measure_ns_, now - change.stamp);
+  }
+
+  void EndMeasurement() {
+    phase_ = Phase::kDraining;
+    drain_ns_ = net::Reactor::NowNs();
+    report_.seconds = NsToSeconds(drain_ns_ - measure_ns_);
+    const Result<WindowUsage> usage = usage_.End();
+    if (!usage.ok()) return Check(usage.status());
+    static_cast<WindowUsage&>(report_) = *usage;
+  }
+
+  void Drain(std::uint64_t now) {
+    if (!HasCallsInFlight() && checker_.incomplete() == 0) return context_.stop();
+    if (now < drain_ns_ + kDrainTimeoutNs) return;
+    Check(Status(StatusCode::kDeadlineExceeded, "30 seconds after the last write, a response or the events of " +
+                                                    std::to_string(checker_.incomplete()) + " revisions are missing"));
+  }
+
+  const KubernetesOptions& options_;
+  const std::uint64_t duration_ns_;
+  boost::asio::io_context context_{1};
+  net::Reactor reactor_;
+  boost::asio::steady_timer timer_;
+  KubernetesTraffic traffic_;
+  EventChecker checker_;
+  LatencyObjective writes_{kWriteLimitNs};
+  LatencyObjective lag_{kLagLimitNs};
+  UsageWindow usage_;
+  KubernetesReport report_;
+
+  Phase phase_ = Phase::kFilling;
+  std::size_t connected_ = 0;
+  std::uint64_t sent_ = 0;
+  Revision revision_ = 0;  // The highest that a write has returned.
+  Revision compaction_revision_ = 0;
+  Revision compacted_revision_ = 0;
+  std::int64_t lease_ = 0;
+  std::uint64_t lease_events_ = 0;
+
+  std::uint64_t fill_start_ns_ = 0;
+  std::uint64_t start_ns_ = 0;
+  std::uint64_t measure_ns_ = 0;
+  std::uint64_t relist_ns_ = 0;
+  std::uint64_t drain_ns_ = 0;
+  std::uint64_t next_lease_ns_ = 0;
+  std::uint64_t next_progress_ns_ = 0;
+  std::uint64_t next_compaction_ns_ = 0;
+
+  std::vector<std::unique_ptr<SimulatedApiServer>> servers_;
+};
+
+}  // namespace
+
+Result<KubernetesReport> RunKubernetesLoad(const KubernetesOptions& options) {
+  return KubernetesRun(options).Run();
+}
+
+}  // namespace quorate::cli
