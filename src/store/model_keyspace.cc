@@ -64,11 +64,12 @@ std::optional<KeyValue> ModelKeyspace::KeyOnly(const KeyHistory& history, const 
 RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, const RangeOptions& options,
                                  ReadSet* reads) const {
   if (options.revision != 0) CheckReadable(options.revision);
+  if (options.count_only) return {{}, state_.range_counter.Count(key, end, options.revision)};
   RangeResult result;
   state_.index.ForEach(key, end, [&](const KeyHistory& history) {
     const Point* point = options.revision == 0 ? &history.newest() : history.At(options.revision);
     if (point == nullptr || point->tombstone != 0) return true;
-    if (options.count_only || (options.limit > 0 && result.count == options.limit)) {
+    if (options.limit > 0 && result.count == options.limit) {
       result.count += state_.range_counter.Count(history.key(), end, options.revision);
       return false;
     }

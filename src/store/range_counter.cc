@@ -84,10 +84,12 @@ std::int64_t RangeCounter::CountByVisiting(std::string_view key, std::string_vie
 }
 
 std::int64_t RangeCounter::Count(std::string_view key, std::string_view end, Revision at) const {
-  auto it = segments_.upper_bound(key);
-  if (it == segments_.end() || !IsBeforeEnd(it->first, end)) return CountByVisiting(key, end, at);
-  const auto last = std::prev(end == kUnboundedEnd ? segments_.end() : segments_.lower_bound(end));
-  std::int64_t live = CountByVisiting(key, it->first, at) + CountByVisiting(last->first, end, at);
+  // The segments from `it` up to, but not including, `last` lie completely inside the range.
+  auto it = segments_.lower_bound(key);
+  const auto last = std::prev(end == kUnboundedEnd ? segments_.end() : segments_.upper_bound(end));
+  if (it == segments_.end() || it->first >= last->first) return CountByVisiting(key, end, at);
+  std::int64_t live = CountByVisiting(last->first, end, at);
+  if (key != it->first) live += CountByVisiting(key, it->first, at);
   for (; it != last; ++it) {
     const Segment& segment = it->second;
     std::optional<std::int64_t> known = segment.KnownCount(at);

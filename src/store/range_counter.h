@@ -3,8 +3,8 @@
 //
 // The key space is divided into segments of adjacent keys. Each segment knows how many of its keys are live, and the
 // last revision at which that number changed. A count at or after that revision uses the number. A count at an older
-// revision visits the segment's keys once and caches the result, which can never change. The segments at the two ends
-// of a range are always visited.
+// revision visits the segment's keys once and caches the result, which can never change. If a range covers only part of
+// a segment, that part is always visited.
 //
 // Segment boundaries depend on the order of writes and compactions, so they differ between replicas. Counts do not.
 #pragma once
@@ -36,8 +36,8 @@ class RangeCounter {
 
   // Returns the number of keys in the range that are live at `at`. Zero means the latest revision.
   std::int64_t Count(std::string_view key, std::string_view end, Revision at) const;
-  // Returns the end of a first part of the range that Count handles in about the time of `work_max` visits to keys, or
-  // an empty string if that part is the whole range.
+  // Returns the end of a first part of the range, or an empty string if that part is the whole range. To count the
+  // part, Count visits at most `work_max` keys and segments, and the keys of three more segments.
   std::string FindChunkEnd(std::string_view key, std::string_view end, Revision at, std::size_t work_max) const;
 
  private:

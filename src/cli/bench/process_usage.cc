@@ -19,15 +19,6 @@ double Seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
 }
 
-std::uint64_t DiskWriteBytesOf(int pid) {
-  std::ifstream file("/proc/" + std::to_string(pid) + "/io");
-  std::string name;
-  for (std::uint64_t value = 0; file >> name >> value;) {
-    if (name == "write_bytes:") return value;
-  }
-  return 0;
-}
-
 }  // namespace
 
 Result<std::vector<int>> ParsePids(std::string_view list) {
@@ -71,7 +62,6 @@ Result<ProcessUsage> UsageOf(const std::vector<int>& pids) {
     if (!usage.ok()) return Status::Unavailable("process " + std::to_string(pid) + ": " + usage.status().message());
     sum.cpu_seconds += usage->cpu_seconds;
     sum.resident_bytes += usage->resident_bytes;
-    sum.disk_write_bytes += DiskWriteBytesOf(pid);
   }
   return sum;
 }
@@ -107,8 +97,6 @@ Result<WindowUsage> UsageWindow::End() const {
   usage.client_cpu_seconds = OwnCpuSeconds() - own_seconds_;
   usage.server_cpu_seconds = servers->cpu_seconds - servers_.cpu_seconds;
   usage.server_resident_bytes = servers->resident_bytes;
-  usage.server_disk_write_bytes =
-      std::max(servers->disk_write_bytes, servers_.disk_write_bytes) - servers_.disk_write_bytes;
   usage.other_cpu_seconds =
       std::max(0.0, MachineBusySeconds() - machine_seconds_ - usage.client_cpu_seconds - usage.server_cpu_seconds);
   return usage;

@@ -15,7 +15,6 @@ namespace quorate::cli {
 struct ProcessUsage {
   double cpu_seconds = 0;  // of all its threads, user and system, since it began
   std::uint64_t resident_bytes = 0;
-  std::uint64_t disk_write_bytes = 0;  // Zero if the process belongs to another user.
 };
 
 // "12,345": INVALID_ARGUMENT names the part that is wrong.
@@ -34,8 +33,7 @@ struct WindowUsage {
   double client_cpu_seconds = 0;
   double server_cpu_seconds = 0;
   std::uint64_t server_resident_bytes = 0;  // at its end
-  std::uint64_t server_disk_write_bytes = 0;
-  double other_cpu_seconds = 0;  // of whatever else ran on this machine: the noise
+  double other_cpu_seconds = 0;             // of whatever else ran on this machine: the noise
 };
 
 // From Begin to End. UNAVAILABLE names a server process that is gone.
