@@ -9,6 +9,7 @@ Exit status: 0 for a score, 1 for a wrong result or no score.
 """
 import argparse
 import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -30,10 +31,12 @@ def meets_objectives(arguments: argparse.Namespace, nodes: int, seconds: float) 
         done = subprocess.run([servers.QUORATE, "bench", "kubernetes", "--json", "--nodes", str(nodes), "--seconds", str(seconds),
                                "--endpoints", ",".join(cluster.clients), "--pids", cluster.pids()], stdout=subprocess.PIPE, text=True)
     print(done.stdout, end="", flush=True)
-    report = json.loads(done.stdout or "{}")
-    if report.get("wrong"):
+    if not done.stdout:
+        sys.exit(f"the run with {nodes} nodes ended before its measurement, with status {done.returncode}")
+    report = json.loads(done.stdout)
+    if report["wrong"]:
         sys.exit(f"{arguments.server} gave a wrong result: {report['failure']}")
-    return bool(report.get("met"))
+    return bool(report["met"])
 
 
 def step_down(arguments: argparse.Namespace, nodes: int, seconds: float) -> int:
@@ -53,13 +56,16 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=90, help="duration of each run of the search")
     parser.add_argument("--confirm-seconds", type=float, default=900, help="duration of the confirming run; 0 = skip it")
     arguments = parser.parse_args()
+    if arguments.server == "etcd" and not os.environ.get("QUORATE_PEERS"):
+        parser.error("QUORATE_PEERS is not set, and the benchmark needs etcd 3.5.13 or later for its progress notifications")
     nodes = step_down(arguments, arguments.start, arguments.seconds)
     if nodes == arguments.start:
         while meets_objectives(arguments, round(nodes * STEP), arguments.seconds):
             nodes = round(nodes * STEP)
     if arguments.confirm_seconds:
         nodes = step_down(arguments, nodes, arguments.confirm_seconds)
-    print(f"{arguments.server}, {arguments.members} members: {nodes} nodes" + ("" if arguments.confirm_seconds else ", not confirmed"))
+    name = servers.etcds()[-1][0] if arguments.server == "etcd" else "Quorate"
+    print(f"{name}, {arguments.members} members: {nodes} nodes" + ("" if arguments.confirm_seconds else ", not confirmed"))
 
 
 if __name__ == "__main__":

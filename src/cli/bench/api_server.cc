@@ -41,8 +41,8 @@ class SimulatedApiServer::UnaryCall final : public net::ClientCallHandler {
 
 class SimulatedApiServer::WatchStream final : public net::ClientCallHandler {
  public:
-  WatchStream(SimulatedApiServer& server, ResourceKind kind, Revision revision)
-      : server_(server), kind_(kind), revision_(revision) {}
+  WatchStream(SimulatedApiServer& server, ResourceKind kind)
+      : server_(server), kind_(kind), revision_(server.watched_revisions_.at(kind)) {}
 
   void OnMessage(std::string_view message) override {
     if (!is_current() || !server_.Parse(message, &response_)) return;
@@ -84,15 +84,16 @@ class SimulatedApiServer::WatchStream final : public net::ClientCallHandler {
 
   SimulatedApiServer& server_;
   const ResourceKind kind_;
-  Revision revision_;
+  Revision& revision_;
   etcdserverpb::WatchResponse response_;  // Reused, so that a message needs no allocation.
 };
 
 struct SimulatedApiServer::List {
   ResourceKind kind;
-  std::function<void(Revision)> done;
+  std::function<void(const ListResult&)> done;
   etcdserverpb::RangeRequest request = {};
   std::int64_t remaining = 0;
+  std::uint64_t fingerprint = 0;
 };
 
 SimulatedApiServer::SimulatedApiServer(net::Reactor& reactor, const KubernetesTraffic& traffic, Hooks hooks)
@@ -130,7 +131,8 @@ void SimulatedApiServer::CallEncoded(std::string_view path, std::string request,
 }
 
 void SimulatedApiServer::Watch(ResourceKind kind, Revision revision) {
-  auto* stream = new WatchStream(*this, kind, revision);
+  watched_revisions_.at(kind) = revision;
+  auto* stream = new WatchStream(*this, kind);
   watches_.at(kind) = stream;
   stream->call = channel_.Start(client::path::kWatch, stream, 0);
   if (stream->call == nullptr) return stream->OnDone({Status::Unavailable("the connection was lost")});
@@ -152,7 +154,7 @@ void SimulatedApiServer::RequestProgress() {
   }
 }
 
-void SimulatedApiServer::Relist(ResourceKind kind, std::function<void(Revision)> done) {
+void SimulatedApiServer::Relist(ResourceKind kind, std::function<void(const ListResult&)> done) {
   if (WatchStream* stream = std::exchange(watches_.at(kind), nullptr)) stream->call->Cancel();
   const auto list = std::make_shared<List>(List{kind, std::move(done)});
   list->request.set_key(traffic_.PrefixOf(kind));
@@ -176,12 +178,13 @@ void SimulatedApiServer::ListPage(const std::shared_ptr<List>& list) {
           if (kv.key() < request.key() || kv.mod_revision() > request.revision() ||
               !traffic_.IsIntact(list->kind, kv.value()))
             return Fail(Status::DataLoss("a page of a list has a wrong object"));
+          list->fingerprint += ObjectFingerprint(kv.key(), kv.mod_revision(), StampOf(kv.value()));
           request.set_key(kv.key() + '\0');
         }
         list->remaining -= page.kvs_size();
         if (page.more()) return ListPage(list);
         Watch(list->kind, request.revision());
-        list->done(request.revision());
+        list->done({request.revision(), list->fingerprint});
       });
 }
 

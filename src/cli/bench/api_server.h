@@ -3,6 +3,7 @@
 // the contents of values, and the pages of a list. Use it on the reactor's thread.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -47,9 +48,15 @@ class SimulatedApiServer {
   // Starts to watch the changes after `revision`.
   void Watch(ResourceKind kind, Revision revision);
   void RequestProgress();
-  // Ends the watch of `kind`, lists all its objects in pages, and watches again from the revision of the list, which
-  // `done` receives.
-  void Relist(ResourceKind kind, std::function<void(Revision)> done);
+  // Returns the revision up to which all watches have delivered their events.
+  Revision watched_revision() const { return std::ranges::min(watched_revisions_); }
+
+  struct ListResult {
+    Revision revision = 0;
+    std::uint64_t fingerprint = 0;  // The sum of ObjectFingerprint over all objects.
+  };
+  // Ends the watch of `kind`, lists all its objects in pages, and watches again from the revision of the list.
+  void Relist(ResourceKind kind, std::function<void(const ListResult&)> done);
 
  private:
   class UnaryCall;
@@ -65,6 +72,7 @@ class SimulatedApiServer {
   const Hooks hooks_;
   bool closing_ = false;
   std::size_t calls_in_flight_ = 0;
+  std::array<Revision, kResourceKinds.size()> watched_revisions_ = {};
   std::array<WatchStream*, kResourceKinds.size()> watches_ = {};  // A stream deletes itself when its call ends.
   net::GrpcChannel channel_;                                      // Last, because its destructor ends the calls.
 };

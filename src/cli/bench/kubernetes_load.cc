@@ -109,6 +109,10 @@ class KubernetesRun {
       SendDueWrites(now);
       RunPeriodicTasks(now);
     }
+    if (now >= next_progress_ns_) {
+      next_progress_ns_ = now + kProgressIntervalNs;
+      for (const auto& server : servers_) server->RequestProgress();
+    }
     if (phase_ == Phase::kMeasuring && now >= end_ns() && next_write_ns() >= end_ns()) EndMeasurement();
     if (phase_ == Phase::kDraining) Drain(now);
     timer_.expires_after(std::chrono::milliseconds(1));
@@ -148,26 +152,33 @@ class KubernetesRun {
 
   void RunPeriodicTasks(std::uint64_t now) {
     if (now >= next_lease_ns_) RenewLease(now);
-    if (now >= next_progress_ns_) {
-      next_progress_ns_ = now + kProgressIntervalNs;
-      for (const auto& server : servers_) server->RequestProgress();
-    }
-    // As the API server does, compact up to the revision that was current one interval ago.
-    if (now >= next_compaction_ns_ && now < end_ns()) {
-      next_compaction_ns_ += (duration_ns_ + 2) / 3;
-      etcdserverpb::CompactionRequest request;
-      request.set_revision(std::exchange(compaction_revision_, revision_));
-      if (std::exchange(compacted_revision_, request.revision()) < request.revision()) {
-        servers_.back()->Call<etcdserverpb::CompactionResponse>(client::path::kCompact, request.SerializeAsString(),
-                                                                [](const auto&) {});
-      }
-    }
-    // The last compaction stays below the revision of this list, however long the list takes.
+    if (now >= next_compaction_ns_ && now < end_ns()) Compact();
     if (relist_ns_ == 0 && now >= measure_ns_ + duration_ns_ / 5 * 2) {
       relist_ns_ = now;
-      servers_[kRelistingServer]->Relist(
-          kPods, [this](Revision revision) { checker_.SkipUpTo(kRelistingServer, kPods, revision); });
+      servers_[kRelistingServer]->Relist(kPods, [this](const SimulatedApiServer::ListResult& list) {
+        list_ = list;
+        checker_.SkipUpTo(kRelistingServer, kPods, list.revision);
+      });
     }
+  }
+
+  Revision WatchedRevision() const {
+    Revision lowest = revision_;
+    for (const auto& server : servers_) lowest = std::min(lowest, server->watched_revision());
+    return lowest;
+  }
+
+  // As the API server does, compacts up to the revision that was current one interval ago. If a watch lags further
+  // behind, the run has already missed its objectives, and the events are kept so that they can still be checked.
+  void Compact() {
+    next_compaction_ns_ += (duration_ns_ + 2) / 3;
+    const Revision revision = std::min(std::exchange(compaction_revision_, revision_), WatchedRevision());
+    if (revision <= compacted_revision_) return;
+    compacted_revision_ = revision;
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(revision);
+    servers_.back()->Call<etcdserverpb::CompactionResponse>(client::path::kCompact, request.SerializeAsString(),
+                                                            [](const auto&) {});
   }
 
   // Events use the previous lease until the new one is granted.
@@ -187,10 +198,15 @@ class KubernetesRun {
 
   void OnWrite(const ObjectWrite& write, const etcdserverpb::TxnResponse& response) {
     Check(traffic_.Finish(write, response));
-    revision_ = std::max(revision_, response.header().revision());
+    const Revision revision = response.header().revision();
+    revision_ = std::max(revision_, revision);
+    if (const ObjectChange& change = write.change; write.kind == kPods && !write.stale) {
+      pod_changes_.emplace_back(revision,
+                                ObjectFingerprint(change.key, revision, change.stamp) -
+                                    ObjectFingerprint(change.key, change.previous_revision, change.previous_stamp));
+    }
     if (phase_ == Phase::kFilling) return Fill();
-    if (!write.stale)
-      Check(checker_.Report(EventChecker::kWriter, write.kind, response.header().revision(), write.change));
+    if (!write.stale) Check(checker_.Report(EventChecker::kWriter, write.kind, revision, write.change));
     if (write.planned_ns < measure_ns_) return;
     writes_.Record(write.planned_ns - measure_ns_, net::Reactor::NowNs() - write.planned_ns);
     if (!write.stale && write.change.stamp != 0) report_.value_bytes += KubernetesTraffic::ValueBytes(write.kind);
@@ -218,11 +234,20 @@ class KubernetesRun {
     static_cast<WindowUsage&>(report_) = *usage;
   }
 
+  // Waits until every call has returned, and every watch has promised that it has delivered all events.
   void Drain(std::uint64_t now) {
-    if (!HasCallsInFlight() && checker_.incomplete() == 0) return context_.stop();
-    if (now < drain_ns_ + kDrainTimeoutNs) return;
-    Check(Status(StatusCode::kDeadlineExceeded, "30 seconds after the last write, a response or the events of " +
-                                                    std::to_string(checker_.incomplete()) + " revisions are missing"));
+    if (HasCallsInFlight() || WatchedRevision() < revision_) {
+      if (now >= drain_ns_ + kDrainTimeoutNs)
+        Check(Status(StatusCode::kDeadlineExceeded, "a call or a watch is 30 seconds behind the last write"));
+      return;
+    }
+    if (checker_.incomplete() > 0)
+      Check(
+          Status::DataLoss("events were lost or invented at " + std::to_string(checker_.incomplete()) + " revisions"));
+    std::uint64_t fingerprint = 0;
+    for (const auto& [revision, difference] : pod_changes_) fingerprint += revision <= list_.revision ? difference : 0;
+    if (fingerprint != list_.fingerprint) Check(Status::DataLoss("the list of pods differs from what was written"));
+    context_.stop();
   }
 
   const KubernetesOptions& options_;
@@ -236,6 +261,8 @@ class KubernetesRun {
   LatencyObjective lag_{kLagLimitNs};
   UsageWindow usage_;
   KubernetesReport report_;
+  SimulatedApiServer::ListResult list_;
+  std::vector<std::pair<Revision, std::uint64_t>> pod_changes_;  // How each write changed the fingerprint of all pods.
 
   Phase phase_ = Phase::kFilling;
   std::size_t connected_ = 0;

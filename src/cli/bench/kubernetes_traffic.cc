@@ -1,6 +1,7 @@
 #include "cli/bench/kubernetes_traffic.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/hex.h"
@@ -47,6 +48,11 @@ std::string MakeCompressibleBodies() {
 }
 
 }  // namespace
+
+std::uint64_t ObjectFingerprint(std::string_view key, Revision revision, std::uint64_t stamp) {
+  if (stamp == 0) return 0;  // The object does not exist.
+  return (std::hash<std::string_view>()(key) ^ Scatter(static_cast<std::uint64_t>(revision))) * (2 * stamp + 1);
+}
 
 KubernetesTraffic::KubernetesTraffic(std::uint64_t nodes, std::string prefix)
     : nodes_(nodes), prefix_(std::move(prefix)), bodies_(MakeCompressibleBodies()) {}

@@ -34,6 +34,9 @@ struct ObjectChange {
   bool operator==(const ObjectChange&) const = default;
 };
 
+// The sum of the fingerprints of a set of objects identifies the set, whatever the order in which it was built.
+std::uint64_t ObjectFingerprint(std::string_view key, Revision revision, std::uint64_t stamp);
+
 struct ObjectWrite {
   ResourceKind kind = kNodeLeases;
   std::uint64_t object = 0;

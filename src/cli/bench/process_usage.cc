@@ -19,6 +19,17 @@ double Seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
 }
 
+// Covers the whole machine. The counter of a process is too high, because a small write counts as the whole part of the
+// page cache that it makes dirty.
+std::uint64_t MachineDiskWriteBytes() {
+  std::ifstream file("/proc/vmstat");
+  std::string name;
+  for (std::uint64_t kibibytes = 0; file >> name >> kibibytes;) {
+    if (name == "pgpgout") return kibibytes * 1024;
+  }
+  return 0;
+}
+
 }  // namespace
 
 Result<std::vector<int>> ParsePids(std::string_view list) {
@@ -87,6 +98,7 @@ Status UsageWindow::Begin(const std::vector<int>& server_pids) {
   servers_ = *servers;
   own_seconds_ = OwnCpuSeconds();
   machine_seconds_ = MachineBusySeconds();
+  disk_write_bytes_ = MachineDiskWriteBytes();
   return {};
 }
 
@@ -97,6 +109,7 @@ Result<WindowUsage> UsageWindow::End() const {
   usage.client_cpu_seconds = OwnCpuSeconds() - own_seconds_;
   usage.server_cpu_seconds = servers->cpu_seconds - servers_.cpu_seconds;
   usage.server_resident_bytes = servers->resident_bytes;
+  usage.machine_disk_write_bytes = MachineDiskWriteBytes() - disk_write_bytes_;
   usage.other_cpu_seconds =
       std::max(0.0, MachineBusySeconds() - machine_seconds_ - usage.client_cpu_seconds - usage.server_cpu_seconds);
   return usage;

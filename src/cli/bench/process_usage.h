@@ -34,6 +34,7 @@ struct WindowUsage {
   double server_cpu_seconds = 0;
   std::uint64_t server_resident_bytes = 0;  // at its end
   double other_cpu_seconds = 0;             // of whatever else ran on this machine: the noise
+  std::uint64_t machine_disk_write_bytes = 0;
 };
 
 // From Begin to End. UNAVAILABLE names a server process that is gone.
@@ -47,6 +48,7 @@ class UsageWindow {
   ProcessUsage servers_;
   double own_seconds_ = 0;
   double machine_seconds_ = 0;
+  std::uint64_t disk_write_bytes_ = 0;
 };
 
 }  // namespace quorate::cli

@@ -140,7 +140,7 @@ int PrintMeasured(const LockLoadReport& report, bool json) {
 
 int PrintMeasured(const KubernetesReport& report, bool json) {
   const double writes_per_s = static_cast<double>(report.writes) / report.seconds;
-  const double amplification = static_cast<double>(report.server_disk_write_bytes) /
+  const double amplification = static_cast<double>(report.machine_disk_write_bytes) /
                                static_cast<double>(std::max<std::uint64_t>(report.value_bytes, 1));
   if (json) {
     JsonObject out;
@@ -169,7 +169,7 @@ int PrintMeasured(const KubernetesReport& report, bool json) {
     } else {
       std::puts("  the API server that listed all pods did not catch up");
     }
-    if (amplification > 0) std::printf("  %.2f bytes written to disk per byte of values\n", amplification);
+    std::printf("  this machine wrote %.2f bytes to disk per byte of values\n", amplification);
     PrintUsage(report, report.seconds);
   }
   return report.failure.ok() ? kExitGood : kExitRefused;
