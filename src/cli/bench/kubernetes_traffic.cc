@@ -36,7 +36,7 @@ std::uint64_t Scatter(std::uint64_t number) {
   return number * 0x9e3779b97f4a7c15;
 }
 
-// Repeats each run of random bytes three times, so that any part compresses to about a third.
+// Repeats each run of random bytes three times, so that any part can be compressed to about a third.
 std::string MakeCompressibleBodies() {
   constexpr std::size_t kRunBytes = 48;
   const std::string noise = FillValue(1, 0, kBodyOffsets);
