@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/prefix.h"
 #include "base/time_units.h"
 #include "cli/bench/stamp.h"
 
@@ -11,12 +12,6 @@ namespace {
 
 constexpr std::uint64_t kApiCallTimeoutNs = 60 * kSecond;
 constexpr std::int64_t kListPageKeys = 500;
-
-// REQUIRES: `prefix` ends with a slash.
-std::string EndOfDirectory(std::string prefix) {
-  ++prefix.back();
-  return prefix;
-}
 
 }  // namespace
 
@@ -30,7 +25,8 @@ class SimulatedApiServer::UnaryCall final : public net::ClientCallHandler {
   void OnDone(const net::CallEnd& end) override {
     const std::unique_ptr<UnaryCall> self(this);
     --server_.calls_in_flight_;
-    end.status.ok() && !server_.closing_ ? done_(message_) : server_.Fail(end.status);
+    if (!end.status.ok()) return server_.Fail(end.status);
+    if (!server_.closing_) done_(message_);
   }
 
  private:
@@ -139,7 +135,7 @@ void SimulatedApiServer::Watch(ResourceKind kind, Revision revision) {
   etcdserverpb::WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(traffic_.PrefixOf(kind));
-  create.set_range_end(EndOfDirectory(create.key()));
+  create.set_range_end(PrefixEnd(create.key()));
   create.set_start_revision(revision + 1);
   create.set_prev_kv(true);
   create.set_progress_notify(true);
@@ -158,7 +154,7 @@ void SimulatedApiServer::Relist(ResourceKind kind, std::function<void(const List
   if (WatchStream* stream = std::exchange(watches_.at(kind), nullptr)) stream->call->Cancel();
   const auto list = std::make_shared<List>(List{kind, std::move(done)});
   list->request.set_key(traffic_.PrefixOf(kind));
-  list->request.set_range_end(EndOfDirectory(list->request.key()));
+  list->request.set_range_end(PrefixEnd(list->request.key()));
   list->request.set_limit(kListPageKeys);
   ListPage(list);
 }

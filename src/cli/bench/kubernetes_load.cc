@@ -168,8 +168,8 @@ class KubernetesRun {
     return lowest;
   }
 
-  // As the API server does, compacts up to the revision that was current one interval ago. If a watch lags further
-  // behind, the run has already missed its objectives, and the events are kept so that they can still be checked.
+  // As the API server does, compacts up to the revision that was current one interval ago. If a watch or the list
+  // is further behind, compaction stops at its revision, so that its events can still be checked.
   void Compact() {
     next_compaction_ns_ += (duration_ns_ + 2) / 3;
     const Revision revision = std::min(std::exchange(compaction_revision_, revision_), WatchedRevision());
