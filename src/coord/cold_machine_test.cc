@@ -292,6 +292,84 @@ TEST_F(ColdMachineTest, WatchesReadHistoryAndReplacedValuesFromTheDisk) {
   EXPECT_EQ(m_->stats().keyspace.blocking_reads, 0u);
 }
 
+TEST(ColdWatchTest, PreviousValueThatWasCachedNeedsNoLoad) {
+  MachineOptions options;
+  options.buffer.recent_bytes = 0;
+  MachineHarness m(options);
+  m.Put("key", kLarge);
+  m.Flush();  // Now only the cache has the value in memory.
+  Sink sink;
+  m->watches().Add({.key = "key", .end = {}, .prev_kv = true}, &sink);
+  m.Put("key", "new");
+  while (m->watches().Pump()) continue;
+  ASSERT_EQ(sink.seen.size(), 1u);
+  EXPECT_EQ(sink.seen[0].prev_kv->value.view(), kLarge);
+  EXPECT_TRUE(sink.seen[0].event.replaced.empty()) << "a sink does not keep the record alive";
+  EXPECT_EQ(m->stats().keyspace.cold_loads, 0u);
+}
+
+TEST(ColdWatchTest, PreviousValueOfAKeyWrittenTwiceInARevisionIsThatBeforeTheRevision) {
+  MachineHarness m;
+  m.Put("key", "old");
+  Sink sink;
+  m->watches().Add({.key = "key", .end = {}, .prev_kv = true}, &sink);
+  TxnRequest txn;
+  txn.success.emplace_back(MachineHarness::MakePut("key", "new"));
+  txn.success.emplace_back(DeleteRangeRequest{"a", std::string(1, '\0'), false});
+  ASSERT_TRUE(m.Apply(txn).status.ok());
+  while (m->watches().Pump()) continue;
+  ASSERT_EQ(sink.seen.size(), 2u);
+  EXPECT_EQ(sink.seen[1].prev_kv->value.view(), "old");
+}
+
+TEST(ColdWatchTest, PreviousValuesOfManyRevisionsAreLoadedInBatchesOfBoundedSize) {
+  MachineOptions options;
+  options.watches.chunk_bytes = 10 * kLarge.size();
+  MachineHarness m(options);
+  for (int i = 0; i < 30; ++i) m.Put(Numbered("k", i), Numbered(kLarge, i));
+  m.Reopen();
+  Sink sink;
+  m->watches().SetWake([&] {
+    while (m->watches().Pump()) continue;
+  });
+  m->watches().Add({.key = "k", .end = "l", .prev_kv = true}, &sink);
+  for (int i = 0; i < 30; ++i) m.Delete(Numbered("k", i));
+  while (m->watches().Pump()) continue;
+  m.Settle();
+  ASSERT_EQ(sink.seen.size(), 30u);
+  for (int i = 0; i < 30; ++i) EXPECT_EQ(sink.seen.at(i).prev_kv->value.view(), Numbered(kLarge, i));
+  EXPECT_EQ(m->stats().keyspace.cold_loads, 3u);
+
+  Sink late;  // Reads the same deletions from history.
+  m->watches().Add({.key = "k", .end = "l", .start_revision = 32, .prev_kv = true}, &late);
+  while (m->watches().Pump()) continue;
+  m.Settle();
+  ASSERT_EQ(late.seen.size(), 30u);
+  EXPECT_EQ(late.seen.back().prev_kv->value.view(), Numbered(kLarge, 29));
+  EXPECT_EQ(m->stats().keyspace.cold_loads, 6u);
+}
+
+TEST_F(ColdMachineTest, WatchThatWaitsForOldHistoryDelaysNoOtherWatch) {
+  m_.Put("hot", "1");
+  const Revision recent = m_.Put("hot", "2");
+  m_.settle = false;  // From here on, no load completes.
+  Sink old, behind, synced;
+  m_->watches().Add({.key = "k", .end = "l", .start_revision = 2, .prev_kv = true}, &old);
+  while (m_->watches().Pump()) continue;
+  m_->watches().Add({.key = "hot", .end = {}, .start_revision = recent, .prev_kv = true}, &behind);
+  m_->watches().Add({.key = "hot", .end = {}, .prev_kv = true}, &synced);
+  m_.Put("hot", "3");
+  while (m_->watches().Pump()) continue;
+  EXPECT_EQ(old.seen.size(), 0u);
+  ASSERT_EQ(behind.seen.size(), 2u);
+  EXPECT_EQ(behind.seen[0].prev_kv->value.view(), "1");
+  ASSERT_EQ(synced.seen.size(), 1u);
+  EXPECT_EQ(synced.seen[0].prev_kv->value.view(), "2");
+  m_.Settle();
+  while (m_->watches().Pump()) continue;
+  EXPECT_EQ(old.seen.size(), 50u);
+}
+
 TEST_F(ColdMachineTest, DeleteWaitsForTheDiskOnlyIfItReturnsPreviousValues) {
   const auto delete_entry = [this](std::string key, std::string end, bool prev_kv) {
     Command command;

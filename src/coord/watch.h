@@ -59,7 +59,7 @@ struct WatchLimits {
   std::size_t pump_cost = 4'096;      // of deliveries per Pump, in events: about two milliseconds
   std::size_t delivery_cost = 16;     // of reaching a watch at all
   std::size_t group = 512;            // watches that share one reading of history
-  std::size_t chunk_bytes = 4 << 20;  // of history, read from the disk at once
+  std::size_t chunk_bytes = 4 << 20;  // of history or previous values, read from the disk at once
 };
 
 class WatchHub {

@@ -13,19 +13,34 @@ bool Filtered(const Watch& watch, store::Event::Type type) {
   return type == store::Event::Type::kPut ? watch.no_put : watch.no_delete;
 }
 
+// Returns the most that has to be loaded for the previous value of `event`.
+std::uint64_t PreviousBytes(const store::Keyspace& keys, const store::Event& event) {
+  return event.replaced.empty() ? keys.SizeOf(event.kv.key.view(), {}, event.kv.mod_revision - 1) : 0;
+}
+
+// Ends the chunk with the revision at which the previous values of its events reach `max_bytes`. A chunk of deletions
+// is small, but the values that they deleted may not be.
+void LimitPreviousBytes(const store::Keyspace& keys, std::uint64_t max_bytes, store::HistoryChunk* chunk) {
+  std::uint64_t bytes = 0;
+  for (auto event = chunk->events.begin(); event != chunk->events.end(); ++event) {
+    if (event->kv.mod_revision > chunk->covered) {
+      chunk->events.erase(event, chunk->events.end());
+      return;
+    }
+    bytes += PreviousBytes(keys, *event);
+    if (bytes >= max_bytes) chunk->covered = event->kv.mod_revision;
+  }
+}
+
 }  // namespace
 
 AppliedWatchHub::AppliedWatchHub(store::Timeline& timeline, const WatchLimits& limits)
-    : limits_(limits), timeline_(&timeline), delivered_(timeline.revision()) {
-  disk_.life = std::make_shared<const bool>(true);
-}
+    : limits_(limits), timeline_(&timeline), delivered_(timeline.revision()) {}
 
 void AppliedWatchHub::Rebase(store::Timeline& timeline) {
   timeline_ = &timeline;
-  disk_.life = std::make_shared<const bool>(true);
-  disk_.under_way = false;
-  disk_.history.reset();
-  disk_.previous.reset();
+  timeline_life_ = std::make_shared<const bool>(true);
+  queue_reader_ = oldest_reader_ = newest_reader_ = {};
   SkipTo(timeline.revision());
 }
 
@@ -46,7 +61,7 @@ void AppliedWatchHub::OnApplied(Revision revision, std::vector<store::Event> eve
 
 // Of a watch that wants previous values and is gone, the place is still counted if it was not given back.
 Accounts AppliedWatchHub::accounts() const {
-  std::size_t wanted = disk_.previous_wanted;
+  std::size_t wanted = previous_wanted_;
   for (const auto& [handle, watch] : watches_) wanted -= watch->prev_kv ? 1 : 0;
   return {{"events for watches", queued_events_},        {"events in delivery", batch_.size()},
           {"deliveries", deliveries_ + due_.size()},     {"watches that are behind", behind_.size()},
@@ -55,7 +70,7 @@ Accounts AppliedWatchHub::accounts() const {
 
 WatchHandle AppliedWatchHub::Add(WatchRequest request, WatchSink* sink) {
   if (request.start_revision == 0) request.start_revision = timeline_->revision() + 1;
-  if (request.prev_kv) ++disk_.previous_wanted;
+  if (request.prev_kv) ++previous_wanted_;
   const WatchHandle handle = ++last_handle_;
   const auto added = watches_.emplace_hint(watches_.end(), handle, Watch::Make(handle, request, sink));
   PlaceByPosition(added->second.get());
@@ -71,7 +86,7 @@ void AppliedWatchHub::Cancel(WatchHandle handle) {
 
 std::unique_ptr<Watch> AppliedWatchHub::Forget(Watches::iterator watch) {
   std::unique_ptr<Watch> gone = std::move(watch->second);
-  if (gone->prev_kv) --disk_.previous_wanted;
+  if (gone->prev_kv) --previous_wanted_;
   watches_.erase(watch);
   return gone;
 }
@@ -89,11 +104,21 @@ bool AppliedWatchHub::Pump() {
   if (due_.empty()) {
     if (!blocked_.empty()) Unblock();
     TellCompacted();
-    if (!queue_.empty()) DispatchQueue();
-    if (!behind_.empty()) CatchUp();
+    if (!queue_reader_.loading) DispatchQueue();
+    if (!behind_.empty() && !oldest_reader_.loading) CatchUp(oldest_reader_, behind_.begin()->first);
+    if (NewestMayCatchUp()) CatchUp(newest_reader_, behind_.rbegin()->first);
+    for (Reader* reader : {&oldest_reader_, &newest_reader_}) {
+      if (behind_.empty() && !reader->loading) *reader = {};
+    }
   }
   DeliverSome();
-  return !due_.empty() || (!disk_.under_way && (!queue_.empty() || !behind_.empty()));
+  return !due_.empty() || (!queue_.empty() && !queue_reader_.loading) ||
+         (!behind_.empty() && !oldest_reader_.loading) || NewestMayCatchUp();
+}
+
+bool AppliedWatchHub::NewestMayCatchUp() const {
+  return oldest_reader_.loading && !newest_reader_.loading && !behind_.empty() &&
+         behind_.rbegin()->first > behind_.begin()->first;
 }
 
 void AppliedWatchHub::Place(Watch* watch, Where where) {
@@ -146,14 +171,29 @@ void AppliedWatchHub::DispatchQueue() {
   std::size_t events = 0;
   while (!queue_.empty() && events < limits_.pump_events && deliveries_ < limits_.deliveries) {
     const Applied& applied = queue_.front();
-    if (!HavePrevious(synced_, applied.events)) break;
-    for (const store::Event& event : applied.events) Gather(synced_, event);
+    if (FindMissingPrevious(synced_, applied.events, queue_reader_)) return LoadPreviousOfQueue();
+    for (const store::Event& event : applied.events) Gather(synced_, event, queue_reader_);
     events += applied.events.size();
     queued_events_ -= applied.events.size();
     delivered_ = applied.revision;
-    disk_.previous.reset();
     queue_.pop_front();
   }
+  if (queue_.empty()) queue_reader_.previous.reset();
+}
+
+// One load covers many revisions. With a load for each, the queue could not drain faster than one revision per round
+// trip to the read pool.
+void AppliedWatchHub::LoadPreviousOfQueue() {
+  queue_reader_.previous.reset();
+  std::size_t events = 0;
+  std::uint64_t bytes = 0;
+  for (const Applied& applied : queue_) {
+    FindMissingPrevious(synced_, applied.events, queue_reader_);
+    events += applied.events.size();
+    for (const store::Event& event : applied.events) bytes += PreviousBytes(keys(), event);
+    if (events >= limits_.pump_events || bytes >= limits_.chunk_bytes) break;
+  }
+  timeline_->Load(queue_reader_.previous, BeginLoad(queue_reader_));
 }
 
 // Nobody pumps as fast as entries are applied: whoever was up to date reads the rest from history instead.
@@ -175,12 +215,12 @@ void AppliedWatchHub::SkipTo(Revision revision) {
   }
 }
 
-std::vector<Watch*> AppliedWatchHub::TakeGroup() {
+std::vector<Watch*> AppliedWatchHub::TakeGroup(Revision from) {
   std::vector<Watch*> group;
-  for (std::size_t i = 0; i < limits_.group && !behind_.empty(); ++i) {
-    const auto [next, handle] = *behind_.begin();
-    if (next < keys().compact_revision()) break;  // TellCompacted had more than it does at once
-    Watch* watch = watches_.at(handle).get();
+  for (std::size_t i = 0; i < limits_.group; ++i) {
+    const auto first = behind_.lower_bound({from, 0});
+    if (first == behind_.end()) break;
+    Watch* watch = watches_.at(first->second).get();
     TakeOut(watch);
     if (watch->sink->CanTake()) {
       group.push_back(watch);
@@ -191,86 +231,92 @@ std::vector<Watch*> AppliedWatchHub::TakeGroup() {
   return group;
 }
 
-void AppliedWatchHub::CatchUp() {
-  std::optional<store::HistoryChunk> history = NextHistory();
-  if (!history) return;
-  const std::vector<Watch*> group = TakeGroup();
+void AppliedWatchHub::CatchUp(Reader& reader, Revision from) {
+  const Revision compacted = keys().compact_revision();
+  if (reader.history) {
+    const auto first = behind_.lower_bound({std::max(reader.history->from, compacted), 0});
+    if (first != behind_.end() && first->first <= reader.history->covered) {
+      from = first->first;
+    } else {
+      reader = {};
+    }
+  }
+  if (from < compacted) return;  // TellCompacted had more than it does at once
+  if (!reader.history) ReadHistory(reader, from);
+  if (!reader.history) return;
+  const std::vector<Watch*> group = TakeGroup(from);
+  if (std::ranges::any_of(group, &Watch::prev_kv)) LimitPreviousBytes(keys(), limits_.chunk_bytes, &*reader.history);
   bool ready = false;
   {
     WatchIndex index;
     for (Watch* watch : group) index.Add(watch);
-    ready = HavePrevious(index, history->events);
-    for (const store::Event& event : history->events) {
-      if (ready) Gather(index, event);
+    ready = !FindMissingPrevious(index, reader.history->events, reader);
+    for (const store::Event& event : reader.history->events) {
+      if (ready) Gather(index, event, reader);
     }
   }
   for (Watch* watch : group) {
     if (watch->where == Where::kBehind) continue;  // It was deferred.
-    if (ready && watch->next <= history->covered) {
-      watch->next = history->covered + (QUORATE_BUG(coord_watch_skips_event_at_catch_up) ? 2 : 1);
+    if (ready && watch->next <= reader.history->covered) {
+      watch->next = reader.history->covered + (QUORATE_BUG(coord_watch_skips_event_at_catch_up) ? 2 : 1);
     }
     PlaceByPosition(watch);
   }
-  if (!ready) {
-    disk_.history = std::move(history);
-    return;
-  }
-  disk_.previous.reset();
+  if (!ready) return timeline_->Load(reader.previous, BeginLoad(reader));
+  reader = {};
 }
 
-std::optional<store::HistoryChunk> AppliedWatchHub::NextHistory() {
-  const Revision from = behind_.begin()->first;
-  if (from < keys().compact_revision()) return std::nullopt;  // TellCompacted had more than it does at once
-  std::optional<store::HistoryChunk> history = std::exchange(disk_.history, std::nullopt);
-  if (history && history->from <= from && from <= history->covered) return history;
+void AppliedWatchHub::ReadHistory(Reader& reader, Revision from) {
   if (timeline_->HistoryInMemory(from)) {
-    history = store::HistoryChunk{from, from, {}};
-    history->covered = timeline_->History(store::Model::kEtcd, from, delivered_, limits_.pump_events,
-                                          [&](const store::Event& event) { history->events.push_back(event); });
-    return history;
+    store::HistoryChunk& history = reader.history.emplace(store::HistoryChunk{from, from, {}});
+    history.covered = timeline_->History(store::Model::kEtcd, from, delivered_, limits_.pump_events,
+                                         [&](const store::Event& event) { history.events.push_back(event); });
+    return;
   }
-  if (disk_.under_way) return std::nullopt;
-  disk_.under_way = true;
   timeline_->LoadHistory(
       store::Model::kEtcd, from, delivered_, limits_.pump_events, limits_.chunk_bytes,
-      [this, life = std::weak_ptr<const bool>(disk_.life), on_read = OnRead()](Result<store::HistoryChunk> chunk) {
-        if (life.expired()) return;
+      [&reader, life = std::weak_ptr(timeline_life_), end_load = BeginLoad(reader)](Result<store::HistoryChunk> chunk) {
         const Status status = chunk.status();
-        if (status.ok()) disk_.history = *std::move(chunk);
-        on_read(status);
+        if (status.ok() && !life.expired()) reader.history = *std::move(chunk);
+        end_load(status);
       });
-  return std::nullopt;
 }
 
 // After a failure, whoever pumps next tries again.
-std::function<void(const Status&)> AppliedWatchHub::OnRead() {
-  return [this, life = std::weak_ptr<const bool>(disk_.life)](const Status& status) {
+std::function<void(const Status&)> AppliedWatchHub::BeginLoad(Reader& reader) {
+  reader.loading = true;
+  return [this, &reader, life = std::weak_ptr(timeline_life_)](const Status& status) {
     if (life.expired()) return;
-    disk_.under_way = false;
-    if (status.ok() && disk_.wake) disk_.wake();
+    reader.loading = false;
+    if (status.ok() && wake_) wake_();
   };
 }
 
-bool AppliedWatchHub::HavePrevious(const WatchIndex& index, const std::vector<store::Event>& events) {
-  if (disk_.previous_wanted == 0) return true;
-  if (disk_.under_way) return false;
-  if (disk_.previous == nullptr) disk_.previous = std::make_shared<store::ReadSet>();
+bool AppliedWatchHub::FindMissingPrevious(const WatchIndex& index, const std::vector<store::Event>& events,
+                                          Reader& reader) {
+  if (previous_wanted_ == 0) return false;
+  if (reader.previous == nullptr) reader.previous = std::make_shared<store::ReadSet>();
   for (const store::Event& event : events) {
-    const Revision revision = event.kv.mod_revision;
-    if (revision - 1 < keys().compact_revision()) continue;
     bool wanted = false;
     index.Find(event.kv.key.view(), [&](const Watch& watch) {
-      wanted = wanted || (watch.prev_kv && revision >= watch.next && !Filtered(watch, event.type));
+      wanted = wanted || (watch.prev_kv && event.kv.mod_revision >= watch.next && !Filtered(watch, event.type));
     });
-    if (wanted) keys().Get(event.kv.key.view(), revision - 1, disk_.previous.get());
+    if (wanted) PreviousOf(event, reader.previous.get());
   }
-  if (disk_.previous->missing.empty()) return true;
-  disk_.under_way = true;
-  timeline_->Load(disk_.previous, OnRead());
-  return false;
+  return !reader.previous->missing.empty();
 }
 
-void AppliedWatchHub::Gather(WatchIndex& index, const store::Event& event) {
+std::optional<store::KeyValue> AppliedWatchHub::PreviousOf(const store::Event& event, store::ReadSet* reads) const {
+  const Revision before = event.kv.mod_revision - 1;
+  if (before < keys().compact_revision()) return std::nullopt;
+  if (!event.replaced.empty()) {
+    store::KeyValue replaced = store::MustDecodePut(event.replaced);
+    if (replaced.mod_revision <= before) return replaced;  // Otherwise the transaction wrote the key twice.
+  }
+  return keys().Get(event.kv.key.view(), before, reads);
+}
+
+void AppliedWatchHub::Gather(WatchIndex& index, const store::Event& event, const Reader& reader) {
   const Revision revision = event.kv.mod_revision;
   const auto place = static_cast<std::uint32_t>(batch_.size());
   bool wanted = false;
@@ -287,10 +333,8 @@ void AppliedWatchHub::Gather(WatchIndex& index, const store::Event& event) {
     previous_wanted = previous_wanted || watch.prev_kv;
   });
   if (!wanted) return;
-  batch_.push_back({event, std::nullopt});
-  if (previous_wanted && revision - 1 >= keys().compact_revision()) {
-    batch_.back().prev_kv = keys().Get(event.kv.key.view(), revision - 1, disk_.previous.get());
-  }
+  batch_.push_back(
+      {{event.type, event.kv, event.model}, previous_wanted ? PreviousOf(event, reader.previous.get()) : std::nullopt});
   // A revision is delivered whole, and one revision may have a million events for each of many watches.
   if (deliveries_ > 2 * limits_.deliveries) DeferHalf(index);
 }
@@ -299,7 +343,7 @@ void AppliedWatchHub::DeferHalf(WatchIndex& index) {
   for (const std::size_t kept = (due_.size() + 1) / 2; due_.size() > kept; due_.pop_back()) {
     const Due& due = due_.back();
     Watch* watch = watches_.at(due.watch).get();
-    index.Remove(watch);
+    (watch->where == Where::kSynced ? synced_ : index).Remove(watch);
     deliveries_ -= due.events.size();
     watch->due = 0;
     watch->next = batch_.at(due.events.front()).event.kv.mod_revision;

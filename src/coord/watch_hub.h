@@ -9,8 +9,9 @@
 //  - behind_: reads forward from Timeline::History, oldest position first, in batches that up to WatchLimits::group
 //  watches share;
 //  - blocked_: its sink was full; it keeps its position and goes to behind_ once the sink can take again.
-// History, and values that an event replaced, may have to be read from the disk: then the watches of behind_, or the
-// queue, wait where they are (Disk) until they have come.
+// History and previous values may have to be loaded from disk. Three Readers load independently, so that a watch with a
+// long history to read delays neither the synced watches nor a watch that has only just fallen behind. One serves the
+// queue, one the oldest position in behind_, and one the newest position while the oldest waits for the disk.
 // Gathering and delivering take turns: what was gathered is delivered in steps of WatchLimits::pump_cost, and nothing
 // new is gathered before all have theirs. So a key with many watchers holds nobody else up, and what happens to it
 // meanwhile reaches each of them in one piece.
@@ -53,7 +54,7 @@ class AppliedWatchHub final : public WatchHub {
   bool Pump() override;
   std::size_t size() const override { return watches_.size(); }
   Accounts accounts() const;
-  void SetWake(std::function<void()> wake) override { disk_.wake = std::move(wake); }
+  void SetWake(std::function<void()> wake) override { wake_ = std::move(wake); }
 
  private:
   using Where = Watch::Where;
@@ -68,14 +69,11 @@ class AppliedWatchHub final : public WatchHub {
   };
   using Position = std::pair<Revision, WatchHandle>;
   using Watches = absl::btree_map<WatchHandle, std::unique_ptr<Watch>>;
-  // What comes from the disk.
-  struct Disk {
-    std::function<void()> wake;
-    bool under_way = false;
-    std::optional<store::HistoryChunk> history;
-    std::shared_ptr<store::ReadSet> previous;  // what the events in hand replaced
-    std::size_t previous_wanted = 0;           // watches with prev_kv
-    std::shared_ptr<const bool> life;          // of the keyspace in use
+  // Holds what was loaded from disk for events that are about to be gathered. It has at most one load in flight.
+  struct Reader {
+    bool loading = false;
+    std::optional<store::HistoryChunk> history;  // Unused by the queue's reader.
+    std::shared_ptr<store::ReadSet> previous;    // The records that the events replaced.
   };
 
   store::Keyspace& keys() const { return timeline_->keyspace(store::Model::kEtcd); }
@@ -86,25 +84,37 @@ class AppliedWatchHub final : public WatchHub {
   void TellCompacted();
   std::unique_ptr<Watch> Forget(Watches::iterator watch);
   void DispatchQueue();
+  void LoadPreviousOfQueue();
   void DropQueue();
   void SkipTo(Revision revision);
-  void CatchUp();
-  // The next part of history for the watch that is furthest behind. Nothing: it is being read.
-  std::optional<store::HistoryChunk> NextHistory();
-  // Whether what `events` replaced is in memory, as far as watches of `index` want it. If not, it is being read.
-  bool HavePrevious(const WatchIndex& index, const std::vector<store::Event>& events);
-  std::function<void(const Status&)> OnRead();
-  std::vector<Watch*> TakeGroup();
+  bool NewestMayCatchUp() const;
+  // Gathers one chunk of history for the watches from position `from` on, or starts to load what that needs. A chunk
+  // that the reader already holds takes precedence over `from`.
+  void CatchUp(Reader& reader, Revision from);
+  void ReadHistory(Reader& reader, Revision from);
+  // Adds to the reader's missing records those previous values of `events` that a watch of `index` wants and that are
+  // not in memory. Returns whether any record is missing.
+  bool FindMissingPrevious(const WatchIndex& index, const std::vector<store::Event>& events, Reader& reader);
+  // Marks the reader as loading, and returns the callback that ends the load.
+  std::function<void(const Status&)> BeginLoad(Reader& reader);
+  std::optional<store::KeyValue> PreviousOf(const store::Event& event, store::ReadSet* reads) const;
+  std::vector<Watch*> TakeGroup(Revision from);
   // Puts `event` into the batch, for the watches of `index` on its key that still want it.
-  void Gather(WatchIndex& index, const store::Event& event);
-  // Takes the later half of the due watches out of the batch and out of `index`. They read these events from history.
+  void Gather(WatchIndex& index, const store::Event& event, const Reader& reader);
+  // Takes the later half of the due watches out of the batch. They read these events from history. `index` holds those
+  // that are catching up.
   void DeferHalf(WatchIndex& index);
   void DeliverSome();
   void DeliverTo(Watch* watch, const std::vector<std::uint32_t>& places);
 
   const WatchLimits limits_;
   store::Timeline* timeline_;
-  Disk disk_;
+  std::shared_ptr<const bool> timeline_life_ = std::make_shared<const bool>(true);  // Replaced by Rebase.
+  std::function<void()> wake_;
+  Reader queue_reader_;
+  Reader oldest_reader_;
+  Reader newest_reader_;
+  std::size_t previous_wanted_ = 0;  // The number of watches with prev_kv.
   Watches watches_;
   WatchHandle last_handle_ = 0;
   WatchIndex synced_;

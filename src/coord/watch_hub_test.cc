@@ -551,6 +551,20 @@ TEST(WatchPropertyTest, EveryWatchGetsExactlyItsEventsInOrder) {
   EXPECT_TRUE(rc::check([] { WatchModel().Run(*rc::gen::inRange(1, 150)); }));
 }
 
+TEST(WatchHubTest, SyncedWatchesThatAreDeferredByAnotherWatchsHistoryLoseNothing) {
+  MachineOptions options;
+  options.watches.deliveries = 3;
+  MachineHarness m(options);
+  for (int i = 0; i < 10; ++i) m.Put("old", "value");
+  Recorder sink;
+  for (std::int64_t id = 1; id <= 4; ++id) m->watches().Add({.key = "new", .end = {}, .id = id}, &sink);
+  m->watches().Add({.key = "old", .end = {}, .start_revision = 1, .id = 5}, &sink);
+  m.Put("new", "value");
+  while (m->watches().Pump()) continue;
+  for (std::int64_t id = 1; id <= 4; ++id) EXPECT_THAT(sink.seen[id], ElementsAre("put new=value@12"));
+  EXPECT_EQ(sink.seen[5].size(), 10u);
+}
+
 TEST(WatchHubTest, RevisionWithoutEtcdEventsLeavesWatchSyncedWithoutPump) {
   store::Harness h;
   AppliedWatchHub hub(h.timeline());

@@ -28,6 +28,9 @@ struct Event {
   Type type = Type::kPut;
   KeyValue kv;  // of a deletion: key, mod_revision and the model's own only
   Model model = Model::kEtcd;
+  // The encoded record that this event replaced, if that record was cached. The cache holds only newest records, so a
+  // watch that wants the previous value would otherwise read it from disk. Always empty in events read from history.
+  Bytes replaced = {};
 };
 
 }  // namespace quorate::store

@@ -133,14 +133,19 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   CHECK(record.has_value());
   const KeyValue& kv = record->kv;
   const Point point{key.revision, record->tombstone, key.sub, static_cast<std::uint32_t>(encoded.size())};
-  if (history != nullptr && history->alive()) transaction.Supersede(*history);
+  Bytes replaced;
+  if (history != nullptr && history->alive()) {
+    transaction.Supersede(*history);
+    // The lookup also marks the slot as used, so that a key that is only written stays cached.
+    replaced = timeline().cache.Find(*history).value_or(Bytes());
+  }
   history = state_.Add(history, kv.key.view(), point, {kv.create_revision, kv.version, kv.lease});
   if (record->tombstone) {
     timeline().cache.Remove(history);
   } else {
     timeline().cache.Put(history, encoded);
   }
-  transaction.events.push_back(EventOf(*std::move(record)));
+  transaction.events.emplace_back(EventOf(*std::move(record))).replaced = std::move(replaced);
   timeline().buffer.AddRecord(key, std::move(encoded));
 }
 
