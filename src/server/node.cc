@@ -368,6 +368,7 @@ class Node {
     engine_ = *std::move(engine);
     coord::MachineOptions options;
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
+    options.buffer = options.buffer.ScaledFor(config_.memory_bytes);
     options.answer_bytes_max = std::max(kAnswerBytesMin, config_.memory_bytes / kAnswerShare);
     if (config_.zookeeper) options.reap_znodes_every_ns = config_.zookeeper->reap_interval_ms * 1'000'000;
     options.open_progress = [this, said_ns = clock_.MonotonicNs()](std::uint64_t records, std::uint64_t of) mutable {

@@ -1,7 +1,9 @@
 #include "store/timeline.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -16,10 +18,55 @@ namespace quorate::store {
 namespace {
 
 constexpr std::size_t kProgressRecords = 8'192;
+constexpr std::size_t kOpenBatchRows = 16;
+constexpr std::size_t kLoadPartRecordsMin = 8;
+constexpr std::size_t kLoadPartsMax = 3;                 // One fewer than the read pool has threads.
 constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // Capacity kept for the next transaction.
 
 Status ReplacedBySnapshot() {
   return Status::Unavailable("the keyspace was replaced by a snapshot meanwhile");
+}
+
+// A row of kKv and its key.
+struct StoredRow {
+  RecordKey key;
+  Bytes row;
+};
+
+// Reads the large values of `rows` in one batch, and returns the complete records in the same order.
+Result<std::vector<BufferedRecord>> JoinValues(const EngineView& view, const std::vector<StoredRow>& rows) {
+  std::vector<std::string> value_keys;
+  std::vector<bool> has_value;
+  for (const auto& [key, row] : rows) {
+    const std::optional<RecordRow> decoded = DecodeRow(row.view());
+    has_value.push_back(decoded && decoded->apart);
+    if (has_value.back()) value_keys.push_back(EncodeRecordKey(key));
+  }
+  Result<std::vector<std::optional<Bytes>>> values = view.MultiGet(Table::kValue, value_keys);
+  if (!values.ok()) return values.status();
+  std::vector<BufferedRecord> records;
+  auto next_value = values->begin();
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const Bytes value = has_value[i] ? std::move(*next_value++).value_or(Bytes()) : Bytes();
+    Result<Bytes> record = JoinRecord(rows[i].row.view(), value);
+    if (!record.ok()) return record.status();
+    records.push_back({rows[i].key, *std::move(record)});
+  }
+  return records;
+}
+
+// Skips the records that the engine does not hold.
+Result<std::vector<BufferedRecord>> ReadRecords(const EngineView& view, const std::vector<RecordKey>& keys) {
+  std::vector<std::string> table_keys;
+  table_keys.reserve(keys.size());
+  for (const RecordKey key : keys) table_keys.push_back(EncodeRecordKey(key));
+  const Result<std::vector<std::optional<Bytes>>> rows = view.MultiGet(Table::kKv, table_keys);
+  if (!rows.ok()) return rows.status();
+  std::vector<StoredRow> stored;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (const std::optional<Bytes>& row = (*rows)[i]) stored.push_back({keys[i], *row});
+  }
+  return JoinValues(view, stored);
 }
 
 // Drops each event of the compact revision `at` that a later write to the same key in that revision replaced.
@@ -80,7 +127,7 @@ class TimelineImpl final : public Timeline {
 
  private:
   Status LoadRecord(std::string_view table_key, std::string_view encoded);
-  void OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records);
+  void OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records);
 
   mutable TimelineState state_;  // Reads update the cache.
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
@@ -107,15 +154,26 @@ Status TimelineImpl::LoadAll() {
   RETURN_IF_ERROR(LoadRevision(*view, kAllocatedRevisionKey, &allocated_revision_));
   const std::uint64_t expected = state_.buffer.local().records;
   std::uint64_t records = 0;
+  // Nearly every lookup in a large index misses the CPU cache. Rows are indexed in batches, so that the misses overlap.
+  std::array<std::pair<std::string, std::string>, kOpenBatchRows> batch;
+  std::size_t batched = 0;
+  const auto index_batch = [&]() -> Status {
+    for (const auto& [table_key, encoded] : std::span(batch).first(std::exchange(batched, 0))) {
+      RETURN_IF_ERROR(LoadRecord(table_key, encoded));
+      if (++records % kProgressRecords == 0 && progress_) progress_(records, expected);
+    }
+    return {};
+  };
   Status read;
   const Status scanned = view->Scan(Table::kKv, {}, {}, [&](std::string_view table_key, std::string_view encoded) {
-    read = LoadRecord(table_key, encoded);
-    if (!read.ok()) return false;
-    if (++records % kProgressRecords == 0 && progress_) progress_(records, expected);
-    return true;
+    if (const std::optional<RecordRow> row = DecodeRow(encoded)) state_.indexes[row->model].ExpectFind(row->key);
+    batch.at(batched++) = std::pair(table_key, encoded);
+    if (batched == batch.size()) read = index_batch();
+    return read.ok();
   });
   RETURN_IF_ERROR(scanned);
   RETURN_IF_ERROR(read);
+  RETURN_IF_ERROR(index_batch());
   if (records != expected) {
     return Status::DataLoss("the keyspace holds " + std::to_string(records) + " records, written were " +
                             std::to_string(expected));
@@ -127,39 +185,41 @@ Status TimelineImpl::LoadAll() {
   return {};
 }
 
+// A read of the disk mostly waits, so a large load is split among several threads of the pool.
 void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) {
   ++state_.cold_loads;
-  std::sort(reads->missing.begin(), reads->missing.end());
-  reads->missing.erase(std::unique(reads->missing.begin(), reads->missing.end()), reads->missing.end());
-  auto wanted = std::make_shared<const std::vector<RecordKey>>(std::exchange(reads->missing, {}));
-  auto found = std::make_shared<std::vector<std::pair<RecordKey, Bytes>>>();
-  auto work = [wanted, found](const EngineView& view) -> Status {
-    found->clear();
-    std::vector<std::string> table_keys;
-    table_keys.reserve(wanted->size());
-    for (const RecordKey key : *wanted) table_keys.push_back(EncodeRecordKey(key));
-    const Result<std::vector<std::optional<Bytes>>> rows = view.MultiGet(Table::kKv, table_keys);
-    if (!rows.ok()) return rows.status();
-    const Result<std::vector<std::optional<Bytes>>> values = view.MultiGet(Table::kValue, table_keys);
-    if (!values.ok()) return values.status();
-    for (std::size_t i = 0; i < table_keys.size(); ++i) {
-      if (!(*rows)[i]) continue;
-      Result<Bytes> record = JoinRecord((*rows)[i]->view(), (*values)[i].value_or(Bytes()));
-      if (!record.ok()) return record.status();
-      found->emplace_back((*wanted)[i], *std::move(record));
-    }
-    return {};
+  std::vector<RecordKey> wanted = std::exchange(reads->missing, {});
+  std::sort(wanted.begin(), wanted.end());
+  wanted.erase(std::unique(wanted.begin(), wanted.end()), wanted.end());
+  struct Progress {
+    std::size_t parts_left = 0;
+    Status status;
+    std::function<void(Status)> done;
   };
-  state_.buffer.engine().Read(
-      nullptr, std::move(work),
-      [this, reads, found, done = std::move(done), alive = state_.lifetime.token()](const Status& status) {
-        if (alive.expired()) return done(ReplacedBySnapshot());
-        if (status.ok()) OnLoaded(reads.get(), *found);
-        done(status);
-      });
+  const std::size_t parts = std::clamp<std::size_t>(wanted.size() / kLoadPartRecordsMin, 1, kLoadPartsMax);
+  const auto progress = std::make_shared<Progress>(Progress{parts, {}, std::move(done)});
+  const auto start_of = [&](std::size_t part) {
+    return wanted.begin() + static_cast<std::ptrdiff_t>(wanted.size() * part / parts);
+  };
+  for (std::size_t part = 0; part < parts; ++part) {
+    auto found = std::make_shared<std::vector<BufferedRecord>>();
+    state_.buffer.engine().Read(
+        nullptr,
+        [keys = std::vector(start_of(part), start_of(part + 1)), found](const EngineView& view) {
+          Result<std::vector<BufferedRecord>> records = ReadRecords(view, keys);
+          if (records.ok()) *found = *std::move(records);
+          return records.status();
+        },
+        [this, reads, found, progress, alive = state_.lifetime.token()](const Status& read) {
+          const Status status = alive.expired() ? ReplacedBySnapshot() : read;
+          if (status.ok()) OnLoaded(reads.get(), *found);
+          if (progress->status.ok()) progress->status = status;
+          if (--progress->parts_left == 0) progress->done(progress->status);
+        });
+  }
 }
 
-void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<std::pair<RecordKey, Bytes>>& records) {
+void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records) {
   for (const auto& [key, record] : records) {
     // Keep one large read from evicting all other cached values.
     if (reads->loaded_bytes < state_.cache.capacity_bytes() / 8) {
@@ -255,26 +315,25 @@ void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::siz
     Revision current = chunk->from;
     chunk->events.clear();
     chunk->covered = last;
-    Status row_status;
-    const Status status = view.Scan(Table::kKv, EncodeRecordKey({chunk->from, 0}), EncodeRecordKey({last + 1, 0}),
-                                    [&](std::string_view key, std::string_view row) {
-                                      const Revision revision = DecodeRecordKey(key).revision;
-                                      if (revision != current && (rows >= max_events || bytes >= max_bytes)) {
-                                        chunk->covered = current;
-                                        return false;
-                                      }
-                                      current = revision;
-                                      ++rows;
-                                      if (ModelOf(row) != model) return true;
-                                      Result<std::optional<Bytes>> value = view.Get(Table::kValue, key);
-                                      if (!value.ok()) return (row_status = value.status()).ok();
-                                      const Result<Bytes> record = JoinRecord(row, value->value_or(Bytes()));
-                                      if (!record.ok()) return (row_status = record.status()).ok();
-                                      bytes += record->size();
-                                      chunk->events.push_back(EventOf(*DecodeRecord(*record)));
-                                      return true;
-                                    });
-    return status.ok() ? row_status : status;
+    std::vector<StoredRow> stored;
+    const auto visit = [&](std::string_view table_key, std::string_view row) {
+      const RecordKey key = DecodeRecordKey(table_key);
+      if (key.revision != current && (rows >= max_events || bytes >= max_bytes)) {
+        chunk->covered = current;
+        return false;
+      }
+      current = key.revision;
+      ++rows;
+      if (ModelOf(row) != model) return true;
+      if (const std::optional<RecordRow> decoded = DecodeRow(row)) bytes += decoded->record_size;
+      stored.push_back({key, Bytes::Copy(row)});
+      return true;
+    };
+    RETURN_IF_ERROR(view.Scan(Table::kKv, EncodeRecordKey({chunk->from, 0}), EncodeRecordKey({last + 1, 0}), visit));
+    const Result<std::vector<BufferedRecord>> records = JoinValues(view, stored);
+    if (!records.ok()) return records.status();
+    for (const BufferedRecord& joined : *records) chunk->events.push_back(EventOf(*DecodeRecord(joined.record)));
+    return {};
   };
   state_.buffer.engine().Read(
       nullptr, std::move(work),

@@ -27,6 +27,14 @@ Bytes RowOf(const Bytes& record) {
 
 }  // namespace
 
+WriteBufferOptions WriteBufferOptions::ScaledFor(std::uint64_t memory_bytes) const {
+  constexpr std::uint64_t kUnscaledMemoryBytes = 512 << 20;
+  constexpr std::uint64_t kScaleMax = 4;
+  const std::uint64_t scale = std::clamp<std::uint64_t>(memory_bytes / kUnscaledMemoryBytes, 1, kScaleMax);
+  // The recent past grows faster, because it is kept in whole batches.
+  return {batch_bytes * scale, batch_records * scale, recent_bytes * scale * scale, backlog_bytes * scale, retry_ns};
+}
+
 std::string LocalState::Encode() const {
   Writer others;
   for (std::size_t model = 1; model < kModels; ++model) {

@@ -34,6 +34,10 @@ struct WriteBufferOptions {
   std::uint64_t recent_bytes = 8 << 20;    // kept after they were written, for reading the recent past
   std::uint64_t backlog_bytes = 64 << 20;  // not yet durable: over it, proposals are to be slowed
   std::uint64_t retry_ns = 500'000'000;    // after a failed write
+
+  // Returns these options with sizes that suit a member with that much memory. Larger batches make fewer files, and a
+  // longer recent past lets a watch that was briefly blocked catch up without the disk.
+  WriteBufferOptions ScaledFor(std::uint64_t memory_bytes) const;
 };
 
 // This member's own bookkeeping; a row of kLocal, written with every batch.

@@ -224,5 +224,12 @@ TEST_F(WriteBufferBug, FlushReportsEarly) {
 }
 #endif  // QUORATE_BUGS
 
+TEST(WriteBufferOptionsTest, SizesGrowWithMemoryUpToALimit) {
+  const WriteBufferOptions options;
+  EXPECT_EQ(options.ScaledFor(64 << 20).batch_bytes, options.batch_bytes);
+  EXPECT_EQ(options.ScaledFor(1 << 30).recent_bytes, 4 * options.recent_bytes);
+  EXPECT_EQ(options.ScaledFor(std::uint64_t{1} << 40).backlog_bytes, 4 * options.backlog_bytes);
+}
+
 }  // namespace
 }  // namespace quorate::store

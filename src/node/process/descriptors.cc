@@ -17,6 +17,7 @@ constexpr std::uint64_t kOfAnEdge = 6;  // two epoll sets, two rings, a timer, a
 constexpr std::uint64_t kAdmin = 32;
 constexpr std::uint64_t kClientsMin = 16;
 constexpr int kKeyspaceFilesMin = 32;
+constexpr std::uint64_t kKeyspaceFilesMax = 8'192;
 
 }  // namespace
 
@@ -25,7 +26,9 @@ DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges) {
       std::clamp<std::uint64_t>(limit / 4, kKeyspaceFilesMin, store::RocksOptions{}.open_files_max);
   const std::uint64_t taken = kOwn + kAdmin + keyspace + edges * kOfAnEdge;
   const std::uint64_t left = limit > taken + kClientsMin ? limit - taken : kClientsMin;
-  return {std::min<std::uint64_t>(left, net::ServerLimits{}.max_connections), kAdmin, static_cast<int>(keyspace)};
+  const std::uint64_t clients = std::min<std::uint64_t>(left, net::ServerLimits{}.max_connections);
+  // A large keyspace has thousands of files, and reopening one costs more than reading from it. It gets the surplus.
+  return {clients, kAdmin, static_cast<int>(std::min(keyspace + left - clients, kKeyspaceFilesMax))};
 }
 
 std::uint64_t RaiseDescriptorLimit() {

@@ -14,7 +14,13 @@ TEST(DescriptorsTest, ClientsGetWhatTheServerItselfLeaves) {
     EXPECT_GE(plan.client_connections, limit / 8) << limit;
   }
   EXPECT_EQ(PlanDescriptors(1 << 20).client_connections, 16'384u);
-  EXPECT_EQ(PlanDescriptors(1 << 20).keyspace_files, 512);
+}
+
+TEST(DescriptorsTest, KeyspaceGetsMoreOnlyIfClientsHaveAllTheyMayUse) {
+  EXPECT_EQ(PlanDescriptors(16'384).keyspace_files, 512);
+  EXPECT_EQ(PlanDescriptors(20'000).client_connections, 16'384u);
+  EXPECT_EQ(PlanDescriptors(20'000).keyspace_files, 20'000 - 16'384 - 192 - 32);
+  EXPECT_EQ(PlanDescriptors(1 << 20).keyspace_files, 8'192);
 }
 
 TEST(DescriptorsTest, WithHardlyAnySomebodyMayStillAsk) {

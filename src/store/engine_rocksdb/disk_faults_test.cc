@@ -271,6 +271,29 @@ TEST_F(DiskFaultsTest, ScanWithFailedReadReturnsErrorOrAllRows) {
   EXPECT_GT(failures, 1);
 }
 
+TEST_F(DiskFaultsTest, MultiGetWithFailedReadReturnsErrorOrAllRows) {
+  MakeKeyspace(keyspace_);
+  std::vector<std::string> keys;
+  const auto collect = [&keys](std::string_view key, auto) { return !keys.emplace_back(key).empty(); };
+  ASSERT_TRUE((*Open(keyspace_))->Pin()->Scan(Table::kKv, {}, {}, collect).ok());
+  int failures = 0;
+  for (std::uint64_t skip = 0;; skip = 2 * skip + 1) {
+    SCOPED_TRACE(skip);
+    const Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_);
+    ASSERT_TRUE(engine.ok());
+    const std::shared_ptr<const EngineView> view = (*engine)->Pin();
+    faults_.Fail(DiskCall::kRead, EIO, 1, ".sst", skip);
+    const Result<std::vector<std::optional<Bytes>>> rows = view->MultiGet(Table::kKv, keys);
+    const bool failed = faults_.hits() > 0;
+    faults_.Heal();
+    EXPECT_TRUE(rows.ok() ? std::ranges::count(*rows, std::optional<Bytes>()) == 0
+                          : rows.status().code() == StatusCode::kUnavailable);
+    if (!failed) break;
+    ++failures;
+  }
+  EXPECT_GT(failures, 1);
+}
+
 TEST_F(DiskFaultsTest, CompactionWithFailedReadLosesNoData) {
   MakeKeyspace(keyspace_);
   rocksdb::CompactRangeOptions everything;

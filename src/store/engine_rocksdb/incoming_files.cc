@@ -39,7 +39,11 @@ rocksdb::SstFileWriter& IncomingFiles::At(Place place) {
   File& file = incoming_[place];
   if (file.writer == nullptr) {
     file.path = files_.NewPath();
-    file.writer = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), files_.options());
+    // Writing back in small steps keeps the final sync short, which the log's syncs may have to wait for.
+    rocksdb::EnvOptions writing;
+    writing.bytes_per_sync = files_.options().bytes_per_sync;
+    file.writer = std::make_unique<rocksdb::SstFileWriter>(writing, files_.options(), /*column_family=*/nullptr,
+                                                           /*invalidate_page_cache=*/false);
     status_ = FromRocksStatus(file.writer->Open(file.path));
   }
   return *file.writer;

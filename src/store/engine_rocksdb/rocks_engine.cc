@@ -3,9 +3,11 @@
 #include <rocksdb/iostats_context.h>
 #include <rocksdb/perf_level.h>
 
+#include <algorithm>
 #include <chrono>
 #include <mutex>
 #include <shared_mutex>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -18,9 +20,9 @@
 namespace quorate::store {
 namespace {
 
-constexpr std::size_t kReadaheadBytes = 2 << 20;  // of scans
+constexpr std::size_t kMultiGetKeys = 32;  // Each key pins its block until the batch ends.
 constexpr std::size_t kInstallFileBytes = 16 << 20;
-constexpr std::uint64_t kReadaheadFromBytes = 8 << 20;  // a smaller group would read its neighbours' rows
+constexpr std::uint64_t kLargeGroupBytes = 8 << 20;  // Scans and values of a larger group bypass the block cache.
 
 using WriterJob = BatchWriter::Job;
 
@@ -58,20 +60,13 @@ class RocksView final : public EngineView {
   }
 
   Result<std::vector<std::optional<Bytes>>> MultiGet(Table table, const std::vector<std::string>& keys) const override {
-    std::vector<std::string> rows;
-    rows.reserve(keys.size());
-    for (const std::string& key : keys) rows.push_back(RowKey(prefix_, table, key));
-    std::vector<rocksdb::Slice> slices(rows.begin(), rows.end());
-    std::vector<std::string> found;
-    const std::vector<rocksdb::Status> statuses = db().MultiGet(Options(), slices, &found);
-    RETURN_IF_ERROR(tenancy_->Check());
-    std::vector<std::optional<Bytes>> values(keys.size());
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (statuses[i].ok()) {
-        values[i] = Bytes(std::move(found[i]));
-      } else if (!statuses[i].IsNotFound()) {
-        return FromRocksStatus(statuses[i]);
-      }
+    std::vector<std::optional<Bytes>> values;
+    values.reserve(keys.size());
+    for (std::size_t at = 0; at < keys.size(); at += kMultiGetKeys) {
+      const Status read =
+          GetBatch(table, std::span(keys).subspan(at, std::min(kMultiGetKeys, keys.size() - at)), &values);
+      RETURN_IF_ERROR(tenancy_->Check());
+      RETURN_IF_ERROR(read);
     }
     return values;
   }
@@ -84,7 +79,6 @@ class RocksView final : public EngineView {
     rocksdb::ReadOptions options = Options();
     options.iterate_upper_bound = &upper_slice;
     options.fill_cache = !large_;
-    options.readahead_size = large_ ? kReadaheadBytes : 0;
     const std::unique_ptr<rocksdb::Iterator> at(db().NewIterator(options));
     (void)TakeFailedRead();
     for (at->Seek(RowKey(prefix_, table, begin)); at->Valid() && !tenancy_->over; at->Next()) {
@@ -97,6 +91,24 @@ class RocksView final : public EngineView {
   }
 
  private:
+  // Appends one answer per key. A block is read once for all the keys in it.
+  Status GetBatch(Table table, std::span<const std::string> keys, std::vector<std::optional<Bytes>>* values) const {
+    std::vector<std::string> rows;
+    for (const std::string& key : keys) rows.push_back(RowKey(prefix_, table, key));
+    const std::vector<rocksdb::Slice> slices(rows.begin(), rows.end());
+    std::vector<rocksdb::PinnableSlice> found(keys.size());
+    std::vector<rocksdb::Status> statuses(keys.size());
+    rocksdb::ReadOptions options = Options();
+    // Large values have a cache of their own. Here they would evict the indexes and rows that every read needs.
+    options.fill_cache = !large_ || table != Table::kValue;
+    db().MultiGet(options, db().DefaultColumnFamily(), keys.size(), slices.data(), found.data(), statuses.data());
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      if (!statuses[i].ok() && !statuses[i].IsNotFound()) return FromRocksStatus(statuses[i]);
+      values->push_back(statuses[i].ok() ? std::optional(Bytes::Copy(found[i].ToStringView())) : std::nullopt);
+    }
+    return {};
+  }
+
   rocksdb::DB& db() const { return tenancy_->files->db(); }
   rocksdb::ReadOptions Options() const {
     rocksdb::ReadOptions options;
@@ -270,7 +282,7 @@ class RocksEngineImpl final : public RocksEngine {
   class Install;
 
   std::shared_ptr<const EngineView> PinOf(std::uint64_t incarnation) const {
-    const bool large = group_ == GroupId(1) || store_.writer().disk_bytes(group_) >= kReadaheadFromBytes;
+    const bool large = group_ == GroupId(1) || store_.writer().disk_bytes(group_) >= kLargeGroupBytes;
     return std::make_shared<RocksView>(tenancy_, RowPrefix(group_, incarnation), large);
   }
   Done Guarded(Done done) const {

@@ -32,7 +32,7 @@ struct RocksOptions {
   GroupId group{1};                      // by which, with log_begins, a state before the last batch is judged
   std::uint64_t cache_bytes = 16 << 20;  // blocks, indexes and filters
   int open_files_max = 512;
-  std::size_t read_threads = 2;
+  std::size_t read_threads = 4;
   std::uint64_t compaction_bytes_per_second = 64 << 20;
   std::uint64_t file_bytes = 32 << 20;         // The size of the files that compaction writes.
   rocksdb::Env* env = nullptr;                 // null = RocksDB's own; outlives the engine

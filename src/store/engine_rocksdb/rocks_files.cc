@@ -36,6 +36,9 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env,
   options.skip_stats_update_on_db_open = true;
   options.skip_checking_sst_file_sizes_on_db_open = true;
   options.bytes_per_sync = 1 << 20;
+  // Snapshots and watches scan in short pieces, each with a new iterator. Only the kernel sees that they are
+  // sequential.
+  options.advise_random_on_open = false;
   options.keep_log_file_num = 2;
   options.max_log_file_size = 1 << 20;
   options.info_log_level = rocksdb::WARN_LEVEL;
