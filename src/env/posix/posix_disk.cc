@@ -33,6 +33,9 @@ namespace {
 
 constexpr mode_t kFileMode = 0600;
 constexpr mode_t kDirectoryMode = 0700;
+// Filling a file with zeros saves one flush per sync, and doubles the bytes written. With writes of this size, the
+// bytes cost more than the flush.
+constexpr std::uint64_t kLargeWriteBytes = 128 << 10;
 
 StatusCode CodeOf(int error) {
   switch (error) {
@@ -84,8 +87,13 @@ Status SyncData(int fd, const std::string& path) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(std::string path, int fd, LogThread& log_thread, Executor& executor)
-      : path_(std::move(path)), file_(std::make_shared<Descriptor>(fd)), log_thread_(log_thread), executor_(executor) {}
+  PosixFile(std::string path, int fd, LogThread& log_thread, Executor& executor,
+            std::atomic<std::uint64_t>& mean_write_bytes)
+      : path_(std::move(path)),
+        file_(std::make_shared<Descriptor>(fd)),
+        log_thread_(log_thread),
+        executor_(executor),
+        mean_write_bytes_(mean_write_bytes) {}
 
   Result<std::uint64_t> Size() const override {
     struct stat info {};
@@ -128,14 +136,18 @@ class PosixFile final : public File {
     const Result<std::uint64_t> now = Size();
     if (!now.ok()) return now.status();
     if (size <= *now) return Status::Ok();
-    if (Retry([&] { return ::fallocate(file_->fd(), 0, 0, static_cast<off_t>(size)); }) != 0) {
+    const bool allocated = Retry([&] { return ::fallocate(file_->fd(), 0, 0, static_cast<off_t>(size)); }) == 0;
+    if (!allocated) {
       if (errno != EOPNOTSUPP && errno != ENOSYS) return FileFailure(path_, "cannot allocate", errno);
       RETURN_IF_ERROR(Truncate(size));
     }
-    return *now == 0 ? WriteZeros(size) : Status::Ok();  // what is added to a file is about to be written
+    if (*now != 0) return Status::Ok();  // what is added to a file is about to be written
+    return allocated && mean_write_bytes_ >= kLargeWriteBytes ? Status::Ok() : WriteZeros(size);
   }
 
   void WriteAndSync(std::uint64_t offset, std::string data, Written done) override {
+    constexpr std::uint64_t kAveragedWrites = 16;
+    mean_write_bytes_ = (mean_write_bytes_ * (kAveragedWrites - 1) + data.size()) / kAveragedWrites;
     log_thread_.Add([path = path_, file = file_, &executor = executor_, offset, data = std::move(data),
                      done = std::move(done)]() mutable {
       Status status = WriteFully(file->fd(), path, offset, data);
@@ -178,6 +190,7 @@ class PosixFile final : public File {
   std::shared_ptr<Descriptor> file_;  // shared with a job under way
   LogThread& log_thread_;
   Executor& executor_;
+  std::atomic<std::uint64_t>& mean_write_bytes_;
 };
 
 // What an earlier Lock wrote into the file.
@@ -217,7 +230,7 @@ Result<std::unique_ptr<File>> PosixDisk::OpenFile(const std::string& path, int f
   const std::string full = FullPath(path);
   const int fd = Retry([&] { return ::open(full.c_str(), flags | O_RDWR | O_CLOEXEC, kFileMode); });
   if (fd < 0) return FileFailure(full, (flags & O_CREAT) != 0 ? "cannot create" : "cannot open", errno);
-  return std::unique_ptr<File>(std::make_unique<PosixFile>(full, fd, log_thread_, executor_));
+  return std::unique_ptr<File>(std::make_unique<PosixFile>(full, fd, log_thread_, executor_, mean_write_bytes_));
 }
 
 Result<std::unique_ptr<File>> PosixDisk::Open(const std::string& path) {

@@ -8,6 +8,8 @@
 // Thread rule: as env/disk.h says. Lock holds an flock, so it ends with the process, however that ends.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -50,6 +52,7 @@ class PosixDisk final : public Disk {
 
   std::string root_;
   Executor& executor_;
+  std::atomic<std::uint64_t> mean_write_bytes_ = 0;  // A moving average over the calls of WriteAndSync.
   std::mutex locks_mutex_;
   std::map<std::string, std::shared_ptr<Descriptor>> locks_;
   LogThread log_thread_;         // these two last: they end first, with their jobs done,
