@@ -237,6 +237,20 @@ TEST_F(RawTest, CallInManySmallPiecesIsServed) {
   EXPECT_EQ(peer.ReadUntil(kData).payload, Message("hel"));
 }
 
+TEST_F(RawTest, LargeResponseDoesNotHoldBackALaterCall) {
+  Peer peer(server_.port());
+  peer.Preface(Number(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 2) + Number(2'000'000, 4));
+  const auto call = [](std::uint32_t stream, std::string_view path) {
+    return Frame(kHeaders, kEndHeaders, stream, Request(path)) + Frame(kData, kEndStream, stream, Message("small"));
+  };
+  peer.Write(call(1, "/t.T/Big") + call(3, "/t.T/Echo") + Frame(kWindow, 0, 0, Number(2'000'000, 4)));
+  std::size_t large_bytes = 0;
+  Peer::Got got = peer.ReadUntil(kData);
+  for (; got.stream == 1; got = peer.ReadUntil(kData)) large_bytes += got.payload.size();
+  EXPECT_EQ(got.payload, Message("small"));
+  EXPECT_LT(large_bytes, 200'000u);
+}
+
 TEST_F(RawTest, GarbageAfterThePrefaceEndsTheConnection) {
   for (const std::string& garbage :
        {std::string(5000, '\xff'), Frame(kHeaders, kEndHeaders, 2, Request()), Frame(kData, 0, 0, "x"),

@@ -364,6 +364,10 @@ void ServerCallImpl::Submit(std::size_t bytes) {
   if (output_.size() > kCallQueueCapBytes && !state_.over_cap) {
     state_.over_cap = true;
     session_.want_writable_.push_back(id_);
+    // By default nghttp2 sends all of a stream's data before that of later streams (RFC 9218), so a large response
+    // would delay every later call of the connection. An incremental stream takes turns with the others.
+    const nghttp2_extpri priority{NGHTTP2_EXTPRI_DEFAULT_URGENCY, /*inc=*/1};
+    nghttp2_session_change_extpri_stream_priority(session_.session(), id_, &priority, /*ignore_client_signal=*/1);
   }
   if (!state_.responded) {
     const nghttp2_nv fields[] = {ConstantField(":status", "200"), ConstantField("content-type", "application/grpc")};

@@ -18,7 +18,7 @@ namespace quorate::frontend::etcd {
 
 class RangeReader {
  public:
-  static constexpr coord::PageLimits kPart = {.keys = 250, .bytes = 64 << 10};  // a tenth of a millisecond's work
+  static constexpr coord::PageLimits kPart = {.keys = 250, .bytes = 256 << 10};  // a tenth of a millisecond's work
   struct Part {
     std::vector<store::KeyValue> kvs;
     bool last = false;

@@ -98,6 +98,15 @@ void WriteCount(bool more, std::int64_t count, FieldWriter& writer) {
   writer.Number(etcdserverpb::RangeResponse::kCountFieldNumber, count);
 }
 
+std::int64_t TypeOf(const coord::WatchEvent& event) {
+  return event.event.type == store::Event::Type::kDelete ? mvccpb::Event::DELETE : mvccpb::Event::PUT;
+}
+
+std::size_t EventSize(const coord::WatchEvent& event) {
+  const std::size_t previous = event.prev_kv ? LengthDelimitedSize(KeyValueSize(*event.prev_kv)) : 0;
+  return NumberSize(TypeOf(event)) + LengthDelimitedSize(KeyValueSize(event.event.kv)) + previous;
+}
+
 }  // namespace
 
 std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response) {
@@ -134,14 +143,15 @@ std::string EncodeRangeStreamResponse(std::string_view range_response) {
   return encoded;
 }
 
+std::size_t EncodedSizeOf(const coord::WatchEvent& event) {
+  return LengthDelimitedSize(EventSize(event));
+}
+
 void AppendWatchEvent(const coord::WatchEvent& event, std::string* encoded) {
-  const std::int64_t type =
-      event.event.type == store::Event::Type::kDelete ? mvccpb::Event::DELETE : mvccpb::Event::PUT;
-  std::size_t size = NumberSize(type) + LengthDelimitedSize(KeyValueSize(event.event.kv));
-  if (event.prev_kv.has_value()) size += LengthDelimitedSize(KeyValueSize(*event.prev_kv));
+  const std::size_t size = EventSize(event);
   FieldWriter writer(encoded, LengthDelimitedSize(size));
   writer.Open(etcdserverpb::WatchResponse::kEventsFieldNumber, size);
-  writer.Number(mvccpb::Event::kTypeFieldNumber, type);
+  writer.Number(mvccpb::Event::kTypeFieldNumber, TypeOf(event));
   WriteKeyValue(mvccpb::Event::kKvFieldNumber, event.event.kv, writer);
   if (event.prev_kv.has_value()) WriteKeyValue(mvccpb::Event::kPrevKvFieldNumber, *event.prev_kv, writer);
 }

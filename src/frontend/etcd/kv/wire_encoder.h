@@ -5,6 +5,7 @@
 // Thread rule: plain functions.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,5 +27,7 @@ void AppendRangeCount(bool more, std::int64_t count, std::string* encoded);
 std::string EncodeRangeStreamResponse(std::string_view range_response);
 // Appends one more of etcdserverpb.WatchResponse's events to an encoded one.
 void AppendWatchEvent(const coord::WatchEvent& event, std::string* encoded);
+// Returns the number of bytes that AppendWatchEvent appends.
+std::size_t EncodedSizeOf(const coord::WatchEvent& event);
 
 }  // namespace quorate::frontend::etcd

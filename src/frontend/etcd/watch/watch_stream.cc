@@ -244,6 +244,11 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
   etcdserverpb::WatchResponse more;
   more.set_fragment(true);
   std::string encoded = frame.SerializeAsString();
+  if (!watch.fragment) {  // A growing string would copy the earlier values again.
+    std::size_t size = encoded.size();
+    for (const coord::WatchEvent& event : events) size += EncodedSizeOf(event);
+    encoded.reserve(size);
+  }
   int held = 0;
   for (const coord::WatchEvent& event : events) {
     const std::size_t before = encoded.size();
