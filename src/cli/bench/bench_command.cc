@@ -41,7 +41,7 @@ std::string Number(double value, int digits) {
 }
 
 const char* NameOf(LoadKind kind) {
-  return kind == LoadKind::kPut ? "put" : "get";
+  return kind == LoadKind::kPut ? "put" : kind == LoadKind::kGet ? "get" : "cas";
 }
 
 void AddLoadOptions(CLI::App& command, LoadOptions* load) {
@@ -59,6 +59,7 @@ void AddLoadOptions(CLI::App& command, LoadOptions* load) {
       ->capture_default_str();
   command.add_option("--key-bytes", load->key_bytes, "")->check(CLI::Range(8, 4096))->capture_default_str();
   command.add_option("--value-bytes", load->value_bytes, "")->check(CLI::Range(0, 1 << 20))->capture_default_str();
+  command.add_flag("--hold-watch", load->hold_watch, "keep an idle watch open on each connection");
   command.add_option("--timeout", load->timeout_seconds, "timeout for one operation")
       ->check(CLI::Range(0.001, 3600.0))
       ->capture_default_str();
@@ -141,13 +142,11 @@ int RunOneLoad(const std::string& command, Load& arguments) {
   return report->wrong > 0 || report->ops == 0 ? kExitRefused : kExitGood;
 }
 
-void AddLoad(CLI::App& bench, LoadKind kind, Action* action) {
+void AddLoad(CLI::App& bench, LoadKind kind, const std::string& description, Action* action) {
   auto arguments = std::make_shared<Load>();
   arguments->load.kind = kind;
   const std::string name = NameOf(kind);
-  CLI::App* command =
-      bench.add_subcommand(name, kind == LoadKind::kPut ? "Write as fast as the server answers."
-                                                        : "Read as fast as the server answers (linearizably).");
+  CLI::App* command = bench.add_subcommand(name, description);
   AddEndpointOptions(*command, &arguments->connection);
   command->add_option("--conns", arguments->load.conns, "number of connections, spread over the endpoints")
       ->check(CLI::Range(1, 10000))
@@ -223,7 +222,9 @@ int RunComparison(Compare& arguments) {
   }
   for (const std::string& op : arguments.ops) {
     for (const int conns : arguments.conns) {
-      arguments.options.cells.push_back({op == "put" ? LoadKind::kPut : LoadKind::kGet, conns});
+      for (const LoadKind kind : {LoadKind::kPut, LoadKind::kGet, LoadKind::kCompareAndPut}) {
+        if (op == NameOf(kind)) arguments.options.cells.push_back({kind, conns});
+      }
     }
   }
   std::uint64_t wrong = 0;
@@ -245,9 +246,9 @@ void AddCompare(CLI::App& bench, Action* action) {
       ->add_option("--target", arguments->targets, "server to test, as NAME=host:port,...[@pid,...]; give two or more")
       ->required()
       ->expected(2, 16);
-  command->add_option("--ops", arguments->ops, "operations to test: put, get or both")
+  command->add_option("--ops", arguments->ops, "operations to test: put, get, cas, or several")
       ->delimiter(',')
-      ->check(CLI::IsMember({"put", "get"}))
+      ->check(CLI::IsMember({"put", "get", "cas"}))
       ->capture_default_str();
   command->add_option("--conns", arguments->conns, "connection counts to test, like 1,64")
       ->delimiter(',')
@@ -447,8 +448,9 @@ void AddBench(CLI::App& app, Action* action) {
   CLI::App* bench = app.add_subcommand("bench", "Benchmark and check any server that speaks the etcd protocol.");
   bench->require_subcommand(1);
   bench->preparse_callback([](std::size_t) { KeepFreedMemory(); });
-  AddLoad(*bench, LoadKind::kPut, action);
-  AddLoad(*bench, LoadKind::kGet, action);
+  AddLoad(*bench, LoadKind::kPut, "Write as fast as the server answers.", action);
+  AddLoad(*bench, LoadKind::kGet, "Read as fast as the server answers (linearizably).", action);
+  AddLoad(*bench, LoadKind::kCompareAndPut, "Compare a key's revision and put an incompressible value.", action);
   AddAvailability(*bench, action);
   AddCompare(*bench, action);
   AddFill(*bench, action);

@@ -24,7 +24,9 @@ constexpr std::uint64_t kLagLimitNs = 100 * kMillisecond;
 constexpr std::uint64_t kProgressIntervalNs = 100 * kMillisecond;
 constexpr std::uint64_t kBacklogMaxNs = 10 * kSecond;  // A run that falls this far behind is abandoned.
 constexpr std::uint64_t kDrainTimeoutNs = 30 * kSecond;
-constexpr std::size_t kFillCallsMax = 32;  // Per API server.
+constexpr std::uint64_t kExtensionFactor = 3;            // A short run may last this many times as long as planned,
+constexpr std::uint64_t kExtendedMaxNs = 300 * kSecond;  // but no longer than this.
+constexpr std::size_t kFillCallsMax = 32;                // Per API server.
 constexpr std::size_t kLoadCallsMax = 512;
 constexpr std::size_t kRelistingServer = 0;
 
@@ -37,7 +39,8 @@ class KubernetesRun {
  public:
   explicit KubernetesRun(const KubernetesOptions& options)
       : options_(options),
-        duration_ns_(SecondsToNs(options.seconds)),
+        planned_ns_(SecondsToNs(options.seconds)),
+        duration_ns_(planned_ns_),
         reactor_(context_),
         timer_(context_),
         traffic_(options.nodes, "bench/" + Hex(std::random_device()(), 8) + "/") {}
@@ -60,15 +63,39 @@ class KubernetesRun {
     report_.write_p99_ns = writes_.histogram().Percentile(0.99);
     report_.lag_p50_ns = lag_.histogram().Percentile(0.5);
     report_.lag_p99_ns = lag_.histogram().Percentile(0.99);
-    report_.windows = (duration_ns_ - 1) / LatencyObjective::kWindowNs + 1;
-    for (std::size_t window = 0; window < report_.windows; ++window) {
-      if (writes_.IsMissedIn(window) || lag_.IsMissedIn(window)) ++report_.slow_windows;
-    }
+    report_.windows = WindowsIn(std::min(duration_ns_, drain_ns_ - measure_ns_));
+    report_.slow_windows = CountSlowWindows(report_.windows);
     return report_;
   }
 
  private:
   enum class Phase : std::uint8_t { kFilling, kWarmingUp, kMeasuring, kDraining };
+
+  static std::uint64_t WindowsIn(std::uint64_t ns) {
+    return (ns + LatencyObjective::kWindowNs - 1) / LatencyObjective::kWindowNs;
+  }
+
+  std::uint64_t CountSlowWindows(std::uint64_t windows) const {
+    std::uint64_t slow = 0;
+    for (std::size_t window = 0; window < windows; ++window) {
+      if (writes_.IsMissedIn(window) || lag_.IsMissedIn(window)) ++slow;
+    }
+    return slow;
+  }
+
+  // The intervals of a short run shrink, but the list of pods does not. So the run goes on until that has caught up.
+  void ExtendForRelist(std::uint64_t now) {
+    const std::uint64_t extended_ns = duration_ns_ + LatencyObjective::kWindowNs;
+    const bool allowed = extended_ns <= std::min(kExtensionFactor * planned_ns_, kExtendedMaxNs);
+    if (now >= end_ns() && !report_.relist_seconds && allowed) duration_ns_ = extended_ns;
+  }
+
+  void StopIfMissed(std::uint64_t now) {
+    const std::uint64_t finished_windows = (now - measure_ns_) / LatencyObjective::kWindowNs;
+    if (CountSlowWindows(finished_windows) * 100 <= WindowsIn(duration_ns_)) return;
+    duration_ns_ = finished_windows * LatencyObjective::kWindowNs;
+    EndMeasurement();
+  }
 
   void Check(const Status& status) {
     if (status.ok()) return;
@@ -105,6 +132,7 @@ class KubernetesRun {
       Check(usage_.Begin(options_.pids));
       phase_ = Phase::kMeasuring;
     }
+    if (phase_ == Phase::kMeasuring) ExtendForRelist(now);
     if (phase_ == Phase::kWarmingUp || phase_ == Phase::kMeasuring) {
       SendDueWrites(now);
       RunPeriodicTasks(now);
@@ -115,6 +143,7 @@ class KubernetesRun {
     }
     if (phase_ == Phase::kMeasuring && now >= end_ns() && next_write_ns() >= end_ns()) EndMeasurement();
     if (phase_ == Phase::kDraining) Drain(now);
+    if (phase_ == Phase::kMeasuring && options_.stop_early) StopIfMissed(now);
     timer_.expires_after(std::chrono::milliseconds(1));
     timer_.async_wait([this](const boost::system::error_code& error) {
       if (!error) Tick();
@@ -153,7 +182,7 @@ class KubernetesRun {
   void RunPeriodicTasks(std::uint64_t now) {
     if (now >= next_lease_ns_) RenewLease(now);
     if (now >= next_compaction_ns_ && now < end_ns()) Compact();
-    if (relist_ns_ == 0 && now >= measure_ns_ + duration_ns_ / 5 * 2) {
+    if (relist_ns_ == 0 && now >= measure_ns_ + planned_ns_ / 5 * 2) {
       relist_ns_ = now;
       servers_[kRelistingServer]->Relist(kPods, [this](const SimulatedApiServer::ListResult& list) {
         list_ = list;
@@ -171,7 +200,7 @@ class KubernetesRun {
   // As the API server does, compacts up to the revision that was current one interval ago. If a watch or the list
   // is further behind, compaction stops at its revision, so that its events can still be checked.
   void Compact() {
-    next_compaction_ns_ += (duration_ns_ + 2) / 3;
+    next_compaction_ns_ += (planned_ns_ + 2) / 3;
     const Revision revision = std::min(std::exchange(compaction_revision_, revision_), WatchedRevision());
     if (revision <= compacted_revision_) return;
     compacted_revision_ = revision;
@@ -246,12 +275,14 @@ class KubernetesRun {
           Status::DataLoss("events were lost or invented at " + std::to_string(checker_.incomplete()) + " revisions"));
     std::uint64_t fingerprint = 0;
     for (const auto& [revision, difference] : pod_changes_) fingerprint += revision <= list_.revision ? difference : 0;
-    if (fingerprint != list_.fingerprint) Check(Status::DataLoss("the list of pods differs from what was written"));
+    if (relist_ns_ != 0 && fingerprint != list_.fingerprint)
+      Check(Status::DataLoss("the list of pods differs from what was written"));
     context_.stop();
   }
 
   const KubernetesOptions& options_;
-  const std::uint64_t duration_ns_;
+  const std::uint64_t planned_ns_;
+  std::uint64_t duration_ns_;  // Starts as planned_ns_, and grows while the list has not caught up.
   boost::asio::io_context context_{1};
   net::Reactor reactor_;
   boost::asio::steady_timer timer_;

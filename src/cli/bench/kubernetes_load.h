@@ -19,6 +19,7 @@ struct KubernetesOptions {
   std::uint64_t nodes = 1'000;
   double seconds = 90;
   double warmup_seconds = 5;
+  bool stop_early = false;  // Ends the run once it can no longer meet the objectives.
   std::vector<int> pids;
 };
 
@@ -33,7 +34,7 @@ struct KubernetesReport : WindowUsage {
   std::uint64_t write_p99_ns = 0;
   std::uint64_t lag_p50_ns = 0;  // From a put's planned time to its event.
   std::uint64_t lag_p99_ns = 0;
-  std::uint64_t windows = 0;
+  std::uint64_t windows = 0;  // Excludes those that a run which ended early did not reach.
   std::uint64_t slow_windows = 0;
   std::optional<double> relist_seconds;  // From the start of the list of pods until the new watch has caught up.
   Status failure;                        // Why the run ended early. DATA_LOSS means a wrong result.

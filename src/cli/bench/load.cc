@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "cli/bench/cas_keys.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/server_link.h"
 #include "net/reactor.h"
@@ -33,11 +34,34 @@ std::uint64_t NextRandom(std::uint64_t* state) {
   return mixed ^ mixed >> 31;
 }
 
+// Holds a watch that never gets an event, as most real clients do beside their other calls.
+class IdleWatch final : public net::ClientCallHandler {
+ public:
+  void Open(ServerLink& link) {
+    if (call_ != nullptr) return;
+    call_ = link.Start(client::path::kWatch, this);
+    etcdserverpb::WatchRequest request;
+    request.mutable_create_request()->set_key("bench-idle");
+    if (call_ != nullptr) call_->Send(request.SerializeAsString());
+  }
+  void OnMessage(std::string_view) override {}
+  void OnDone(const net::CallEnd&) override { call_ = nullptr; }
+  bool is_open() const { return call_ != nullptr; }
+
+ private:
+  net::ClientCall* call_ = nullptr;
+};
+
 class LoadRun {
  public:
   explicit LoadRun(const LoadOptions& options) : options_(options), reactor_(context_), timer_(context_) {}
 
   Result<LoadReport> Run() {
+    if (options_.kind == LoadKind::kCompareAndPut) {
+      if (options_.keys < static_cast<std::uint64_t>(options_.conns) * static_cast<std::uint64_t>(options_.inflight))
+        return Status::InvalidArgument("--keys must be at least --conns times --inflight");
+      cas_ = std::make_unique<CasKeys>(options_.keys, options_.value_bytes);
+    }
     for (const client::Endpoint& endpoint : options_.endpoints) floor_at_.push_back(&floors_[endpoint.space]);
     for (std::uint64_t i = 0; i < options_.keys; ++i) keys_.push_back(LoadKey(i, options_.key_bytes));
     for (int i = 0; i < options_.conns; ++i) connections_.push_back(std::make_unique<Connection>(*this, i));
@@ -71,7 +95,7 @@ class LoadRun {
     LoadRun& run_;
     Connection& connection_;
     bool busy_ = false;
-    bool put_ = false;
+    LoadKind kind_ = LoadKind::kPut;
     std::uint64_t key_ = 0;
     std::uint64_t begun_ns_ = 0;
     std::int64_t floor_ = 0;              // the highest revision acknowledged before it was sent
@@ -82,14 +106,17 @@ class LoadRun {
     Connection(LoadRun& run, int number)
         : link(run.reactor_, run.options_.endpoints, static_cast<std::size_t>(number), kConnectTimeoutNs,
                [this] { Start(); }) {
+      if (run.options_.hold_watch) watch = std::make_unique<IdleWatch>();
       for (int i = 0; i < run.options_.inflight; ++i) slots.push_back(std::make_unique<Slot>(run, *this));
     }
     void Start() {
+      if (watch != nullptr) watch->Open(link);
       for (const auto& slot : slots) {
         if (slot->idle()) slot->Begin();
       }
     }
     std::vector<std::unique_ptr<Slot>> slots;  // outlive the link's calls
+    std::unique_ptr<IdleWatch> watch;
     ServerLink link;
   };
 
@@ -136,6 +163,9 @@ class LoadRun {
     const Result<WindowUsage> usage = window_.usage.End();
     if (!usage.ok()) return Fail(usage.status());
     static_cast<WindowUsage&>(report_) = *usage;
+    for (const auto& connection : connections_) {
+      if (connection->watch != nullptr && !connection->watch->is_open()) ++report_.errors["a watch has ended"];
+    }
     report_.seconds = static_cast<double>(Reactor::NowNs() - window_.begin_ns) / 1e9;
     report_.ops = window_.latencies.count();
     report_.p50_ns = window_.latencies.Percentile(0.5);
@@ -149,7 +179,7 @@ class LoadRun {
   bool Choose(Slot& slot) {
     if (phase_ == Phase::kFill) {
       if (fill_.again.empty() && fill_.next == keys_.size()) return false;
-      slot.put_ = true;
+      slot.kind_ = LoadKind::kPut;
       if (fill_.again.empty()) {
         slot.key_ = fill_.next++;
       } else {
@@ -158,17 +188,20 @@ class LoadRun {
       }
       return true;
     }
-    slot.put_ = options_.kind == LoadKind::kPut;
-    slot.key_ =
-        NextRandom(&random_) % std::max<std::size_t>(keys_.size() / floors_.size(), 1);  // spaces share their number
+    slot.kind_ = options_.kind;
+    const std::uint64_t random = NextRandom(&random_);
+    const std::size_t keys_per_space = std::max<std::size_t>(keys_.size() / floors_.size(), 1);
+    slot.key_ = cas_ != nullptr ? cas_->Take(random) : random % keys_per_space;
     return true;
   }
 
   std::string RequestOf(const Slot& slot) {
     const std::string& key = keys_[slot.key_];
-    if (slot.put_) {
+    if (slot.kind_ == LoadKind::kCompareAndPut) return cas_->Encode(slot.key_, key, NextRandom(&random_));
+    if (slot.kind_ == LoadKind::kPut) {
       messages_.put.set_key(key);
-      messages_.put.set_value(LoadValue(key, options_.value_bytes));
+      messages_.put.set_value(cas_ != nullptr ? std::string(cas_->ValueFor(NextRandom(&random_)))
+                                              : LoadValue(key, options_.value_bytes));
       return messages_.put.SerializeAsString();
     }
     messages_.range.set_key(key);
@@ -180,11 +213,17 @@ class LoadRun {
 
   // What is wrong with the answer; empty when nothing is.
   std::string Check(const Slot& slot, std::string_view message) {
-    if (slot.put_) {
+    if (slot.kind_ == LoadKind::kCompareAndPut) {
+      std::string wrong = cas_->Check(slot.key_, message, slot.floor_);
+      if (wrong.empty()) FloorOf(slot) = std::max(FloorOf(slot), cas_->last_revision());
+      return wrong;
+    }
+    if (slot.kind_ == LoadKind::kPut) {
       if (!messages_.put_answer.ParseFromArray(message.data(), static_cast<int>(message.size())))
         return "cannot be read";
       if (messages_.put_answer.header().revision() <= slot.floor_) return "revision not above an earlier one";
       FloorOf(slot) = std::max<std::int64_t>(FloorOf(slot), messages_.put_answer.header().revision());
+      if (cas_ != nullptr) cas_->SetRevision(slot.key_, messages_.put_answer.header().revision());
       return {};
     }
     if (!messages_.range_answer.ParseFromArray(message.data(), static_cast<int>(message.size())))
@@ -210,6 +249,8 @@ class LoadRun {
       window_.latencies.Record(Reactor::NowNs() - slot.begun_ns_);
     }
     if (!kind.empty()) ++report_.errors[kind];
+    if (cas_ != nullptr && !end.status.ok()) cas_->MarkUncertain(slot.key_);
+    if (cas_ != nullptr && (kind.empty() || phase_ != Phase::kFill)) cas_->Release(slot.key_);
     if (phase_ == Phase::kFill && kind.empty() && ++fill_.done == keys_.size()) BeginLoad();
     if (phase_ == Phase::kFill && !kind.empty()) fill_.again.push_back(slot.key_);
     return kind.empty();
@@ -220,6 +261,7 @@ class LoadRun {
   Reactor reactor_;
   boost::asio::steady_timer timer_;
   std::vector<std::string> keys_;
+  std::unique_ptr<CasKeys> cas_;  // Null for other loads.
   std::vector<std::unique_ptr<Connection>> connections_;
   Phase phase_ = Phase::kFill;
   struct {
@@ -250,9 +292,13 @@ void LoadRun::Slot::Begin() {
   verdict_.reset();
   floor_ = run_.FloorOf(*this);
   begun_ns_ = Reactor::NowNs();
-  busy_ = connection_.link.Unary(put_ ? client::path::kPut : client::path::kRange, run_.RequestOf(*this), this,
-                                 SecondsToNs(run_.options_.timeout_seconds)) != nullptr;
+  const std::string_view path = kind_ == LoadKind::kPut   ? client::path::kPut
+                                : kind_ == LoadKind::kGet ? client::path::kRange
+                                                          : client::path::kTxn;
+  busy_ =
+      connection_.link.Unary(path, run_.RequestOf(*this), this, SecondsToNs(run_.options_.timeout_seconds)) != nullptr;
   if (!busy_ && run_.phase_ == Phase::kFill) run_.fill_.again.push_back(key_);
+  if (!busy_ && kind_ == LoadKind::kCompareAndPut) run_.cas_->Release(key_);
 }
 
 void LoadRun::Slot::OnDone(const net::CallEnd& end) {

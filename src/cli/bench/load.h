@@ -1,8 +1,8 @@
 // The closed-loop load: `conns` connections with `inflight` operations always outstanding on each, every answer
 // checked, for a window of time.
 //
-// Used by `quorate bench put|get|compare`. Thread rule: RunLoad runs its own event loop on the calling thread. What is
-// checked of an answer: gRPC status, that it can be read, that its revision is above (for a read: not below) every
+// Used by `quorate bench put|get|cas|compare`. Thread rule: RunLoad runs its own event loop on the calling thread. What
+// is checked of an answer: gRPC status, that it can be read, that its revision is above (for a read: not below) every
 // revision that was acknowledged before the request was sent, whatever member answered, and for a read key and value.
 #pragma once
 
@@ -18,7 +18,7 @@
 
 namespace quorate::cli {
 
-enum class LoadKind { kPut, kGet };
+enum class LoadKind { kPut, kGet, kCompareAndPut };
 
 struct LoadOptions {
   LoadKind kind = LoadKind::kPut;
@@ -31,6 +31,7 @@ struct LoadOptions {
   std::size_t key_bytes = 16;
   std::size_t value_bytes = 128;
   bool serializable = false;  // reads from the asked member's state
+  bool hold_watch = false;    // Each connection keeps a watch open, on a key that is never written.
   double timeout_seconds = 5;
   std::vector<int> pids;  // of the servers
 };

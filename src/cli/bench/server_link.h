@@ -31,6 +31,10 @@ class ServerLink final : private net::Timer {
   // Null when the link is not usable right now; on_ready follows.
   net::ClientCall* Unary(std::string_view path, std::string request, net::ClientCallHandler* handler,
                          std::uint64_t timeout_ns);
+  // Opens a stream without a deadline. Null as for Unary.
+  net::ClientCall* Start(std::string_view path, net::ClientCallHandler* handler) {
+    return ready() ? channel_.Start(path, handler, 0) : nullptr;
+  }
   // Gives the connection up, with all its calls, at the end of this turn.
   void MoveOn();
   bool was_ever_ready() const { return was_ever_ready_; }

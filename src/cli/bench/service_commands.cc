@@ -345,10 +345,12 @@ void AddKubernetesLoad(CLI::App& bench, Action* action) {
   // Events expire after an hour, and the checks do not expect their deletion.
   add("--seconds", options.seconds, "duration of the measurement", CLI::Range(1.0, 1800.0));
   add("--warmup", options.warmup_seconds, "warm-up time before the measurement", CLI::Range(0.0, 600.0));
+  command->add_flag("--stop-early", options.stop_early, "end the run once it can no longer meet the objectives");
   command->footer(
       "Writes 110 MB per 1,000 nodes below bench/ and COMPACTS THE WHOLE STORE, so use a\n"
       "server whose data is disposable. The objectives are a write p99 under 50 ms and\n"
-      "a watch lag p99 under 100 ms in 99 % of the ten-second windows.\n"
+      "a watch lag p99 under 100 ms in 99 % of the ten-second windows. A short run is\n"
+      "extended, to at most five minutes, until the list of all pods has caught up.\n"
       "Exit status is 1 if a result was wrong, a call failed, or the run fell ten\n"
       "seconds behind. A missed objective alone does not change it.\n"
       "Example:\n"
