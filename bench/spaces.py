@@ -120,7 +120,7 @@ def load(cluster: Any, words: str) -> Any:
 
 
 def busy(arguments: argparse.Namespace) -> Rows:
-    puts = f"put --conns 256 --keys 1000 --warmup 1 --seconds {arguments.seconds} --space s --spaces "
+    puts = f"put --conns 256 --keys 1000 --warmup 1 --seconds {arguments.seconds} --hold-watch --space s --spaces "
     for title, nodes, reactors, target in (("one node", 1, 0, 0.9), ("three nodes", 3, 0, 0.7), ("one node, 8 x 12 %", 1, 6, 1.4)):
         if reactors and not slices.available():
             continue

@@ -8,7 +8,7 @@ import statistics
 import subprocess
 import time
 
-from harness.bench.servers import QUORATE, ROOT, Cluster, Wire, etcd_command, free_ports, memory_mib, quorate_command
+from harness.bench.servers import NO_QUOTA, QUORATE, ROOT, Cluster, Wire, etcd_command, free_ports, memory_mib, quorate_command
 
 ECHO = ROOT / "build/release/echo_server"
 
@@ -66,15 +66,16 @@ class Bench:
         self.made = 0
 
     @contextlib.contextmanager
-    def up(self, nodes=1, only=None, wired=False):
-        """All servers at once, or those of index `only`, on fresh data."""
+    def up(self, nodes=1, only=None, wired=False, flags=()):
+        """All servers at once, or those of index `only`, on fresh data. `flags` must suit every server."""
         with contextlib.ExitStack() as stack:
             clusters = []
             for index, (name, command) in enumerate(self.commands):
                 if only is None or index == only:
                     self.made += 1
                     wire = Wire() if wired else None
-                    clusters.append(stack.enter_context(Cluster(name, nodes, self.directory / f"{name}-{self.made}", command, wire)))
+                    clusters.append(stack.enter_context(Cluster(name, nodes, self.directory / f"{name}-{self.made}",
+                                                                lambda cluster, i: [*command(cluster, i), *flags], wire)))
                     clusters[-1].wire = wire
             yield clusters
 
@@ -166,6 +167,18 @@ def inflight(bench):
     finally:
         echo.kill()
         echo.wait()
+
+
+def cas(bench):
+    large = "Limited by the disk and by copying values. Each value is written to the log, and again to the keyspace."
+    small = "Limited by CPU on the main thread: HTTP/2, decoding the transaction, and cache misses in the key index."
+    for nodes, value_bytes, keys, depth, goal, limit in ((1, 10000, 50000, 8, 5, large), (3, 10000, 50000, 8, 6, large), (1, 500, 100000, 32, 7, small)):
+        with bench.up(nodes, flags=NO_QUOTA) as clusters:
+            # Every round writes all keys first, which takes etcd long. So there are few rounds, and only the newest etcd takes part.
+            ours, theirs = bench.in_turn([clusters[0], clusters[-1]], min(3, bench.rounds), "ops_per_s", "cas", "--keys", keys, "--value-bytes",
+                                         value_bytes, "--conns", 8, "--inflight", depth, "--seconds", 2 * bench.seconds, "--timeout", 30)
+            yield load_row(f"{value_bytes:,} bytes, {keys:,} keys, {plural(nodes, 'node')}, {8 * depth} in flight", "write",
+                           [ours, *[{}] * (len(clusters) - 2), theirs], Goal(at_least=goal), None, limit)
 
 
 def watch(bench):
@@ -304,4 +317,5 @@ def memory(bench):
             yield Row(title, [Figure("MiB", [cluster.resident_mib() for cluster in clusters], Goal(at_most=0.5))], limit)
 
 
-PARTS = {"load": load, "inflight": inflight, "watch": watch, "range": ranges, "leases": leases, "neighbour": neighbour, "failover": failover, "memory": memory}
+PARTS = {"load": load, "inflight": inflight, "cas": cas, "watch": watch, "range": ranges, "leases": leases, "neighbour": neighbour, "failover": failover,
+         "memory": memory}

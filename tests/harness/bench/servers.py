@@ -17,6 +17,7 @@ QUORATE = pathlib.Path(os.environ.get("QUORATE_BINARY", ROOT / "build/release/qu
 ETCD = ROOT / "build/peers/usr/bin/etcd"
 PAGE = ROOT / "docs/reference/performance.md"
 PATIENCE_SECONDS = 60
+NO_QUOTA = ["--quota-backend-bytes", str(1 << 40)]  # For Quorate and etcd alike.
 
 
 def free_ports(count):
