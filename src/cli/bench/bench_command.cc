@@ -59,7 +59,7 @@ void AddLoadOptions(CLI::App& command, LoadOptions* load) {
       ->capture_default_str();
   command.add_option("--key-bytes", load->key_bytes, "")->check(CLI::Range(8, 4096))->capture_default_str();
   command.add_option("--value-bytes", load->value_bytes, "")->check(CLI::Range(0, 1 << 20))->capture_default_str();
-  command.add_flag("--hold-watch", load->hold_watch, "keep an idle watch open on each connection");
+  command.add_flag("--hold-watch", load->hold_watch, "keep an idle watch open on each connection, as real clients do");
   command.add_option("--timeout", load->timeout_seconds, "timeout for one operation")
       ->check(CLI::Range(0.001, 3600.0))
       ->capture_default_str();
@@ -164,14 +164,17 @@ void AddLoad(CLI::App& bench, LoadKind kind, const std::string& description, Act
     command->add_flag("--serializable", arguments->load.serializable,
                       "read the member's local state, which may be stale");
   }
-  command->footer(
-      "Each connection keeps --inflight operations in flight. This closed loop hides\n"
-      "stalls from the latency figures; use `bench availability` to measure stalls.\n"
-      "Every response is checked. Exit status is 1 if any was wrong or none succeeded.\n"
-      "Writes keys named bench/..., so use a server whose data is disposable.\n"
-      "Example:\n"
-      "  quorate bench " +
-      name + " --conns 64 --seconds 10 --pids $(pgrep -d, -f 'quorate serve')");
+  const std::string cas_rules =
+      "Writes every key once first. Values are incompressible. Every compare must\n"
+      "succeed, so no other client may write the same keys.\n";
+  command->footer((kind == LoadKind::kCompareAndPut ? cas_rules : "") +
+                  "Each connection keeps --inflight operations in flight. This closed loop hides\n"
+                  "stalls from the latency figures; use `bench availability` to measure stalls.\n"
+                  "Every response is checked. Exit status is 1 if any was wrong or none succeeded.\n"
+                  "Writes keys named bench/..., so use a server whose data is disposable.\n"
+                  "Example:\n"
+                  "  quorate bench " +
+                  name + " --conns 64 --seconds 10 --pids $(pgrep -d, -f 'quorate serve')");
   command->callback(
       [arguments, action, name] { *action = [arguments, name] { return RunOneLoad("bench " + name, *arguments); }; });
 }
@@ -450,7 +453,7 @@ void AddBench(CLI::App& app, Action* action) {
   bench->preparse_callback([](std::size_t) { KeepFreedMemory(); });
   AddLoad(*bench, LoadKind::kPut, "Write as fast as the server answers.", action);
   AddLoad(*bench, LoadKind::kGet, "Read as fast as the server answers (linearizably).", action);
-  AddLoad(*bench, LoadKind::kCompareAndPut, "Compare a key's revision and put an incompressible value.", action);
+  AddLoad(*bench, LoadKind::kCompareAndPut, "Write with transactions that compare the key's mod revision.", action);
   AddAvailability(*bench, action);
   AddCompare(*bench, action);
   AddFill(*bench, action);

@@ -58,8 +58,11 @@ class LoadRun {
 
   Result<LoadReport> Run() {
     if (options_.kind == LoadKind::kCompareAndPut) {
-      if (options_.keys < static_cast<std::uint64_t>(options_.conns) * static_cast<std::uint64_t>(options_.inflight))
-        return Status::InvalidArgument("--keys must be at least --conns times --inflight");
+      const auto in_flight = static_cast<std::uint64_t>(options_.conns) * static_cast<std::uint64_t>(options_.inflight);
+      if (options_.keys < in_flight) {
+        return Status::InvalidArgument("--keys must be at least " + std::to_string(in_flight) +
+                                       ", which is --conns times --inflight");
+      }
       cas_ = std::make_unique<CasKeys>(options_.keys, options_.value_bytes);
     }
     for (const client::Endpoint& endpoint : options_.endpoints) floor_at_.push_back(&floors_[endpoint.space]);

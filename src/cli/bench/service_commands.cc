@@ -34,6 +34,11 @@ void AddUsage(const WindowUsage& usage, double seconds, JsonObject* out) {
 }
 
 void PrintUsage(const WindowUsage& usage, double seconds) {
+  if (usage.server_resident_bytes == 0) {
+    std::printf("  of one core: client %.0f %%; give --pids to measure the servers\n",
+                100 * usage.client_cpu_seconds / seconds);
+    return;
+  }
   std::printf("  of one core: client %.0f %%, servers %.0f %%, everything else %.0f %%; servers' memory %.1f MiB\n",
               100 * usage.client_cpu_seconds / seconds, 100 * usage.server_cpu_seconds / seconds,
               100 * usage.other_cpu_seconds / seconds, Mebibytes(usage.server_resident_bytes));
