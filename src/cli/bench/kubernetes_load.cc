@@ -13,7 +13,7 @@
 #include "cli/bench/api_server.h"
 #include "cli/bench/event_checker.h"
 #include "cli/bench/kubernetes_traffic.h"
-#include "cli/bench/latency_objective.h"
+#include "cli/bench/latency_histogram.h"
 #include "net/reactor.h"
 
 namespace quorate::cli {

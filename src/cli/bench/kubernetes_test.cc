@@ -8,7 +8,7 @@
 #include "base/time_units.h"
 #include "cli/bench/event_checker.h"
 #include "cli/bench/kubernetes_traffic.h"
-#include "cli/bench/latency_objective.h"
+#include "cli/bench/latency_histogram.h"
 
 namespace quorate::cli {
 namespace {
