@@ -73,7 +73,7 @@ def plot_panel(runs: list[dict[str, Any]], left: int, title: str) -> list[str]:
            *(f'<text x="{x_of(nodes)}" y="246">{nodes:,}</text>' for nodes in (1_000, 10_000, 100_000)),
            *(f'<text x="{left - 5}" y="{y_of(ms) + 4}" text-anchor="end">{ms}</text>' for ms in (1, 10, 50, 1000))]
     for row, (server, colour) in enumerate(zip(sorted({run["server"] for run in runs}), ("#1560bd", "#b3541e"))):
-        own = sorted((run for run in runs if run["server"] == server), key=lambda run: run["nodes"])
+        own = sorted((run for run in runs if run["server"] == server), key=lambda run: int(run["nodes"]))
         points = [(x_of(run["nodes"]), y_of(run["write_p99_ms"]), colour if run["met"] else "white") for run in own]
         out += [f'<polyline points="{" ".join(f"{x},{y}" for x, y, _ in points)}" fill="none" stroke="{colour}"/>',
                 *(f'<circle cx="{x}" cy="{y}" r="4" fill="{fill}" stroke="{colour}"/>' for x, y, fill in points),

@@ -207,7 +207,7 @@ void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Statu
         nullptr,
         [keys = std::vector(start_of(part), start_of(part + 1)), found](const EngineView& view) {
           Result<std::vector<BufferedRecord>> records = ReadRecords(view, keys);
-          if (records.ok()) *found = *std::move(records);
+          if (records.ok()) found->swap(*records);
           return records.status();
         },
         [this, reads, found, progress, alive = state_.lifetime.token()](const Status& read) {
