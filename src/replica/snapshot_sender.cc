@@ -214,8 +214,8 @@ void SnapshotSender::End(ReplicaId to, bool delivered) {
   }
   if (delivered) {
     last_source_.erase(to);
-    installations_[to] = {{transfer->meta.last, transfer->source->stream->size_estimate_bytes()},
-                          clock_.MonotonicNs() + options_.install_ns};
+    const std::uint64_t bytes = transfer->source->stream->size_estimate_bytes();
+    installations_[to] = {{transfer->meta.last, bytes}, clock_.MonotonicNs() + options_.InstallNsFor(bytes)};
   }
   DropOldSources();
   if (!transfer->wanted) host_.OnSnapshotSent(to, transfer->meta, delivered);

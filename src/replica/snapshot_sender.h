@@ -48,6 +48,10 @@ struct SnapshotSenderOptions {
   std::uint64_t share_ns = 60'000'000'000;     // a source this young serves another member too
   std::uint64_t stall_ns = 30'000'000'000;     // without a word from the receiver: given up
   std::uint64_t install_ns = 120'000'000'000;  // a member that was sent all is given this long to install it
+
+  // Each whole GiB adds half of install_ns. If the log were released before the installation ends, the member would
+  // need another snapshot, and would never catch up under load.
+  std::uint64_t InstallNsFor(std::uint64_t bytes) const { return install_ns + (bytes >> 30) * (install_ns / 2); }
   std::size_t sources_max = 4;
   std::shared_ptr<SnapshotAllowance> allowance = nullptr;  // the senders that share one share the rate; null: its own
 };
@@ -87,7 +91,7 @@ class SnapshotSender {
   void StopAll();  // leadership has ended: sources are let go
 
   SnapshotSenderStatus status() const;
-  // What is being sent, and what was sent whole less than install_ns ago to a member that may be installing it.
+  // What is being sent, and what was sent whole less than InstallNsFor ago to a member that may be installing it.
   std::optional<SnapshotsUnderWay> under_way() const;
   // Bytes that `to` is known to keep, and about how many there are; empty when nothing is being sent to it.
   std::optional<std::pair<std::uint64_t, std::uint64_t>> progress(ReplicaId to) const;

@@ -206,6 +206,18 @@ TEST_F(SnapshotTransferTest, ArrivesWholeDurableAndIsToldToBothCores) {
   EXPECT_LE(network_.in_flight_max, SnapshotSenderOptions{}.window_bytes);
 }
 
+TEST_F(SnapshotTransferTest, LogIsKeptForAnInstallationForATimeThatGrowsWithTheSnapshot) {
+  const SnapshotSenderOptions options;
+  EXPECT_EQ(options.InstallNsFor(std::uint64_t{8} << 30), 5 * options.install_ns);
+  Leader& leader = MakeLeader(options);
+  leader.sender.Send(ReplicaId(2), kBallot);
+  ASSERT_TRUE(loop_.RunUntil([&] { return !leader.sent[ReplicaId(2)].empty(); }));
+  loop_.RunFor(options.install_ns - 1);
+  EXPECT_TRUE(leader.sender.under_way().has_value());
+  loop_.RunFor(1);
+  EXPECT_FALSE(leader.sender.under_way().has_value());
+}
+
 TEST_F(SnapshotTransferTest, AWordAboutATransferThatIsNoMoreChangesNothing) {
   Leader& leader = MakeLeader();
   for (const std::uint64_t id : {std::uint64_t{5}, std::uint64_t{101}}) {
