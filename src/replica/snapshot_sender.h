@@ -91,7 +91,8 @@ class SnapshotSender {
   void StopAll();  // leadership has ended: sources are let go
 
   SnapshotSenderStatus status() const;
-  // What is being sent, and what was sent whole less than InstallNsFor ago to a member that may be installing it.
+  // Describes the snapshots in flight. A delivered snapshot is included for InstallNsFor(size) afterwards, because
+  // its receiver may still be installing it.
   std::optional<SnapshotsUnderWay> under_way() const;
   // Bytes that `to` is known to keep, and about how many there are; empty when nothing is being sent to it.
   std::optional<std::pair<std::uint64_t, std::uint64_t>> progress(ReplicaId to) const;
