@@ -2,14 +2,17 @@
 """Finds the largest Kubernetes cluster whose simulated API-server traffic a server carries within the latency objectives.
 
     bench/kubernetes.py [--server quorate|etcd] [--members 1|3] [--start NODES] [--seconds S] [--confirm-seconds S]
+    bench/kubernetes.py [--server quorate|etcd] [--members 1|3] --only NODES
     bench/kubernetes.py --plot
 
 Each run of `quorate bench kubernetes` gets fresh servers. The search moves in steps of 25 %. It then confirms the result with a long run, and
 steps down until one passes. Each run prints one line of JSON, and appends it to build/kubernetes-runs.jsonl. --plot draws the search runs of that
 file into docs/reference/kubernetes.svg, so remove the file before a new series. For `etcd`, QUORATE_PEERS must name a directory that holds etcd/etcd.
+Meanwhile, a probe syncs a file of its own on the same disk. If `longest_probe_sync_ms` is over 100, the disk alone can have failed a window.
 Exit status: 0 for a score, 1 for a wrong result or no score.
 """
 import argparse
+import contextlib
 import json
 import math
 import os
@@ -17,6 +20,9 @@ import pathlib
 import subprocess
 import sys
 import tempfile
+import threading
+import time
+from collections.abc import Iterator
 from typing import Any
 
 sys.dont_write_bytecode = True
@@ -24,12 +30,33 @@ from harness.bench import servers  # noqa: E402
 
 STEP = 1.25
 NODES_MIN = 1000
+PROBE_INTERVAL_SECONDS = 0.05
 RUNS = servers.ROOT / "build/kubernetes-runs.jsonl"
 PLOT = servers.ROOT / "docs/reference/kubernetes.svg"
 
 
 def name_of(server: str) -> str:
     return str(servers.etcds()[-1][0]) if server == "etcd" else "Quorate"
+
+
+@contextlib.contextmanager
+def probing_disk(file: pathlib.Path) -> Iterator[list[tuple[float, float]]]:
+    """Yields a list that receives the start time and the milliseconds of each sync."""
+    def probe() -> None:
+        with open(file, "wb", buffering=0) as probed:
+            while not done.wait(PROBE_INTERVAL_SECONDS):
+                began = time.monotonic()
+                os.pwrite(probed.fileno(), b"probe", 0)
+                os.fdatasync(probed.fileno())
+                durations.append((began, 1000 * (time.monotonic() - began)))
+    durations: list[tuple[float, float]] = []
+    done, thread = threading.Event(), threading.Thread(target=probe)
+    thread.start()
+    try:
+        yield durations
+    finally:
+        done.set()
+        thread.join()
 
 
 def meets_objectives(arguments: argparse.Namespace, nodes: int, seconds: float) -> bool:
@@ -39,11 +66,16 @@ def meets_objectives(arguments: argparse.Namespace, nodes: int, seconds: float) 
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory, \
             servers.Cluster(arguments.server, arguments.members, pathlib.Path(directory) / "data",
                             lambda cluster, i: [*command(cluster, i), *flags]) as cluster:
-        done = subprocess.run([servers.QUORATE, "bench", "kubernetes", "--json", "--stop-early", "--nodes", str(nodes), "--seconds", str(seconds),
-                               "--endpoints", ",".join(cluster.clients), "--pids", cluster.pids()], stdout=subprocess.PIPE, text=True)
+        with probing_disk(pathlib.Path(directory) / "probe") as syncs:
+            done = subprocess.run([servers.QUORATE, "bench", "kubernetes", "--json", "--nodes", str(nodes), "--seconds", str(seconds),
+                                   "--endpoints", ",".join(cluster.clients), "--pids", cluster.pids(), *([] if arguments.only else ["--stop-early"])],
+                                  stdout=subprocess.PIPE, text=True)
+            ended_at = time.monotonic()
     if not done.stdout:
         sys.exit(f"the run with {nodes} nodes ended before its measurement, with status {done.returncode}")
     report = {"server": name_of(arguments.server), "members": arguments.members, "planned_seconds": seconds, **json.loads(done.stdout)}
+    measured = [ms for began, ms in syncs if began > ended_at - report["seconds"]]  # Leaves out the fill, which saturates the disk.
+    report |= {"longest_probe_sync_ms": round(max(measured, default=0)), "probe_syncs_over_100_ms": sum(ms > 100 for ms in measured)}
     print(json.dumps(report), flush=True)
     with open(RUNS, "a") as runs:
         print(json.dumps(report), file=runs)
@@ -99,12 +131,15 @@ def main() -> None:
     parser.add_argument("--start", type=int, default=10_000, help="number of nodes in the first run")
     parser.add_argument("--seconds", type=float, default=90, help="duration of each run of the search")
     parser.add_argument("--confirm-seconds", type=float, default=900, help="duration of the confirming run; 0 = skip it")
+    parser.add_argument("--only", type=int, metavar="NODES", help="make one confirming run of this size, to its end even if a window fails")
     parser.add_argument("--plot", action="store_true", help="draw the recorded runs instead of measuring")
     arguments = parser.parse_args()
     if arguments.plot:
         return plot(arguments.seconds)
     if arguments.server == "etcd" and not os.environ.get("QUORATE_PEERS"):
         parser.error("QUORATE_PEERS is not set, and the benchmark needs etcd 3.5.13 or later for its progress notifications")
+    if arguments.only:
+        sys.exit(0 if meets_objectives(arguments, arguments.only, arguments.confirm_seconds) else 1)
     nodes = step_down(arguments, arguments.start, arguments.seconds)
     if nodes == arguments.start:
         while meets_objectives(arguments, round(nodes * STEP), arguments.seconds):
