@@ -114,6 +114,8 @@ class RangeRun final : private net::ClientCallHandler {
     if (!range->ascending) return Fail(Status::DataLoss("keys do not ascend"));
     if (range->keys > 0) last_key_ = range->last_key;
     if (expected_ == 0) expected_ = range->count;  // a page counts what is left, a stream tells it at the end
+    // As in a real list, all pages read the revision of the first. Otherwise concurrent writes would change the count.
+    if (request_.revision() == 0) request_.set_revision(range->revision);
     found_ += range->keys;
     report_.keys += range->keys;
     more_ = range->more;
@@ -163,6 +165,12 @@ Result<RangeGlance> GlanceAtRange(std::string_view response, std::string_view af
   while (fields.Next()) {
     if (fields.number == RangeResponse::kMoreFieldNumber) glance.more = fields.value != 0;
     if (fields.number == RangeResponse::kCountFieldNumber) glance.count = static_cast<std::int64_t>(fields.value);
+    if (fields.number == RangeResponse::kHeaderFieldNumber) {
+      for (Fields header(fields.text); header.Next();) {
+        if (header.number == etcdserverpb::ResponseHeader::kRevisionFieldNumber)
+          glance.revision = static_cast<std::int64_t>(header.value);
+      }
+    }
     if (fields.number != RangeResponse::kKvsFieldNumber) continue;
     Fields kv(fields.text);
     if (!kv.Next() || kv.number != mvccpb::KeyValue::kKeyFieldNumber) return Status::DataLoss("a key cannot be read");

@@ -40,6 +40,7 @@ Result<RangeLoadReport> RunRangeLoad(const RangeLoadOptions& options);
 struct RangeGlance {
   std::uint64_t keys = 0;
   std::int64_t count = 0;
+  std::int64_t revision = 0;
   std::string_view last_key;
   bool more = false;
   bool ascending = true;  // from `after` on

@@ -118,6 +118,7 @@ TEST(RangeGlanceTest, CountsKeysAndSeesTheirOrder) {
   const RangeGlance glance = GlanceAtRange(encoded, "A").value();
   EXPECT_EQ(glance.keys, 3u);
   EXPECT_EQ(glance.count, 5);
+  EXPECT_EQ(glance.revision, 7);
   EXPECT_EQ(glance.last_key, "c");
   EXPECT_TRUE(glance.more && glance.ascending);
   EXPECT_FALSE(GlanceAtRange(encoded, "a").value().ascending) << "it was read before";
