@@ -45,7 +45,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddStatus(app, action);
   AddMember(app, action);
   space::AddSpace(app, action);
-  AddSnapshot(app, action);
+  AddSnapshot(app, action, tail);
   AddRecover(app, action);
   AddUpgrade(app, action, tail);
   AddAlarm(app, action);

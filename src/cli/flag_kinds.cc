@@ -24,7 +24,8 @@ struct FlagsOfKind {
 constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
-     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval TTL "},
+     "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
+     "--program-timeout TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota "},
     {FlagKind::kList,
      " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https SERVERS ENDPOINT "

@@ -47,9 +47,12 @@ std::vector<std::string> ArrangeWords(const CLI::App& root, const std::vector<st
   arranged.insert(arranged.end(), flags.begin(), flags.end());
   auto rest = words.begin() + static_cast<std::ptrdiff_t>(at);
   auto end = words.end();
-  if (app->get_name() == "lock" || app->get_name() == "watch" || app->get_name() == "run") {
+  const bool is_snapshot_save = app->get_name() == "save" && commands.front() == "snapshot";
+  if (app->get_name() == "lock" || app->get_name() == "watch" || app->get_name() == "run" || is_snapshot_save) {
     end = std::find(rest, words.end(), "--");
     if (end != words.end()) tail->assign(end + 1, words.end());
+    // In `-- $UPLOAD` with an unset variable, the backup must not count as uploaded.
+    if (is_snapshot_save && end != words.end() && tail->empty()) tail->emplace_back();
   }
   arranged.insert(arranged.end(), rest, end);
   return arranged;

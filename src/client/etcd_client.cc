@@ -442,13 +442,13 @@ Status EtcdClient::Snapshot(const std::function<Status(const etcdserverpb::Snaps
   auto on_message = [&](std::string_view message) {
     if (!verdict.ok()) return;
     begun = true;
-    limit = Reactor::NowNs() + impl_->options().timeout_ns;
     etcdserverpb::SnapshotResponse response;
     if (response.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
       verdict = on_piece(response);
     } else {
       verdict = Status::Internal(impl_->current().ToString() + " sent a piece that cannot be read");
     }
+    limit = Reactor::NowNs() + impl_->options().timeout_ns;  // Starts now, because on_piece may wait for a pipe.
   };
   for (;;) {
     RETURN_IF_ERROR(impl_->Connect(limit));

@@ -98,6 +98,7 @@ enum class NodeMethod : std::uint8_t {
   kListDeletedSpaces,
   kReadBackup,
   kRestoreSpace,
+  kConfirmBackup,
   // quorate.v1.Transactions
   kRunTransaction,
   kPrepareTransaction,

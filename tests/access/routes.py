@@ -47,7 +47,8 @@ ETCD = {
         ("Release", USER, "locks/release"), ("Check", USER, "locks/check"), ("Guard", USER, "locks/guard"), ("Unguard", USER, "locks/unguard"),
         ("Break", USER, "locks/break"), ("List", USER, "locks/list")],
     "quorate.v1.Backups": [
-        ("Pin", ROOT, "backups/pin"), ("Read", ROOT, "backups/read"), ("Deleted", ROOT, "backups/deleted"), ("Plant", ROOT, "backups/plant")],
+        ("Pin", ROOT, "backups/pin"), ("Read", ROOT, "backups/read"), ("Deleted", ROOT, "backups/deleted"), ("Plant", ROOT, "backups/plant"),
+        ("Confirm", ROOT, "backups/confirm")],
     "quorate.v1.Spaces": [
         ("Create", ROOT, "spaces/create"), ("Update", ROOT, "spaces/update"), ("Delete", ROOT, "spaces/delete"), ("Move", ROOT, "spaces/move"),
         ("SetPolicy", ROOT, "spaces/set-policy"), ("Describe", ROOT, "spaces/describe"), ("List", ROOT, "spaces/list"),

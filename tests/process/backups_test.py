@@ -1,10 +1,15 @@
 #!/usr/bin/env python3
-"""Tests scheduled backups, `quorate snapshot verify`, and the start commands that a restore prints."""
+"""Tests scheduled backups, backups through pipes and programs, `quorate snapshot verify`, and the start commands that a restore prints."""
 import json
+import os
+import pathlib
+import re
 import shlex
 import subprocess
+import urllib.request
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, run, wait_for
+from harness.spaces import SpacesCluster
 from commands import quorate, quorate_ok
 
 
@@ -66,4 +71,78 @@ def a_verified_backup_restores_and_starts_with_the_printed_commands():
         assert len(quorate_ok("get", "", "--prefix", "--keys-only", at=restored.members).split()) == keys
 
 
-run([scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss, a_verified_backup_restores_and_starts_with_the_printed_commands])
+def shell(script, cluster):
+    variables = {**os.environ, "PATH": f"{pathlib.Path(QUORATE).parent}:{os.environ['PATH']}", "QUORATE_ENDPOINTS": cluster.endpoints,
+                 "TMPDIR": str(cluster.directory / "scratch")}
+    (cluster.directory / "scratch").mkdir(exist_ok=True)
+    done = subprocess.run(["bash", "-eo", "pipefail", "-c", script], cwd=cluster.directory, env=variables, capture_output=True, text=True,
+                          timeout=PATIENCE_SECONDS)
+    assert not list((cluster.directory / "scratch").iterdir()), "a temporary file was left"
+    return done
+
+
+def snapshots_pass_through_pipes_and_damage_is_reported():
+    with SpacesCluster(1) as cluster:
+        cluster.create("eu")
+        cluster.put("eu", "k", "v")
+        cluster.fill(2)
+        cluster.etcdctl("snapshot", "save", str(cluster.directory / "etcd.db"))
+        sources = {"quorate snapshot save - --timeout 2 | (sleep 3; cat) |": [],  # A slow reader does not count as a silent server.
+                   "quorate snapshot save - --all-spaces --json | tee all.snap |": ["eu"], "<all.snap": ["eu"], "cat etcd.db |": []}
+        for number, (source, spaces) in enumerate(sources.items()):
+            done = shell(f"{source} quorate snapshot restore - --data-dir restored{number} --json", cluster)
+            assert done.returncode == 0 and json.loads(done.stdout)["spaces"] == spaces, (source, done)
+            assert json.loads(done.stdout)["bytes"] > 2_000_000
+        assert json.loads(shell("cat all.snap | quorate snapshot verify - --json", cluster).stdout)["spaces"] == 1
+        for script, message in (("head -c 100000 all.snap | quorate snapshot restore - --data-dir never", "standard input"),
+                                ("quorate snapshot restore - --data-dir never </dev/null", "standard input"),
+                                ("cat all.snap | quorate snapshot restore - --data-dir never --scratch missing", "--scratch"),
+                                ("quorate snapshot save - | true", "Broken pipe"), ("quorate snapshot save - --all-spaces | true", "Broken pipe"),
+                                ("quorate snapshot save - >/dev/full", "No space left"), ("quorate snapshot save f -- true", "needs --to")):
+            done = shell(script, cluster)
+            assert done.returncode in (1, 2) and message in done.stderr and not (cluster.directory / "never").exists(), (script, done)
+        assert shell("quorate snapshot save -- -file && test -s ./-file && test ! -e ./-", cluster).returncode == 0
+
+
+def a_backup_counts_only_if_its_program_succeeds():
+    def backup_ms():
+        with urllib.request.urlopen(f"http://{cluster.members[0].admin}/vitals", timeout=PATIENCE_SECONDS) as answer:
+            return json.load(answer)[0]["backup_ms"]
+
+    with SpacesCluster(1) as cluster:
+        folder = cluster.directory / "it's {name}; $HOME"
+        folder.mkdir()
+        old = folder / "quorate-20010101T000000Z.snap"
+        old.touch()
+        (folder / "pending").mkdir()
+        (folder / "pending/quorate-20020101T000000Z.snap.part").touch()
+        cluster.put(None, "k", "v")
+        save = f"quorate snapshot save --to {shlex.quote(folder.name)} --keep 1"
+        for program, message in (("-- false", "false exited with status 1"), ("-- missing-program", "cannot run missing-program"),
+                                 ("-- truncate -s 0 {file}", "truncate has changed or removed"),
+                                 ("--program-timeout 1 -- sh -c 'sleep 1000 & wait'", "--program-timeout")):  # The child holds stderr open.
+            done = shell(f"{save} {program}", cluster)
+            assert done.returncode == 1 and message in done.stderr and not done.stdout, done
+            assert list(folder.glob("*.snap")) == [old] and len(list(folder.glob("pending/*"))) == 1
+        assert "is missing" in shell(f"{save} --", cluster).stderr
+        wait_for("a health report", lambda: cluster.members[0].metric("quorate_backup_age_seconds") >= 2)
+        assert not backup_ms()
+        done = shell(f"""{save} --json -- sh -c 'cmp - "$1" && cp "$1" "$2" && echo copied' sh {{file}} copy-{{name}}""", cluster)
+        assert done.returncode == 0 and "copied" in done.stderr, done
+        (saved,) = folder.glob("*.snap")
+        assert cluster.directory / json.loads(done.stdout)["file"] == saved
+        assert saved.read_bytes() == (cluster.directory / f"copy-{saved.name}").read_bytes() and not list(folder.glob("pending/*"))
+        wait_for("the age to be reset", backup_ms)
+
+
+def the_manuals_encrypted_backup_restores():
+    section = (ROOT / "docs/guide/operate.md").read_text().split("\n### Encryption and object storage\n")[1]
+    with Cluster(1) as cluster:
+        cluster.etcdctl("put", "k", "a secret")
+        done = shell(re.search(r"```sh\n(.*?)```", section, re.DOTALL)[1], cluster)
+        assert done.returncode == 0 and "restored member" in done.stdout, done
+        assert [b"a secret" in file.read_bytes() for file in cluster.directory.glob("encrypted/*")] == [False]
+
+
+run([scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss, a_verified_backup_restores_and_starts_with_the_printed_commands,
+     snapshots_pass_through_pipes_and_damage_is_reported, a_backup_counts_only_if_its_program_succeeds, the_manuals_encrypted_backup_restores])

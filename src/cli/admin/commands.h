@@ -13,7 +13,7 @@ void AddCheck(CLI::App& app, Action* action);
 void AddDoctor(CLI::App& app, Action* action);
 void AddStatus(CLI::App& app, Action* action);
 void AddMember(CLI::App& app, Action* action);
-void AddSnapshot(CLI::App& app, Action* action);
+void AddSnapshot(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddRecover(CLI::App& app, Action* action);
 void AddUpgrade(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddAlarm(CLI::App& app, Action* action);

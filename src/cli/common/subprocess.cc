@@ -1,6 +1,6 @@
 #include "cli/common/subprocess.h"
 
-#include <spawn.h>
+#include <fcntl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,7 +11,25 @@
 namespace quorate::cli {
 
 Subprocess::Subprocess(const std::vector<std::string>& command, const std::vector<std::string>& more) {
-  std::vector<std::string> words = command;
+  Spawn(command, more, nullptr, nullptr);
+}
+
+Subprocess::Subprocess(const std::vector<std::string>& command, const Background& background) {
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, background.input_file.c_str(), O_RDONLY, 0);
+  posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
+  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
+  Spawn(command, {}, &files, &attributes);
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&files);
+}
+
+void Subprocess::Spawn(std::vector<std::string> words, const std::vector<std::string>& more,
+                       const posix_spawn_file_actions_t* files, const posix_spawnattr_t* attributes) {
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable) environment.emplace_back(*variable);
   environment.insert(environment.end(), more.begin(), more.end());
@@ -23,9 +41,9 @@ Subprocess::Subprocess(const std::vector<std::string>& command, const std::vecto
   };
   std::vector<char*> arguments = pointers(&words);
   std::vector<char*> variables = pointers(&environment);
-  const int failed = posix_spawnp(&pid_, arguments[0], nullptr, nullptr, arguments.data(), variables.data());
+  const int failed = posix_spawnp(&pid_, arguments[0], files, attributes, arguments.data(), variables.data());
   if (failed != 0) {
-    error_ = command[0] + ": " + std::strerror(failed);
+    error_ = words[0] + ": " + std::strerror(failed);
     ended_ = true;
   }
 }
@@ -37,6 +55,10 @@ bool Subprocess::Ended() {
 
 void Subprocess::Signal(int signal) {
   if (!Ended()) kill(pid_, signal);
+}
+
+void Subprocess::SignalGroup(int signal) const {
+  if (error_.empty()) kill(-pid_, signal);
 }
 
 int Subprocess::WaitForEnd() {

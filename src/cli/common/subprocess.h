@@ -1,6 +1,7 @@
-// Subprocess: a command that runs on this terminal. Called by lock and watch. Thread rule: one thread.
+// Subprocess runs a command without a shell, on this terminal or in the background. Not thread-safe.
 #pragma once
 
+#include <spawn.h>
 #include <sys/types.h>
 
 #include <string>
@@ -12,15 +13,24 @@ class Subprocess {
  public:
   // Starts it, looked for in PATH, with this environment and `more` ("NAME=value").
   Subprocess(const std::vector<std::string>& command, const std::vector<std::string>& more);
+  // A background command has a process group of its own, reads `input_file`, and writes its output to standard error.
+  struct Background {
+    std::string input_file;
+  };
+  Subprocess(const std::vector<std::string>& command, const Background& background);
 
   const std::string& error() const { return error_; }  // why it could not be started; empty when it was
   bool Ended();
   void Signal(int signal);
+  void SignalGroup(int signal) const;  // Signals a background command and its children, even after it has ended.
   int WaitForEnd();
   // Of one that has ended: its own, or 128 and the signal that ended it, as shells say it.
   int ExitStatus() const;
 
  private:
+  void Spawn(std::vector<std::string> words, const std::vector<std::string>& more,
+             const posix_spawn_file_actions_t* files, const posix_spawnattr_t* attributes);
+
   std::string error_;
   pid_t pid_ = -1;
   bool ended_ = false;

@@ -208,6 +208,8 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Backups/Deleted", "backups/deleted", Rule::kAdmin, kOnNode<coord::NodeMethod::kListDeletedSpaces>,
      kOnLearner},
     {"/quorate.v1.Backups/Read", "backups/read", Rule::kAdmin, kOnNode<coord::NodeMethod::kReadBackup>, kOnLearner},
+    {"/quorate.v1.Backups/Confirm", "backups/confirm", Rule::kAdmin, kOnNode<coord::NodeMethod::kConfirmBackup>,
+     kOnLearner},
     {"/quorate.v1.Backups/Plant", "backups/plant", Rule::kAdmin, kOnNode<coord::NodeMethod::kRestoreSpace>, kOnLearner},
 
     {"/grpc.health.v1.Health/Check", "", Rule::kAnyone, AnswerHealthCheck, kOnLearner | kPassive},

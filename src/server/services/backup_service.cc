@@ -20,7 +20,8 @@ namespace {
 constexpr std::uint64_t kIntentLockWaitNs = 35 * kSecond;
 // The first gate lapses soon, so that a failed pin or the death of this node stops transactions only briefly.
 constexpr std::uint64_t kFirstGateMs = 2'200, kGateMsPerSpace = 2, kLongGateMs = 20'000;
-constexpr std::uint64_t kSingleSpacePin = 1, kAllSpacesPin = 2;  // Stored in the lowest two bits of a pin id.
+// The lowest two bits of a pin id say whether reading the last part resets the age of the last backup.
+constexpr std::uint64_t kUncountedPin = 1, kCountedPin = 2;
 constexpr std::uint64_t kPinRenewIntervalNs = 5 * kSecond;
 
 Status MalformedCall() {
@@ -66,6 +67,7 @@ class BackupServiceImpl final : public BackupService {
     RegisterHandler(coord::NodeMethod::kListDeletedSpaces, &BackupServiceImpl::ListDeleted);
     RegisterHandler(coord::NodeMethod::kReadBackup, &BackupServiceImpl::Read);
     RegisterHandler(coord::NodeMethod::kRestoreSpace, &BackupServiceImpl::Restore);
+    RegisterHandler(coord::NodeMethod::kConfirmBackup, &BackupServiceImpl::Confirm);
   }
 
   void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) override {
@@ -122,8 +124,8 @@ class BackupServiceImpl final : public BackupService {
 
   Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const spaces::Reports& reports) const {
     const spaces::Nodes nodes = manager_.repairer().nodes();
-    const std::uint64_t pin =
-        (space_context_.random.Next() << 2) | (request.name().empty() ? kAllSpacesPin : kSingleSpacePin);
+    const bool counted = request.name().empty() && !request.needs_confirmation();
+    const std::uint64_t pin = (space_context_.random.Next() << 2) | (counted ? kCountedPin : kUncountedPin);
     v1::BackupParts parts;
     const auto add = [&](std::string_view name, GroupId group, coord::NodeTag source) {
       v1::BackupPart& part = *parts.add_parts();
@@ -222,13 +224,18 @@ class BackupServiceImpl final : public BackupService {
     const v1::BackupPart& part = request.part();
     if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second)
       Broadcast(MessageType::kRenew, part);
-    const bool last_part_of_full_backup = (part.pin() & kAllSpacesPin) != 0 && part.parts_behind() == 0;
+    const bool last_part_of_full_backup = (part.pin() & kCountedPin) != 0 && part.parts_behind() == 0;
     const auto forward = [this, last_part_of_full_backup, reply](Result<std::string> read) {
       v1::PartPiece chunk;
       if (last_part_of_full_backup && read.ok() && chunk.ParseFromString(*read) && chunk.last()) on_full_backup_();
       reply(std::move(read));
     };
     relay_.SendRequest(NodeId(part.node_id()), MessageType::kRead, request.SerializeAsString(), forward);
+  }
+
+  void Confirm(const Context&, const v1::ConfirmRequest&, const ReplyFn& reply) {
+    on_full_backup_();
+    reply(std::string());
   }
 
   void ListDeleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {

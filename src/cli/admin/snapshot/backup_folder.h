@@ -3,6 +3,10 @@
 //
 // A backup is removed only after a newer one is complete and durable. Files with other names are never touched. The
 // functions block and are not thread-safe.
+//
+// If the plan has a program, each backup is first saved to the subfolder `pending`, and moves to the folder only after
+// the program has succeeded. A failed backup therefore neither displaces older ones nor counts as the newest. It stays
+// in `pending` until the next one is saved, so that a recent backup exists while the retries cannot fill the disk.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +18,18 @@ namespace quorate::cli {
 
 struct BackupPlan {
   std::string folder;
-  std::int64_t interval_seconds = 0;  // Zero means a single backup.
-  std::size_t keep_count = 0;         // Zero keeps all backups.
+  std::int64_t interval_seconds = 0;      // Zero means a single backup.
+  std::size_t keep_count = 0;             // Zero keeps all backups.
+  std::vector<std::string> program = {};  // Runs for each backup, unless it is empty. See RunBackupProgram.
+  std::int64_t program_timeout_seconds = 3'600;
 };
 
 // Returns the paths of the backups in `folder`, oldest first.
 std::vector<std::string> ListBackups(const std::string& folder);
 // Calls `save` to write each backup, and removes old backups after each success. Both `save` and SaveBackups return an
-// exit status. A schedule retries a failed backup within a minute, and runs until SIGTERM or Ctrl-C.
-int SaveBackups(const BackupPlan& plan, const std::function<int(const std::string& file)>& save);
+// exit status. A schedule retries a failed backup within a minute, and runs until SIGTERM or Ctrl-C. `confirm` is
+// called with the backup's final path each time that the plan's program has succeeded.
+int SaveBackups(const BackupPlan& plan, const std::function<int(const std::string& file)>& save,
+                const std::function<void(const std::string& file)>& confirm);
 
 }  // namespace quorate::cli

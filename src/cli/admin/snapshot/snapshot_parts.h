@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/quantities.h"
 #include "base/result.h"
@@ -16,6 +17,7 @@ class App;
 
 namespace quorate::cli {
 
+void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::string>* tail);
 void AddSnapshotRestore(CLI::App& snapshot, Action* action);
 void AddSnapshotVerify(CLI::App& snapshot, Action* action);
 

@@ -15,6 +15,7 @@
 #include "backup/restore/restore.h"
 #include "backup/restore/restore_spaces.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
+#include "cli/admin/snapshot/standard_streams.h"
 #include "cli/common/action.h"
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
@@ -32,6 +33,7 @@ struct RestoreArguments {
   std::vector<std::string> etcd_wal_dirs;
   std::string from_data_dir;
   std::string to_time;
+  std::string scratch = "/tmp";
   std::optional<Revision> to_revision;
   std::optional<Revision> bump;
   bool show_range = false;
@@ -106,7 +108,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
 Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* options) {
   for (std::string source : arguments.from) {
     std::error_code ignored;
-    if (!std::filesystem::is_directory(source, ignored)) {
+    if (source == kStandardStream || !std::filesystem::is_directory(source, ignored)) {
       options->file = source;
       continue;
     }
@@ -150,18 +152,29 @@ int RunRestore(const RestoreArguments& arguments) {
     if (!time.ok()) return FailRestore(Status::InvalidArgument("--to-time: " + time.status().message()));
     options.to_wall_ns = *time;
   }
+  if (!arguments.show_range) {
+    Result<server::ServeConfig> config = server::Validate(arguments.flags);
+    if (!config.ok()) return FailRestore(config.status());
+    options.config = *std::move(config);
+  }
+  server::ProgressDisplay progress;
+  const bool from_stdin = options.file == kStandardStream;
+  if (from_stdin) {
+    const Result<std::string> spooled = SpoolStdin(arguments.scratch);
+    if (!spooled.ok()) return FailRestore(spooled.status());
+    options.file = *spooled;
+  }
+  const auto fail = [&](const Status& status) {
+    return FailRestore(from_stdin ? NameStdinIn(status, options.file) : status);
+  };
   if (arguments.show_range) {
     const Result<server::RestoreRange> range = server::ShowRestoreRange(options);
-    if (!range.ok()) return FailRestore(range.status());
+    if (!range.ok()) return fail(range.status());
     PrintRange(*range, arguments.json);
     return kExitGood;
   }
-  Result<server::ServeConfig> config = server::Validate(arguments.flags);
-  if (!config.ok()) return FailRestore(config.status());
-  options.config = *std::move(config);
-  server::ProgressDisplay progress;
   const Result<server::RestoreReport> report = server::Restore(options);
-  if (!report.ok()) return FailRestore(report.status());
+  if (!report.ok()) return fail(report.status());
   PrintReport(*report, arguments, StartCommands(options.config));
   return kExitGood;
 }
@@ -226,9 +239,12 @@ Result<std::int64_t> ParseTime(std::string_view text) {
 void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   auto arguments = std::make_shared<RestoreArguments>();
   CLI::App* restore = snapshot.add_subcommand("restore", "Create the data directory for a member of a new cluster.");
-  restore->add_option(
-      "FILE", arguments->from,
-      "Quorate or etcd snapshot, or the data directories of an etcd cluster; use the same source for every member");
+  restore->add_option("FILE", arguments->from,
+                      "Quorate or etcd snapshot, - for standard input, or the data directories of an etcd cluster; use "
+                      "the same source for every member");
+  restore->add_option("--scratch", arguments->scratch, "temporary directory for a snapshot that arrives through a pipe")
+      ->envname("TMPDIR")
+      ->capture_default_str();
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
     const std::string name(spec.name);
     if (name != "name" && name != "data-dir" && name != "protocol" && name != "initial-cluster" &&

@@ -11,6 +11,7 @@
 #include "cli/admin/snapshot/backup_folder.h"
 #include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
+#include "cli/admin/snapshot/standard_streams.h"
 #include "cli/common/connection.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
@@ -35,14 +36,18 @@ std::string DescribeOthers(const server::ContentCounts& counts) {
 
 int RunVerify(const VerifyArguments& arguments) {
   std::string file = arguments.file;
-  if (std::error_code ignored; std::filesystem::is_directory(file, ignored)) {
+  const bool from_stdin = file == kStandardStream;
+  if (std::error_code ignored; !from_stdin && std::filesystem::is_directory(file, ignored)) {
     const std::vector<std::string> backups = ListBackups(file);
     if (backups.empty()) return Fail("snapshot verify", Status::NotFound("there is no backup in " + file));
     file = backups.back();
   }
   server::ProgressDisplay progress;
-  const Result<server::VerifiedSnapshot> verified = server::VerifySnapshot(file, arguments.scratch);
-  if (!verified.ok()) return Fail("snapshot verify", verified.status());
+  const Result<std::string> path = from_stdin ? SpoolStdin(arguments.scratch) : Result<std::string>(file);
+  if (!path.ok()) return FailToRun("snapshot verify", path.status().message());
+  const Result<server::VerifiedSnapshot> verified = server::VerifySnapshot(*path, arguments.scratch);
+  if (!verified.ok())
+    return Fail("snapshot verify", from_stdin ? NameStdinIn(verified.status(), *path) : verified.status());
   const std::string created_at = verified->created_wall_ns == 0 ? "-" : FormatTime(verified->created_wall_ns);
   if (arguments.json) {
     JsonObject line;
@@ -66,7 +71,8 @@ void AddSnapshotVerify(CLI::App& snapshot, Action* action) {
   auto arguments = std::make_shared<VerifyArguments>();
   CLI::App* verify =
       snapshot.add_subcommand("verify", "Test a snapshot by restoring it to a temporary directory and reading it.");
-  verify->add_option("FILE", arguments->file, "snapshot, or a backup directory to use its newest snapshot")->required();
+  verify->add_option("FILE", arguments->file, "snapshot, - for standard input, or a backup directory to use its newest")
+      ->required();
   verify->add_option("--scratch", arguments->scratch, "temporary directory with free space for twice the file size")
       ->envname("TMPDIR")
       ->capture_default_str();

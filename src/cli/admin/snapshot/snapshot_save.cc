@@ -1,0 +1,268 @@
+// Implements `quorate snapshot save`, which saves a running cluster to a file, a folder or standard output.
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdio>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/etcd/state.h"
+#include "backup/restore/progress.h"
+#include "backup/restore/restore_spaces.h"
+#include "base/hex.h"
+#include "cli/admin/snapshot/backup_folder.h"
+#include "cli/admin/snapshot/snapshot_parts.h"
+#include "cli/admin/snapshot/standard_streams.h"
+#include "cli/admin/space/transfer.h"
+#include "cli/common/connection.h"
+#include "cli/common/incoming_file.h"
+#include "cli/common/interrupt.h"
+#include "cli/common/json.h"
+#include "coord/space/rows.h"
+#include "host/snapshot_check.h"
+#include "replica/snapshot_file.h"
+#include "store/engine.h"
+
+namespace quorate::cli {
+namespace {
+
+constexpr double kPinningSeconds = 60;
+
+struct SaveArguments {
+  // If the snapshot goes to standard output, the report must not.
+  std::FILE* report_stream() const { return file == kStandardStream ? stderr : stdout; }
+
+  ConnectionArguments connection;
+  std::string file;
+  BackupPlan plan;
+  bool all_spaces = false;
+  std::string ignore;
+  std::string scratch = "/tmp";
+  int* unreported_spaces = nullptr;  // If set, it receives the number of spaces, and the caller reports the backup.
+};
+
+// Appends the serving spaces that the rows of `default` name.
+void AppendSpaceNames(const std::vector<replica::SnapshotRow>& rows, std::vector<std::string>* names) {
+  for (const replica::SnapshotRow& row : rows) {
+    if (row.table != static_cast<std::uint8_t>(store::Table::kSpace)) continue;
+    const std::optional<coord::Space> space = coord::DecodeSpaceRow(row.value.view());
+    if (space && space->phase == coord::Space::Phase::kServing) names->push_back(space->name);
+  }
+}
+
+void ReportAllSpaces(const std::string& path, int spaces, const SaveArguments& arguments) {
+  const std::string report = arguments.connection.json
+                                 ? JsonObject().AddBytes("file", path).Add("spaces", spaces).Line()
+                                 : path + ": default, and other spaces: " + std::to_string(spaces);
+  std::fprintf(arguments.report_stream(), "%s\n", report.c_str());
+}
+
+// A file with several spaces is verified only once it is complete, and a failed download starts again. It therefore
+// reaches standard output through a temporary file.
+int SaveAllTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+  v1::PinRequest request;
+  for (const std::string_view name : SplitList(arguments.ignore)) request.add_ignore(std::string(name));
+  request.set_needs_confirmation(!arguments.plan.program.empty());
+  int spaces = 0;
+  const auto download = [&](const std::string& file) -> Status {
+    const Result<v1::BackupParts> parts = space::SaveSpaces(client, request, file);
+    if (parts.ok()) spaces = parts->parts_size() - 1;
+    return parts.status();
+  };
+  const Status saved = path == kStandardStream ? SpoolToStdout(arguments.scratch, download) : download(path);
+  if (!saved.ok()) return Fail("snapshot save", saved);
+  if (arguments.unreported_spaces != nullptr) {
+    *arguments.unreported_spaces = spaces;
+  } else {
+    ReportAllSpaces(path, spaces, arguments);
+  }
+  return kExitGood;
+}
+
+void ReportDefaultSpace(const std::string& path, const replica::SnapshotReader& saved, const client::Endpoint& source,
+                        const SaveArguments& arguments) {
+  const std::string hash = HexBytes(saved.digest());
+  const std::int64_t revision = saved.header()->revision;
+  JsonObject json;
+  json.Add("file", path).Add("bytes", saved.offset()).Add("sha256", hash).Add("revision", revision);
+  const std::string report = arguments.connection.json
+                                 ? json.Add("endpoint", source.ToString()).Line()
+                                 : path + ": " + std::to_string(saved.offset()) + " bytes, revision " +
+                                       std::to_string(revision) + ", SHA-256 " + hash;
+  std::fprintf(arguments.report_stream(), "%s\n", report.c_str());
+}
+
+// Returns an exit status. With --to, returns nullopt and saves nothing if the cluster has other spaces, because nobody
+// reads the warnings of a schedule.
+std::optional<int> SaveDefaultSpaceTo(const std::string& path, client::EtcdClient& client,
+                                      const SaveArguments& arguments) {
+  std::optional<IncomingFile> file;
+  if (path != kStandardStream) {
+    if (const Status opened = file.emplace(path).Open(); !opened.ok())
+      return FailToRun("snapshot save", opened.message());
+  }
+  replica::SnapshotReader saved({.content = host::MakeStateHashCheck});
+  std::vector<std::string> others;
+  const auto is_incomplete = [&] { return !others.empty() && !arguments.plan.folder.empty(); };
+  std::optional<server::ProgressStep> step(std::in_place, "Saving the snapshot");
+  Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
+    if (Interrupted() != 0) return Status(StatusCode::kCancelled, "interrupted");
+    RETURN_IF_ERROR(saved.Add(piece.blob()));
+    AppendSpaceNames(saved.TakeRows(), &others);
+    if (is_incomplete()) return Status(StatusCode::kCancelled, "there are other spaces");
+    step->set_remaining_bytes(piece.blob().size() + piece.remaining_bytes());
+    step->Advance(piece.blob().size());
+    return file ? file->Append(piece.blob()) : WriteToStdout(piece.blob());
+  });
+  step.reset();
+  if (is_incomplete()) return std::nullopt;
+  if (status.ok()) status = saved.Finish();
+  if (status.ok() && file) status = file->Commit();
+  if (!status.ok()) return Fail("snapshot save", status);
+  if (!others.empty()) {
+    std::ranges::sort(others);
+    std::fprintf(stderr, "warning: this is the space default alone. --all-spaces saves these too: %s\n",
+                 server::AbbreviateNames(others).c_str());
+  }
+  ReportDefaultSpace(path, saved, client.current(), arguments);
+  return kExitGood;
+}
+
+int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+  if (arguments.all_spaces) return SaveAllTo(path, client, arguments);
+  // Only a backup of all spaces can wait for a confirmation before it resets the age of the last backup.
+  if (arguments.plan.program.empty()) {
+    if (const std::optional<int> exit = SaveDefaultSpaceTo(path, client, arguments)) return *exit;
+  }
+  ConnectionArguments for_pinning = arguments.connection;
+  for_pinning.timeout_seconds = std::max(for_pinning.timeout_seconds, kPinningSeconds);
+  const Result<client::ClientOptions> options = OptionsOf(for_pinning);
+  if (!options.ok()) return FailToRun("snapshot save", options.status().message());
+  client::EtcdClient same_member({client.current()}, *options);
+  return SaveAllTo(path, same_member, arguments);
+}
+
+// Saves from a member that has every acknowledged write. The stale state of a partitioned member would otherwise
+// displace good backups.
+int SaveFromCurrentMember(const std::string& path, const SaveArguments& arguments) {
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
+  if (!endpoints.ok()) return FailToRun("snapshot save", endpoints.status().message());
+  const Result<client::ClientOptions> options = OptionsOf(arguments.connection);
+  if (!options.ok()) return FailToRun("snapshot save", options.status().message());
+  etcdserverpb::MemberListRequest barrier;
+  barrier.set_linearizable(true);
+  Status current;
+  for (const client::Endpoint& endpoint : *endpoints) {
+    client::EtcdClient client({endpoint}, *options);
+    current = client.MemberList(barrier).status();
+    if (current.ok()) return SaveTo(path, client, arguments);
+  }
+  return Fail("snapshot save", current);
+}
+
+// A failure is only a warning, because the backup is stored.
+void ConfirmBackup(const ConnectionArguments& connection) {
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
+  v1::ConfirmResponse response;
+  const Status confirmed = client.ok() ? (*client)->Invoke("/quorate.v1.Backups/Confirm", v1::ConfirmRequest(),
+                                                           &response, client::EtcdClient::Effect::kRead)
+                                       : client.status();
+  if (!confirmed.ok())
+    std::fprintf(stderr, "warning: cannot reset the age of the last backup: %s\n", confirmed.message().c_str());
+}
+
+int Save(SaveArguments arguments, const std::vector<std::string>& tail) {
+  if (!arguments.plan.folder.empty()) {
+    if (!tail.empty() && tail.front().empty()) return FailToRun("snapshot save", "the program after -- is missing");
+    arguments.plan.program = tail;
+  } else if (arguments.file.empty() && tail.size() == 1) {
+    arguments.file = tail.front();  // `save -- FILE`, for a name that starts with a dash.
+  } else if (!tail.empty() && !tail.front().empty()) {
+    return FailToRun("snapshot save", "a program after -- needs --to FOLDER");
+  }
+  if (arguments.file.empty() == arguments.plan.folder.empty())
+    return FailToRun("snapshot save", "say where to: FILE, or --to FOLDER");
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments.connection);
+  if (!client.ok()) return FailToRun("snapshot save", client.status().message());
+  if (arguments.file.empty()) {
+    int spaces = 0;
+    if (!arguments.plan.program.empty()) arguments.unreported_spaces = &spaces;
+    return SaveBackups(
+        arguments.plan, [&arguments](const std::string& path) { return SaveFromCurrentMember(path, arguments); },
+        [&](const std::string& path) {
+          ReportAllSpaces(path, spaces, arguments);
+          ConfirmBackup(arguments.connection);
+        });
+  }
+  if (arguments.file == kStandardStream) {
+    if (const Status ready = PrepareStdout(); !ready.ok()) return FailToRun("snapshot save", ready.message());
+  }
+  server::ProgressDisplay progress;
+  return SaveTo(arguments.file, **client, arguments);
+}
+
+}  // namespace
+
+Status SaveEtcdSnapshot(client::EtcdClient& client, const std::string& path) {
+  IncomingFile file(path);
+  RETURN_IF_ERROR(file.Open());
+  const auto add = [&file](const etcdserverpb::SnapshotResponse& piece) { return file.Append(piece.blob()); };
+  RETURN_IF_ERROR(client.Snapshot(add, true));
+  const auto saved = server::etcd_file::EtcdFileReader::Open(path + ".part");
+  RETURN_IF_ERROR(saved.status());
+  if ((*saved)->digest().empty()) return Status::DataLoss("what arrived has no SHA-256 at its end");
+  return file.Commit();
+}
+
+void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::string>* tail) {
+  auto saving = std::make_shared<SaveArguments>();
+  CLI::App* save = snapshot.add_subcommand("save", "Save the state of a running cluster to a file.");
+  save->add_option("FILE", saving->file, "output file, written to FILE.part first; - for standard output");
+  CLI::Option* to = save->add_option("--to", saving->plan.folder,
+                                     "save to quorate-<UTC time>.snap in this directory instead of FILE");
+  to->type_name("FOLDER");
+  save->add_option("--every", saving->plan.interval_seconds,
+                   "keep running and save a snapshot at this interval, like 1h")
+      ->check(CLI::Range(1, 366 * 86'400))
+      ->needs(to);
+  save->add_option("--keep", saving->plan.keep_count,
+                   "number of newest snapshots to keep; older ones are deleted (default: keep all)")
+      ->check(CLI::Range(1, 1'000'000))
+      ->needs(to);
+  save->add_option("--program-timeout", saving->plan.program_timeout_seconds,
+                   "kill the program after -- if it runs this long (default: 1h)")
+      ->check(CLI::Range(1, 366 * 86'400))
+      ->needs(to);
+  CLI::Option* all =
+      save->add_flag("--all-spaces", saving->all_spaces, "save all spaces in one file, at a single point in time");
+  save->add_option("--ignore", saving->ignore, "comma-separated spaces to skip")->needs(all);
+  save->add_option("--scratch", saving->scratch, "temporary directory for --all-spaces to standard output")
+      ->envname("TMPDIR")
+      ->capture_default_str();
+  AddEndpointOptions(*save, &saving->connection);
+  AddDataDirOption(*save, &saving->connection);
+  save->add_option("--timeout", saving->connection.timeout_seconds, "fail if no data arrives for this long")
+      ->check(CLI::Range(0.001, 86400.0))
+      ->capture_default_str();
+  save->footer(
+      "Saves the current state of the first endpoint that responds, without blocking\n"
+      "writes. The file is verified as it arrives. With --to, all spaces are saved, and\n"
+      "only from a member that is in contact with the majority.\n"
+      "With --to, the words after -- are a program that runs for each backup, without\n"
+      "a shell. It reads the backup from standard input. In its arguments, {file} is\n"
+      "the backup's path and {name} its file name. A backup counts only if the program\n"
+      "exits with status 0.\n"
+      "Examples:\n"
+      "  quorate snapshot save --to /var/backups/quorate --every 1h --keep 24\n"
+      "  quorate snapshot save --to backups --keep 2 -- rclone copyto {file} s3:b/{name}\n"
+      "  quorate snapshot save - | age -R keys.txt -o backup.snap.age\n"
+      "  quorate snapshot save backup.snap --endpoints 10.0.0.1:2379,10.0.0.2:2379");
+  save->callback([save, saving, action, tail] {
+    if (saving->all_spaces && save->count("--timeout") == 0) saving->connection.timeout_seconds = kPinningSeconds;
+    *action = [saving, tail] { return Save(*saving, *tail); };
+  });
+}
+
+}  // namespace quorate::cli
