@@ -1,0 +1,69 @@
+package quorate
+
+import (
+	"context"
+	"time"
+)
+
+// The server reports the end of a grant but not the next grant, so a vacant election is polled.
+const vacancyPollInterval = 200 * time.Millisecond
+
+// Leader is the winner of an election.
+type Leader struct {
+	// Value is what the leader passed to Campaign.
+	Value string
+	Token Token
+}
+
+// Campaign waits until this client leads the election. Other clients can read value, which has at most 256 bytes.
+// Release the lock to resign.
+func (c *Client) Campaign(ctx context.Context, name, value string, options ...LockOption) (*Lock, error) {
+	return c.Lock(ctx, name, append(options[:len(options):len(options)], WithOwner(value))...)
+}
+
+// Leader returns the current leader of an election. If there is none, the error matches ErrNotFound.
+func (c *Client) Leader(ctx context.Context, name string) (Leader, error) {
+	holder, err := c.holder(ctx, name)
+	if err != nil {
+		return Leader{}, err
+	}
+	if holder.Ticket == 0 {
+		return Leader{}, newError(CodeNotFound, "nobody leads "+name).as(ErrNotFound)
+	}
+	return Leader{holder.Owner, Token{name, holder.Token}}, nil
+}
+
+// NextLeader waits for a leader that was elected after last, or for any leader if last is the zero value. A
+// short-lived leader may be skipped.
+func (c *Client) NextLeader(ctx context.Context, name string, last Leader) (Leader, error) {
+	for {
+		holder, err := c.holder(ctx, name)
+		switch {
+		case err != nil:
+		case holder.Ticket == 0:
+			c.sleep(ctx, vacancyPollInterval)
+		case holder.Token > last.Token.Number:
+			return Leader{holder.Owner, Token{name, holder.Token}}, nil
+		default:
+			err = c.await(ctx, "locks/await-end", object{"name": name, "ticket": holder.Ticket}, &struct{}{})
+		}
+		if err != nil {
+			return Leader{}, err
+		}
+	}
+}
+
+// holder returns the zero value if the lock is free.
+func (c *Client) holder(ctx context.Context, name string) (wireTicket, *Error) {
+	if name == "" {
+		return wireTicket{}, newError(CodeInvalidArgument, "an election needs a name")
+	}
+	var response struct {
+		Locks []struct{ Holders []wireTicket }
+	}
+	err := c.call(ctx, repeatable, "locks/list", object{"name": name, "tickets": 1}, &response)
+	if err != nil || len(response.Locks) == 0 || len(response.Locks[0].Holders) == 0 {
+		return wireTicket{}, err
+	}
+	return response.Locks[0].Holders[0], nil
+}

@@ -1,0 +1,205 @@
+package quorate
+
+// A Tx uses two-phase commit. The decision is one transaction of the store, so it is made once however often it is
+// sent. After every branch is prepared, only the recorded decision may end a branch. If the program dies, recovery
+// (quorate serve --databases) reads the decision and ends the branches.
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"time"
+)
+
+// Outcome is the recorded result of a Tx.
+type Outcome string
+
+// The outcomes of a Tx. Undecided also means that the store has no record of the transaction.
+const (
+	Committed Outcome = "COMMIT"
+	Aborted   Outcome = "ABORT"
+	Undecided Outcome = ""
+)
+
+// TxOptions configures Begin.
+type TxOptions struct {
+	// ID is milliseconds since 1970, a dash, and 1 to 22 letters or digits. An id commits at most once, and then
+	// Begin fails with ErrAlreadyCommitted. By default, the client generates one.
+	ID string
+	// Limit is the time after which recovery may abort the transaction. The default is 30 seconds.
+	Limit time.Duration
+}
+
+// Tx is a transaction over SQL databases and keys. It is not safe for concurrent use.
+type Tx struct {
+	client    *Client
+	id        string
+	attempt   int
+	start     time.Time
+	limit     time.Duration
+	databases map[string]Database // Those whose branch has started.
+	compares  []object
+	writes    writeSet
+	pending   []string
+	ended     bool
+}
+
+type decision struct {
+	Outcome        Outcome
+	ComparesFailed bool `json:"compares_failed"`
+}
+
+func (d decision) outcome() Outcome {
+	if d.Outcome == Committed || d.Outcome == Aborted {
+		return d.Outcome
+	}
+	return Undecided
+}
+
+// Begin starts a transaction in each database. The names are those of recovery's configuration, and options may be
+// nil. Then run statements on the connections, but do not commit or roll back there.
+func (c *Client) Begin(ctx context.Context, databases map[string]Database, options *TxOptions) (*Tx, error) {
+	tx := &Tx{client: c, id: newTransactionID(), start: time.Now(), limit: defaultTransactionLimit,
+		databases: map[string]Database{}, compares: []object{}, writes: writeSet{}}
+	ownID := options != nil && options.ID != ""
+	if ownID {
+		tx.id = options.ID
+	}
+	if options != nil && options.Limit != 0 {
+		tx.limit = longer(options.Limit, time.Millisecond)
+	}
+	var begun struct {
+		Outcome  Outcome
+		Attempt  int
+		Branches []struct {
+			Branch
+			Database string
+		}
+	}
+	body := object{"id": tx.id, "databases": sortedKeys(databases), "limit_ms": tx.limit.Milliseconds(), "retry": ownID}
+	if err := c.call(ctx, repeatable, "dtx/begin", body, &begun); err != nil {
+		return nil, err
+	}
+	if begun.Outcome == Committed {
+		return nil, newError(CodeAlreadyExists, "transaction "+tx.id+" has committed before").as(ErrAlreadyCommitted)
+	}
+	tx.attempt = begun.Attempt
+	ctx, cancel := context.WithTimeout(ctx, tx.limit)
+	defer cancel()
+	for _, branch := range begun.Branches {
+		branch.Limit = tx.limit
+		if err := databases[branch.Database].Start(ctx, branch.Branch); err != nil {
+			return nil, tx.fail(branch.Database, err)
+		}
+		tx.databases[branch.Database] = databases[branch.Database]
+	}
+	return tx, nil
+}
+
+// OutcomeOf returns the outcome of a Tx. The store keeps outcomes for a day.
+func (c *Client) OutcomeOf(ctx context.Context, id string) (Outcome, error) {
+	var found decision
+	err := c.call(ctx, repeatable, "dtx/get", object{"id": id}, &found)
+	return found.outcome(), err.orNil()
+}
+
+// ID returns the id to pass to OutcomeOf.
+func (tx *Tx) ID() string { return tx.id }
+
+// Pending returns the databases that did not confirm the end of their branch. Their connections are closed, and
+// recovery ends the branches.
+func (tx *Tx) Pending() []string { return tx.pending }
+
+// Put writes a key at the commit.
+func (tx *Tx) Put(key string, value []byte) { tx.writes[key] = copyOf(value) }
+
+// Delete deletes a key at the commit.
+func (tx *Tx) Delete(key string) { tx.writes[key] = nil }
+
+// Expect aborts the transaction unless the key has this mod revision at the commit. Zero means that the key must not
+// exist.
+func (tx *Tx) Expect(key string, modRevision int64) {
+	tx.compares = append(tx.compares, hasRevision(key, modRevision))
+}
+
+// Fence aborts the transaction unless token holds its lock at the commit.
+func (tx *Tx) Fence(token Token) { tx.Expect("\x00quorate/fence/"+token.Lock, token.Number) }
+
+// Commit commits all databases and keys. Its error matches ErrAborted if nothing has changed, and ErrOutcomeUnknown if
+// the decision is unknown. After the transaction has ended, Commit returns sql.ErrTxDone.
+func (tx *Tx) Commit(ctx context.Context) error {
+	if tx.ended {
+		return sql.ErrTxDone
+	}
+	// By twice the limit, recovery has aborted an undecided transaction, and a working store would report that.
+	ctx, cancel := context.WithTimeout(ctx, longer(2*tx.limit-time.Since(tx.start), tx.client.timeout))
+	defer cancel()
+	for _, name := range sortedKeys(tx.databases) {
+		if err := tx.databases[name].Prepare(ctx); err != nil {
+			return tx.fail(name, err)
+		}
+	}
+	tx.ended = true // From here on, Rollback must not touch the branches.
+	var decided decision
+	body := object{"id": tx.id, "attempt": tx.attempt, "compare": tx.compares, "success": tx.writes.operations()}
+	reason := "another client decided it"
+	if err := tx.client.call(ctx, deduplicated, "dtx/decide", body, &decided); err != nil {
+		decided, reason = tx.abort(err.Message), err.Message
+	} else if decided.ComparesFailed {
+		reason = "a key has changed, or a token is stale"
+	}
+	tx.endBranches(decided.outcome())
+	switch decided.outcome() {
+	case Committed:
+		return nil
+	case Aborted:
+		return tx.aborted(reason, nil)
+	default:
+		return &Error{Code: CodeUnavailable, Message: "transaction " + tx.id + ": " + reason, MayHaveHappened: true}
+	}
+}
+
+// Rollback aborts the transaction. It does nothing if the transaction has ended, so it is safe to defer.
+func (tx *Tx) Rollback() { tx.rollback("") }
+
+func (tx *Tx) rollback(reason string) {
+	if !tx.ended {
+		// No commit was requested, so the branches may be rolled back even if the store is unreachable.
+		tx.endBranches(Aborted)
+		tx.abort(reason)
+	}
+}
+
+func (tx *Tx) fail(database string, cause error) error {
+	reason := database + ": " + cause.Error()
+	tx.rollback(reason)
+	return tx.aborted(reason, cause)
+}
+
+func (tx *Tx) aborted(reason string, cause error) error {
+	message := fmt.Sprintf("transaction %s was aborted: %s", tx.id, reason)
+	return &Error{Code: CodeAborted, Message: message, kind: ErrAborted, cause: cause}
+}
+
+// abort returns the recorded decision, which is a commit if an earlier request has decided so.
+func (tx *Tx) abort(reason string) (decided decision) {
+	body := object{"id": tx.id, "attempt": tx.attempt, "why": fmt.Sprintf("%.200s", reason)}
+	if tx.client.call(context.Background(), repeatable, "dtx/abort", body, &decided) != nil {
+		return decision{}
+	}
+	return decided
+}
+
+// endBranches does not use the caller's context, because an unfinished branch keeps its rows locked.
+func (tx *Tx) endBranches(outcome Outcome) {
+	tx.ended = true
+	for _, name := range sortedKeys(tx.databases) {
+		database := tx.databases[name]
+		ctx, cancel := context.WithTimeout(context.Background(), tx.limit)
+		if !(outcome == Committed && database.Commit(ctx) == nil || outcome == Aborted && database.Rollback(ctx) == nil) {
+			tx.pending = append(tx.pending, name)
+			database.Abandon()
+		}
+		cancel()
+	}
+}

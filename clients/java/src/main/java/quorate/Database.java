@@ -1,0 +1,40 @@
+package quorate;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+
+/** A participant in a {@link Transaction}. */
+public interface Database {
+  /** Names one database's share of a transaction, and gives the transaction's time limit. */
+  record Branch(
+      int xaFormat, String xaGlobal, String xaQualifier, String postgreSqlName, Duration limit) {}
+
+  /**
+   * Returns a participant for a connection to PostgreSQL, which must be in auto-commit mode. The
+   * server needs {@code max_prepared_transactions} above 0.
+   */
+  static Database postgreSql(Connection connection) {
+    return new PostgreSql(connection);
+  }
+
+  /** Returns a participant for a connection to MariaDB. */
+  static Database mariaDb(Connection connection) {
+    return new MariaDb(connection);
+  }
+
+  /** Starts the branch. If this fails, it leaves no transaction open. */
+  void start(Branch branch) throws SQLException;
+
+  /** Makes sure that the branch can be committed, even if the program or the database crashes. */
+  void prepare() throws SQLException;
+
+  /** Commits the prepared branch. */
+  void commit() throws SQLException;
+
+  /** Rolls the branch back, whether or not it is prepared. */
+  void rollback() throws SQLException;
+
+  /** Closes the connection, and so leaves the branch to recovery. */
+  void abandon() throws SQLException;
+}

@@ -1,0 +1,44 @@
+package quorate;
+
+/**
+ * A request failed. Unless {@link #mayHaveHappened} is true, it had no effect and never will.
+ *
+ * <p>An interrupted thread gets the code {@link Code#CANCELLED}, and keeps its interrupt status.
+ */
+public class QuorateException extends RuntimeException {
+  private static final long serialVersionUID = 1L;
+
+  private final Code code;
+
+  QuorateException(Code code, String message) {
+    super(message);
+    this.code = code;
+  }
+
+  /** Returns the most specific exception for a failed request. */
+  static QuorateException of(Code code, String message, boolean mayHaveHappened) {
+    if (mayHaveHappened) {
+      return new OutcomeUnknownException(code, message);
+    }
+    if (code == Code.UNAVAILABLE || code == Code.DEADLINE_EXCEEDED) {
+      return new UnavailableException(code, message);
+    }
+    if (code == Code.FAILED_PRECONDITION && message.contains("quorate: fenced")) {
+      return new FencedException(code, message);
+    }
+    return new QuorateException(code, message);
+  }
+
+  public Code code() {
+    return code;
+  }
+
+  /** Returns whether a write may have taken effect, or still may. */
+  public boolean mayHaveHappened() {
+    return this instanceof OutcomeUnknownException;
+  }
+
+  boolean isUnanswered() {
+    return code == Code.UNAVAILABLE || code == Code.DEADLINE_EXCEEDED;
+  }
+}

@@ -1,0 +1,23 @@
+"""Fenced locks, elections and transactions for the Quorate coordination server.
+
+    client = quorate.Client("10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379")
+    with client.lock("billing") as lock:
+        client.put("billing/total", "12", fence=lock.token)
+
+`quorate.aio` has the same client for asyncio.
+"""
+from ._client import Client
+from ._databases import Branch, Database, MariaDB, PostgreSQL
+from ._draft import Draft
+from ._errors import (AlreadyCommitted, Code, Compacted, Deadlock, Fenced, LockBusy, LockLost, OutcomeUnknown, QuorateError, TransactionAborted,
+                      Unavailable)
+from ._lock import Lock, LockState
+from ._transaction import Outcome, Transaction
+from ._values import Event, KeyValue, Leader, Listing, Token
+from ._watch import Watch
+
+__all__ = [
+    "AlreadyCommitted", "Branch", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "KeyValue", "Leader", "Listing",
+    "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Outcome", "OutcomeUnknown", "PostgreSQL", "QuorateError", "Token", "Transaction",
+    "TransactionAborted", "Unavailable", "Watch",
+]

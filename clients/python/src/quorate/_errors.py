@@ -1,0 +1,84 @@
+"""The exceptions of the client."""
+import enum
+
+
+class Code(enum.IntEnum):
+    """gRPC's status codes, which the server also uses in JSON."""
+
+    CANCELLED = 1
+    UNKNOWN = 2
+    INVALID_ARGUMENT = 3
+    DEADLINE_EXCEEDED = 4
+    NOT_FOUND = 5
+    ALREADY_EXISTS = 6
+    PERMISSION_DENIED = 7
+    RESOURCE_EXHAUSTED = 8
+    FAILED_PRECONDITION = 9
+    ABORTED = 10
+    OUT_OF_RANGE = 11
+    UNIMPLEMENTED = 12
+    INTERNAL = 13
+    UNAVAILABLE = 14
+    DATA_LOSS = 15
+    UNAUTHENTICATED = 16
+
+
+class QuorateError(Exception):
+    """A request failed. Unless `may_have_happened` is true, it had no effect and never will."""
+
+    may_have_happened = False
+
+    def __init__(self, code: Code, message: str) -> None:
+        super().__init__(code, message)  # Passing both keeps the exception picklable.
+        self.code = code
+        self.message = message
+
+    def __str__(self) -> str:
+        return self.message
+
+
+class OutcomeUnknown(QuorateError):
+    """A write may have taken effect, or still may. Read the keys to find out."""
+
+    may_have_happened = True
+
+
+class Unavailable(QuorateError):
+    """No member answered in time. The request had no effect."""
+
+
+class Fenced(QuorateError):
+    """A write was refused, because its fencing token is stale or a guarded key needs one."""
+
+
+class Compacted(QuorateError):
+    """The history that a watch needs is gone. Read the keys again, and watch from the revision of that read."""
+
+
+class LockBusy(QuorateError):
+    """The lock was not granted within `wait`."""
+
+
+class Deadlock(QuorateError):
+    """The request for a lock was chosen to break a deadlock. The message describes the cycle."""
+
+
+class LockLost(QuorateError):
+    """The lock was lost before its release, so another client may have held it meanwhile."""
+
+
+class TransactionAborted(QuorateError):
+    """A transaction changed nothing, because of a conflict, a stale token or a database's failure."""
+
+
+class AlreadyCommitted(QuorateError):
+    """A transaction with this id has committed before."""
+
+
+def error_for(code: Code, message: str) -> QuorateError:
+    """Returns the most specific exception for a failure that had no effect."""
+    if code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
+        return Unavailable(code, message)
+    if code == Code.FAILED_PRECONDITION and "quorate: fenced" in message:
+        return Fenced(code, message)
+    return QuorateError(code, message)

@@ -1,0 +1,149 @@
+"""Commits rows in SQL databases together with keys, using two-phase commit.
+
+The decision is one transaction of the store, so it is made once however often it is sent. After every branch is prepared, only the recorded
+decision may end a branch. If the program dies, recovery (`quorate serve --databases`) reads the decision and ends the branches.
+"""
+import contextlib
+import enum
+import math
+from collections.abc import Callable, Mapping
+from types import TracebackType
+
+from ._cluster import Cluster, Effect, Limit
+from ._databases import Branch, Database
+from ._errors import AlreadyCommitted, Code, OutcomeUnknown, QuorateError, TransactionAborted
+from ._values import Data, Json, Token, has_revision, new_transaction_id, to_bytes, write_operation
+
+REASON_CHARACTERS_MAX = 200
+
+
+class Outcome(enum.Enum):
+    COMMITTED = "COMMIT"
+    ABORTED = "ABORT"
+    UNKNOWN = "UNKNOWN"  # The transaction is undecided, or the store has no record of it.
+
+
+def outcome_of(response: Json) -> Outcome:
+    return {"COMMIT": Outcome.COMMITTED, "ABORT": Outcome.ABORTED}.get(response.get("outcome", ""), Outcome.UNKNOWN)
+
+
+class Transaction:
+    """A transaction over databases and keys. As a context manager, it commits on exit, or rolls back after an exception. Not thread-safe.
+
+    Attributes:
+        id: The id to pass to Client.outcome().
+        pending: The databases that did not confirm the end of their branch. Their connections are closed, and recovery ends the branches.
+    """
+
+    def __init__(self, cluster: Cluster, databases: Mapping[str, Database], id: str | None, limit: float) -> None:
+        """For use by Client only."""
+        if not 0 < limit <= 3600:
+            raise ValueError("the limit of a transaction is at most an hour")
+        self.id = id or new_transaction_id()
+        self.pending: list[str] = []
+        self._cluster = cluster
+        # By twice the limit, recovery has aborted an undecided transaction, and a working store would report that.
+        self._decision_limit = Limit.after(2 * limit)
+        self._compares: list[Json] = []
+        self._writes: dict[bytes, bytes | None] = {}
+        self._started: dict[str, Database] = {}
+        self._ended = False
+        body = {"id": self.id, "databases": list(databases), "limit_ms": math.ceil(limit * 1000), "retry": bool(id)}
+        begun = cluster.call("dtx/begin", body, Effect.REPEATABLE, cluster.limit())
+        if outcome_of(begun) is Outcome.COMMITTED:
+            raise AlreadyCommitted(Code.ALREADY_EXISTS, f"transaction {self.id} has committed before")
+        self._reference = {"id": self.id, "attempt": begun.get("attempt", 0)}
+        for names in begun.get("branches", ()):
+            name = names["database"]
+            branch = Branch(int(names["xa_format"]), names["xa_global"], names["xa_qualifier"], names["postgresql_name"], limit)
+            self._vote(name, lambda: databases[name].start(branch))
+            self._started[name] = databases[name]
+
+    def __enter__(self) -> "Transaction":
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
+        if error is not None:
+            self.rollback(type(error).__name__)
+        elif not self._ended:
+            self.commit()
+
+    def put(self, key: Data, value: Data) -> None:
+        self._check_open()
+        self._writes[to_bytes(key)] = to_bytes(value)
+
+    def delete(self, key: Data) -> None:
+        self._check_open()
+        self._writes[to_bytes(key)] = None
+
+    def expect(self, key: Data, mod_revision: int) -> None:
+        """Aborts the transaction unless the key has this mod revision at the commit. Zero means that the key must not exist."""
+        self._check_open()
+        self._compares.append(has_revision(key, mod_revision))
+
+    def fence(self, token: Token) -> None:
+        """Aborts the transaction unless the token holds its lock at the commit."""
+        self.expect("\0quorate/fence/" + token.lock, token.number)
+
+    def commit(self) -> None:
+        """Commits all databases and keys. Raises TransactionAborted if nothing has changed, and OutcomeUnknown if the decision is unknown."""
+        self._check_open()
+        for name, database in self._started.items():
+            self._vote(name, database.prepare)
+        outcome, self._ended = Outcome.UNKNOWN, True  # From here on, rollback() must not touch the branches.
+        try:
+            outcome, reason = self._decide()
+        finally:
+            self._end_branches(outcome)
+        if outcome is Outcome.ABORTED:
+            raise TransactionAborted(Code.ABORTED, f"transaction {self.id} was aborted: {reason}")
+        if outcome is Outcome.UNKNOWN:
+            raise OutcomeUnknown(Code.UNAVAILABLE, f"the outcome of transaction {self.id} is unknown: {reason}")
+
+    def rollback(self, reason: str = "") -> None:
+        """Aborts the transaction, and records `reason` for operators. Does nothing if the transaction has ended."""
+        if not self._ended:
+            # No commit was requested, so the branches may be rolled back even if the store is unreachable.
+            self._end_branches(Outcome.ABORTED)
+            self._abort(reason)
+
+    def _check_open(self) -> None:
+        if self._ended:
+            raise RuntimeError("the transaction has already ended")
+
+    def _vote(self, name: str, step: Callable[[], None]) -> None:
+        try:
+            step()
+        except BaseException as error:
+            self.rollback(f"{name}: {error}")
+            if not isinstance(error, Exception):
+                raise
+            raise TransactionAborted(Code.ABORTED, f"transaction {self.id} was aborted: {name}: {error}") from error
+
+    def _decide(self) -> tuple[Outcome, str]:
+        body = {**self._reference, "compare": self._compares, "success": [write_operation(key, value) for key, value in self._writes.items()]}
+        limit = Limit(max(self._decision_limit.deadline, self._cluster.limit().deadline))
+        try:
+            decided = self._cluster.call("dtx/decide", body, Effect.DEDUPLICATED, limit)
+        except QuorateError as error:
+            return self._abort(error.message), error.message
+        return outcome_of(decided), "a key has changed, or a token is stale" if decided.get("compares_failed") else "another client decided it"
+
+    def _abort(self, reason: str) -> Outcome:
+        """Returns the recorded outcome, which is a commit if an earlier request has decided so."""
+        try:
+            body = {**self._reference, "why": reason[:REASON_CHARACTERS_MAX]}
+            return outcome_of(self._cluster.call("dtx/abort", body, Effect.REPEATABLE, self._cluster.limit()))
+        except QuorateError:
+            return Outcome.UNKNOWN
+
+    def _end_branches(self, outcome: Outcome) -> None:
+        self._ended = True
+        for name, database in self._started.items():
+            if outcome is not Outcome.UNKNOWN:
+                with contextlib.suppress(Exception):
+                    (database.commit if outcome is Outcome.COMMITTED else database.rollback)()
+                    continue
+            self.pending.append(name)
+            with contextlib.suppress(Exception):
+                database.abandon()
