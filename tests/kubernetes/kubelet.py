@@ -75,6 +75,7 @@ class Pod:
         for path, folder in self.mounts.items():
             if text.startswith(path):
                 return str(folder) + text.removeprefix(path)
+            text = text.replace(f"={path}/", f"={folder}/")
         text = text.replace("127.0.0.1", self.address.replace("127.1.", "127.2.", 1))
         return re.sub(r"\$\((\w+)\)", lambda name: self.variables[name[1]], text)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Tests the manifests in deploy/kubernetes under continuous writes. No acknowledged write may be lost.
+"""Tests the manifests in deploy/kubernetes, and the chart in deploy/helm, under continuous writes. No acknowledged write may be lost.
 
 Usage: pods_test.py short|mock|1.34|1.20 [case...]
 
@@ -14,6 +14,7 @@ import json
 import random
 import re
 import shutil
+import socket
 import ssl
 import subprocess
 import sys
@@ -25,7 +26,7 @@ import urllib.request
 from harness.cluster import QUORATE, ROOT, copy_data_dir, run, wait_for
 from kubelet import Kubelet, isolate
 from mock_control_plane import BASE, MockControlPlane
-from real_control_plane import CORE, KUBECTL, PROGRAMS, SCALE, RealControlPlane
+from real_control_plane import CORE, HELM, KUBECTL, PROGRAMS, SCALE, RealControlPlane
 
 PODS = [f"quorate-{n}" for n in range(5)]
 
@@ -352,6 +353,65 @@ def commands_of_the_kubernetes_guide_work():
         assert changed(members, deployment.wait_settled(3)) == PODS[:3]
 
 
+def chart_with_default_values_renders_the_manifests():
+    def normalized(objects):
+        text = re.sub(r'quorate-settings-\w+|, "annotations": {"checksum/settings": "\w+"}|"annotations": {"checksum/settings": "\w+"}, ',
+                      lambda found: "quorate-settings" if found[0].startswith("quorate") else "", json.dumps(objects))
+        by_name = {(one["kind"], one["metadata"]["name"]): one for one in json.loads(text) if one["kind"] != "PersistentVolumeClaim"}
+        return {name: with_sorted_lists(one) for name, one in by_name.items()}
+
+    def with_sorted_lists(value):  # Kustomize puts the items of a patch first, and the chart last.
+        if isinstance(value, dict):
+            return {key: sorted(map(with_sorted_lists, item), key=lambda one: one["name"]) if key in ("env", "volumes", "volumeMounts")
+                    else with_sorted_lists(item) for key, item in value.items()}
+        return [*map(with_sorted_lists, value)] if isinstance(value, list) else value
+
+    plane.execute(HELM, "lint", "--strict", "deploy/helm")
+    for overlay, flags in (("base", ()), ("tls", ("--set", "tls.enabled=true"))):
+        plane.install(None, overlay)
+        manifests, chart = normalized(plane.objects), normalized(plane.render_chart(*flags))
+        assert manifests.keys() == chart.keys() and not [(manifests[name], chart[name]) for name in chart if manifests[name] != chart[name]]
+    values = ("tls.enabled=true,monitoring.podMonitor=true,monitoring.rules=true,monitoring.labels.release=main,storage.className=fast,"
+              "backup.enabled=false,backup.keep=7,settings.quota-backend-bytes=8589934592,image.pullSecrets={registry},ports.etcd=80")
+    text = json.dumps(plane.render_chart("--namespace", "shop", "--set", values))
+    for expected in ("*.quorate-peers.shop.svc.cluster.local", '"quorate.shop"', "QuorateNoMajority", '"podMetricsEndpoints"', '"release": "main"',
+                     '"storageClassName": "fast"', '"--keep", "7"', '"8589934592"', '[{"name": "registry"}]', '"quorate:80"'):
+        assert expected in text, expected
+    assert '"namespace": "quorate"' not in text and text.count('"suspend": true') == 2
+    assert subprocess.run([HELM, "template", "deploy/helm", "--set", "replica=5"], cwd=ROOT, capture_output=True).returncode != 0
+
+
+def chart_installs_upgrades_and_serves_every_protocol_with_tls():
+    def helm(command, *flags):
+        plane.execute(HELM, command, "quorate", "deploy/helm", "--set", values, "--set", "tls.certManager=false", *flags)
+
+    values = "tls.enabled=true,ports.zookeeper=2181,ports.consul=8500,ports.dns=53,monitoring.dashboard=true"
+    with installed(None) as deployment:
+        # Helm must create these itself.
+        plane.kubectl("delete", "services,serviceaccounts,roles,rolebindings", "--all")
+        plane.kubectl("patch", "pvc", "quorate-backups", "--patch", '{"metadata": {"finalizers": null}}')
+        plane.kubectl("delete", "pvc", "quorate-backups")
+        plane.objects = plane.render_chart("--set", values)
+        plane.issue()
+        helm("install")
+        members, before = deployment.wait_settled(3), deployment.pods()
+        tls, host = ssl.create_default_context(cafile=deployment.folder / "quorate-root/ca.crt"), f"{PODS[0]}.quorate-peers.quorate.svc"
+        tls.load_cert_chain(deployment.folder / "quorate-root/tls.crt", deployment.folder / "quorate-root/tls.key")
+        assert wait_for("Consul's port", lambda: urllib.request.urlopen(f"https://{host}:8500/v1/status/leader", context=tls).status) == 200
+        with tls.wrap_socket(socket.create_connection((host, 2181)), server_hostname=host) as zookeeper:
+            zookeeper.sendall(b"srvr")
+            assert b"Zookeeper version" in zookeeper.recv(1000)
+        socket.create_connection((host, 8600)).close()
+        helm("upgrade", "--set", "settings.memory=600MiB")
+        wait_for("every pod to be replaced", lambda: all(pod.gone for pod in before.values()))
+        assert deployment.wait_settled(3) == members and deployment.pods()[PODS[0]].variables["QUORATE_MEMORY"] == "600MiB"
+        helm("upgrade", "--set", "settings.memory=600MiB,replicas=5")
+        deployment.wait_settled(5)
+        assert (done := deployment.job("quorate-backup").execute()).returncode == 0, done.stderr
+        plane.execute(HELM, "uninstall", "quorate")
+        plane.kubectl("get", "pvc", "quorate-backups")
+
+
 SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replicas_and_old_volumes_join_as_new_members,
          restarted_pods_keep_their_ids_and_an_empty_pod_0_joins]
 LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
@@ -360,7 +420,9 @@ LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
         members_with_lost_or_rolled_back_volumes_are_replaced, lost_or_wrong_cluster_configmap_loses_no_data]
 REAL = [drain_evicts_only_one_pod_and_the_role_denies_other_requests, cluster_switched_to_tls_overlay_scales_and_restores_with_auth]
 CASES = {"short": SHORT, "mock": [*LONG, pod_killed_during_an_api_request_bootstraps_or_joins_only_once],
-         "1.34": [*LONG, *REAL, commands_of_the_kubernetes_guide_work], "1.20": [*SHORT, *REAL]}
+         "1.34": [*LONG, *REAL, commands_of_the_kubernetes_guide_work, chart_with_default_values_renders_the_manifests,
+                  chart_installs_upgrades_and_serves_every_protocol_with_tls],
+         "1.20": [*SHORT, *REAL]}
 
 if __name__ == "__main__":
     if len(sys.argv) < 2 or sys.argv[1] not in CASES:

@@ -19,6 +19,7 @@ from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, wait_for
 
 PROGRAMS = ROOT / "build/kubernetes"
 KUBECTL = PROGRAMS / "1.34/bin/kubectl"
+HELM = PROGRAMS / "helm/bin/helm"
 CORE = "/api/v1/namespaces/quorate"
 SCALE = "/apis/apps/v1/namespaces/quorate/statefulsets/quorate/scale"
 
@@ -38,7 +39,7 @@ class RealControlPlane:
             "apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": {"token": "admin"}}],
             "clusters": [{"name": "test", "cluster": {"server": f"https://{self.address}", "certificate-authority": str(self.ca.file)}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "quorate"}}]}))
-        self.variables = {"KUBECONFIG": str(config), "HOME": folder, "PATH": f"{KUBECTL.parent}:{os.environ['PATH']}"}
+        self.variables = {"KUBECONFIG": str(config), "HOME": folder, "PATH": f"{KUBECTL.parent}:{HELM.parent}:{os.environ['PATH']}"}
         self.start(QUORATE, "serve", f"--data-dir={folder}/state", "--listen-etcd=127.0.0.1:12379", f"--cert-file={certificate}",
                    f"--key-file={key}", f"--trusted-ca-file={self.ca.file}")
         self.start(PROGRAMS / version / "bin/kube-apiserver", "--etcd-servers=https://127.0.0.1:12379", f"--etcd-cafile={self.ca.file}",
@@ -92,6 +93,8 @@ class RealControlPlane:
             names = ",".join(f"DNS:{name}" for name in spec.get("dnsNames", []))
             certificate, key = ca.issue(spec["commonName"], usage=f"extendedKeyUsage={usages}\n" + (names and f"subjectAltName={names}"))
             files = {"tls.crt": certificate.read_text(), "tls.key": key.read_text(), "ca.crt": ca.file.read_text()}
+            if "additionalOutputFormats" in spec:
+                files["tls-combined.pem"] = files["tls.key"] + files["tls.crt"]
             self.request_ok("POST", f"{CORE}/secrets", {"metadata": {"name": spec["secretName"]}, "stringData": files})
 
     # For the tests.
@@ -107,6 +110,9 @@ class RealControlPlane:
                 one["apiVersion"] += "beta1"
         own = [one for one in self.objects if not one["apiVersion"].startswith("cert-manager.io/")]
         self.kubectl("apply", f"--validate={'false' if self.old else 'strict'}", "-f", "-", stdin=yaml.safe_dump_all(own))
+
+    def render_chart(self, *flags):
+        return [one for one in yaml.safe_load_all(self.execute(HELM, "template", "quorate", "deploy/helm", *flags)) if one]
 
     def uninstall(self):
         self.kubectl("delete", "statefulsets,controllerrevisions,cronjobs,jobs,pdb,configmaps,secrets,pods", "--all", "--force", "--wait=false")
