@@ -33,7 +33,9 @@ if(NOT QUORATE_SIM_ONLY)
   foreach(folder dtx net frontend frontend/dns client node backup monitor sql server cli)
     add_subdirectory(src/${folder})
   endforeach()
-  add_subdirectory(tests)
+  if(NOT CMAKE_CROSSCOMPILING)  # The suites in tests/arm64 belong to the native build, and run the cross-built programs.
+    add_subdirectory(tests)
+  endif()
   include(install)
 endif()
 

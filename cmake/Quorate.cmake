@@ -64,6 +64,11 @@ target_compile_options(quorate_options INTERFACE -Wall -Wextra
                        # g++ 12 falsely reports overlaps in std::string (GCC bug 105651). clang-tidy does not know -Wno-restrict.
                        -Wno-unknown-warning-option -Wno-restrict
                        -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+  # Members of both architectures must compute the same results. By default, arm64 has an unsigned char, and rounds a * b + c only once.
+  # -Wno-psabi hides notes about compilers before GCC 10.
+  add_compile_options(-fsigned-char -ffp-contract=off -Wno-psabi)
+endif()
 if(QUORATE_UNITS)
   # A unit includes its .cc files, so g++ treats them as headers and warns about members of file-local types.
   target_compile_options(quorate_options INTERFACE -Wno-subobject-linkage)

@@ -5,6 +5,9 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 namespace quorate {
@@ -41,6 +44,17 @@ __attribute__((target("sse4.2"))) std::uint32_t ExtendByInstruction(std::uint32_
   for (const char c : data) state = _mm_crc32_u8(state, static_cast<std::uint8_t>(c));
   return state;
 }
+#elif defined(__aarch64__)
+__attribute__((target("+crc"))) std::uint32_t ExtendByInstruction(std::uint32_t state, std::string_view data) {
+  while (data.size() >= sizeof(std::uint64_t)) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, data.data(), sizeof word);
+    state = __crc32cd(state, word);
+    data.remove_prefix(sizeof word);
+  }
+  for (const char c : data) state = __crc32cb(state, static_cast<std::uint8_t>(c));
+  return state;
+}
 #endif
 
 }  // namespace
@@ -52,6 +66,9 @@ std::uint32_t Crc32c(std::string_view data) {
 std::uint32_t ExtendCrc32c(std::uint32_t crc, std::string_view data) {
 #if defined(__x86_64__)
   static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0;
+  if (has_instruction) return ~ExtendByInstruction(~crc, data);
+#elif defined(__aarch64__)
+  static const bool has_instruction = (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;  // Optional in ARMv8.0.
   if (has_instruction) return ~ExtendByInstruction(~crc, data);
 #endif
   return ~ExtendByTable(~crc, data);

@@ -45,8 +45,10 @@ if(CMAKE_BUILD_TYPE STREQUAL Release)
   target_sources(quorate PRIVATE arc4random.cc)
   set(linked ${CMAKE_CURRENT_BINARY_DIR}/linked.d)
   target_link_options(quorate PRIVATE -static-libstdc++ -Wl,--dependency-file=${linked})
-  add_custom_command(TARGET quorate POST_BUILD COMMAND ${PROJECT_SOURCE_DIR}/tools/check_symbols $<TARGET_FILE:quorate> 2.34
-                     COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices --check ${linked} VERBATIM)
+  add_custom_command(TARGET quorate POST_BUILD COMMAND ${PROJECT_SOURCE_DIR}/tools/check_symbols $<TARGET_FILE:quorate> 2.34 VERBATIM)
+  if(NOT CMAKE_CROSSCOMPILING)  # The check asks this machine's dpkg. A cross build links the same packages.
+    add_custom_command(TARGET quorate POST_BUILD COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices --check ${linked} VERBATIM)
+  endif()
 endif()
 target_link_options(quorate PRIVATE -Wl,--gc-sections)  # Saves 1.5 MiB of memory at startup.
 set_target_properties(quorate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests the Debian packages on a minimal system: installation, an upgrade while the server runs, removal and purge."""
+import json
 import os
 import pathlib
 import re
@@ -42,6 +43,9 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     machine.wait_until_ready("quorate.service")
     for name in ("docs/guide/security.md", "proto/quorate/locks.proto", "deploy/monitoring/rules.yml", "deploy/monitoring/dashboard.json"):
         assert machine.path(f"/usr/share/doc/quorate/{name}").exists(), name
+    libraries = {one["name"]: one["version"] for one in json.loads(machine.path("/usr/share/doc/quorate/sbom.cdx.json").read_text())["components"]}
+    assert libraries["libssl-dev"] == subprocess.check_output(["dpkg-query", "-Wf", "${Version}", "libssl-dev"], text=True)
+    assert libraries["libboost1.81-dev"].startswith("1.81") and "libstdc++-12-dev" in libraries
     assert machine.run("stat", "-c", "%U %a", DATA) == "quorate 700\n"
     assert machine.run("stat", "-c", "%U", f"/proc/{server()}") == "quorate\n"
     machine.run("quorate", "kv", "put", "greeting", "hello")

@@ -45,6 +45,9 @@ def unpack(image, folder):
         (folder / "layer.tar.gz").write_bytes(blob(folder, layer))
         with tarfile.open(folder / "layer.tar.gz") as archive:
             archive.extractall(folder / "root", numeric_owner=True)
+    notices = folder / "root/usr/share/doc"
+    listed = {one["name"] for one in json.loads((notices / "quorate/sbom.cdx.json").read_text())["components"]}
+    assert {"librocksdb-dev", "libpq5", *(package.name for package in notices.iterdir())} - listed == {"quorate"}
     return json.loads(blob(folder, manifest["config"]))["config"]
 
 

@@ -53,11 +53,16 @@ std::string EtcdHelp() {
 }
 
 std::string EtcdVersionText() {
+#if defined(__aarch64__)
+  constexpr char kArchitecture[] = "arm64";
+#else
+  constexpr char kArchitecture[] = "amd64";
+#endif
   const std::string commit(Commit());
   const char* const chosen = std::getenv("QUORATE_ETCD_VERSION");
   return "etcd Version: " + std::string(chosen == nullptr || *chosen == '\0' ? kEtcdVersion : chosen) +
          "\nGit SHA: " + (commit.empty() ? "unknown" : commit) + "\nGo Version: none, this is Quorate " +
-         std::string(Version()) + "\nGo OS/Arch: linux/amd64\n";
+         std::string(Version()) + "\nGo OS/Arch: linux/" + kArchitecture + "\n";
 }
 
 std::string EtcdFlagsPage() {
