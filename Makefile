@@ -1,5 +1,5 @@
 # The commands of this project. `make run` and `make test` work on a fresh Debian 12 with git and make, as root.
-.PHONY: help build run install package image test check format bench test-sanitize test-full test-parts fuzz sim-long clean
+.PHONY: help build run install package image package-arm64 package-clients test check format bench test-sanitize test-full test-parts fuzz sim-long clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -8,6 +8,8 @@ help:
 	@echo "make install        the program, its manual page, completions and the C++ library, below /usr/local or PREFIX"
 	@echo "make package        Debian packages, a tar file of the programs, and checksums, in build/packages"
 	@echo "make image          the container images, in build/packages; needs no docker"
+	@echo "make package-arm64  cross-build the packages and the images for arm64, in build/packages/arm64"
+	@echo "make package-clients  the packages of the Python, Go and Java libraries, in build/packages/clients"
 	@echo "make test           everything that CI runs (docs/dev/testing.md)"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
@@ -43,7 +45,18 @@ package: build
 image: build packages-image
 	@tools/make-image
 
+package-arm64: packages-build packages-arm64
+	@cmake --preset arm64 >build/configure-arm64.log || { cat build/configure-arm64.log; exit 1; }
+	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/arm64 quorate_installed
+	@tools/make-packages build/arm64 build/packages/arm64
+	@tools/make-image build/arm64 build/packages/arm64/quorate-image.tar
+
+package-clients: packages-client-packages
+	@tools/make-client-packages
+
 test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
+test test-full bench: packages-clients
+test-full: packages-client-packages packages-arm64
 test-full: packages-zookeeper-users packages-zookeeper-3.9 packages-chdb
 test test-full test-sanitize bench: packages-consul
 test test-full test-sanitize bench: packages-dns
@@ -71,10 +84,11 @@ format: packages-check
 	@git ls-files 'src/*.h' 'src/*.cc' 'tests/*.cc' 'bench/*.cc' | xargs clang-format-16 -i
 
 bench: build packages-peers packages-zookeeper
-	@ninja -C build/release echo_server
+	@ninja -C build/release echo_server conformance_driver
 	@tools/run-bench
 	@bench/protocols.py
 	@bench/locks.py
+	@tests/conformance/lock_rates.py
 	@bench/zookeeper.py
 	@bench/consul.py
 	@bench/dns.py

@@ -113,6 +113,10 @@ set_tests_properties(browser.trace_page browser.overview browser.console browser
 
 include(fuzz/mutations.cmake)
 add_subdirectory(crash_lab)
+foreach(suite cluster golden)
+  quorate_labelled_test(arm64.${suite} matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/arm64/arm64_test.py ${suite})
+endforeach()
+add_subdirectory(conformance)
 add_subdirectory(packaging)
 add_subdirectory(zookeeper)
 add_subdirectory(consul)

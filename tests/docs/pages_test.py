@@ -27,7 +27,7 @@ import time
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run
 
-PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")), *sorted(ROOT.glob("clients/*/README.md"))]
 READS = re.compile(r"(quorate|etcdctl) (get|doctor|status|member list|endpoint|alarm list)\b|curl |grep ")
 
 

@@ -1,0 +1,14 @@
+# The conformance suite of the client libraries. The suite itself builds the drivers of the other languages.
+if(NOT TARGET quorate-drivers)
+  return()
+endif()
+pkg_check_modules(DATABASE_CLIENTS REQUIRED IMPORTED_TARGET libpq libmariadb)
+add_executable(conformance_driver driver.cc)
+target_link_libraries(conformance_driver PRIVATE quorate_client_library PkgConfig::DATABASE_CLIENTS)
+target_compile_options(conformance_driver PRIVATE ${QUORATE_TEST_OPTIONS})
+add_dependencies(conformance_driver quorate-drivers)
+
+quorate_process_test(conformance conformance_test.py)
+quorate_labelled_test(conformance.slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/conformance_test.py --slow)
+quorate_process_test(conformance.python python_test.py)
+quorate_labelled_test(conformance.install matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install_test.py)

@@ -1,0 +1,478 @@
+#!/usr/bin/env python3
+"""Runs the C++, Python, Go and Java libraries through the same scenarios, against real members and real databases.
+
+Usage: conformance_test.py [--slow | case...]. QUORATE_LANGUAGES=go,java selects libraries.
+
+Each scenario runs for all libraries at once, in one thread each, on names that start with the language.
+"""
+import atexit
+import concurrent.futures
+import contextlib
+import functools
+import itertools
+import signal
+import threading
+import time
+
+from drivers import LANGUAGES, Driver, Refused, command_of
+from faulty_proxy import FaultyProxy
+from harness import databases
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, free_ports, run, wait_for
+from harness.spaces import SpacesCluster, b64
+
+HOUR = 3600  # A lock with this TTL is not renewed during a test, and does not expire.
+BALANCE = 100
+ROWS = itertools.count(1)
+RESOURCES = contextlib.ExitStack()
+atexit.register(RESOURCES.close)
+
+
+def create_spaces(cluster):
+    cluster.wait_for_locks()
+    for space in ("eu", "us"):
+        cluster.create(space)
+        for member in cluster.members:
+            wait_for("its feature level", lambda: cluster.call("locks/acquire", {"name": "ready", "mode": "SHARED", "ttl_ms": 1000}, space, member))
+
+
+@functools.cache
+def shared():
+    """Returns a cluster with the spaces eu and us, which recovers the branches in its databases `orders` and `stock`."""
+    cluster = RESOURCES.enter_context(SpacesCluster(3, start=False))
+    cluster.directory.chmod(0o755)
+    for name, kind in (("orders", databases.Postgres), ("stock", databases.MariaDb)):
+        setattr(cluster, name, kind(cluster.directory))
+        RESOURCES.callback(getattr(cluster, name).kill)
+    (cluster.directory / "databases.toml").write_text(cluster.orders.table() + "\n" + cluster.stock.table())
+    cluster.flags = ["--databases", str(cluster.directory / "databases.toml")]
+    for member in cluster.members:
+        member.start()
+    cluster.wait_healthy()
+    create_spaces(cluster)
+    return cluster
+
+
+class Library:
+    """One library's run of one scenario."""
+
+    def __init__(self, language, name, cluster, meeting):
+        self.language, self.name, self.cluster, self.meeting = language, name, cluster, meeting
+        self.resources = contextlib.ExitStack()
+
+    def start(self, *endpoints, **settings):
+        driver = Driver(command_of(self.language), ",".join(endpoints) or self.cluster.endpoints, **settings)
+        self.resources.callback(driver.kill)
+        return driver
+
+    def proxy(self, target=None):
+        return self.resources.enter_context(contextlib.closing(FaultyProxy(target or self.cluster.members[0].etcd)))
+
+    def once_for_all(self, action):
+        """Waits until every library has come this far, runs `action` once, and then continues."""
+        if self.meeting.wait() == 0:
+            action()
+        self.meeting.wait()
+
+    def tickets(self, kind):
+        found = wait_for("the lock", lambda: self.cluster.call("locks/list", {"name": self.name}))
+        return [ticket for lock in found.get("locks", ()) for ticket in lock.get(kind, ())]
+
+    def wait_for_waiters(self, count):
+        wait_for(f"{count} waiters", lambda: len(self.tickets("waiters")) == count)
+
+    def value(self, key, space=None):
+        return self.cluster.get(space, key)
+
+    def lock_briefly(self, driver, ttl):
+        """On a busy machine, a short TTL can end before the lock is granted."""
+        def attempt():
+            with contextlib.suppress(Refused):
+                return int(driver("lock", self.name, "exclusive", ttl, -1))
+        return wait_for("the lock", attempt)
+
+    def connect(self, *endpoints, orders=None, stock=None):
+        driver = self.start(*endpoints)
+        driver("connect", (orders or self.cluster.orders).port, (stock or self.cluster.stock).port)
+        return driver
+
+    def new_row(self):
+        row = next(ROWS)
+        for database in (self.cluster.orders, self.cluster.stock):
+            database.query(f"INSERT INTO account VALUES ({row}, {BALANCE})")
+        return row
+
+    def moved(self, row):
+        """Returns the amount that has left `orders` and reached `stock`. It waits for the row locks of unfinished branches."""
+        orders, stock = (int(wait_for("the row", lambda: database.query(f"SELECT amount FROM account WHERE id = {row} FOR UPDATE"))[0])
+                         for database in (self.cluster.orders, self.cluster.stock))
+        assert BALANCE - orders == stock - BALANCE, f"the transaction was applied in part: {orders} and {stock}"
+        return stock - BALANCE
+
+
+def for_each_library(scenario, cluster):
+    meeting = threading.Barrier(len(LANGUAGES), timeout=4 * PATIENCE_SECONDS)
+
+    def run_one(language):
+        # The name needs escaping in headers and in JSON.
+        library = Library(language, f'{language}/{scenario.__name__}/ä,="%+', cluster, meeting)
+        try:
+            with library.resources:
+                scenario(library)
+        except BaseException as error:
+            meeting.abort()
+            error.args = (language, *error.args)
+            raise
+    with concurrent.futures.ThreadPoolExecutor(len(LANGUAGES)) as pool:
+        list(pool.map(command_of, LANGUAGES))
+        errors = [error for future in [pool.submit(run_one, language) for language in LANGUAGES] if (error := future.exception())]
+    if errors:
+        raise min(errors, key=lambda error: isinstance(error, threading.BrokenBarrierError))
+
+
+def scenario(function):
+    return functools.wraps(function)(lambda: for_each_library(function, shared()))
+
+
+@scenario
+def keys_are_written_compared_and_watched(library):
+    client, key = library.start(), library.name + "/key"
+    client("watch", library.name, 0)
+    assert client("get", key) == "-"
+    first = client("put", key, "één", "-")
+    assert client("get", key) == f"één {first}"
+    assert [client("cas", key, revision, "two", "-") for revision in (0, first, first)] == ["0", "1", "0"]
+    assert [client("delete", key, "-") for _ in range(2)] == ["1", "0"]
+    assert client("cas", key, 0, "three", "-") == "1"
+    assert [client("next").split()[:2] for _ in range(4)] == [[key, value] for value in ("één", "two", "-", "three")]
+    client("watch", library.name, first)
+    assert client("next") == f"{key} één {first}"
+    library.once_for_all(lambda: library.cluster.call("kv/compaction", {"revision": client("put", key, "last", "-")}, at=library.cluster.members[0]))
+    client("watch", library.name, first)
+    assert client.error("next") == "compacted"
+
+
+@scenario
+def each_mode_admits_its_number_of_holders_and_tokens_fence_writes(library):
+    ann, bob, name = library.start(), library.start(), library.name
+    ann("guard", name, name + "/")
+    first = int(ann("lock", name, "exclusive", HOUR, -1))
+    assert [bob.error("lock", name, mode, HOUR, wait) for mode, wait in (("exclusive", 0), ("shared", 0), ("exclusive", 50))] == ["busy"] * 3
+    assert (ann("state", name), ann("holds", name)) == ("held", "1")
+    ann("put", name + "/key", "ann", name)
+    assert bob.error("put", name + "/key", "bob", "-") == "fenced"
+    bob.send("lock", name, "exclusive", HOUR, -1)
+    library.wait_for_waiters(1)
+    ann("release", name)
+    ann("release", name)
+    assert int(bob.answer()) > first
+    assert (ann("state", name), ann("holds", name)) == ("released", "0")
+    stale = [("put", name + "/key", "late"), ("delete", name + "/key"), ("cas", name + "/new", 0, "late"), ("transfer", name, 1)]
+    assert [ann.error(*write, name) for write in stale] == ["fenced"] * 4
+    assert (library.value(name + "/key"), library.value(name, "eu")) == ("ann", None)
+    for driver in (ann, bob):
+        driver("lock", name + "readers", "shared", HOUR, 0)
+        driver("lock", name + "permits", 2, HOUR, 0)
+    assert [ann.error("lock", name + lock, mode, HOUR, 0) for lock, mode in (("readers", "exclusive"), ("permits", 2))] == ["busy"] * 2
+
+
+@scenario
+def observers_follow_an_election(library):
+    ann, bob, name = library.start(), library.start(), library.name
+    assert bob("leader", name) == "-"
+    bob.send("next-leader", name, 0)
+    first = ann("campaign", name, "ann")
+    assert bob.answer() == bob("leader", name) == f"ann {first}"
+    bob.send("next-leader", name, first)
+    ann("release", name)
+    second = ann("campaign", name, "again")
+    assert bob.answer() == f"again {second}"
+
+
+@scenario
+def the_youngest_waiter_in_a_deadlock_fails(library):
+    ann, bob, name = library.start(), library.start(), library.name
+    ann("lock", name + "other", "exclusive", HOUR, -1)
+    bob("lock", name, "exclusive", HOUR, -1)
+    ann.send("lock", name, "exclusive", HOUR, -1)
+    library.wait_for_waiters(1)
+    assert bob.error("lock", name + "other", "exclusive", HOUR, -1) == "deadlock"
+    bob("release", name)
+    ann.answer()
+
+
+@scenario
+def a_holder_that_is_stopped_past_its_ttl_is_fenced_out(library):
+    ann, bob, name = library.start(), library.start(), library.name
+    first = library.lock_briefly(ann, 2)
+    ann.process.send_signal(signal.SIGSTOP)
+    assert int(bob("lock", name, "exclusive", HOUR, -1)) > first
+    bob("put", name, "bob", name)
+    ann.send("state", name)
+    ann.process.send_signal(signal.SIGCONT)
+    assert ann.answer() == "lost"
+    assert ann.error("put", name, "ann", name) == "fenced"
+    assert ann.error("release", name) == "lost"
+    assert "lost" in (ann.event() for _ in itertools.count())
+    assert (library.value(name), bob("holds", name)) == ("bob", "1")
+
+
+@scenario
+def a_holder_that_is_cut_off_is_warned_before_the_next_grant(library):
+    network, name = library.proxy(), library.name
+    ann, bob = library.start(network.address), library.start()
+    library.lock_briefly(ann, 6)
+    network.silent = True
+    bob("lock", name, "exclusive", HOUR, -1)
+    assert ann("state", name) == "lost"
+    assert [ann.event(), ann.event()] == ["in doubt", "lost"]
+
+
+@scenario
+def a_broken_lock_is_reported_without_a_renewal(library):
+    ann = library.start()
+    ann("lock", library.name, "exclusive", HOUR, -1)
+    library.cluster.call("locks/break", {"name": library.name, "who": "olga", "why": "a test"})
+    assert ann.event() == ann("state", library.name) == ann.error("release", library.name) == "lost"
+
+
+@scenario
+def locks_queues_and_watches_survive_a_killed_leader(library):
+    cluster, name = library.cluster, library.name
+    leader = cluster.leader()
+    others = [member.etcd for member in cluster.members if member is not leader]
+    holder, first, second = library.start(leader.etcd, *others), library.start(leader.etcd, *others), library.start(*others)
+    holder("watch", name, 0)
+    holder("put", name, "before", "-")
+    holder("lock", name, "exclusive", 60, -1)
+    for count, waiter in enumerate((first, second), 1):
+        waiter.send("lock", name, "exclusive", 60, -1)
+        library.wait_for_waiters(count)
+    queue = [ticket["ticket"] for ticket in library.tickets("waiters")]
+    library.once_for_all(leader.kill)
+    try:
+        revision = int(cluster.put(None, name, "after")["header"]["revision"])
+        assert holder("next").split()[1] == "before"
+        events = iter(lambda: holder("next").split()[1:], ["after", str(revision)])
+        assert all(value == "after" for value, _ in events)  # The test's own put may have been repeated.
+        assert [ticket["ticket"] for ticket in library.tickets("waiters")] == queue
+        holder("put", name, "fenced", name)
+        holder("release", name)
+        token = int(first.answer())
+        first("release", name)
+        assert int(second.answer()) > token
+    finally:
+        library.once_for_all(lambda: (leader.start(), cluster.wait_healthy()))
+
+
+@scenario
+def waiters_and_watches_leave_a_silent_member(library):
+    network, name = library.proxy(), library.name
+    holder, waiter, watcher = library.start(), *(library.start(network.address, library.cluster.members[1].etcd) for _ in range(2))
+    holder("lock", name, "exclusive", HOUR, -1)
+    waiter.send("lock", name, "exclusive", HOUR, -1)
+    library.wait_for_waiters(1)
+    watcher("watch", name, 0)
+    network.silent = True
+    revision = holder("put", name, "unseen", "-")
+    holder("release", name)
+    watcher.send("next")
+    assert waiter.answer() == library.tickets("holders")[0]["token"]
+    assert watcher.answer() == f"{name} unseen {revision}"
+
+
+@scenario
+def a_waiter_whose_connection_alone_is_silent_gets_its_lock(library):
+    network, name = library.proxy(), library.language + "-behind-a-load-balancer"
+    waiter = library.start(network.address)
+    network.lose("reply", name)
+    assert waiter("lock", name, "exclusive", HOUR, -1) == library.cluster.call("locks/list", {"name": name})["locks"][0]["holders"][0]["token"]
+    network.wait()
+
+
+@scenario
+def a_lost_reply_never_applies_a_write_twice(library):
+    network, name = library.proxy(), library.name
+    client, marker = library.start(network.address, library.cluster.members[1].etcd), "marker-" + library.language
+
+    def lose_reply(text, applied, *command):
+        network.lose("reply", text)
+        client.send(*command)
+        network.wait()
+        wait_for("the request to be applied", applied)
+        network.cut()
+    lose_reply(name, lambda: library.value(name), "put", name, "once", "-")
+    assert client.error() == "unknown"
+    assert library.cluster.call("kv/range", {"key": b64(name)})["kvs"][0]["version"] == "1"
+
+    client = library.start(network.address)
+    lose_reply(marker, lambda: library.cluster.call("locks/list", {"name": marker})["locks"][0].get("holders"), "lock", marker, "exclusive", HOUR, -1)
+    (lock,) = library.cluster.call("locks/list", {"name": marker})["locks"]
+    assert client.answer() == lock["holders"][0]["token"]
+
+    lose_reply(marker + "=", lambda: library.value(name, "us"), "transfer", name, 1, marker)
+    client.answer()
+    assert (library.value(name, "eu"), library.value(name, "us")) == ("-1", "1")
+
+
+@scenario
+def a_write_that_no_member_received_did_not_happen(library):
+    nobody = f"127.0.0.1:{free_ports(1)[0]}"
+    assert library.start(nobody, timeout_ms=300).error("put", library.name, "never", "-") == "unavailable"
+    library.start(nobody, library.cluster.endpoints)("put", library.name, "elsewhere", "-")
+    assert library.value(library.name) == "elsewhere"
+
+
+@scenario
+def transactions_run_again_after_a_conflict_or_a_phantom(library):
+    network, name = library.proxy(), library.name
+    slow, fast = library.start(network.address), library.start()
+    network.lose("request", name + "slow")  # Only the commit names this key.
+    slow.send("claim", name, "slow")
+    network.wait()
+    assert [fast("claim", name, key) for key in "abcd"] == ["1", "2", "3", "3"]
+    network.cut()
+    assert slow.answer() == "3" and library.value(name + "slow", "eu") is None
+    library.once_for_all(lambda: None)
+    fast("transfer", "contended", 10, "-")
+    library.once_for_all(lambda: None)
+    assert (library.value("contended", "eu"), library.value("contended", "us")) == (f"-{10 * len(LANGUAGES)}", f"{10 * len(LANGUAGES)}")
+
+
+@scenario
+def databases_and_keys_change_together_or_not_at_all(library):
+    network, row, name = library.proxy(), library.new_row(), library.name
+    client, own_id = library.connect(network.address), f"{int(time.time() * 1000)}-{library.language}"
+    client("lock", name, "exclusive", HOUR, -1)
+    assert client("outcome", client("sell", "-", row, 1, name, name, "commit")) == "committed"
+    assert (library.moved(row), library.value(name)) == (1, "1")
+    client("release", name)
+    key = name + "/second"
+    failures = {"the key exists": (1, name, "-"), "a statement fails": (BALANCE + 1, key, "-"), "the token is stale": (1, key, name)}
+    assert {why: client.error("sell", "-", row, *sale, "commit") for why, sale in failures.items()} == dict.fromkeys(failures, "aborted")
+    assert client("outcome", client("sell", own_id, row, 1, key, "-", "rollback")) == "aborted"
+    assert (library.moved(row), library.value(key)) == (1, None)
+
+    network.lose("reply", key)
+    client.send("sell", own_id, row, 2, key, "-", "commit")
+    wait_for("the decision", lambda: library.value(key))
+    network.cut()
+    assert client.answer() == own_id
+    assert client.error("sell", own_id, row, 2, key + "/again", "-", "commit") == "committed"
+    assert library.moved(row) == 3
+
+
+def kill_during_commit(library, steps):
+    """Each step is (who receives a request, its text, whether the request or the reply is lost, whether the transaction must commit)."""
+    cluster, sales = library.cluster, []
+    proxies = {"store": library.proxy(), **{name: library.proxy(f"127.0.0.1:{getattr(cluster, name).port}") for name in ("orders", "stock")}}
+    for target, text, lost, commits in steps:
+        row = library.new_row()
+        key = f"{library.name}/{row}"
+        client = library.connect(proxies["store"].address, orders=proxies["orders"], stock=proxies["stock"])
+        proxies[target].lose(lost, text or key)
+        client.send("sell", "-", row, 1, key, "-", "commit")
+        proxies[target].wait()
+        if commits:
+            wait_for("the decision", lambda: library.value(key))
+        client.kill()
+        sales.append((row, key, commits))
+    library.once_for_all(lambda: wait_for("recovery", lambda: not cluster.orders.prepared() and not cluster.stock.prepared()))
+    assert [(library.moved(row), library.value(key)) for row, key, _ in sales] == [(1, "1") if commits else (0, None) for _, _, commits in sales]
+
+
+@scenario
+def a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt(library):
+    kill_during_commit(library, [("store", "", "request", False), ("store", "", "reply", True)])
+
+
+@scenario
+def a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt(library):
+    steps = [("stock", "XA START", False), ("orders", "PREPARE TRANSACTION", False), ("stock", "XA PREPARE", False),
+             ("orders", "COMMIT PREPARED", True), ("stock", "XA COMMIT", True)]
+    kill_during_commit(library, [(target, text, lost, commits) for target, text, commits in steps for lost in ("request", "reply")])
+
+
+@scenario
+def renewals_keep_a_holder_and_a_waiter_and_end_a_doubt(library):
+    network, name, ttl = library.proxy(), library.name, 12
+    holder, waiter = library.start(network.address), library.start()
+    holder("lock", name, "exclusive", ttl, -1)
+    waiter.send("lock", name, "exclusive", ttl, -1)
+    library.wait_for_waiters(1)
+    network.silent = True
+    assert holder.event() == holder("state", name) == "in doubt"
+    network.silent = False
+    network.cut()
+    assert holder.event() == "held"
+    wait_for("the TTL to pass", lambda: int(library.tickets("waiters")[0]["age_ms"]) > 1500 * ttl)
+    holder("release", name)
+    waiter.answer()
+
+
+@scenario
+def closed_java_clients_leave_no_threads(library):
+    if library.language == "java":  # Its HTTP client cannot be closed, and ends only when nothing refers to it.
+        assert library.start()("churn") == ""
+
+
+def tls_users_and_spaces_work_together():
+    def enable_auth(space):
+        permission = {"permType": "READWRITE", "key": b64("ann/"), "range_end": b64("ann0")}
+        for path, body in (("user/add", {"name": "root", "password": "r"}), ("role/add", {"name": "root"}),
+                           ("user/grant", {"user": "root", "role": "root"}), ("user/add", {"name": "ann", "password": "secret"}),
+                           ("role/add", {"name": "ann"}), ("role/grant", {"name": "ann", "perm": permission}),
+                           ("user/grant", {"user": "ann", "role": "ann"}), ("enable", {})):
+            cluster.call("auth/" + path, body, space)
+
+    def end_tokens():
+        for space in ("default", "eu", "us"):
+            root = cluster.call("auth/authenticate", {"name": "root", "password": "r"}, space)["token"]
+            cluster.call("auth/user/changepw", {"name": "ann", "password": "secret"}, space, headers={"Authorization": root})
+
+    def secured(library):
+        name, files = "ann/" + library.name, {"ca": ca.file, "cert": certificate, "key": key}
+        in_eu, in_default = (library.start(address, space=space, user="ann", password="secret", **files) for space in ("eu", ""))
+        in_eu("lock", name, "exclusive", HOUR, -1)
+        assert in_eu.error("put", "bob/key", "no", "-") == "denied"
+        assert in_default.error("transfer", name + "moved", 1, "-") == "other"
+        for space in ("eu", "us"):
+            in_default("sign-in", space, "ann", "secret")
+        library.once_for_all(end_tokens)
+        in_eu("watch", name, 0)
+        revision = in_eu("put", name, "yes", name)
+        assert in_eu("next") == f"{name} yes {revision}"
+        in_eu("release", name)
+        in_default("transfer", name + "moved", 1, "-")
+        assert (in_default("get", name), in_eu("get", name + "moved").split()[0]) == ("-", "-1")
+        silent = library.proxy(address)
+        silent.silent = True
+        library.start(silent.address, address, user="ann", password="secret", **files)("put", name, "failed-over", "-")
+        assert library.start(address, user="ann", password="wrong", **files).error("get", name) == "other"
+        stranger = library.start(address, timeout_ms=1000, **{**files, "ca": other_ca.file})
+        assert stranger.error("put", name, "never", "-") == "unavailable"
+
+    with SpacesCluster(1, start=False) as cluster:
+        ca, other_ca, (member,) = Ca(cluster.directory, "ca"), Ca(cluster.directory, "other"), cluster.members
+        (certificate, key), address = ca.issue("client"), f"127.0.0.1:{free_ports(1)[0]}"
+        member.also_listens = ["https://" + address]
+        member.etcd = "http://" + member.etcd
+        member.start("--cert-file", certificate, "--key-file", key, "--trusted-ca-file", ca.file, "--client-cert-auth")
+        member.etcd = member.etcd.removeprefix("http://")
+        cluster.wait_healthy()
+        create_spaces(cluster)
+        for space in ("eu", "us", "default"):
+            enable_auth(space)
+        for_each_library(secured, cluster)
+
+
+if __name__ == "__main__":
+    run([keys_are_written_compared_and_watched, each_mode_admits_its_number_of_holders_and_tokens_fence_writes, observers_follow_an_election,
+         the_youngest_waiter_in_a_deadlock_fails, a_holder_that_is_stopped_past_its_ttl_is_fenced_out,
+         a_broken_lock_is_reported_without_a_renewal, a_lost_reply_never_applies_a_write_twice, a_write_that_no_member_received_did_not_happen,
+         transactions_run_again_after_a_conflict_or_a_phantom, databases_and_keys_change_together_or_not_at_all,
+         a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt, locks_queues_and_watches_survive_a_killed_leader,
+         tls_users_and_spaces_work_together],
+        slow=[a_holder_that_is_cut_off_is_warned_before_the_next_grant, waiters_and_watches_leave_a_silent_member,
+              a_waiter_whose_connection_alone_is_silent_gets_its_lock, renewals_keep_a_holder_and_a_waiter_and_end_a_doubt,
+              a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt, closed_java_clients_leave_no_threads])

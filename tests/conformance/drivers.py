@@ -1,0 +1,113 @@
+"""Builds and controls the drivers: one small program per library, which turns lines of text into calls of that library.
+
+A driver takes its settings from the variables DRIVER_ENDPOINTS, _SPACE, _USER, _PASSWORD, _CA, _CERT, _KEY and _TIMEOUT_MS. It runs one command
+at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a lock changes. LOCK names a
+lock whose token the command presents, and "-" is an absent value.
+
+    lock NAME exclusive|shared|PERMITS TTL WAIT_MS    the token; a WAIT_MS of -1 means no limit
+    campaign NAME VALUE                               the token
+    leader NAME, next-leader NAME AFTER_TOKEN         the value and the token
+    state NAME, release NAME, holds NAME, guard NAME PREFIX
+    get KEY                                           the value and the mod revision
+    put KEY VALUE LOCK, delete KEY LOCK, cas KEY MOD_REVISION VALUE LOCK
+    watch PREFIX FROM_REVISION, next                  next: the key, the value and the revision
+    sign-in SPACE USER PASSWORD
+    transfer KEY TIMES LOCK                           moves 1 from KEY in the space eu to KEY in the space us; LOCK is of the space default
+    claim PREFIX KEY                                  creates PREFIX + KEY in eu unless three such keys exist, and returns their number
+    connect POSTGRESQL_PORT MARIADB_PORT
+    sell ID ROW AMOUNT KEY LOCK commit|rollback       moves AMOUNT between the databases, and creates KEY, which must not exist
+    outcome ID
+    churn                                             Java only: opens and closes many clients, and waits until their threads are gone
+    bench NAME THREADS SECONDS                        the number of acquisitions; each thread has its own lock
+
+The kinds of errors are unknown (the write may have happened), unavailable, fenced, busy, deadlock, lost, compacted, aborted, committed, denied
+and other.
+"""
+import functools
+import os
+import pathlib
+import queue
+import subprocess
+import sys
+import threading
+
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT
+
+HERE = pathlib.Path(__file__).resolve().parent
+WORK = ROOT / "build/conformance"
+LANGUAGES = os.environ.get("QUORATE_LANGUAGES", "cpp,python,go,java").split(",")
+JARS = [f"/usr/share/java/{name}.jar" for name in ("gson", "postgresql", "mariadb-java-client")]
+
+
+class Refused(AssertionError):
+    def __init__(self, kind, message):
+        super().__init__(f"{kind}: {message}")
+        self.kind = kind
+
+
+@functools.cache
+def command_of(language, for_test=True):
+    """Builds a driver, and returns its command line. A driver for tests detects data races in Go, and starts sooner in Java."""
+    WORK.mkdir(parents=True, exist_ok=True)
+    if language == "cpp":
+        return [pathlib.Path(QUORATE).parent / "tests/conformance/conformance_driver"]
+    if language == "python":  # Debian's Python has the database drivers.
+        return ["env", f"PYTHONPATH={ROOT}/clients/python/src", "/usr/bin/python3", "-B", HERE / "driver.py"]
+    if language == "go":  # Debian ships Go libraries as a GOPATH.
+        library, program = WORK / "gopath/src/quorate.example/quorate", WORK / ("go-race" if for_test else "go")
+        library.parent.mkdir(parents=True, exist_ok=True)
+        if not library.is_symlink():
+            library.symlink_to(ROOT / "clients/go")
+        variables = {**os.environ, "GO111MODULE": "off", "GOPATH": f"{WORK}/gopath:/usr/share/gocode", "GOCACHE": str(ROOT / "build/go-cache")}
+        subprocess.run(["go", "vet", "."], cwd=HERE / "go", env=variables, check=True)
+        subprocess.run(["go", "build", *(["-race"] if for_test else []), "-o", program, "."], cwd=HERE / "go", env=variables, check=True)
+        return ["env", "GORACE=halt_on_error=1", program]
+    classes = WORK / "java"
+    subprocess.run(["javac", "-Xlint:all,-path", "-Werror", "-encoding", "UTF-8", "-cp", JARS[0], "-d", classes, HERE / "Driver.java",
+                    *(ROOT / "clients/java/src").rglob("*.java")], check=True)
+    return ["java", *(["-XX:TieredStopAtLevel=1"] if for_test else []), "-cp", ":".join([str(classes), *JARS]), "Driver"]
+
+
+class Driver:
+    def __init__(self, command, endpoints, **settings):
+        settings = {"endpoints": endpoints, "timeout_ms": 60_000, **settings}
+        variables = {f"DRIVER_{name.upper()}": str(value) for name, value in settings.items()}
+        self.process = subprocess.Popen(command, env={**os.environ, **variables}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=sys.stderr,
+                                        encoding="utf-8")
+        self.answers, self.events = queue.Queue(), queue.Queue()
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def read(self):
+        for line in self.process.stdout:
+            word, _, rest = line.rstrip("\n").partition(" ")
+            self.events.put(rest) if word == "event" else self.answers.put((word, rest))
+        self.answers.put(("error", "exit the driver has ended"))
+
+    def send(self, *words):
+        self.process.stdin.write(" ".join(map(str, words)) + "\n")
+        self.process.stdin.flush()
+
+    def answer(self):
+        word, rest = self.answers.get(timeout=PATIENCE_SECONDS)
+        if word != "ok":
+            raise Refused(*rest.partition(" ")[::2])
+        return rest
+
+    def __call__(self, *words):
+        self.send(*words)
+        return self.answer()
+
+    def error(self, *words):
+        """Runs a command that must fail, or waits for the failure of an earlier one. Returns the kind of the error."""
+        try:
+            result = self(*words) if words else self.answer()
+        except Refused as refusal:
+            return refusal.kind
+        raise AssertionError(f"{words} succeeded with {result!r}")
+
+    def event(self):
+        return self.events.get(timeout=PATIENCE_SECONDS)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()

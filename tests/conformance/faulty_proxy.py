@@ -1,0 +1,46 @@
+"""A TCP proxy that loses a chosen request or its reply. It works for any protocol that has the request's text in the clear."""
+import base64
+import contextlib
+import socket
+import threading
+
+from harness.cluster import PATIENCE_SECONDS, Proxy
+
+
+class FaultyProxy(Proxy):
+    def __init__(self, target):
+        self.patterns, self.deliver, self.triggered = [], False, threading.Event()
+        self.silent = False  # If true, all data is discarded, as by a network that has failed.
+        self.muted = set()  # Sockets whose data is discarded.
+        super().__init__(target)
+
+    @property
+    def port(self):
+        return self.listener.getsockname()[1]
+
+    def lose(self, what, text):
+        """Silences the next connection that carries `text`, which may be in base64. `what` is "request" or "reply"."""
+        self.triggered.clear()
+        self.deliver, self.patterns = what == "reply", [text.encode(), base64.b64encode(text.encode())]
+
+    def wait(self):
+        assert self.triggered.wait(PATIENCE_SECONDS), "the request never came"
+
+    def carry(self, source, sink):
+        with contextlib.suppress(OSError):
+            from_client = source.getsockname()[1] == self.port
+            while data := source.recv(65536):
+                if from_client and any(pattern in data for pattern in self.patterns):
+                    self.patterns = []
+                    self.muted |= {source, sink}
+                    if self.deliver:
+                        sink.sendall(data)
+                    self.triggered.set()
+                elif not self.silent and source not in self.muted:
+                    sink.sendall(data)
+        self.end([source, sink])
+
+    def close(self):
+        with contextlib.suppress(OSError):
+            self.listener.shutdown(socket.SHUT_RDWR)  # Wakes the accepting thread, which would keep the port open.
+        super().close()
