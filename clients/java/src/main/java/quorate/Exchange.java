@@ -31,7 +31,7 @@ final class Exchange implements AutoCloseable {
   private final AtomicBoolean sent = new AtomicBoolean();
   // Holds each line as a String, and then a Throwable that says why there are no more.
   private final BlockingQueue<Object> received = new LinkedBlockingQueue<>();
-  private final CompletableFuture<?> response;
+  private volatile CompletableFuture<?> response;
   private volatile int status;
   private volatile Flow.Subscription subscription;
   private volatile boolean complete;
@@ -146,6 +146,11 @@ final class Exchange implements AutoCloseable {
     return HttpResponse.BodySubscribers.mapping(
         HttpResponse.BodySubscribers.ofString(StandardCharsets.UTF_8), text -> {
           complete = true;
+          // Otherwise HttpClient completes its future on the common pool, which starts a thread
+          // for each task if the machine has at most two cores.
+          if (response != null) {
+            response.complete(null);
+          }
           int end = text.indexOf('\n');
           received.add(end < 0 ? text : text.substring(0, end));
           return null;
