@@ -272,6 +272,14 @@ TEST_F(TcpTransportTest, FramesArriveInOrderOnceAndWholeInBothDirections) {
   EXPECT_EQ(a.recorder.frames, sent);
   EXPECT_EQ(b.recorder.frames, sent);
   EXPECT_EQ(a.recorder.downs, 0);
+}
+
+TEST_F(TcpTransportTest, LinkReportsItsRoundTripTime) {
+  Node a;
+  Node b;
+  ConnectPair(a, b);
+  a.Send(2, "frame");
+  ASSERT_TRUE(Until([&] { return b.recorder.frames.size() == 1; }));
   EXPECT_GT(a.transport->peers().at(ReplicaId(2)).round_trip_ns, 0u);
 }
 
