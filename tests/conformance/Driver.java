@@ -43,6 +43,7 @@ import quorate.Watch;
 /** Drives the Java library. drivers.py describes the commands. */
 final class Driver {
   private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
+  private static final Duration TIMEOUT = Duration.ofMillis(Long.parseLong(setting("TIMEOUT_MS")));
   private static final Map<String, String> KINDS = Map.of(
       "OutcomeUnknownException", "unknown", "UnavailableException", "unavailable",
       "FencedException", "fenced", "LockBusyException", "busy", "DeadlockException", "deadlock",
@@ -58,7 +59,7 @@ final class Driver {
   private Driver() throws Exception {
     QuorateClient.Builder builder = QuorateClient.builder(setting("ENDPOINTS"))
         .space(setting("SPACE")).login(setting("USER"), setting("PASSWORD"))
-        .timeout(Duration.ofMillis(Long.parseLong(setting("TIMEOUT_MS"))));
+        .timeout(TIMEOUT);
     client = (setting("CA").isEmpty() ? builder : builder.tls(tls())).build();
   }
 
@@ -164,7 +165,7 @@ final class Driver {
   private static void churn() throws InterruptedException {
     int threads = Thread.activeCount();
     for (int i = 0; i < 30; i++) {
-      try (QuorateClient other = QuorateClient.builder(setting("ENDPOINTS")).timeout(Duration.ofMinutes(1)).build()) {
+      try (QuorateClient other = QuorateClient.builder(setting("ENDPOINTS")).timeout(TIMEOUT).build()) {
         other.get("any");
       }
     }
@@ -211,7 +212,7 @@ final class Driver {
 
   private String sell(String id, String row, String amount, String key, String lock, String end) throws SQLException {
     Map<String, Database> databases = Map.of("orders", Database.postgreSql(orders), "stock", Database.mariaDb(stock));
-    try (Transaction sale = client.begin(databases, id.equals("-") ? null : id, Duration.ofSeconds(5));
+    try (Transaction sale = client.begin(databases, id.equals("-") ? null : id, TIMEOUT);
         Statement inOrders = orders.createStatement();
         Statement inStock = stock.createStatement()) {
       try {

@@ -45,7 +45,8 @@ def shared():
         setattr(cluster, name, kind(cluster.directory))
         RESOURCES.callback(getattr(cluster, name).kill)
     (cluster.directory / "databases.toml").write_text(cluster.orders.table() + "\n" + cluster.stock.table())
-    cluster.flags = ["--databases", str(cluster.directory / "databases.toml")]
+    # On a busy machine, a needless election would make the outcome of a write unknown. A killed leader is still noticed at once.
+    cluster.flags = ["--election-timeout", "3s", "--databases", str(cluster.directory / "databases.toml")]
     for member in cluster.members:
         member.start()
     cluster.wait_healthy()
@@ -91,8 +92,8 @@ class Library:
                 return int(driver("lock", self.name, "exclusive", ttl, -1))
         return wait_for("the lock", attempt)
 
-    def connect(self, *endpoints, orders=None, stock=None):
-        driver = self.start(*endpoints)
+    def connect(self, *endpoints, orders=None, stock=None, **settings):
+        driver = self.start(*endpoints, **settings)
         driver("connect", (orders or self.cluster.orders).port, (stock or self.cluster.stock).port)
         return driver
 
@@ -239,7 +240,8 @@ def a_broken_lock_is_reported_without_a_renewal(library):
 @scenario
 def locks_queues_and_watches_survive_a_killed_leader(library):
     cluster, name = library.cluster, library.name
-    leader = cluster.leader()
+    library.once_for_all(lambda: setattr(cluster, "victim", cluster.leader()))
+    leader = cluster.victim
     others = [member.etcd for member in cluster.members if member is not leader]
     holder, first, second = library.start(leader.etcd, *others), library.start(leader.etcd, *others), library.start(*others)
     holder("watch", name, 0)
@@ -327,10 +329,13 @@ def a_write_that_no_member_received_did_not_happen(library):
 def transactions_run_again_after_a_conflict_or_a_phantom(library):
     network, name = library.proxy(), library.name
     slow, fast = library.start(network.address), library.start()
+    assert fast("get", name) == "-"
     network.lose("request", name + "slow")  # Only the commit names this key.
     slow.send("claim", name, "slow")
     network.wait()
+    network.silent = True  # A library may resend the commit on a new connection.
     assert [fast("claim", name, key) for key in "abcd"] == ["1", "2", "3", "3"]
+    network.silent = False
     network.cut()
     assert slow.answer() == "3" and library.value(name + "slow", "eu") is None
     library.once_for_all(lambda: None)
@@ -369,7 +374,7 @@ def kill_during_commit(library, steps):
     for target, text, lost, commits in steps:
         row = library.new_row()
         key = f"{library.name}/{row}"
-        client = library.connect(proxies["store"].address, orders=proxies["orders"], stock=proxies["stock"])
+        client = library.connect(proxies["store"].address, orders=proxies["orders"], stock=proxies["stock"], timeout_ms=10_000)
         proxies[target].lose(lost, text or key)
         client.send("sell", "-", row, 1, key, "-", "commit")
         proxies[target].wait()

@@ -192,7 +192,8 @@ class Driver {
     const std::string &amount = a[3], &key = a[4], change = amount + " WHERE id = " + a[2];
     PostgreSql orders(orders_);
     MariaDb stock(stock_);
-    const TransactionOptions options{.id = a[1] == "-" ? "" : a[1], .limit = std::chrono::seconds(5)};
+    const std::chrono::milliseconds limit(std::stol(Setting("TIMEOUT_MS")));
+    const TransactionOptions options{.id = a[1] == "-" ? "" : a[1], .limit = limit};
     Transaction sale = Transaction::Begin(client_, {{"orders", orders}, {"stock", stock}}, options).value();
     PQclear(PQexec(orders_, ("UPDATE account SET amount = amount - " + change).c_str()));  // Commit must see a failure.
     if (mysql_query(stock_, ("UPDATE account SET amount = amount + " + change).c_str()) != 0)

@@ -111,7 +111,7 @@ class Commands:
 
     def sell(self, id, row, amount, key, lock, end):
         databases = {"orders": quorate.PostgreSQL(self.orders), "stock": quorate.MariaDB(self.stock)}
-        with self.client.begin(databases, id=None if id == "-" else id, limit=5) as sale:
+        with self.client.begin(databases, id=None if id == "-" else id, limit=int(setting("TIMEOUT_MS")) / 1000) as sale:
             assert self.orders.execute("SHOW transaction_isolation").fetchone() == ("repeatable read",)
             with contextlib.suppress(psycopg.errors.CheckViolation):  # The commit must notice this failure.
                 self.orders.execute("UPDATE account SET amount = amount - %s WHERE id = %s", (int(amount), int(row)))

@@ -1,8 +1,8 @@
 """Builds and controls the drivers: one small program per library, which turns lines of text into calls of that library.
 
-A driver takes its settings from the variables DRIVER_ENDPOINTS, _SPACE, _USER, _PASSWORD, _CA, _CERT, _KEY and _TIMEOUT_MS. It runs one command
-at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a lock changes. LOCK names a
-lock whose token the command presents, and "-" is an absent value.
+A driver takes its settings from the variables DRIVER_ENDPOINTS, _SPACE, _USER, _PASSWORD, _CA, _CERT, _KEY and _TIMEOUT_MS, which also limits
+`sell`. It runs one command at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a
+lock changes. LOCK names a lock whose token the command presents, and "-" is an absent value.
 
     lock NAME exclusive|shared|PERMITS TTL WAIT_MS    the token; a WAIT_MS of -1 means no limit
     campaign NAME VALUE                               the token

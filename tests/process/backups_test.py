@@ -87,7 +87,7 @@ def snapshots_pass_through_pipes_and_damage_is_reported():
         cluster.put("eu", "k", "v")
         cluster.fill(2)
         cluster.etcdctl("snapshot", "save", str(cluster.directory / "etcd.db"))
-        sources = {"quorate snapshot save - --timeout 2 | (sleep 3; cat) |": [],  # A slow reader does not count as a silent server.
+        sources = {"quorate snapshot save - | (sleep 6; cat) |": [],  # A slow reader does not count as a silent server.
                    "quorate snapshot save - --all-spaces --json | tee all.snap |": ["eu"], "<all.snap": ["eu"], "cat etcd.db |": []}
         for number, (source, spaces) in enumerate(sources.items()):
             done = shell(f"{source} quorate snapshot restore - --data-dir restored{number} --json", cluster)

@@ -23,6 +23,7 @@ import (
 
 var (
 	ctx           = context.Background()
+	timeout       = time.Duration(number(setting("TIMEOUT_MS"))) * time.Millisecond
 	client        *quorate.Client
 	locks         = map[string]*quorate.Lock{}
 	watcher       *quorate.Watcher
@@ -115,7 +116,7 @@ func claim(prefix, key string) (count int, err error) {
 
 func sell(id string, row, amount int64, key, lock, end string) (any, error) {
 	databases := map[string]quorate.Database{"orders": quorate.PostgreSQL(orders), "stock": quorate.MariaDB(stock)}
-	tx, err := client.Begin(ctx, databases, &quorate.TxOptions{ID: strings.TrimPrefix(id, "-"), Limit: 5 * time.Second})
+	tx, err := client.Begin(ctx, databases, &quorate.TxOptions{ID: strings.TrimPrefix(id, "-"), Limit: timeout})
 	if err != nil {
 		return nil, err
 	}
@@ -231,7 +232,7 @@ func kindOf(err error) string {
 func main() {
 	config := quorate.Config{
 		Endpoints: strings.Split(setting("ENDPOINTS"), ","), Space: setting("SPACE"), User: setting("USER"),
-		Password: setting("PASSWORD"), Timeout: time.Duration(number(setting("TIMEOUT_MS"))) * time.Millisecond,
+		Password: setting("PASSWORD"), Timeout: timeout,
 	}
 	if setting("CA") != "" {
 		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
