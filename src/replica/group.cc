@@ -345,7 +345,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (done) answers_.push_back({std::move(done), {Fate::kApplied, entry.index, std::move(outcome)}});
   }
   void OnReadReady(ReadId id, LogIndex index) override {
-    reads_.Ready(id, QUORATE_BUG(replica_read_before_applied) ? LogIndex() : index);
+    reads_.Ready(id, QUORATE_BUG(replica_read_before_applied) ? LogIndex() : index, env_.clock.MonotonicNs());
   }
   void OnReadFailed(ReadId id) override { reads_.Failed(id); }
   void OnProposalFailed(const consensus::Failed& failed) override {

@@ -91,7 +91,7 @@ TEST_F(ReadsTest, BarriersAskedForTogetherShareARoundAndAreServedWhenApplied) {
   const std::optional<ReadId> round = reads_.BeginRound(0);
   ASSERT_TRUE(round);
   EXPECT_FALSE(reads_.BeginRound(0));
-  reads_.Ready(*round, LogIndex(5));
+  reads_.Ready(*round, LogIndex(5), 0);
   reads_.ServeUpTo(LogIndex(4));
   EXPECT_TRUE(fates_.empty());
   reads_.ServeUpTo(LogIndex(5));
@@ -102,7 +102,7 @@ TEST_F(ReadsTest, ABarrierIsNeverAnsweredByARoundThatBeganBeforeIt) {
   Add();
   const std::optional<ReadId> round = reads_.BeginRound(0);
   Add();
-  reads_.Ready(*round, LogIndex(0));
+  reads_.Ready(*round, LogIndex(0), 0);
   reads_.ServeUpTo(LogIndex(9));
   EXPECT_EQ(fates_.size(), 1u);
 }
@@ -114,7 +114,7 @@ TEST_F(ReadsTest, AskingAgainTakesAFreshIdAndTheOldAnswerCountsForNothing) {
   const std::optional<ReadId> second = reads_.BeginRound(0);
   ASSERT_TRUE(second);
   EXPECT_NE(*first, *second);
-  reads_.Ready(*first, LogIndex(0));
+  reads_.Ready(*first, LogIndex(0), 0);
   reads_.ServeUpTo(LogIndex(9));
   EXPECT_TRUE(fates_.empty());
 }
@@ -126,10 +126,25 @@ TEST_F(ReadsTest, ARoundWhoseMessagesWereLostIsAskedForAnew) {
   EXPECT_TRUE(reads_.BeginRound(Reads::kRoundTimeoutNs));
 }
 
+TEST_F(ReadsTest, MoreRoundsOverlapOnlyWhileTheLeaderIsDistant) {
+  const auto begin_all_rounds = [this] {
+    std::vector<ReadId> rounds;
+    for (Add(); const std::optional<ReadId> round = reads_.BeginRound(0); Add()) rounds.push_back(*round);
+    return rounds;
+  };
+  const auto end_after = [this](const std::vector<ReadId>& rounds, std::uint64_t ns) {
+    for (const ReadId round : rounds) reads_.Ready(round, LogIndex(0), ns);
+    return rounds.size();
+  };
+  EXPECT_EQ(end_after(begin_all_rounds(), Reads::kSlowRoundNs), Reads::kRoundsMax);
+  EXPECT_EQ(end_after(begin_all_rounds(), 0), Reads::kSlowRoundsMax);
+  EXPECT_EQ(end_after(begin_all_rounds(), 0), Reads::kRoundsMax);
+}
+
 TEST_F(ReadsTest, WhenTheStateIsReplacedNoBarrierIsServed) {
   Add();
   const std::optional<ReadId> round = reads_.BeginRound(0);
-  reads_.Ready(*round, LogIndex(5));
+  reads_.Ready(*round, LogIndex(5), 0);
   Add();
   ASSERT_TRUE(reads_.BeginRound(0));
   Add();

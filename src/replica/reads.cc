@@ -18,15 +18,16 @@ void Reads::Add(std::uint64_t deadline_ns, std::function<void(Fate)> done) {
 }
 
 std::optional<ReadId> Reads::BeginRound(std::uint64_t now_ns) {
-  if (waiting_.empty() || rounds_.size() >= kRoundsMax) return std::nullopt;
+  if (waiting_.empty() || rounds_.size() >= rounds_max_) return std::nullopt;
   last_id_ = last_id_.Next();
   rounds_.emplace_hint(rounds_.end(), last_id_, Round{now_ns, std::exchange(waiting_, {})});
   return last_id_;
 }
 
-void Reads::Ready(ReadId id, LogIndex index) {
+void Reads::Ready(ReadId id, LogIndex index, std::uint64_t now_ns) {
   const auto it = rounds_.find(id);
   if (it == rounds_.end()) return;
+  rounds_max_ = now_ns >= it->second.began_ns + kSlowRoundNs ? kSlowRoundsMax : kRoundsMax;
   MoveInto(confirmed_[index], std::move(it->second.barriers));
   rounds_.erase(it);
 }

@@ -24,14 +24,18 @@ namespace quorate::replica {
 class Reads {
  public:
   static constexpr std::size_t kRoundsMax = 4;
+  // If the last round took kSlowRoundNs or more, the leader is distant. More rounds may then overlap, because a barrier
+  // that waits for an earlier round would take up to two round trips.
+  static constexpr std::size_t kSlowRoundsMax = 128;
+  static constexpr std::uint64_t kSlowRoundNs = 10'000'000;
   static constexpr std::uint64_t kRoundTimeoutNs = 500'000'000;  // its messages were lost with a link
 
   void Add(std::uint64_t deadline_ns, std::function<void(Fate)> done);
   // The id of a new round over everything that waits for one; empty when there is nothing, or too many rounds are under
   // way.
   std::optional<ReadId> BeginRound(std::uint64_t now_ns);
-  void Ready(ReadId id, LogIndex index);  // the round is confirmed: serve at `index`
-  void Failed(ReadId id);                 // the round confirmed nothing: its barriers wait for another one
+  void Ready(ReadId id, LogIndex index, std::uint64_t now_ns);  // the round is confirmed: serve at `index`
+  void Failed(ReadId id);  // the round confirmed nothing: its barriers wait for another one
   void ServeUpTo(LogIndex applied);
   void FailAll(Fate fate);
   // Answers what is past its deadline; a round without an answer for kRoundTimeoutNs is given up and asked for anew.
@@ -52,6 +56,7 @@ class Reads {
   static void TakeLate(Barriers& from, std::uint64_t now_ns, Barriers* late);
 
   ReadId last_id_;
+  std::size_t rounds_max_ = kRoundsMax;
   Barriers waiting_;                               // for a round
   absl::btree_map<ReadId, Round> rounds_;          // under way
   absl::btree_map<LogIndex, Barriers> confirmed_;  // waiting for the applied index

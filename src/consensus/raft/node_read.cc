@@ -28,6 +28,9 @@ void Node::Handle(ReplicaId from, const ReadRequest& request) {
 void Node::Handle(ReplicaId, const ReadReply& reply) {
   const std::vector<ReadId> reads = forwarded_.Answered(reply.id);
   if (!reply.index) return FailReads(reads);
+  // The index is committed. A commit notice would say so only after this member's acknowledgement has reached the
+  // leader, which costs a distant member another round trip.
+  if (const auto* follower = std::get_if<Follower>(&role_)) CommitUpto(std::min(*reply.index, follower->verified));
   for (const ReadId read : reads) out_.reads.emplace_back(read, *reply.index);
 }
 

@@ -161,7 +161,9 @@ void Node::HandleSettled(ReplicaId from, const Notification& heard) {
   if (following == nullptr || following->leader != from) return;
   if (heard.state != State::kLeading) return GoLooking();
   // It has no session with this member: CEPOCH came before it knew that it leads.
-  if (following->phase == Phase::kJoining) OpenSession(*following);
+  if (following->phase != Phase::kJoining) return;
+  following->elapsed = 0;  // A distant leader needs another round trip to answer.
+  OpenSession(*following);
 }
 
 void Node::Conclude() {
