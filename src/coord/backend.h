@@ -28,7 +28,13 @@ struct RequestContext {
   std::uint64_t deadline_ns = 0;  // of the monotonic clock; 0 = the server's default (7 s)
   Credential who;                 // nobody, when nobody asks
   std::uint64_t trace_id = 0;
+  std::uint64_t max_staleness_ns = 0;  // Relaxes Backend::ReadBarrier. Zero means no staleness.
 };
+
+// Returns the tighter of two bounds on staleness, where zero means that there is no bound.
+constexpr std::uint64_t TighterBound(std::uint64_t a_ns, std::uint64_t b_ns) {
+  return a_ns == 0 || (b_ns != 0 && b_ns < a_ns) ? b_ns : a_ns;
+}
 
 // The group as this member saw it a moment ago: for headers and for showing. Whoever has to be sure asks the group.
 struct ClusterView {
@@ -38,7 +44,7 @@ struct ClusterView {
   std::uint64_t term = 0;  // the ballot's number
   LogIndex commit;
   LogIndex applied;
-  bool self_is_learner = false;
+  bool self_is_learner = false;  // False for a read replica, which serves clients as a follower does.
   Revision revision = 0;
   bool auth_enabled = false;
   std::uint64_t answer_bytes_max = 0;  // of the values in one answer; 0 = no bound
@@ -72,7 +78,8 @@ class Backend {
   virtual void Propose(const RequestContext& context, Command command,
                        std::function<void(Result<CommandOutcome>)> done) = 0;
 
-  // ---- reads. Ok once Read covers every write that was acknowledged before this call.
+  // ---- reads. Ok once Read covers every write that was acknowledged before this call. With
+  // RequestContext::max_staleness_ns, the writes of that last period may be missing (host/freshness.h).
   virtual void ReadBarrier(const RequestContext& context, std::function<void(Status)> done) = 0;
   virtual void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) = 0;
   // Whether who asks may make a call that needs `right`. A refusal that may come from this member being behind is given

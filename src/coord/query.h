@@ -93,6 +93,8 @@ enum class NodeMethod : std::uint8_t {
   kDescribeSpace,
   kListSpaces,
   kBalanceSpaces,
+  kDescribeStandby,
+  kPromoteStandby,
   // quorate.v1.Backups
   kPinBackup,
   kListDeletedSpaces,

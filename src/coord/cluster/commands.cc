@@ -1,5 +1,7 @@
 #include "coord/cluster/commands.h"
 
+#include <algorithm>
+
 #include "coord/execution.h"
 
 namespace quorate::coord {
@@ -21,7 +23,10 @@ Result<MembersResponse> Execute(const AddMember& add, const Execution& run) {
   // Learners that the server itself adds are ZooKeeper observers, and etcd's limit on learners does not apply to them.
   const bool observer = run.envelope.auth_revision == kServerAuthRevision && run.state.level.now() >= kZnodesLevel;
   // The limit does not apply in a cluster with spaces either, where few nodes need to vote in the system group.
-  return run.state.members.Execute(add, observer || !run.state.spaces.all().empty());
+  if (observer || !run.state.spaces.all().empty()) return run.state.members.Execute(add, std::nullopt);
+  // Read replicas do not count. Their roles are set before they are added.
+  const auto never_votes = [](const NodeRoleEntry& entry) { return NeverVotes(entry.role); };
+  return run.state.members.Execute(add, std::ranges::count_if(run.state.spaces.policy().roles, never_votes));
 }
 Result<MembersResponse> Execute(const RemoveMember& remove, const Execution& run) {
   return run.state.members.Execute(remove);

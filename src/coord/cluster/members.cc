@@ -163,13 +163,13 @@ Status Members::CheckNew(ReplicaId id, const std::vector<std::string>& peer_urls
   return CheckUrls(peer_urls, leaving);
 }
 
-Result<MembersResponse> Members::Execute(const AddMember& add, bool observer) {
+Result<MembersResponse> Members::Execute(const AddMember& add, std::optional<std::size_t> extra_learners) {
   if (!add.learner && !EnoughStarted(All(), 1, 0, ReplicaId())) return errors::NotEnoughStarted();
   RETURN_IF_ERROR(CheckNew(add.id, add.peer_urls, ReplicaId()));
-  if (add.learner && !observer) {
+  if (add.learner && extra_learners) {
     const auto learners =
         std::count_if(rows_.begin(), rows_.end(), [](const auto& r) { return r.second.info.learner; });
-    if (static_cast<std::size_t>(learners) >= kLearnersMax) return errors::TooManyLearners();
+    if (static_cast<std::size_t>(learners) >= kLearnersMax + *extra_learners) return errors::TooManyLearners();
   }
   Row row;
   row.format = kConfiguredFormat;

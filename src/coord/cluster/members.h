@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,7 +33,8 @@ class Members {
   void Enter(const std::vector<InitialMember>& members);
 
   // etcd's checks, in etcd's order, with etcd's errors. `level` 1 has none of these.
-  Result<MembersResponse> Execute(const AddMember& add, bool observer);
+  // `extra_learners` raises etcd's limit on learners, and nullopt lifts it.
+  Result<MembersResponse> Execute(const AddMember& add, std::optional<std::size_t> extra_learners);
   Result<MembersResponse> Execute(const RemoveMember& remove);
   Result<MembersResponse> Execute(const UpdateMember& update);
   Result<MembersResponse> Execute(const PromoteMember& promote);

@@ -260,6 +260,14 @@ std::optional<LeaseInfo> Sessions::Find(std::int64_t lease, bool with_keys, std:
   return info;
 }
 
+std::vector<SessionId> Sessions::AllNative() const {
+  std::vector<SessionId> ids;
+  for (const auto& [id, session] : sessions_) {
+    if (session->kind == Kind::kNative) ids.emplace_back(static_cast<std::uint64_t>(id));
+  }
+  return ids;
+}
+
 std::vector<std::int64_t> Sessions::All() const {
   std::vector<std::int64_t> all;
   all.reserve(sessions_.size());

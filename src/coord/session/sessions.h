@@ -81,6 +81,7 @@ class Sessions {
 
   std::optional<LeaseInfo> Find(std::int64_t lease, bool with_keys, std::uint64_t now_ns) const;
   std::vector<std::int64_t> All() const;  // leases; the one that ends first comes first, as etcd lists them
+  std::vector<SessionId> AllNative() const;
   bool empty() const { return sessions_.empty(); }
   const absl::btree_set<Deadline>& deadlines() const { return deadlines_; }
   std::size_t KeyCount(std::int64_t lease) const;

@@ -12,12 +12,15 @@ Result<std::monostate> ToEmptyResult(const Status& status) {
   return std::monostate();
 }
 
+// A build that does not know a row's format refuses the row as it refuses an empty one, so all replicas agree.
+std::string_view UnlessTooNew(std::string_view row, const Execution& run) {
+  return run.state.level.now() < FeatureLevelOfRow(row) ? std::string_view() : row;
+}
+
 }  // namespace
 
 Result<std::monostate> Execute(const PutSpace& put, const Execution& run) {
-  // A build that does not know the format refuses it as it refuses an empty row, so all replicas agree.
-  const bool too_new = put.row.starts_with(kOverridesRowVersion) && run.state.level.now() < kSpaceOverridesLevel;
-  return ToEmptyResult(run.state.spaces.Put(too_new ? std::string_view() : put.row));
+  return ToEmptyResult(run.state.spaces.Put(UnlessTooNew(put.row, run)));
 }
 
 Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run) {
@@ -25,11 +28,11 @@ Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run) {
 }
 
 Result<std::monostate> Execute(const PutPolicy& put, const Execution& run) {
-  return ToEmptyResult(run.state.spaces.SetPolicy(put.row));
+  return ToEmptyResult(run.state.spaces.SetPolicy(UnlessTooNew(put.row, run)));
 }
 
 Result<std::monostate> Execute(const SetDesiredConfig& command, const Execution& run) {
-  return ToEmptyResult(run.state.spaces.SetDesiredConfig(command.row));
+  return ToEmptyResult(run.state.spaces.SetDesiredConfig(UnlessTooNew(command.row, run)));
 }
 
 }  // namespace quorate::coord

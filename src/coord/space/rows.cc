@@ -21,6 +21,8 @@ inline constexpr auto kFields<SpaceOverrides> =
 template <>
 inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone::zone);
 template <>
+inline constexpr auto kFields<NodeRoleEntry> = std::tuple(&NodeRoleEntry::node, &NodeRoleEntry::role);
+template <>
 inline constexpr auto kFields<PlacementPolicy> =
     std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once,
                &PlacementPolicy::zones, &PlacementPolicy::draining);
@@ -39,16 +41,41 @@ bool IsValidPort(const SpacePort& port) {
   return port.wire >= SpacePort::Wire::kEtcd && port.wire <= SpacePort::Wire::kDns && port.port <= UINT16_MAX;
 }
 
-std::optional<Space> DecodeSpaceWithOverrides(std::string_view row) {
+// A row of a later version has the fields of version 1, followed by more fields.
+template <class... Fields>
+std::string EncodeExtendedRow(char version, const Fields&... fields) {
+  Writer out;
+  out.Put8(version);
+  (EncodeField(fields, &out), ...);
+  return std::move(out).Take();
+}
+
+template <class... Fields>
+bool DecodeExtendedRow(std::string_view row, Fields*... fields) {
   const Bytes memory = Bytes::Copy(row.substr(1));
   BodyReader in(memory);
+  (DecodeField(&in, fields), ...);
+  return in.Done();
+}
+
+bool UsesSites(const Space& space) {
+  return !space.leader_zones.empty() || !space.readers.empty();
+}
+
+bool UsesSites(const PlacementPolicy& policy) {
+  return !policy.roles.empty() || !policy.leader_zones.empty();
+}
+
+// Each value has one encoding, because the table recomputes a stored row when it replaces that row.
+std::optional<Space> DecodeExtendedSpace(std::string_view row) {
   Space space;
-  DecodeField(&in, &space);
-  DecodeField(&in, &space.overrides);
   const SpaceOverrides& overrides = space.overrides;
+  const bool decoded =
+      row.starts_with(kSitesRowVersion)
+          ? DecodeExtendedRow(row, &space, &space.overrides, &space.leader_zones, &space.readers) && UsesSites(space)
+          : DecodeExtendedRow(row, &space, &space.overrides) && overrides != SpaceOverrides();
   const bool has_retention = overrides.compaction >= SpaceOverrides::Compaction::kPeriodic;
-  const bool valid = in.Done() && overrides != SpaceOverrides() &&
-                     overrides.compaction <= SpaceOverrides::Compaction::kRevision &&
+  const bool valid = decoded && overrides.compaction <= SpaceOverrides::Compaction::kRevision &&
                      has_retention == (overrides.compaction_retention != 0);
   return valid ? std::optional(std::move(space)) : std::nullopt;
 }
@@ -59,42 +86,57 @@ std::string SpaceRowKey(GroupId group) {
   return "s" + OrderedNumber(group.value);
 }
 
+std::uint32_t FeatureLevelOfRow(std::string_view row) {
+  if (row.starts_with(kSitesRowVersion)) return kSitesLevel;
+  return row.starts_with(kOverridesRowVersion) ? kSpaceOverridesLevel : 0;
+}
+
 std::string EncodeRow(const Space& space) {
+  if (UsesSites(space))
+    return EncodeExtendedRow(kSitesRowVersion, space, space.overrides, space.leader_zones, space.readers);
   if (space.overrides == SpaceOverrides()) return EncodeFieldsRow(space);
-  Writer out;
-  out.Put8(kOverridesRowVersion);
-  EncodeField(space, &out);
-  EncodeField(space.overrides, &out);
-  return std::move(out).Take();
+  return EncodeExtendedRow(kOverridesRowVersion, space, space.overrides);
 }
 
 std::string EncodeRow(const PlacementPolicy& policy) {
-  return EncodeFieldsRow(policy);
+  if (!UsesSites(policy)) return EncodeFieldsRow(policy);
+  return EncodeExtendedRow(kSitesRowVersion, policy, policy.roles, policy.leader_zones);
 }
 
 std::string EncodeRow(const DesiredConfig& config) {
-  return EncodeFieldsRow(config);
+  return config.readers.empty() ? EncodeFieldsRow(config) : EncodeExtendedRow(kSitesRowVersion, config, config.readers);
 }
 
 std::optional<Space> DecodeSpaceRow(std::string_view row) {
-  std::optional<Space> space =
-      row.starts_with(kOverridesRowVersion) ? DecodeSpaceWithOverrides(row) : DecodeFieldsRow<Space>(row);
-  const bool valid = space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
-                     space->phase <= Space::Phase::kForceDeleting &&
-                     std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
-                     space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsValidPort) &&
-                     AreValidReplicaIds(space->initial_voters) && AreValidReplicaIds(space->voters) &&
-                     AreValidReplicaIds(space->desired) && AreValidReplicaIds(space->leaving);
+  std::optional<Space> space = FeatureLevelOfRow(row) != 0 ? DecodeExtendedSpace(row) : DecodeFieldsRow<Space>(row);
+  const bool valid =
+      space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
+      space->phase <= Space::Phase::kForceDeleting && std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
+      space->generation <= kGenerationMax && std::ranges::all_of(space->ports, IsValidPort) &&
+      AreValidReplicaIds(space->initial_voters) && AreValidReplicaIds(space->voters) &&
+      AreValidReplicaIds(space->desired) && AreValidReplicaIds(space->leaving) && AreValidReplicaIds(space->readers);
   return valid ? space : std::nullopt;
 }
 
 std::optional<PlacementPolicy> DecodePolicyRow(std::string_view row) {
-  return DecodeFieldsRow<PlacementPolicy>(row);
+  if (!row.starts_with(kSitesRowVersion)) return DecodeFieldsRow<PlacementPolicy>(row);
+  PlacementPolicy policy;
+  const auto is_known = [](const NodeRoleEntry& entry) { return entry.role <= NodeRole::kStandby; };
+  const bool valid = DecodeExtendedRow(row, &policy, &policy.roles, &policy.leader_zones) && UsesSites(policy) &&
+                     std::ranges::all_of(policy.roles, is_known);
+  return valid ? std::optional(std::move(policy)) : std::nullopt;
 }
 
 std::optional<DesiredConfig> DecodeDesiredConfigRow(std::string_view row) {
-  std::optional<DesiredConfig> config = DecodeFieldsRow<DesiredConfig>(row);
-  return config && config->generation != 0 && AreValidReplicaIds(config->desired) ? config : std::nullopt;
+  std::optional<DesiredConfig> config = DesiredConfig();
+  if (!row.starts_with(kSitesRowVersion)) {
+    config = DecodeFieldsRow<DesiredConfig>(row);
+  } else if (!DecodeExtendedRow(row, &*config, &config->readers) || config->readers.empty()) {
+    return std::nullopt;
+  }
+  const bool valid =
+      config && config->generation != 0 && AreValidReplicaIds(config->desired) && AreValidReplicaIds(config->readers);
+  return valid ? config : std::nullopt;
 }
 
 }  // namespace quorate::coord

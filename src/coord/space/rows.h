@@ -16,6 +16,9 @@ inline constexpr std::string_view kPolicyRowKey = "p";
 std::string SpaceRowKey(GroupId group);
 // The first byte of the row of a space that has SpaceOverrides. Other spaces keep the format that older builds read.
 inline constexpr char kOverridesRowVersion = 2;
+// The same for a row of any of the three kinds that has node roles, read replicas or leader zones.
+inline constexpr char kSitesRowVersion = 3;
+std::uint32_t FeatureLevelOfRow(std::string_view row);  // Returns the lowest level that admits the row's format.
 
 std::string EncodeRow(const Space& space);
 std::string EncodeRow(const PlacementPolicy& policy);

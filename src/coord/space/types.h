@@ -6,12 +6,14 @@
 // and may be used on any thread.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/ids.h"
+#include "base/result.h"
 #include "consensus/core.h"
 
 namespace quorate::coord {
@@ -65,6 +67,7 @@ struct SpacePort {
 };
 
 inline constexpr std::uint32_t kSpaceOverridesLevel = 11;
+inline constexpr std::uint32_t kSitesLevel = 11;  // Node roles, read replicas and preferred leader zones.
 
 // The settings of a space that take precedence over the nodes' flags, or add to them.
 struct SpaceOverrides {
@@ -98,19 +101,22 @@ struct Space {
   std::int64_t quota_bytes = 0;    // Zero means no quota.
   std::vector<SpacePort> ports;
   SpaceOverrides overrides = {};
+  std::vector<std::string> leader_zones = {};  // The zones in which the leader should be, best first.
 
-  // ---- Placement. The vectors hold replica ids in ascending order. `desired` and `leaving` together have at most one
-  // replica per node.
-  std::uint64_t generation = 0;           // Increases when `desired` changes and when the space is deleted.
+  // ---- Placement. The vectors hold replica ids in ascending order. `desired`, `leaving` and `readers` together have
+  // at most one replica per node.
+  std::uint64_t generation = 0;  // Increases when `desired` or `readers` changes, and when the space is deleted.
   std::vector<ReplicaId> initial_voters;  // The voters that the group started with.
   std::vector<ReplicaId> voters;          // The voters that the space's leader last reported.
   std::vector<ReplicaId> desired;
-  std::vector<ReplicaId> leaving;  // Removed from `desired`, but possibly still needed.
+  std::vector<ReplicaId> leaving;       // Removed from `desired`, but possibly still needed.
+  std::vector<ReplicaId> readers = {};  // The read replicas, which never vote.
 
   bool moving() const { return voters != desired || !leaving.empty(); }
   std::vector<ReplicaId> placed() const {
     std::vector<ReplicaId> all = desired;
     all.insert(all.end(), leaving.begin(), leaving.end());
+    all.insert(all.end(), readers.begin(), readers.end());
     return all;
   }
 };
@@ -118,19 +124,54 @@ struct Space {
 struct NodeZone {
   std::string node, zone;  // Nodes are identified by name, so a replacement node inherits the zone.
 };
+
+// What a node is for (docs/guide/sites.md). The values are stored on disk.
+enum class NodeRole : std::uint8_t {
+  kRegular = 0,
+  kTieBreaker = 1,   // Votes, but leads only until it can transfer leadership.
+  kReadReplica = 2,  // Never votes. It has a read replica of each space that allows the node.
+  kStandby = 3,      // Never votes. It has a read replica of every space, and can be promoted.
+};
+inline constexpr std::array<std::string_view, 4> kNodeRoleNames = {"regular", "tie-breaker", "read-replica", "standby"};
+constexpr std::string_view NameOf(NodeRole role) {
+  return kNodeRoleNames.at(static_cast<std::size_t>(role));
+}
+constexpr bool NeverVotes(NodeRole role) {
+  return role >= NodeRole::kReadReplica;
+}
+struct NodeRoleEntry {
+  std::string node;
+  NodeRole role = NodeRole::kRegular;
+};
+
 struct PlacementPolicy {
   std::uint64_t version = 0;
   // Replace the replicas of a node that is silent this long. Zero means never.
   std::uint64_t replace_after_ms = 600'000;
   std::uint32_t moves_at_once = 16;
   std::vector<NodeZone> zones;
-  std::vector<NodeId> draining;  // Nodes whose replicas must move elsewhere.
+  std::vector<NodeId> draining;                // Nodes whose replicas must move elsewhere.
+  std::vector<NodeRoleEntry> roles = {};       // Has no entry for a regular node.
+  std::vector<std::string> leader_zones = {};  // Those of the space `default`.
+
+  std::string ZoneOf(std::string_view node) const;  // Empty if the node is in no zone.
+  // A role that never votes counts only for a learner of the system group, because a voter cannot be demoted.
+  NodeRole RoleOf(std::string_view node, bool is_learner) const;
+  void SetZone(const std::string& node, const std::string& zone);
+  void SetRole(const std::string& node, NodeRole role);
 };
 
 struct DesiredConfig {
   std::uint64_t generation = 0;  // Zero means that the space still has its initial configuration.
   std::vector<ReplicaId> desired;
   bool closed = false;  // The space is deleted, and permanently refuses client requests.
+  std::vector<ReplicaId> readers = {};
 };
+
+Result<NodeRole> ParseNodeRole(std::string_view name);
+
+inline constexpr std::size_t kLabelMax = 63;
+// Checks that the name of a space or zone is a DNS label, because a TLS server name can start with such a name.
+Status ValidateLabel(std::string_view kind, std::string_view name);
 
 }  // namespace quorate::coord

@@ -81,10 +81,21 @@ namespace cross_space {
 using coord::DecodeField;  // Lets argument-dependent lookup find these for vector elements of this namespace.
 using coord::EncodeField;
 
+constexpr char kParticipantsRowVersion = 2;  // Of a StoredOutcome that is followed by its attempt and groups.
+
 template <class Message>
 std::string Codec<Message>::Encode(const Message& message) {
   constexpr std::size_t kTypicalBytes = 256;
   Writer out(kTypicalBytes);
+  if constexpr (std::is_same_v<Message, StoredOutcome>) {
+    if (!message.groups.empty()) {
+      out.Put8(kParticipantsRowVersion);
+      EncodeField(message, &out);
+      EncodeField(message.attempt, &out);
+      EncodeField(message.groups, &out);
+      return std::move(out).Take();
+    }
+  }
   out.Put8(kFieldsRowVersion);
   EncodeField(message, &out);
   return std::move(out).Take();
@@ -92,6 +103,17 @@ std::string Codec<Message>::Encode(const Message& message) {
 
 template <class Message>
 std::optional<Message> Codec<Message>::Decode(std::string_view bytes) {
+  if constexpr (std::is_same_v<Message, StoredOutcome>) {
+    if (bytes.starts_with(kParticipantsRowVersion)) {
+      const Bytes memory = Bytes::Copy(bytes.substr(1));
+      BodyReader in(memory);
+      StoredOutcome outcome;
+      DecodeField(&in, &outcome);
+      DecodeField(&in, &outcome.attempt);
+      DecodeField(&in, &outcome.groups);
+      return in.Done() ? std::optional(std::move(outcome)) : std::nullopt;
+    }
+  }
   return DecodeFieldsRow<Message>(bytes);
 }
 

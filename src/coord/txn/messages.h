@@ -147,7 +147,15 @@ struct StoredOutcome {
   bool succeeded = false, compares_hold = false;
   Revision revision = 0;
   std::string responses;
+  // From kParticipantsLevel on, these are set if other spaces take part. The promotion of a standby needs them to find
+  // the transactions that only some spaces have (spaces/standby/promotion.h).
+  AttemptId attempt = {};
+  std::vector<GroupId> groups = {};
 };
+inline constexpr std::uint32_t kParticipantsLevel = 11;
+// An id with this character names no transaction of its own. Its outcome, in `default`, only lists the participants of
+// the ledger's transaction whose id precedes the character.
+inline constexpr char kParticipantsMark = '#';
 struct OutcomeBounds {
   std::string last_forgotten_key;  // The key of the last outcome row that was deleted.
   std::uint64_t oldest_ms = 0;     // The lowest id time of any row. Zero if there are no rows.

@@ -15,14 +15,6 @@ constexpr std::uint64_t kCountBucketMs = 1'000;      // The rows in the engine a
 constexpr std::uint64_t kRowOverheadBytes = 256;     // Added to the size of each row in a batch.
 constexpr std::uint64_t kBatchBytesMax = 512 << 10;  // Limits one Forget, and the flushed rows that stay in memory.
 
-std::string OutcomeKey(std::uint64_t id_time_ms, std::string_view id) {
-  Writer key(1 + sizeof id_time_ms + id.size());
-  key.Put8('o');
-  key.PutOrdered64(id_time_ms);
-  key.PutRaw(id);
-  return std::move(key).Take();
-}
-
 std::uint64_t IdTimeMsOf(std::string_view key) {
   return Reader(key.substr(1)).GetOrdered64();
 }
@@ -34,7 +26,7 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   if (!row) return;
   bounds_ = Decode<OutcomeBounds>(row->view()).value_or(OutcomeBounds());
   if (bounds_.newest_ms == 0) tables_.Damaged("the table of outcomes");
-  if (!QUORATE_BUG(cross_space_outcomes_lost_on_restart)) max_cold_key_ = OutcomeKey(bounds_.newest_ms + 1, {});
+  if (!QUORATE_BUG(cross_space_outcomes_lost_on_restart)) max_cold_key_ = KeyOf(bounds_.newest_ms + 1, {});
   tables_.Scan(store::Table::kDedup, [this](std::string_view key, std::string_view stored) {
     if (key == kBoundsKey) return;
     bytes_ += key.size() + stored.size();
@@ -42,8 +34,21 @@ Outcomes::Outcomes(Tables& tables, store::WriteBuffer& buffer) : tables_(tables)
   });
 }
 
+std::string Outcomes::KeyOf(std::uint64_t id_time_ms, std::string_view id) {
+  Writer key(1 + sizeof id_time_ms + id.size());
+  key.Put8('o');
+  key.PutOrdered64(id_time_ms);
+  key.PutRaw(id);
+  return std::move(key).Take();
+}
+
+std::optional<std::string_view> Outcomes::IdOfKey(std::string_view key) {
+  constexpr std::size_t kPrefixBytes = 1 + sizeof(std::uint64_t);
+  return key.size() < kPrefixBytes ? std::nullopt : std::optional(key.substr(kPrefixBytes));
+}
+
 Outcomes::RowKey Outcomes::RowKeyOf(const AttemptSpec& spec) {
-  return {spec.id_time_ms, OutcomeKey(spec.id_time_ms, spec.id)};
+  return {spec.id_time_ms, KeyOf(spec.id_time_ms, spec.id)};
 }
 
 // Reads one row, or as many rows as one Forget can delete plus one more.
@@ -61,7 +66,7 @@ Status Outcomes::Scan(const store::EngineView& view, const Span& span, Rows* row
 }
 
 Outcomes::Span Outcomes::OldestSpan() const {
-  return {std::max(bounds_.last_forgotten_key + '\0', OutcomeKey(0, {}))};
+  return {std::max(bounds_.last_forgotten_key + '\0', KeyOf(0, {}))};
 }
 
 bool Outcomes::IsCold(const RowKey& row_key) const {

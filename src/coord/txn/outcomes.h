@@ -31,6 +31,10 @@ class Outcomes {
 
   Outcomes(Tables& tables, store::WriteBuffer& buffer);  // Scans all rows to count them and their bytes.
 
+  // Returns the transaction id in the key of a row. Returns nullopt for the row that holds the OutcomeBounds.
+  static std::optional<std::string_view> IdOfKey(std::string_view key);
+  static std::string KeyOf(std::uint64_t id_time_ms, std::string_view id);
+
   // These return true if Find or Forget can run for the next log entry without a disk read. Otherwise they start the
   // read, return false, and call `on_loaded` with its status. If they are skipped, Find and Forget block on the disk.
   bool CanFind(const AttemptSpec& spec, const LoadCallback& on_loaded);

@@ -145,8 +145,13 @@ Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succee
     }
   }
   run.CommitKeys();
-  run.state.participant->outcomes().Add(spec,
-                                        {spec.digest, succeeded, compares_hold, keys.revision(), branch.responses});
+  StoredOutcome outcome{spec.digest, succeeded, compares_hold, keys.revision(), branch.responses};
+  const bool involves_others = spec.mode != CommitMode::kSingleSpace || spec.groups.front() != run.envelope.group;
+  if (involves_others && run.state.level.now() >= kParticipantsLevel) {
+    outcome.attempt = spec.attempt;
+    outcome.groups = spec.groups;
+  }
+  run.state.participant->outcomes().Add(spec, outcome);
   return keys.revision();
 }
 

@@ -63,6 +63,27 @@ TEST_F(ParticipantTest, IntentLocksSurviveRestartAndCompaction) {
   EXPECT_EQ(m_.Value("w") + m_.Value("x"), "newnew");
 }
 
+TEST_F(ParticipantTest, OutcomeListsItsParticipantsOnlyFromTheirFeatureLevel) {
+  const auto bytes_of_outcome = [this](std::uint64_t number) {
+    const std::uint64_t before = m_->participant().outcomes().bytes();
+    Prepare(number, {MakePut("k")});
+    ApplyAction(number);
+    return m_->participant().outcomes().bytes() - before;
+  };
+  const std::uint64_t old_bytes = bytes_of_outcome(1);
+  m_.Apply(RaiseFeatureLevel{kParticipantsLevel - 1, {}});
+  EXPECT_EQ(bytes_of_outcome(2), old_bytes);
+  m_.Apply(RaiseFeatureLevel{kParticipantsLevel, {}});
+  EXPECT_GT(bytes_of_outcome(3), old_bytes);
+
+  StoredOutcome outcome{5, true, false, 3, "r"};
+  const std::string first_version = Encode(outcome);
+  outcome.attempt = {NodeId(1), Incarnation(2), 3};
+  outcome.groups = {GroupId(1), GroupId(4)};
+  EXPECT_EQ(Encode(outcome), "\2" + first_version.substr(1) + "\1\2\3\2\1\4");
+  EXPECT_EQ(Decode<StoredOutcome>(Encode(outcome)).value().groups, outcome.groups);
+}
+
 TEST_F(ParticipantTest, SingleSpacePartMatchesOrdinaryTxn) {
   EXPECT_TRUE(rc::check([] {
     MachineHarness plain, dry_run;
