@@ -10,6 +10,8 @@ class Clock {
   virtual ~Clock() = default;
   virtual std::uint64_t MonotonicNs() const = 0;  // never goes back; starts anywhere
   virtual std::int64_t WallNs() const = 0;        // since 1970-01-01 UTC; may jump; for display only, never in apply
+  // Like MonotonicNs, but it also advances while the machine is suspended.
+  virtual std::uint64_t BootNs() const { return MonotonicNs(); }
 };
 
 }  // namespace quorate::env

@@ -10,6 +10,7 @@
 #include "base/time_units.h"
 #include "consensus/quorum.h"
 #include "coord/errors.h"
+#include "coord/space/space_table.h"
 #include "coord/txn/errors.h"
 #include "coord/txn/participant.h"
 #include "host/blocked_requests.h"
@@ -87,9 +88,13 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       problems_(std::move(problems)),
       guards_(guards),
       downloads_(downloads),
-      renewals_(executor, [this](std::vector<LogIndex> used) {
-        Propose({}, coord::Command{{}, coord::RenewTokens{std::move(used)}}, [](const auto&) {});
-      }) {}
+      renewals_(executor,
+                [this](std::vector<LogIndex> used) {
+                  Propose({}, coord::Command{{}, coord::RenewTokens{std::move(used)}}, [](const auto&) {});
+                }),
+      bounded_reads_(options.bounded_reads) {
+  UpdateRole();
+}
 
 void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::RequestContext& context,
                              coord::Command&& command, Done&& done) {
@@ -252,7 +257,16 @@ BlockedRequests& GroupBackend::blocked_requests() {
   return *blocked_requests_;
 }
 
+void GroupBackend::UpdateRole() {
+  const std::pair changes(machine_.spaces().change_count(), machine_.member_changes());
+  if (std::exchange(role_read_at_, changes) == changes) return;
+  const std::vector<coord::MemberInfo> table = machine_.members();
+  const auto self = std::ranges::find(table, self_.id, &coord::MemberInfo::id);
+  role_ = machine_.spaces().policy().RoleOf(self_.name, self != table.end() && self->learner);
+}
+
 void GroupBackend::OnApplied() {
+  UpdateRole();
   if (blocked_requests_) blocked_requests_->SchedulePoll();
 }
 
@@ -278,11 +292,18 @@ void GroupBackend::Read(const coord::RequestContext& context, coord::Query query
 }
 
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
-  group_.ReadBarrier(context.deadline_ns,
-                     [this, done = std::move(done), alive = lifetime_.token()](replica::Fate fate) {
-                       if (fate == replica::Fate::kApplied && !alive.expired()) catch_up_state_.OnReadBarrierPassed();
-                       done(FromFate(fate));
-                     });
+  if (context.max_staleness_ns != 0) {
+    if (freshness_.AdmitRead(context.max_staleness_ns)) return executor_.Post([done = std::move(done)] { done({}); });
+    freshness_.CountReadAfterBarrier();
+  }
+  group_.ReadBarrier(context.deadline_ns, [this, done = std::move(done), requested_ns = clock_.BootNs(),
+                                           alive = lifetime_.token()](replica::Fate fate) {
+    if (fate == replica::Fate::kApplied && !alive.expired()) {
+      catch_up_state_.OnReadBarrierPassed();
+      freshness_.OnBarrierPassed(requested_ns);
+    }
+    done(FromFate(fate));
+  });
 }
 
 coord::ClusterView GroupBackend::cluster() const {
@@ -294,7 +315,7 @@ coord::ClusterView GroupBackend::cluster() const {
   view.term = leadership.ballot.number;
   view.commit = group_.decided();
   view.applied = machine_.applied();
-  view.self_is_learner = leadership.role == consensus::Role::kLearner;
+  view.self_is_learner = leadership.role == consensus::Role::kLearner && !coord::NeverVotes(role_);
   view.revision = machine_.revision();
   view.auth_enabled = machine_.auth().enabled();
   view.answer_bytes_max = machine_.answer_bytes_max();

@@ -14,6 +14,7 @@
 
 #include "base/lifetime_guard.h"
 #include "coord/machine_backend.h"
+#include "coord/space/types.h"
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/pacer.h"
@@ -42,6 +43,8 @@ class GroupBackend final : public coord::MachineBackend {
   bool asleep() const { return group_.asleep(); }
   bool IsLeader() const;
   const replica::Group& group() const { return group_; }
+  Freshness& freshness() { return freshness_; }
+  coord::NodeRole role() const { return role_; }  // This node's role. Meaningful only in the system group.
   std::set<ReplicaId> LinkedMembers() const { return guards_.LinkedMembers(); }
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
@@ -89,6 +92,7 @@ class GroupBackend final : public coord::MachineBackend {
   void WaitUntilRemoved(ReplicaId member, int polls_left, std::function<void()> done);
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
+  void UpdateRole();
 
   const std::vector<coord::MemberInfo> startup_members_;  // Read from the data directory.
   const ClusterId cluster_;
@@ -104,6 +108,10 @@ class GroupBackend final : public coord::MachineBackend {
   QuorumGuards& guards_;
   SnapshotDownloads& downloads_;
   TokenRenewals renewals_;
+  const std::shared_ptr<BoundedReadCounts> bounded_reads_;
+  Freshness freshness_{group_, executor_, clock_, *bounded_reads_};
+  coord::NodeRole role_ = coord::NodeRole::kRegular;
+  std::pair<std::uint64_t, std::uint64_t> role_read_at_;  // The change counts of the space and member tables.
   env::Pacer long_reads_{executor_, clock_};
   std::function<void()> pump_watches_ = [] {};
   std::function<bool()> sinks_lag_;

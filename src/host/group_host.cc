@@ -75,6 +75,7 @@ class GroupHostImpl final : public GroupHost {
 
   void Close() override {
     backend_->FailBlockedRequests();
+    backend_->freshness().Stop();
     housekeeping_.reset();
     group_.reset();
   }

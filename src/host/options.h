@@ -18,6 +18,7 @@
 #include "env/executor.h"
 #include "env/transport.h"
 #include "host/auto_compaction.h"
+#include "host/freshness.h"
 #include "host/membership/peer_table.h"
 #include "replica/group.h"
 #include "replica/snapshot_receiver.h"
@@ -41,6 +42,7 @@ struct HostOptions {
   CompactionPolicy auto_compaction;
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
+  std::shared_ptr<BoundedReadCounts> bounded_reads = std::make_shared<BoundedReadCounts>();  // Shared by all copies.
 
   // A space's group has no member table and does not choose its own feature level (spaces/replicas/reconciler.h).
   bool is_space_group() const { return group.group != GroupId(1); }

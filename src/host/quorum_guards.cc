@@ -99,6 +99,11 @@ Status QuorumGuards::CanRemove(const Members& members, ReplicaId leaving) const 
 Status QuorumGuards::CanPromote(const Members& members, ReplicaId learner) const {
   const auto found = std::find_if(members.begin(), members.end(), [&](const auto& m) { return m.id == learner; });
   if (found == members.end() || !found->learner) return Status::Ok();
+  if (coord::NeverVotes(machine_.spaces().policy().RoleOf(found->name, /*is_learner=*/true))) {
+    return Status::FailedPrecondition("quorate: " + found->name +
+                                      " is a read replica or a standby, and never votes. To change that, run: quorate "
+                                      "space node NAME --role regular");
+  }
   const bool is_leader = group_.leadership().role == consensus::Role::kLeader;
   const bool ready = is_leader ? caught_up_().contains(learner) : hooks_.linked_members().contains(learner);
   return ready ? Status::Ok() : coord::errors::LearnerNotReady();

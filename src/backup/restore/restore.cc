@@ -16,7 +16,6 @@
 #include "backup/restore/progress.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore_etcd.h"
-#include "backup/restore/restore_rows.h"
 #include "backup/restore/restore_source.h"
 #include "backup/restore/restore_spaces.h"
 #include "backup/restore/scratch_directory.h"
@@ -28,6 +27,7 @@
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "host/restore_rows.h"
 #include "host/snapshot_check.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/lineage.h"
@@ -540,7 +540,7 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
   header.revision += bump;
   std::vector<SnapshotRow> added = old.member_rows;
   added.insert(added.end(), spaces.begin(), spaces.end());
-  RestoreRows counting(header.revision, bump != 0, added, old.adjust_row);
+  host::RestoreRows counting(header.revision, bump != 0, added, old.adjust_row);
   RETURN_IF_ERROR(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
     counting.Pass(std::move(some));
     return Status::Ok();
@@ -553,7 +553,7 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
         std::to_string(kDefaultBump));
   }
   header.state_hash += counting.hash_change();
-  RestoreRows rows(header.revision, bump != 0, added, old.adjust_row);
+  host::RestoreRows rows(header.revision, bump != 0, added, old.adjust_row);
   replica::SnapshotWriter writer;
   RETURN_IF_ERROR(write(writer.Header(header)));
   RETURN_IF_ERROR(old.WalkWithProgress(
@@ -568,6 +568,7 @@ Result<RestoreReport> RestoreFrom(const SourceState& old, const RestoreOptions& 
   const ScratchDirectory part(directory + ".part");
   RestoreReport report;
   RETURN_IF_ERROR(Fill(part.path(), old, options, options.config, &report));
+  if (options.before_commit) RETURN_IF_ERROR(options.before_commit(report));
   RETURN_IF_ERROR(MoveInPlace(part.path(), directory));
   return report;
 }

@@ -20,6 +20,8 @@ namespace quorate::server {
 
 inline constexpr Revision kDefaultBump = 1'000'000'000;  // more writes than a cluster makes between two backups
 
+struct RestoreReport;
+
 struct RestoreOptions {
   std::string file;                           // the snapshot; may be empty with from_data_dir or etcd_directories
   std::string from_data_dir;                  // whose log goes on where the snapshot ends; empty: the snapshot as it is
@@ -30,9 +32,10 @@ struct RestoreOptions {
   // By how much the revision is raised; 0: revisions go on as they were. Nothing: that, when no client can have seen
   // what is missing (all that an etcd's members have was there to read), else kDefaultBump.
   std::optional<Revision> bump;
-  ServeConfig config;           // the new member's; its token is only a part of the new one
-  bool keeps_identity = false;  // Uses the token, ids and voters of `config` as they are, for a switch from etcd.
+  ServeConfig config;                                // the new member's; its token is only a part of the new one
+  bool keeps_identity = false;                       // Uses the token, ids and voters of `config` as they are.
   std::function<void(const std::string&)> progress;  // one line for people; may be empty
+  std::function<Status(const RestoreReport&)> before_commit;  // If set, runs before the directory gets its name.
 };
 
 struct RestoreReport {

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "backup/restore/restore_rows.h"
 #include "backup/restore/restore_spaces.h"
 #include "base/codec.h"
+#include "host/restore_rows.h"
 #include "store/engine.h"
 #include "store/state_hash.h"
 
@@ -64,7 +64,7 @@ class RestoreRowsTest : public ::testing::Test {
 };
 
 TEST_F(RestoreRowsTest, TheOldMembersAndAlarmsGoAndTheRevisionCountsAsCompacted) {
-  RestoreRows restore(1'000, true);
+  host::RestoreRows restore(1'000, true);
   const StateRows out = PassAll(rows_, &restore);
   ASSERT_EQ(out.size(), rows_.size() - 4);
   EXPECT_EQ(out[0].key, "compact_revision");
@@ -78,7 +78,7 @@ TEST_F(RestoreRowsTest, TheOldMembersAndAlarmsGoAndTheRevisionCountsAsCompacted)
 }
 
 TEST_F(RestoreRowsTest, WithoutABumpNothingIsCompacted) {
-  RestoreRows restore(7, false);
+  host::RestoreRows restore(7, false);
   const StateRows out = PassAll(rows_, &restore);
   EXPECT_EQ(out[0].value.view(), Ordered(5));
   EXPECT_EQ(HashOf(rows_) + restore.hash_change(), HashOf(out));
@@ -87,7 +87,7 @@ TEST_F(RestoreRowsTest, WithoutABumpNothingIsCompacted) {
 TEST_F(RestoreRowsTest, ACompactionIsEnteredInOrderWhereThereWasNone) {
   for (const StateRows& rows :
        {StateRows(rows_.begin() + 1, rows_.end()), StateRows(rows_.begin() + 2, rows_.end()), StateRows()}) {
-    RestoreRows restore(1'000, true);
+    host::RestoreRows restore(1'000, true);
     const StateRows out = PassAll(rows, &restore);
     ASSERT_FALSE(out.empty());
     EXPECT_EQ(out[0].key, "compact_revision");

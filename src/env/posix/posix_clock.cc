@@ -21,5 +21,8 @@ std::uint64_t PosixClock::MonotonicNs() const {
 std::int64_t PosixClock::WallNs() const {
   return Read(CLOCK_REALTIME);
 }
+std::uint64_t PosixClock::BootNs() const {
+  return static_cast<std::uint64_t>(Read(CLOCK_BOOTTIME));
+}
 
 }  // namespace quorate::env

@@ -9,6 +9,7 @@ class PosixClock final : public Clock {
  public:
   std::uint64_t MonotonicNs() const override;
   std::int64_t WallNs() const override;
+  std::uint64_t BootNs() const override;
 };
 
 }  // namespace quorate::env

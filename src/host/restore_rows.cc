@@ -1,18 +1,20 @@
-#include "backup/restore/restore_rows.h"
+#include "host/restore_rows.h"
 
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/codec.h"
 #include "coord/consul/restore.h"
 #include "coord/lock/rows.h"
 #include "coord/time/cluster_time.h"
+#include "coord/txn/messages.h"
 #include "store/engine.h"
 #include "store/state_hash.h"
 #include "store/timeline.h"
 
-namespace quorate::server {
+namespace quorate::host {
 namespace {
 
 using replica::SnapshotRow;
@@ -37,6 +39,7 @@ std::uint64_t HashOf(const SnapshotRow& row) {
 
 void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   inserted_ = true;
+  if (QUORATE_BUG(promotion_token_falls)) return;  // This row is what raises the revision.
   Writer value;
   value.PutOrdered64(static_cast<std::uint64_t>(revision_));
   out->push_back({static_cast<std::uint8_t>(Table::kMeta), std::string(store::kCompactRevisionKey),
@@ -70,6 +73,16 @@ void RestoreRows::LiftConsul(SnapshotRow row, std::vector<SnapshotRow>* out) {
   hash_change_ += HashOf(out->emplace_back(std::move(row)));
 }
 
+void RestoreRows::DropParticipants(SnapshotRow* outcome_row) {
+  namespace cross_space = coord::cross_space;
+  auto outcome = cross_space::Decode<cross_space::StoredOutcome>(outcome_row->value.view());
+  if (!outcome || outcome->groups.empty()) return;
+  outcome->groups.clear();
+  hash_change_ -= HashOf(*outcome_row);
+  outcome_row->value = Bytes(cross_space::Encode(*outcome));
+  hash_change_ += HashOf(*outcome_row);
+}
+
 std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
   std::vector<SnapshotRow> out;
   out.reserve(rows.size() + 1);
@@ -85,6 +98,7 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
       adjust_(&row);
       hash_change_ += HashOf(row);
     }
+    if (IsInTable(row, Table::kDedup)) DropParticipants(&row);
     const bool replaced =
         IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
     // The recorded leader belongs to the old cluster.
@@ -110,4 +124,4 @@ std::vector<SnapshotRow> RestoreRows::End() {
   return out;
 }
 
-}  // namespace quorate::server
+}  // namespace quorate::host

@@ -5,8 +5,9 @@
 // compacted: no watcher or cache of the old cluster's clients can take a new revision for one that it has seen, and who
 // asks for an old one is told to read everything again. Leases keep their time: cluster time stands while no member
 // runs. Locks keep their guards and lose their holders and waiters, since others may have held them after the backup.
-// The table of spaces is the one that is given: the old one is about groups that are not there any more.
-// Called by restore.cc. Plain values.
+// The table of spaces is the one that is given: the old one is about groups that are not there any more. For
+// the same reason, the outcomes of transactions lose their lists of participants.
+// Called by backup/restore/restore.cc and by the simulator. Plain values.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +19,7 @@
 #include "base/ids.h"
 #include "replica/state_machine.h"
 
-namespace quorate::server {
+namespace quorate::host {
 
 class RestoreRows {
  public:
@@ -39,6 +40,7 @@ class RestoreRows {
   void InsertCompaction(std::vector<replica::SnapshotRow>* out);
   void InsertAdded(std::uint8_t up_to_table, std::vector<replica::SnapshotRow>* out);
   void InsertTokenBound(std::vector<replica::SnapshotRow>* out);
+  void DropParticipants(replica::SnapshotRow* outcome_row);
   void LiftConsul(replica::SnapshotRow row, std::vector<replica::SnapshotRow>* out);
 
   const Revision revision_;
@@ -52,4 +54,4 @@ class RestoreRows {
   std::uint64_t hash_change_ = 0;
 };
 
-}  // namespace quorate::server
+}  // namespace quorate::host
