@@ -50,7 +50,7 @@ std::optional<SpaceFilePart> ReadPartEndingAt(std::ifstream& file, std::uint64_t
   SpaceFilePart part{coord::DecodeSpaceRow(row), in.GetVarint(), in.GetVarint(), in.GetVarint()};
   if (EncodeLengthAndCrc(footer) != length_and_crc || !in.Done() || row.empty() == part.space.has_value())
     return std::nullopt;
-  if (!spaces::ValidateLabel("space", part.name()).ok()) return std::nullopt;
+  if (!coord::ValidateLabel("space", part.name()).ok()) return std::nullopt;
   if (part.log_bytes > end || part.snapshot_bytes > end - part.log_bytes) return std::nullopt;
   part.offset = end - part.log_bytes - part.snapshot_bytes;
   return part;

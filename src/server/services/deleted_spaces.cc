@@ -38,7 +38,7 @@ std::optional<v1::BackupPart> ParseDeletedFileName(const std::string& file) {
   part.set_deleted_unix_ms(ms);
   part.set_space_id(group);
   part.set_last_index(last);
-  if (DeletedFileName(part) != file || !spaces::ValidateLabel("space", part.name()).ok()) return std::nullopt;
+  if (DeletedFileName(part) != file || !coord::ValidateLabel("space", part.name()).ok()) return std::nullopt;
   return part;
 }
 
@@ -145,7 +145,7 @@ v1::BackupParts DeletedSpaces::List() const {
 }
 
 Result<BackupPartStream::Chunk> DeletedSpaces::Read(const v1::ReadPartRequest& request) const {
-  RETURN_IF_ERROR(spaces::ValidateLabel("space", request.part().name()));
+  RETURN_IF_ERROR(coord::ValidateLabel("space", request.part().name()));
   const Result<std::unique_ptr<env::File>> file = disk_.Open(DeletedPath(DeletedFileName(request.part())));
   if (!file.ok()) return file.status();
   Result<std::string> bytes = (*file)->Read(request.offset(), kDeletedChunkBytes);

@@ -220,14 +220,15 @@ void SpaceBackend::CancelLockWait(const coord::CancelAwaitTicket& stop) {
   if (target) route_.Send(target, Encode(MessageType::kCancel, wait.mapped()));
 }
 
-// Lists every node, because every node serves the space. None is marked as a learner, because clients skip learners.
+// Lists every node, because every node serves the space. Clients skip learners when they take their endpoints from this
+// list. So only read replicas are marked as learners, because they may be far from most clients.
 std::vector<coord::MemberInfo> SpaceBackend::Members() const {
   std::vector<coord::MemberInfo> nodes = context_.space_context.system_group.backend().members();
   const coord::Space* row = context_.space_context.table().Find(group_);
   for (coord::MemberInfo& node : nodes) {
     node.client_urls =
         row != nullptr && context_.address_resolver ? context_.address_resolver(*row, node) : coord::Names();
-    node.learner = false;
+    node.learner = coord::NeverVotes(context_.space_context.table().policy().RoleOf(node.name, node.learner));
   }
   return nodes;
 }

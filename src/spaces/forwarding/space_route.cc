@@ -46,6 +46,8 @@ NodeId SpaceRoute::ChooseNode(const coord::Space* row) const {
   };
   if (row == nullptr) return eligible(space_context.self) ? space_context.self : NodeId();  // The table is stale.
   if (row->phase == coord::Space::Phase::kRestoring) return {};
+  // A read replica serves only its own node. Other nodes forward to a voter, which may be much nearer to them.
+  if (coord::ReplicaOnNode(space_context.self, row->readers) && eligible(space_context.self)) return space_context.self;
   for (const std::vector<ReplicaId>* replicas : {&row->desired, &row->leaving}) {
     for (const NodeId node : {space_context.self, candidate_, NodeIdOf(view_.leader), node_}) {
       if (coord::ReplicaOnNode(node, *replicas) && eligible(node)) return node;

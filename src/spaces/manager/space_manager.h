@@ -1,5 +1,5 @@
 // SpaceManager owns the components that run spaces on one node: the local replicas, their resource budget, replica
-// repair, status collection and administration. The server and the simulator both use it.
+// repair, leader placement, status collection and administration. The server and the simulator both use it.
 //
 // Runs on the main thread. Destroy it after all observers of its replicas, and before the system group, the store and
 // the log.
@@ -9,12 +9,14 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "spaces/placement/leader_placer.h"
 #include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/space_admin.h"
 #include "spaces/placement/status_collector.h"
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/resource_budget.h"
 #include "spaces/replicas/space_context.h"
+#include "spaces/standby/standby_monitor.h"
 
 namespace quorate::spaces {
 
@@ -35,9 +37,13 @@ class SpaceManager {
   void OnApplied() { replicas_.SyncWithTable(); }
   // Call this from the system group's periodic tasks.
   void Tick() {
-    if (!context_.table().all().empty() || !replicas_.all().empty()) context_.router.TickHeartbeats();
+    const coord::PlacementPolicy& policy = context_.table().policy();
+    const bool places_leaders = !policy.roles.empty() || !policy.leader_zones.empty();
+    if (!context_.table().all().empty() || !replicas_.all().empty() || places_leaders) context_.router.TickHeartbeats();
     replicas_.SyncWithTable();
     repairer_.Tick();
+    leader_placer_.Tick();
+    standby_monitor_.Tick();
     budget_.Tick();
   }
 
@@ -46,6 +52,8 @@ class SpaceManager {
   ReplicaRepairer& repairer() { return repairer_; }
   StatusCollector& status_collector() { return status_collector_; }
   SpaceAdmin& admin() { return admin_; }
+  const LeaderPlacer& leader_placer() const { return leader_placer_; }
+  const StandbyMonitor& standby_monitor() const { return standby_monitor_; }
 
  private:
   static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
@@ -59,6 +67,8 @@ class SpaceManager {
   ReplicaRepairer repairer_{context_};
   StatusCollector status_collector_{context_, replicas_};
   SpaceAdmin admin_{context_, repairer_, status_collector_};
+  LeaderPlacer leader_placer_{context_, replicas_, repairer_};
+  StandbyMonitor standby_monitor_{context_, replicas_};
 };
 
 }  // namespace quorate::spaces

@@ -77,7 +77,7 @@ void SpreadReplicas(std::vector<WeightedSpace>& weighted, const Nodes& nodes, st
       const NodeInfo* from = FindNode(nodes, replica);
       if (from == nullptr) continue;
       const NodeInfo* to = ShiftWeight(entry.replica_weight, replica, nodes, node_weights, [&](const NodeInfo& node) {
-        return CheckEligible(entry.space, node, replica, nodes).ok() &&
+        return CheckEligible(entry.space, node, replica, nodes).ok() && node.role != coord::NodeRole::kTieBreaker &&
                !TargetZoneHasReplica(entry.space, *from, node, nodes);
       });
       if (to == nullptr) continue;
@@ -100,7 +100,8 @@ void SpreadLeaders(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std
       if (from == nullptr) continue;
       const NodeInfo* to =
           ShiftWeight(entry.leader_weight, entry.leader, nodes, node_weights, [&](const NodeInfo& node) {
-            return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, entry.space.desired);
+            return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, entry.space.desired) &&
+                   LeaderRank(node, entry.space.leader_zones) <= LeaderRank(*from, entry.space.leader_zones);
           });
       if (to == nullptr) continue;
       moved = true;

@@ -7,7 +7,7 @@ namespace quorate::spaces {
 namespace {
 
 // Orders the nodes differently for each space, so that spaces placed at the same time do not all pick the same nodes.
-std::uint64_t TieBreaker(GroupId group, NodeId node) {
+std::uint64_t Shuffled(GroupId group, NodeId node) {
   constexpr std::uint64_t kMultiplier = 0x9e3779b97f4a7c15;
   const std::uint64_t mixed = (group.value ^ (node.value * kMultiplier)) * kMultiplier;
   return (mixed ^ (mixed >> 32)) * kMultiplier;
@@ -20,12 +20,17 @@ std::size_t ReplicasInZone(const coord::Space& space, const std::string& zone, R
   });
 }
 
+bool AllowsNode(const coord::Space& space, const NodeInfo& node) {
+  return space.nodes.empty() || std::ranges::count(space.nodes, node.name) != 0;
+}
+
 // Returns why `node` cannot hold a replica of `space`, or an empty string if it can.
 std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node, ReplicaId replaced,
                                  const Nodes& nodes) {
   if (node.name.empty()) return "has never started";
   if (node.draining) return "is being emptied";
-  if (!space.nodes.empty() && std::ranges::count(space.nodes, node.name) == 0) return "is not among the space's nodes";
+  if (coord::NeverVotes(node.role)) return "holds only read replicas";
+  if (!AllowsNode(space, node)) return "is not among the space's nodes";
   if (!space.distinct_zones) return {};
   if (node.zone.empty()) return "is in no zone";
   return ReplicasInZone(space, node.zone, replaced, nodes) == 0 ? "" : "is in a zone that has a copy";
@@ -35,7 +40,7 @@ std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node
 const NodeInfo* BestNode(const coord::Space& space, ReplicaId replaced, const Nodes& nodes) {
   const auto rank = [&](const NodeInfo& node) {
     return std::tuple(!node.reachable || node.quarantined, ReplicasInZone(space, node.zone, replaced, nodes),
-                      node.replica_count, TieBreaker(space.group, node.id));
+                      node.role == coord::NodeRole::kTieBreaker, node.replica_count, Shuffled(space.group, node.id));
   };
   const NodeInfo* best = nullptr;
   for (const NodeInfo& node : nodes) {
@@ -68,10 +73,43 @@ ReplicaId ChooseReplicaToRemove(const coord::Space& space, const Nodes& nodes) {
   });
 }
 
+// Returns a replica that could move to a zone with fewer replicas of the space, or 0. After a site was lost for long,
+// the other site has a majority of the replicas, and a tie-breaker would no longer let the space survive its loss.
+ReplicaId FindCrowdedReplica(const coord::Space& space, const Nodes& nodes) {
+  if (space.moving() || std::ranges::count(nodes, coord::NodeRole::kTieBreaker, &NodeInfo::role) == 0) return {};
+  for (const ReplicaId replica : space.desired) {
+    const NodeInfo* from = FindNode(nodes, replica);
+    const NodeInfo* to = BestNode(space, replica, nodes);
+    if (from == nullptr || to == nullptr || (to->zone.empty() && to->role != coord::NodeRole::kTieBreaker)) continue;
+    if (ReplicasInZone(space, to->zone, replica, nodes) < ReplicasInZone(space, from->zone, replica, nodes))
+      return replica;
+  }
+  return {};
+}
+
+bool WantsReader(const coord::Space& space, const NodeInfo& node) {
+  return coord::NeverVotes(node.role) && !node.draining &&
+         (node.role == coord::NodeRole::kStandby || AllowsNode(space, node));
+}
+
+// A read replica needs no successor and no vote, so it is dropped at once. It stays on a dead node, which may return.
+void FixReaders(coord::Space& space, const Nodes& nodes) {
+  std::erase_if(space.readers, [&](ReplicaId reader) {
+    const NodeInfo* node = FindNode(nodes, reader);
+    return node == nullptr || !WantsReader(space, *node);
+  });
+  for (const NodeInfo& node : nodes) {
+    if (WantsReader(space, node) && node.reachable && !node.quarantined &&
+        !coord::ReplicaOnNode(node.id, space.placed()))
+      InsertSorted(space.readers, coord::MakeReplicaId(node.id, space.generation + 1));
+  }
+}
+
 Status PlaceFromScratch(coord::Space& space, const Nodes& nodes) {
   space.generation = 1;
   space.desired.clear();
   space.leaving.clear();
+  space.readers.clear();
   while (space.desired.size() < space.replica_count) {
     const NodeInfo* node = BestNode(space, {}, nodes);
     if (node == nullptr) {
@@ -102,6 +140,11 @@ bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& no
   return 2 * reachable_count > std::ssize(replicas);
 }
 
+std::size_t LeaderRank(const NodeInfo& node, const std::vector<std::string>& leader_zones) {
+  if (node.role == coord::NodeRole::kTieBreaker) return leader_zones.size() + 1;
+  return std::ranges::find(leader_zones, node.zone) - leader_zones.begin();
+}
+
 Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes) {
   std::string_view rejection = RejectionReason(space, node, replaced, nodes);
   if (node.quarantined) rejection = "is quarantined";
@@ -129,7 +172,7 @@ void MoveReplica(coord::Space& space, ReplicaId replica, NodeId to_node) {
 }
 
 bool FixPlacement(coord::Space& space, Nodes& nodes) {
-  const std::vector<ReplicaId> before = space.desired;
+  const std::vector<ReplicaId> before = space.desired, readers_before = space.readers;
   const auto add = [&](ReplicaId replaced) {
     const NodeInfo* node = BestNode(space, replaced, nodes);
     if (node == nullptr || !node->reachable || node->quarantined) return false;
@@ -142,7 +185,9 @@ bool FixPlacement(coord::Space& space, Nodes& nodes) {
   }
   while (space.desired.size() < space.replica_count && add({})) {
   }
-  if (space.desired == before) return false;
+  if (const ReplicaId crowded = FindCrowdedReplica(space, nodes); crowded && add(crowded)) MarkLeaving(space, crowded);
+  FixReaders(space, nodes);
+  if (space.desired == before && space.readers == readers_before) return false;
   ++space.generation;
   for (NodeInfo& node : nodes) {
     if (coord::ReplicaOnNode(node.id, space.desired)) ++node.replica_count;

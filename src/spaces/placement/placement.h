@@ -3,7 +3,8 @@
 // Invariants:
 //  1. A replica is removed only together with adding its replacement, or because fewer replicas were requested.
 //  2. A new replica goes to an eligible node. Reachable nodes are preferred, then zones with fewer replicas of the
-//     space, then nodes with fewer replicas overall.
+//     space, then nodes with fewer replicas overall. A tie-breaker is the last choice within its rank of zones.
+//  3. A node whose role never votes has only read replicas, and no other node has any.
 #pragma once
 
 #include <cstdint>
@@ -24,12 +25,17 @@ struct NodeInfo {
   bool draining = false;
   std::uint64_t replica_count = 0;  // The desired replicas on this node, over all spaces.
   bool quarantined = false;         // Its system group replica is quarantined, so it starts no new replica.
+  coord::NodeRole role = coord::NodeRole::kRegular;
+  bool is_learner = false;  // It does not vote in the system group.
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 using Nodes = std::vector<NodeInfo>;
 
 const NodeInfo* FindNode(const Nodes& nodes, coord::NodeTag node);  // Null if the node is not a member.
 bool IsMajorityReachable(const std::vector<ReplicaId>& replicas, const Nodes& nodes);
+
+// Ranks `node` as the leader of a space that prefers `leader_zones`. A lower rank is better.
+std::size_t LeaderRank(const NodeInfo& node, const std::vector<std::string>& leader_zones);
 
 // Returns ok if `node` may receive a replica of `space` in place of `replaced`. Otherwise the error gives the reason.
 Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes);

@@ -133,6 +133,62 @@ TEST(Balance, SeparatesTwoBusySpacesOnOneNode) {
   EXPECT_EQ(moves[1].from, NodeId(2));
 }
 
+TEST(Placement, NodesThatNeverVoteGetOnlyReadReplicas) {
+  Nodes nodes = NodesInZones("aaabb");
+  nodes[3].role = coord::NodeRole::kReadReplica;
+  nodes[4].role = coord::NodeRole::kStandby;
+  coord::Space space = SpaceOnNodes("123");
+  ASSERT_TRUE(FixPlacement(space, nodes));
+  EXPECT_EQ(NodeTags(space.desired) + " " + NodeTags(space.readers), "123 45");
+  nodes[0].dead = nodes[3].dead = true;
+  nodes[0].reachable = nodes[3].reachable = false;
+  EXPECT_FALSE(FixPlacement(space, nodes));
+  space.nodes = {"1", "2", "3"};
+  ASSERT_TRUE(FixPlacement(space, nodes));
+  EXPECT_EQ(NodeTags(space.readers), "5") << "a standby has every space";
+}
+
+TEST(Placement, WithATieBreakerNoSiteKeepsAMajority) {
+  Nodes nodes = NodesInZones("aabbt");
+  coord::Space space = SpaceOnNodes("125");
+  EXPECT_FALSE(FixPlacement(space, nodes));
+  nodes[4].role = coord::NodeRole::kTieBreaker;
+  ASSERT_TRUE(FixPlacement(space, nodes));
+  std::string zones;
+  for (const ReplicaId replica : space.desired) zones += FindNode(nodes, replica)->zone;
+  std::ranges::sort(zones);
+  EXPECT_EQ(zones, "abt");
+}
+
+TEST(Placement, TieBreakerRanksLastAsLeaderEvenInAPreferredZone) {
+  Nodes nodes = NodesInZones("abcb");
+  nodes[3].role = coord::NodeRole::kTieBreaker;
+  std::string ranks;
+  for (const NodeInfo& node : nodes) ranks += std::to_string(LeaderRank(node, {"b", "a"}));
+  EXPECT_EQ(ranks, "1023");
+}
+
+TEST(SpaceEncoding, RowsWithSitesMatchPinnedBytes) {
+  const std::string replicas = "\1\x81\x80\x80\x80\x80\x20";
+  const auto expect_row = [](const auto& value, const std::string& row, auto decode) {
+    EXPECT_EQ(coord::EncodeRow(value), row);
+    EXPECT_EQ(coord::FeatureLevelOfRow(row), coord::kSitesLevel);
+    for (std::size_t size = 0; size < row.size(); ++size) EXPECT_FALSE(decode(row.substr(0, size))) << size;
+    EXPECT_EQ(coord::EncodeRow(decode(row).value()), row);
+  };
+  coord::Space space = SpaceOnNodes("1");
+  const std::string first_version = coord::EncodeRow(space).substr(1);
+  space.leader_zones = {"z"};
+  space.readers = space.desired;
+  expect_row(space, "\3" + first_version + "\0\0\0\0\1\1z"s + replicas, coord::DecodeSpaceRow);
+  expect_row(coord::PlacementPolicy{2, 3, 4, {}, {}, {{"n", coord::NodeRole::kStandby}}, {"z"}},
+             "\3\2\3\4\0\0\1\1n\3\1\1z"s, coord::DecodePolicyRow);
+  expect_row(coord::DesiredConfig{2, space.desired, false, space.desired}, "\3\2" + replicas + '\0' + replicas,
+             coord::DecodeDesiredConfigRow);
+  EXPECT_FALSE(coord::DecodePolicyRow("\3\2\3\4\0\0\1\1n\4\0"s)) << "an unknown role";
+  EXPECT_FALSE(coord::DecodeSpaceRow("\3" + first_version + "\0\0\0\0\0\0"s)) << "a second encoding of version 1";
+}
+
 TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
   const std::string replica = "\x81\x80\x80\x80\x80\x20", replica_list = "\1" + replica;
   coord::Space space = SpaceOnNodes("1");

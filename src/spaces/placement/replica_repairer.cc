@@ -33,8 +33,9 @@ Nodes ReplicaRepairer::Members() const {
   for (const coord::MemberInfo& member : context_.system_group.machine().members()) {
     NodeInfo& node =
         nodes.emplace_back(NodeInfo{NodeIdOf(member.id), member.name, {}, context_.IsReachable(member.id)});
-    const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
-    if (zone != policy.zones.end()) node.zone = zone->zone;
+    node.zone = policy.ZoneOf(member.name);
+    node.role = policy.RoleOf(member.name, member.learner);
+    node.is_learner = member.learner;
     node.draining = std::ranges::count(policy.draining, node.id) != 0;
     node.quarantined = context_.quarantined_nodes.contains(node.id);
     node.dead =
@@ -102,7 +103,8 @@ void ReplicaRepairer::RunRepairPass() {
     coord::Space space = row;
     if (!FixPlacement(space, all_nodes)) continue;
     ++moving;
-    LogInfo("the replicas of space " + space.name + " will be placed on " + JoinNodeNames(space.desired, all_nodes));
+    LogInfo("the replicas of space " + space.name + " will be placed on " + JoinNodeNames(space.desired, all_nodes) +
+            (space.readers.empty() ? "" : ", and its read replicas on " + JoinNodeNames(space.readers, all_nodes)));
     context_.Put(std::move(space), TrackProposal());
   }
 }
@@ -110,7 +112,9 @@ void ReplicaRepairer::RunRepairPass() {
 // A removed node will never confirm that it has dropped its replica, so its replica is taken out of the row here.
 void ReplicaRepairer::DropRemovedNodes(coord::Space space, const Nodes& nodes) {
   const auto removed = [&](ReplicaId replica) { return FindNode(nodes, replica) == nullptr; };
-  if (std::erase_if(space.desired, removed) + std::erase_if(space.leaving, removed) == 0) return;
+  const std::size_t erased = std::erase_if(space.desired, removed) + std::erase_if(space.leaving, removed) +
+                             std::erase_if(space.readers, removed);
+  if (erased == 0) return;
   space.placed().empty() ? context_.Erase(space, TrackProposal()) : context_.Put(std::move(space), TrackProposal());
 }
 

@@ -20,13 +20,13 @@ class ReplicaRepairer {
   explicit ReplicaRepairer(SpaceContext& context) : context_(context) {}
   void Tick();  // Call about every 100 ms.
   Nodes nodes() const;
+  Nodes Members() const;  // Like nodes(), but without replica_count.
   // Counts the moving spaces that can make progress. A space whose quorum or new replica is unreachable is not counted,
   // so it does not block other moves.
   std::size_t CountActiveMoves(const Nodes& nodes) const;
   bool CanMakeProgress(const coord::Space& space, const Nodes& nodes) const;
 
  private:
-  Nodes Members() const;  // Like nodes(), but without replica_count.
   void RunRepairPass();
   void DropRemovedNodes(coord::Space space, const Nodes& nodes);
   Done TrackProposal();

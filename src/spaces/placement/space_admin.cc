@@ -9,7 +9,6 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr std::size_t kLabelMax = 63;
 constexpr std::size_t kPortsMax = 8;
 constexpr std::size_t kDefaultReplicas = 3;
 constexpr std::uint64_t kFeatureLevelRetryNs = 200 * kMillisecond;
@@ -49,14 +48,6 @@ Status NoReplicaError(const std::string& node, const coord::Space& space) {
 
 }  // namespace
 
-Status ValidateLabel(std::string_view kind, std::string_view name) {
-  const bool valid = !name.empty() && name.size() <= kLabelMax && name.front() != '-' && name.back() != '-' &&
-                     name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
-  if (valid) return Status::Ok();
-  return Status::InvalidArgument("quorate: the name of a " + std::string(kind) +
-                                 " is 1 to 63 small letters, digits and dashes, with no dash at either end");
-}
-
 Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name) {
   std::string names;
   for (const NodeInfo& node : nodes) {
@@ -64,7 +55,8 @@ Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name) {
     if (node.name == name) return node;
     names.append(names.empty() ? "" : ", ").append(node.name);
   }
-  return Status::NotFound("quorate: there is no node \"" + name.substr(0, kLabelMax) + "\": the nodes are " + names);
+  return Status::NotFound("quorate: there is no node \"" + name.substr(0, coord::kLabelMax) + "\": the nodes are " +
+                          names);
 }
 
 void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts) {
@@ -107,15 +99,20 @@ void SpaceAdmin::UpdateRow(const std::string& name, std::function<Status(coord::
 }
 
 Result<coord::Space> SpaceAdmin::NewRow(coord::Space requested) const {
-  RETURN_IF_ERROR(ValidateLabel("space", requested.name));
+  RETURN_IF_ERROR(coord::ValidateLabel("space", requested.name));
   if (requested.name == coord::kDefaultSpace)
     return Status(StatusCode::kAlreadyExists, "quorate: space default exists already");
   const Nodes nodes = repairer_.nodes();
   if (requested.replica_count == 0) {
-    const std::size_t usable =
-        std::ranges::count_if(nodes, [](const auto& n) { return !n.name.empty() && !n.draining; });
-    requested.replica_count =
-        requested.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : requested.nodes.size();
+    const auto is_usable = [](const NodeInfo& node) {
+      return !node.name.empty() && !node.draining && !coord::NeverVotes(node.role);
+    };
+    const auto is_named_reader = [&requested](const NodeInfo& node) {
+      return coord::NeverVotes(node.role) && std::ranges::count(requested.nodes, node.name) != 0;
+    };
+    const std::size_t usable = std::ranges::count_if(nodes, is_usable);
+    const std::size_t named = requested.nodes.size() - std::ranges::count_if(nodes, is_named_reader);
+    requested.replica_count = requested.nodes.empty() ? std::clamp<std::size_t>(usable, 1, kDefaultReplicas) : named;
   }
   RETURN_IF_ERROR(ValidateSettings(requested));
   RETURN_IF_ERROR(ValidateNodeNames(requested, nodes));

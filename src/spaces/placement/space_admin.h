@@ -14,8 +14,6 @@
 
 namespace quorate::spaces {
 
-// Checks that the name of a space or zone is a DNS label, because a TLS server name can start with such a name.
-Status ValidateLabel(std::string_view kind, std::string_view name);
 Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name);
 
 class SpaceAdmin {

@@ -123,7 +123,10 @@ void StatusCollector::OnFrame(NodeId node, Bytes body) {
   switch (type) {
     case StatusMessage::kRequest: {
       Writer out = StatusFrame(StatusMessage::kResponse, group, number);
-      EncodeReports(LocalReports(group), &out);
+      reports = LocalReports(group);
+      // A node that stops has just given its leadership away, and must not get it back.
+      for (ReplicaReport& report : reports) report.is_serving = report.is_serving && !replicas_.stopped();
+      EncodeReports(reports, &out);
       return context_.router.Send(node, std::move(out));
     }
     case StatusMessage::kResponse:

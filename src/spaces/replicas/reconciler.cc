@@ -65,7 +65,8 @@ bool Reconciler::IsConverged() const {
 
 bool Reconciler::HasDesiredMembers() const {
   const consensus::Membership& members = control_.membership();
-  return members.voters == desired_config().desired && members.outgoing.empty() && members.learners.empty();
+  return members.voters == desired_config().desired && members.outgoing.empty() &&
+         members.learners == desired_config().readers;
 }
 
 void Reconciler::Tick() {
@@ -79,7 +80,7 @@ void Reconciler::Tick() {
                              TrackStep());
     case Step::kLogDesiredConfig: {
       const coord::DesiredConfig next{space()->generation, space()->desired,
-                                      space()->phase == coord::Space::Phase::kDeleting};
+                                      space()->phase == coord::Space::Phase::kDeleting, space()->readers};
       return ProposeAsServer(backend, coord::SetDesiredConfig{coord::EncodeRow(next)}, TrackStep());
     }
     case Step::kChangeMembers:
@@ -102,10 +103,12 @@ void Reconciler::ChangeMembers() {
   if (desired_have_quorum && voters != wanted && !NewReplicasHaveLoaded()) return;
   std::set<ReplicaId> ids(wanted.begin(), wanted.end());
   if (!desired_have_quorum && !QUORATE_BUG(spaces_removal_before_promotion)) ids.insert(voters.begin(), voters.end());
+  const std::vector<ReplicaId>& readers = desired_config().readers;
+  ids.insert(readers.begin(), readers.end());
   std::vector<coord::MemberInfo> table;
   for (const ReplicaId id : ids) {
     replica_.links().AddPeer(id);
-    table.push_back({id, {}, {}, {}, !reachable(id)});
+    table.push_back({id, {}, {}, {}, !reachable(id) || std::ranges::binary_search(readers, id)});
   }
   reconfiguration_.Tick(table);
 }

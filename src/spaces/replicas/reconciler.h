@@ -3,7 +3,7 @@
 //  1. Raise the group's feature level to that of the system group.
 //  2. Log the row's newest generation as the desired config, so that a later leader with a stale table cannot undo it.
 //  3. Change the members. New replicas catch up and become voters. The old replicas are removed only after the new ones
-//     vote and have loaded their state.
+//     vote and have loaded their state. Read replicas stay learners.
 //  4. Write the new voters to the table. The nodes of the removed replicas then drop them.
 //  5. If the space is closed and no transaction needs it, save its final snapshot and erase its row.
 //

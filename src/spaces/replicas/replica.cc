@@ -115,7 +115,7 @@ void Replica::OnRowChanged(const coord::Space& space) {
   host_->backend().set_quota_bytes(space.quota_bytes);
   host_->SetAutoCompaction(CompactionPolicyOf(space.overrides, context_.options.host.auto_compaction));
   reconciler_->OnRowChanged(space);
-  for (const auto* replicas : {&space.desired, &space.leaving}) {
+  for (const auto* replicas : {&space.desired, &space.leaving, &space.readers}) {
     for (const ReplicaId replica : *replicas) links_.AddPeer(replica);
   }
   if (reconciler_->HasWork() && !QUORATE_BUG(spaces_quiesced_leader_misses_a_move)) host_->group().Wake();
@@ -140,8 +140,12 @@ bool Replica::is_voter() const {
   return consensus::IsVoter(members, spec_.self);
 }
 
+bool Replica::is_reader() const {
+  return std::ranges::binary_search(host_->machine().spaces().desired_config().readers, spec_.self);
+}
+
 bool Replica::is_serving() const {
-  return is_voter() && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
+  return (is_voter() || is_reader()) && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
 }
 
 void Replica::Withdraw(Withdrawal reason) {
@@ -237,7 +241,8 @@ Replica::Stats Replica::CollectStats() const {
           reads_,
           host_->catch_up_state().caught_up_once(),
           machine.auth().enabled(),
-          host_->machine().znodes().tree().HasAcls()};
+          host_->machine().znodes().tree().HasAcls(),
+          host_->backend().freshness().complete_until_ns()};
 }
 
 Replica::Stats Replica::stats() const {

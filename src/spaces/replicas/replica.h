@@ -41,6 +41,7 @@ class Replica {
     bool caught_up = false;
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
     bool caught_up_once = false, auth_enabled = false, has_znode_acls = false;
+    std::optional<std::uint64_t> complete_until_ns = {};  // See host::Freshness.
   };
 
   // Blocks while it reads the state from the store. REQUIRES that the group was begun with wal::Log::Begin.
@@ -55,7 +56,8 @@ class Replica {
   std::int64_t quota_bytes() const { return quota_bytes_; }
 
   bool is_voter() const;    // According to its own membership. False for a new replica that is catching up.
-  bool is_serving() const;  // It is a voter, is not loading a snapshot, and is not withdrawn.
+  bool is_reader() const;   // It is a read replica, and has applied the entry that says so.
+  bool is_serving() const;  // It is a voter or a reader, is not loading a snapshot, and is not withdrawn.
   bool is_leader() const;
   // Returns the view for clients: the group appears as the cluster, and members are identified by node id.
   coord::ClusterView view() const;

@@ -16,7 +16,7 @@ struct ReplicaReport {
   GroupId group;
   ReplicaId replica;
   bool is_leader = false;
-  bool is_serving = false;  // It is a voter, has loaded its state, and is not withdrawn.
+  bool is_serving = false;  // It is a voter or a read replica, has loaded its state, and is not withdrawn.
   bool quiesced = false;
   bool alarmed = false;
   std::uint64_t term = 0;

@@ -74,6 +74,7 @@ bool ReplicaSet::IsPlaced(const ReplicaSpec& spec) const {
   const coord::Space* space = context_.table().Find(spec.group);
   if (space == nullptr || space->phase == coord::Space::Phase::kForceDeleting) return false;
   return coord::ReplicaOnNode(context_.self, space->desired) == spec.self ||
+         coord::ReplicaOnNode(context_.self, space->readers) == spec.self ||
          (coord::ReplicaOnNode(context_.self, space->leaving) == spec.self && !QUORATE_BUG(spaces_voter_dropped_early));
 }
 
@@ -165,14 +166,16 @@ void ReplicaSet::MarkBroken(const ReplicaSpec& spec, const Status& reason) {
 }
 
 // Marks a corrupt replica as leaving, if the other voters have a quorum without it. The space is then one replica
-// short, so ReplicaRepairer adds a new one.
+// short, so ReplicaRepairer adds a new one. A corrupt read replica is dropped at once, and added again likewise.
 void ReplicaSet::RequestReplacement(const ReplicaSpec& spec) {
   coord::Space space = *context_.table().Find(spec.group);
   const auto reachable_voters =
       std::ranges::count_if(space.voters, [this](ReplicaId voter) { return context_.router.IsReachable(voter); });
   if (space.phase != coord::Space::Phase::kServing || 2 * reachable_voters <= std::ssize(space.voters)) return;
-  if (std::erase(space.desired, spec.self) == 0 || space.desired.empty()) return;
-  space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
+  if (std::erase(space.readers, spec.self) == 0) {
+    if (std::erase(space.desired, spec.self) == 0 || space.desired.empty()) return;
+    space.leaving.insert(std::ranges::upper_bound(space.leaving, spec.self), spec.self);
+  }
   ++space.generation;
   busy_.insert(spec.group);
   context_.Put(std::move(space), lifetime_.Guard([this, group = spec.group](const Status&) { ClearBusy(group); }));
@@ -225,6 +228,7 @@ void ReplicaSet::RemoveFromRow(coord::Space space, ReplicaId replica) {
   busy_.insert(group);
   std::erase(space.desired, replica);
   std::erase(space.leaving, replica);
+  std::erase(space.readers, replica);
   const Done done = lifetime_.Guard([this, group](const Status&) { ClearBusy(group); });
   space.placed().empty() ? context_.Erase(space, done) : context_.Put(std::move(space), done);
 }

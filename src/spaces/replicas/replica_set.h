@@ -49,6 +49,8 @@ class ReplicaSet final : private ChannelListener {
   // Calls host::GroupHost::Stop for every replica, and runs `done` when all have stopped.
   void Stop(std::uint64_t timeout_ns, std::function<void()> done);
 
+  bool stopped() const { return lifetime_.ended(); }  // Whether Stop has been called.
+
   void AddObserver(ReplicaSetObserver* observer) { observers_.push_back(observer); }
   void RemoveObserver(ReplicaSetObserver* observer) { std::erase(observers_, observer); }
 

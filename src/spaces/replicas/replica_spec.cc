@@ -15,7 +15,8 @@ namespace quorate::spaces {
 ReplicaSpec MakeReplicaSpec(const coord::Space& space, ReplicaId replica) {
   ReplicaSpec spec{space.group, space.name, space.protocol, replica, space.initial_voters};
   if (std::ranges::binary_search(space.initial_voters, replica)) return spec;
-  spec.voters = space.placed();
+  spec.voters = space.desired;
+  spec.voters.insert(spec.voters.end(), space.leaving.begin(), space.leaving.end());
   std::erase(spec.voters, replica);
   std::ranges::sort(spec.voters);
   if (QUORATE_BUG(spaces_added_replica_bootstraps_a_group)) spec.voters = space.desired;

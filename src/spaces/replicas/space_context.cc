@@ -51,11 +51,10 @@ NodeId SpaceContext::NodeOf(coord::NodeTag tag) const {
 }
 
 void SpaceContext::Put(coord::Space space, Done done) const {
-  if (space.overrides != coord::SpaceOverrides() &&
-      system_group.machine().feature_level() < coord::kSpaceOverridesLevel) {
+  if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(space))) {
     return done(Status::FailedPrecondition(
-        "quorate: a space can have its own compaction setting or CA only when every member is upgraded, and the "
-        "upgrade is finished (quorate upgrade finish)"));
+        "quorate: a space can have its own compaction setting, CA or leader zones only when every member is upgraded, "
+        "and the upgrade is finished (quorate upgrade finish)"));
   }
   ++space.version;
   ProposeAsServer(system_group.backend(), coord::PutSpace{coord::EncodeRow(space)}, std::move(done));
@@ -66,6 +65,11 @@ void SpaceContext::Erase(const coord::Space& space, Done done) const {
 }
 
 void SpaceContext::Put(coord::PlacementPolicy policy, Done done) const {
+  if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(policy))) {
+    return done(Status::FailedPrecondition(
+        "quorate: roles and leader zones can be set only when every member is upgraded, and the upgrade is finished "
+        "(quorate upgrade finish)"));
+  }
   ++policy.version;
   ProposeAsServer(system_group.backend(), coord::PutPolicy{coord::EncodeRow(policy)}, std::move(done));
 }

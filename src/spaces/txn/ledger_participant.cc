@@ -80,6 +80,26 @@ void PrepareNext(const PendingTransactionPtr& pending, const std::shared_ptr<std
   });
 }
 
+// The ledger does not name the spaces of a transaction. A standby that has the decision must know them, even if none of
+// its other replicas has seen the transaction. So they are first logged in `default`, as the outcome of an empty part.
+void LogParticipantsThenPrepare(const PendingTransactionPtr& pending) {
+  TransactionContext& context = pending->context;
+  const auto& roles = context.space_context.table().policy().roles;
+  if (std::ranges::count(roles, coord::NodeRole::kStandby, &coord::NodeRoleEntry::role) == 0)
+    return PrepareNext(pending, std::make_shared<std::vector<Vote>>());
+  AttemptSpec list = pending->terms;
+  list.mode = CommitMode::kSingleSpace;
+  list.id += coord::cross_space::kParticipantsMark + std::to_string(list.digest);
+  coord::PreparePart empty_part;
+  empty_part.spec = coord::cross_space::Encode(list);
+  empty_part.request = std::make_shared<coord::TxnRequest>();
+  context.Propose(coord::kSystemGroup, context.ServerRequestContext(), {{}, std::move(empty_part)},
+                  [pending](const Result<std::string>& logged) {
+                    if (logged.ok()) return PrepareNext(pending, std::make_shared<std::vector<Vote>>());
+                    pending->Retry(logged.status(), [pending] { LogParticipantsThenPrepare(pending); });
+                  });
+}
+
 }  // namespace
 
 coord::TxnRequest ToTxnRequest(const txn::StoreTransaction& transaction) {
@@ -129,7 +149,7 @@ void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactio
     terms.id = TermsIdOf(record);
     terms.id_time_ms = std::max<std::uint64_t>(current->entry.begin_ms, 1);
     terms.may_wait = true;
-    PrepareNext(pending, std::make_shared<std::vector<Vote>>());
+    LogParticipantsThenPrepare(pending);
   });
 }
 

@@ -1,0 +1,72 @@
+// LeaderPlacer moves the leadership of each group that this node leads to a node that ranks better (LeaderRank): one in
+// a zone that the space prefers, or any other voter if this node is a tie-breaker. Elections know nothing of zones, so
+// this works for every consensus protocol.
+//
+// A transfer delays writes for a round trip or two, and for an election timeout if its target fails. So it starts only
+// when all of these hold:
+//  - This node has led, and the target has been reachable over one link, for two seconds. That time doubles with each
+//    recent transfer of the group, so a node that keeps failing gets the leadership ever more rarely. A tie-breaker
+//    does not wait, because it may be too small to lead.
+//  - The target has just reported that it serves the group, and has applied nearly all of its log.
+//
+// Runs on the main thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/lifetime_guard.h"
+#include "spaces/placement/replica_repairer.h"
+#include "spaces/replicas/replica_set.h"
+
+namespace quorate::spaces {
+
+class LeaderPlacer {
+ public:
+  LeaderPlacer(SpaceContext& context, ReplicaSet& replicas, const ReplicaRepairer& repairer)
+      : context_(context), replicas_(replicas), repairer_(repairer) {}
+
+  void Tick();                                            // Call about every 100 ms.
+  std::uint64_t transfers() const { return transfers_; }  // Counts the transfers that were started.
+  std::size_t misplaced() const {
+    return misplaced_;
+  }  // The groups that this node leads although another ranks better.
+
+ private:
+  struct GroupState {
+    std::vector<NodeId> better_nodes;  // Best first.
+    std::optional<std::uint64_t> leading_since_ns;
+    std::uint64_t next_attempt_ns = 0;
+    std::uint64_t last_transfer_ns = 0;
+    unsigned recent_transfers = 0;
+  };
+  struct Contact {
+    LinkId link;
+    std::uint64_t since_ns = 0;
+  };
+
+  void ReadTables();
+  void RankNodes(GroupId group, const std::vector<ReplicaId>& voters, const std::vector<std::string>& leader_zones,
+                 const Nodes& nodes);
+  void TrackContacts();
+  std::optional<LogIndex> AppliedIfLeading(GroupId group) const;
+  std::vector<NodeId> StableTargets(GroupState& state) const;
+  void TransferToFirstReady(GroupId group, const std::vector<NodeId>& targets, LogIndex applied,
+                            const std::vector<ReplicaReport>& reports);
+
+  SpaceContext& context_;
+  ReplicaSet& replicas_;
+  const ReplicaRepairer& repairer_;
+  std::pair<std::uint64_t, std::uint64_t> tables_read_at_;  // The change counts of the space and member tables.
+  bool is_tie_breaker_ = false;
+  std::map<GroupId, GroupState> groups_;  // Those in which another voter ranks better than this node.
+  std::map<NodeId, Contact> contacts_;    // The reachable peers.
+  std::uint64_t transfers_ = 0;
+  std::size_t misplaced_ = 0;
+  LifetimeGuard lifetime_;
+};
+
+}  // namespace quorate::spaces
