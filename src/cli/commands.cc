@@ -47,6 +47,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   space::AddSpace(app, action);
   AddSnapshot(app, action, tail);
   AddRecover(app, action);
+  space::AddStandby(app, action);
   AddUpgrade(app, action, tail);
   AddAlarm(app, action);
   AddMoveLeader(app, action);

@@ -25,10 +25,11 @@ constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
-     "--program-timeout TTL "},
+     "--program-timeout --max-staleness TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota "},
     {FlagKind::kList,
-     " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https SERVERS ENDPOINT "
+     " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https --leader-zones SERVERS "
+     "ENDPOINT "
      "DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
@@ -44,7 +45,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
-     "--of --as --out TICKET SCENARIO USER "
+     "--of --as --out --role TICKET SCENARIO USER "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an

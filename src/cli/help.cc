@@ -22,7 +22,7 @@ struct CommandGroup {
 };
 // Commands that are in no group are listed under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local demo agent kubernetes zookeeper upgrade recover "},
+    {"Servers", " serve local demo agent kubernetes zookeeper upgrade recover standby "},
     {"Keys", " get put del txn watch compact kv dtx znode "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},

@@ -76,9 +76,10 @@ constexpr const char* kAwaitsConvertedData =
 
 class Node {
  public:
-  Node(ServeConfig config, NodeParts parts)
+  Node(ServeConfig config, NodeParts parts, PromotionState& promotion)
       : config_(std::move(config)),
         parts_(std::move(parts)),
+        promotion_(promotion),
         edges_(config_.worker_threads.value_or(WorkerThreadsFor(UsableCores()))),
         descriptors_(PlanDescriptors(RaiseDescriptorLimit(), edges_)),
         reactor_(executor_.context(), net::Reactor::SystemCalls::kShared) {}
@@ -87,6 +88,8 @@ class Node {
     const ServiceManager::TimeoutExtender starting(manager_);
     RETURN_IF_ERROR(serving_.LoadFlagFiles());  // before anything is touched
     early_port_.emplace(config_);
+    if (promotion_.pending) early_port_->SetStatus("promoting this standby");
+    promotion_.RunPending();
     RETURN_IF_ERROR(PrepareDirectory());
     Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config_.data_dir, executor_);
     if (!disk.ok()) return disk.status();
@@ -141,7 +144,7 @@ class Node {
 
   // It was set back, and is to start again, as a newcomer.
   bool returns() const { return returns_; }
-  // It is to start again with its client ports closed, because its state has diverged or it has met a second cluster.
+  // It is to start again, because its state has diverged, it has met a second cluster, or it is being promoted.
   bool restarts() const { return restarts_; }
   bool dismissed() const { return returns_ || leaving_; }
 
@@ -226,7 +229,9 @@ class Node {
     options.on_removed = [this] { BeganInVain() ? OnForgotten() : Leave(); };
     options.superseded = SupersededClusters(config_.token);
     options.on_superseded = [this] {
-      Return("belongs to a cluster that was given up: another member went on without it, by quorate recover");
+      Return(
+          "belongs to a cluster that was given up: another member went on without it, by quorate recover or quorate "
+          "standby promote");
     };
     options.other_addresses = AlternatePeerAddresses(config_);
     memory_.emplace(directory_->lives(), [this](const env::KnownPeers& peers) { directory_->KeepLives(peers); });
@@ -432,7 +437,7 @@ class Node {
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
     spaces_.emplace(SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
-                                            std::bind_front(&Node::RestartInQuarantine, this)},
+                                            std::bind_front(&Node::RestartInQuarantine, this), promotion_},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
@@ -522,10 +527,7 @@ class Node {
     if (!stopping_) HoldOrAdmitClients();
     if (etcd_layout_) etcd_layout_->Tick(now);
     if (etcd_peers_) etcd_peers_->Tick(now, UnmetMembers());
-    spaces_->manager().Tick();
-    spaces_->backups().Tick();
-    spaces_->integrity().Tick();
-    spaces_->ledgers().Tick();
+    spaces_->Tick();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->PersistIfChanged();
@@ -604,6 +606,7 @@ class Node {
   ServiceManager manager_;  // before there are threads
   ServeConfig config_;
   const NodeParts parts_;
+  PromotionState& promotion_;
   const std::size_t edges_;
   const DescriptorPlan descriptors_;
   Status failure_;
@@ -650,8 +653,9 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
   if (!logs.ok()) return {logs.code(), "--log-outputs: " + logs.message()};
   LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + config.etcd_version +
           ", knows feature levels up to " + std::to_string(coord::kFeatureLevelMax));
+  PromotionState promotion;
   for (;;) {
-    Node node(config, parts);
+    Node node(config, parts, promotion);
     Status ended = node.Start();
     if (ended.ok()) ended = node.Run();
     if (node.dismissed() && parts.on_dismissed) {

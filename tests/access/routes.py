@@ -52,7 +52,8 @@ ETCD = {
     "quorate.v1.Spaces": [
         ("Create", ROOT, "spaces/create"), ("Update", ROOT, "spaces/update"), ("Delete", ROOT, "spaces/delete"), ("Move", ROOT, "spaces/move"),
         ("SetPolicy", ROOT, "spaces/set-policy"), ("Describe", ROOT, "spaces/describe"), ("List", ROOT, "spaces/list"),
-        ("Balance", ROOT, "spaces/balance"), ("Count", USER, "spaces/count")],
+        ("Balance", ROOT, "spaces/balance"), ("Count", USER, "spaces/count"),
+        ("DescribeStandby", ROOT, "spaces/describe-standby"), ("PromoteStandby", ROOT, "spaces/promote-standby")],
     "quorate.v1.Transactions": [
         ("Run", USER, "dtx/run"), ("ListHeld", USER, "dtx/held"), ("Begin", USER, "dtx/begin"), ("Decide", USER, "dtx/decide"),
         ("Abort", USER, "dtx/abort"), ("Get", USER, "dtx/get"), ("List", USER, "dtx/list"), ("Resolve", USER, "dtx/resolve"),

@@ -61,8 +61,9 @@ std::vector<coord::Space> PlaceRestoredSpaces(const SourceState& old, const coor
   constexpr std::uint64_t kLowestGroup = std::uint64_t{1} << 62;
   spaces::Nodes nodes;
   for (const Member& member : config.members) {
-    const auto zone = std::ranges::find(policy.zones, member.name, &coord::NodeZone::node);
-    nodes.push_back({NodeIdOf(member.id), member.name, zone == policy.zones.end() ? "" : zone->zone});
+    spaces::NodeInfo& node =
+        nodes.emplace_back(spaces::NodeInfo{NodeIdOf(member.id), member.name, policy.ZoneOf(member.name)});
+    node.role = policy.RoleOf(member.name, /*is_learner=*/false);
   }
   std::vector<coord::Space> spaces;
   for (const SourceSpace& source_space : old.spaces) {

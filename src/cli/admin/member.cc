@@ -19,7 +19,9 @@
 #include "cli/common/program_name.h"
 #include "cli/common/start_command.h"
 #include "cli/common/table.h"
+#include "coord/space/types.h"
 #include "monitor/health/health_report.h"
+#include "quorate/spaces.pb.h"
 
 namespace quorate::cli {
 namespace {
@@ -39,6 +41,8 @@ struct MemberArguments : ConnectionArguments {
   std::string name;    // of the new member
   std::string peer;
   bool learner = false;
+  std::string zone;
+  std::string role;
 };
 
 // "HOST:PORT,..." as the URLs that etcd's calls want; a URL stays one.
@@ -117,11 +121,14 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
   std::string_view peer = response.member().peerurls_size() > 0 ? std::string_view(response.member().peerurls(0)) : "";
   if (const std::size_t scheme = peer.find("://"); scheme != std::string_view::npos) peer.remove_prefix(scheme + 3);
   return "quorate serve --join --name " + QuoteForShell(name) + " --listen-peer " + QuoteForShell(peer) +
-         " --initial-cluster " + QuoteForShell(others) + " --data-dir DIR --listen-etcd HOST:PORT";
+         " --initial-cluster " + QuoteForShell(others) + " --data-dir DIR";
 }
 
 int PrintAdded(const MemberArguments& arguments, const etcdserverpb::MemberAddResponse& response, const char* done) {
   const std::string serve = ServeCommand(response, arguments.name) +
+                            (arguments.role == "tie-breaker" ? "" : " --listen-etcd HOST:PORT") +
+                            (arguments.zone.empty() ? "" : " --zone " + arguments.zone) +
+                            (arguments.role.empty() ? "" : " --role " + arguments.role) +
                             (ClusterRequiresAuth(arguments) ? " --require-auth --tls-dir FOLDER" : "");
   if (arguments.json) {
     JsonObject line;
@@ -197,13 +204,27 @@ Status CheckNameIsFree(client::EtcdClient& client, const std::string& name) {
   return Status::Ok();
 }
 
+// The zone and role are set before the member is added, so that it never gets a replica that it should not have.
+Status SetZoneAndRole(client::EtcdClient& client, const MemberArguments& arguments) {
+  if (arguments.zone.empty() && arguments.role.empty()) return Status::Ok();
+  v1::FleetPolicyRequest request;
+  request.set_node(arguments.name);
+  request.set_before_join(true);
+  if (!arguments.zone.empty()) request.set_zone(arguments.zone);
+  if (!arguments.role.empty()) request.set_role(arguments.role);
+  v1::ListSpacesResponse unused;
+  return client.Invoke("/quorate.v1.Spaces/SetPolicy", request, &unused, client::EtcdClient::Effect::kWrite);
+}
+
 int Add(const MemberArguments& arguments) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   if (!client.ok()) return FailToRun("member add", client.status().message());
   if (const Status free = CheckNameIsFree(**client, arguments.name); !free.ok()) return FailMember("member add", free);
   etcdserverpb::MemberAddRequest request;
   AddPeerUrls(arguments.peer, request.mutable_peerurls());
-  request.set_islearner(arguments.learner);
+  if (const Status set = SetZoneAndRole(**client, arguments); !set.ok()) return FailMember("member add", set);
+  const Result<coord::NodeRole> role = coord::ParseNodeRole(arguments.role);
+  request.set_islearner(arguments.learner || (role.ok() && coord::NeverVotes(*role)));
   const Result<etcdserverpb::MemberAddResponse> response = (*client)->MemberAdd(request);
   if (!response.ok()) return FailMember("member add", response.status());
   return PrintMessage(*response, arguments) ? kExitGood : PrintAdded(arguments, *response, "added to");
@@ -332,10 +353,14 @@ void AddMember(CLI::App& app, Action* action) {
   add->add_option("NAME", arguments->name, "name of the new member")->required();
   add->add_option("--peer,--peer-urls", arguments->peer, "peer address of the member, as HOST:PORT")->required();
   add->add_flag("--learner", arguments->learner, "add a learner, which does not vote until it is promoted");
+  add->add_option("--zone", arguments->zone, "the member's site or rack");
+  add->add_option("--role", arguments->role, "regular, tie-breaker, read-replica or standby");
   add->footer(
       "The new member catches up first, and then becomes a voter automatically.\n"
-      "Example:\n"
-      "  quorate member add n4 --peer 10.0.0.4:2380");
+      "A read replica or standby never votes.\n"
+      "Examples:\n"
+      "  quorate member add n4 --peer 10.0.0.4:2380\n"
+      "  quorate member add r1 --peer 10.1.0.1:2380 --zone west --role read-replica");
   const auto with_target = [&](CLI::App* command) {
     command->add_option("MEMBER", arguments->target, "member name or ID")->required();
     return command;

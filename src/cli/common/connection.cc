@@ -177,6 +177,8 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   client::ClientOptions options;
   options.timeout_ns = arguments.timeout_ns();
   RETURN_IF_ERROR(AddFenceMetadata(arguments.fence, &options));
+  if (const std::optional<double> seconds = arguments.max_staleness_seconds)
+    options.metadata.emplace_back("quorate-max-staleness", std::to_string(*seconds) + "s");
   options.patient = arguments.patient;
   options.max_request_bytes = arguments.max_request_bytes;
   options.max_response_bytes = arguments.max_response_bytes;

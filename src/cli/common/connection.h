@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,10 +36,11 @@ struct ConnectionArguments {
   std::string user;  // NAME or NAME:PASSWORD
   std::string password;
   std::string space;
-  FenceArguments fence;                      // of the commands that write
-  std::size_t max_request_bytes = 0;         // Zero means no limit.
-  std::size_t max_response_bytes = 0;        // Zero means no limit.
-  std::shared_ptr<const void> admin_socket;  // Keeps the address of an admin socket in `endpoints` valid.
+  FenceArguments fence;                         // of the commands that write
+  std::optional<double> max_staleness_seconds;  // Bounds the age of serializable reads.
+  std::size_t max_request_bytes = 0;            // Zero means no limit.
+  std::size_t max_response_bytes = 0;           // Zero means no limit.
+  std::shared_ptr<const void> admin_socket;     // Keeps the address of an admin socket in `endpoints` valid.
 
   std::uint64_t timeout_ns() const { return static_cast<std::uint64_t>(timeout_seconds * 1e9); }
 };

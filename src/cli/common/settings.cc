@@ -73,6 +73,7 @@ std::string EffectiveDefault(const FlagSpec& spec, const server::ServeConfig& co
   if (spec.name == "data-dir") return config.data_dir;
   if (spec.name == "heartbeat-interval") return FormatMilliseconds(config.heartbeat_ns);
   if (spec.name == "election-timeout") return FormatMilliseconds(config.election_ns);
+  if (spec.name == "memory") return std::to_string(config.memory_bytes >> 20) + "MiB";
   if (spec.name == "listen-etcd" && config.listen_etcd.empty()) return {};
   if (spec.name == "listen-admin" && config.listen_admin.port == 0) return {};
   return std::string(spec.default_value);

@@ -40,6 +40,12 @@ void AddGet(CLI::App& kv, Action* action) {
   auto arguments = std::make_shared<Get>();
   CLI::App* command = kv.add_subcommand("get", "Show a key, or all keys of a range.");
   AddGetFlags(*command, &arguments->get);
+  const auto bound_staleness = [arguments](double seconds) {
+    arguments->get.serializable = true;
+    arguments->connection.max_staleness_seconds = seconds;
+  };
+  command->add_option_function<double>("--max-staleness", bound_staleness,
+                                       "accept the member's local state if it is no older than this, like 2s");
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
   command->footer(

@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/time_units.h"
+#include "coord/backend.h"
 #include "coord/consul/check_tags.h"
 
 namespace quorate::frontend::consul {
@@ -97,12 +98,27 @@ Status Call::CheckBodySize(std::uint64_t bytes_max, const char* setting) const {
 
 bool Call::MayBeStale() const {
   if (route_.Is(Route::kLocal) || cache_hit_ || QUORATE_BUG(consul_consistent_read_is_local)) return true;
-  return request.stale && route_.method == "GET" &&
-         (request.stale_ns_max == 0 || api.leaderless_ns() <= request.stale_ns_max);
+  return request.stale && route_.method == "GET";
 }
 
 Status Call::Dispatch() {
-  return MayBeStale() || (route_.Is(Route::kBlindWrite) && !options().acl.enabled) ? Run() : RunAfterBarrier();
+  if (MayBeStale()) return RunWhenFresh(&Call::Run);
+  return route_.Is(Route::kBlindWrite) && !options().acl.enabled ? Run() : RunAfterBarrier();
+}
+
+std::uint64_t Call::StalenessBoundNs() const {
+  return route_.Is(Route::kLocal) ? 0 : coord::TighterBound(request.stale_ns_max, options().max_staleness_ns);
+}
+
+Status Call::RunWhenFresh(Status (Call::*run)()) {
+  if (StalenessBoundNs() == 0) return (this->*run)();
+  freshness_requested_ = true;
+  api.group().Barrier(BindCallback(run), StalenessBoundNs());
+  return {};
+}
+
+bool Call::WaitUntilFresh() {
+  return StalenessBoundNs() != 0 && !freshness_requested_ && RunWhenFresh(&Call::Run).ok();
 }
 
 Status Call::RunAfterBarrier() {
@@ -190,7 +206,8 @@ void Call::ExpireWait() {
 }
 
 void Call::OnWoken() {
-  Finish(api.isolated() && !MayBeStale() ? Error("No cluster leader") : RunHandler());
+  if (MayBeStale()) return Finish(RunWhenFresh(&Call::RunHandler));
+  Finish(api.isolated() ? Error("No cluster leader") : RunHandler());
 }
 
 // ---- Writes

@@ -58,6 +58,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   // Starts a read barrier for a Route::kBlindWrite handler that turns out to need a read. If the result is true, the
   // handler must return, and runs again after the barrier. Returns false if the call has already requested a barrier.
   bool WaitForBarrier();
+  // The same for a read that may be stale. Returns false if nothing bounds its age.
+  bool WaitUntilFresh();
 
   // Reserves capacity in the port's response buffers for the outcome of a write, which cannot be discarded and rebuilt.
   // Returns false if there is no capacity: the handler must return, and runs again when capacity is free.
@@ -112,6 +114,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   Status Run();
   Status RunHandler();
   Status RunAfterBarrier();
+  std::uint64_t StalenessBoundNs() const;  // From ?max_stale and the listener. Zero means no bound.
+  Status RunWhenFresh(Status (Call::*run)());
   bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
   void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
@@ -124,7 +128,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   const std::uint64_t start_ns_ = api.group().clock.MonotonicNs();
   env::TimerId timer_ = 0;
   std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
-  bool has_turn_ = false, reserved_ = false;
+  bool has_turn_ = false, reserved_ = false, freshness_requested_ = false;
   bool capacity_checked_ = false;  // Set while sending a response that was rendered in the background.
   bool cache_hit_ = false, barrier_requested_ = false, wait_expired_ = false, proposed_ = false;
 };

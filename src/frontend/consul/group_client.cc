@@ -39,8 +39,9 @@ GroupClient::View GroupClient::view() const {
   return {cluster.self, cluster.leader, cluster.term, static_cast<Index>(cluster.revision)};
 }
 
-void GroupClient::Barrier(std::function<void(const Status&)> done) {
-  backend.ReadBarrier({}, lifetime_.Guard([done = std::move(done)](const Status& status) {
+void GroupClient::Barrier(std::function<void(const Status&)> done, std::uint64_t max_staleness_ns) {
+  const coord::RequestContext context{.who = {}, .max_staleness_ns = max_staleness_ns};
+  backend.ReadBarrier(context, lifetime_.Guard([done = std::move(done)](const Status& status) {
     done(ToConsulError(coord::MayHaveHappened(status) ? coord::errors::NoLeader() : status));
   }));
 }

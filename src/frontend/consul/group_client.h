@@ -70,7 +70,7 @@ class GroupClient : public ApiContext {
 
   const Store& store() const { return feed.store(); }
   View view() const;
-  void Barrier(std::function<void(const Status&)> done);
+  void Barrier(std::function<void(const Status&)> done, std::uint64_t max_staleness_ns = 0);
   // Proposes `change`, and calls `done` with its outcome. If the leader is lost, the change is proposed again up to
   // `retries` times, so `retries` must be zero unless the change is safe to apply twice.
   void Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done);

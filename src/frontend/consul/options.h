@@ -36,6 +36,7 @@ struct Options {
   std::uint64_t value_bytes_max = 512 << 10;
   std::uint64_t txn_bytes_max = 512 << 10;
   std::uint64_t txn_operations_max = 128;
+  std::uint64_t max_staleness_ns = 0;  // Bounds the age of ?stale and ?cached reads. Zero means no bound.
   AclOptions acl;
   // `consul agent -server` sets these two, which the API only reports.
   std::uint16_t lan_port = 0;

@@ -203,6 +203,10 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Spaces/Count", "spaces/count", Rule::kUser, kStateless<CountContents>, kOnLearner},
     {"/quorate.v1.Spaces/Balance", "spaces/balance", Rule::kAdmin, kOnNode<coord::NodeMethod::kBalanceSpaces>,
      kOnLearner},
+    {"/quorate.v1.Spaces/DescribeStandby", "spaces/describe-standby", Rule::kAdmin,
+     kOnNode<coord::NodeMethod::kDescribeStandby>, kOnLearner},
+    {"/quorate.v1.Spaces/PromoteStandby", "spaces/promote-standby", Rule::kAdmin,
+     kOnNode<coord::NodeMethod::kPromoteStandby>, kOnLearner},
 
     {"/quorate.v1.Backups/Pin", "backups/pin", Rule::kAdmin, kOnNode<coord::NodeMethod::kPinBackup>, kOnLearner},
     {"/quorate.v1.Backups/Deleted", "backups/deleted", Rule::kAdmin, kOnNode<coord::NodeMethod::kListDeletedSpaces>,

@@ -76,6 +76,7 @@ std::size_t Connection::ProcessFrames(std::string_view bytes) {
     if (rest.size() < kLengthBytes + length) break;
     stalled_ = !HandleFrame(rest.substr(kLengthBytes, length));
     if (stalled_) break;
+    barrier_passed_ = false;
     rest.remove_prefix(kLengthBytes + length);
     ++traffic_.received;
     ++service_.traffic_.received;
@@ -109,7 +110,7 @@ bool Connection::HandleFrame(std::string_view frame) {
   const Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
   const bool supported = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
   if (supported && identity_.HasRequiredScheme()) {
-    if (IsRead(request.op)) return HandleRead(request, in.rest());
+    if (IsRead(request.op)) return IsFreshEnough(request.op) && HandleRead(request, in.rest());
     if (IsWrite(request.op)) return HandleWrite(request, in.rest());
   }
   if (!queue_.empty()) return false;

@@ -86,7 +86,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   enum class State : std::uint8_t {
     kNew,
     kOpen,
-    kWaiting,  // A handshake, sync, reconfig or closeSession is in flight, and later requests must wait.
+    kWaiting,  // A handshake, barrier, reconfig or closeSession is in flight, and later requests must wait.
     kClosed,
     kDropped,
   };
@@ -151,6 +151,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Authenticate(const Request& request, JuteReader in);
   void HandleSasl(const Request& request, JuteReader in);
   void Sync(const Request& request, JuteReader in);
+  // Returns true if a read may be taken now. Otherwise starts a read barrier, once no write is in flight.
+  bool IsFreshEnough(Op op);
   void Reconfigure(const Request& request, JuteReader in);
   void ReplyAndClose(const Request& request, Code code);
   // Stops taking requests, and returns a callback that resumes the connection and then runs `callback`. The returned
@@ -169,6 +171,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool draining_ = false;
   bool is_clickhouse_ = false;       // See ReadContext.
   bool awaits_turn_ = false;         // Queued in the ReadScheduler.
+  bool barrier_passed_ = false;      // A read barrier has passed since the next frame arrived.
   bool large_write_queued_ = false;  // Reset when queue_ becomes empty.
   bool long_read_queued_ = false;    // Reset when queue_ becomes empty.
   SessionId session_;

@@ -11,6 +11,7 @@
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/connection.h"
+#include "frontend/zookeeper/reads.h"
 #include "frontend/zookeeper/service.h"
 
 namespace quorate::frontend::zookeeper {
@@ -225,6 +226,21 @@ void Connection::Sync(const Request& request, JuteReader in) {
   if (QUORATE_BUG(zk_sync_without_quorum) && backend.cluster().leader == backend.cluster().self)
     return send_reply(Status());
   backend.ReadBarrier({}, std::move(send_reply));
+}
+
+bool Connection::IsFreshEnough(Op op) {
+  const std::uint64_t bound_ns = service_.options_.max_staleness_ns;
+  if (bound_ns == 0 || barrier_passed_) return true;
+  if (!ReadsData(op) && op != Op::kExists && op != Op::kGetAllChildrenNumber) return true;
+  if (service_.hooks_.is_fresh && service_.hooks_.is_fresh(bound_ns)) return true;
+  if (!queue_.empty()) return false;
+  const auto resume = [this](const Status& status) {
+    if (!status.ok()) return Close("a read would be older than --max-staleness allows: " + status.message());
+    barrier_passed_ = true;
+    wake_();
+  };
+  service_.context_.backend.ReadBarrier({.who = {}, .max_staleness_ns = bound_ns}, SuspendUntil(resume));
+  return false;
 }
 
 void Connection::Reconfigure(const Request& request, JuteReader in) {

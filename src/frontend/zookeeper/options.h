@@ -23,6 +23,7 @@ struct Options {
   std::uint64_t session_timeout_max_ms = 40'000;
   // Clients stay connected this long without a leader, which allows for an election or two.
   std::uint64_t leaderless_grace_ns = 1'500 * kMillisecond;
+  std::uint64_t max_staleness_ns = 0;  // Bounds the age of reads. Zero means no bound.
   bool read_only_mode = false;
   bool ttl_nodes = false;
   bool enforce_quotas = false;
@@ -72,6 +73,8 @@ struct Hooks {
   std::function<std::optional<std::string>(std::string_view input)> handle_four_letter_word;
   std::function<std::unique_ptr<SaslExchange>()> begin_sasl;
   std::function<bool()> refuses_clients;  // While this returns true, the port answers only four-letter words.
+  // Returns true if the local state is within Options::max_staleness_ns. Otherwise a read passes a barrier.
+  std::function<bool(std::uint64_t bound_ns)> is_fresh;
   // Changes the membership. On success, calls `done` once this member's /zookeeper/config shows the change. Passes
   // nullopt if the outcome is unknown.
   std::function<void(ReconfigRequest, std::function<void(std::optional<coord::ZnodeCode>)> done)> reconfigure;

@@ -179,7 +179,8 @@ void CheckLayout(const ClusterHealth& cluster, Findings* out) {
   const HealthReport& best = cluster.best_report();
   const std::int64_t voters = best.VoterCount();
   // If there is a learner, the number of voters is probably about to change.
-  if (voters > 0 && voters % 2 == 0 && voters == std::ssize(best.members)) {
+  const std::int64_t read_replicas = std::ranges::count_if(best.members, &MemberStatus::NeverVotes);
+  if (voters > 0 && voters % 2 == 0 && voters + read_replicas == std::ssize(best.members)) {
     out->push_back({Severity::kWarning,
                     Check::kEvenVoters,
                     "",

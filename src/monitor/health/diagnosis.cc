@@ -61,6 +61,7 @@ Findings Diagnose(const ClusterHealth& cluster, std::int64_t backup_age_seconds)
   for (const HealthReport& member : cluster.reports()) CheckMember(member, &findings);
   CheckIntegrity(cluster, &findings);
   CheckCluster(cluster, backup_age_seconds, &findings);
+  CheckRoundTrips(cluster, &findings);
   std::vector<MemberAccess> access_reports;
   for (const HealthReport& member : cluster.reports()) access_reports.push_back({member.name, &member.access});
   for (Finding& finding : CheckAccess(access_reports)) findings.push_back(std::move(finding));

@@ -55,6 +55,9 @@ void CheckIntegrity(const ClusterHealth& cluster, Findings* out);
 // Checks quota and alarms, backups, transactions, clocks, versions, member placement and Consul's health checks
 // (cluster_checks.cc).
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out);
+// Lists the round-trip times between zones, and checks that the election timeout allows for them
+// (round_trip_checks.cc).
+void CheckRoundTrips(const ClusterHealth& cluster, Findings* out);
 
 // Remedies that the checks of `quorate doctor` use too. `condition` starts the sentence. An empty name or path is shown
 // as a placeholder.

@@ -50,6 +50,8 @@ enum class Check : std::uint8_t {
   kBackup,
   kAccess,
   kCheckNetworks,
+  kRoundTrip,
+  kZones,
 };
 // Returns the names that --json and --ignore use, in the order of the enum.
 const std::vector<std::string>& CheckNames();

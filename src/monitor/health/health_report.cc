@@ -6,6 +6,8 @@
 #include <concepts>
 #include <type_traits>
 
+#include "coord/space/types.h"
+
 namespace quorate::server::health {
 namespace {
 
@@ -29,6 +31,10 @@ void ForEachField(Is<MemberStatus> auto& record, auto visit) {
   visit("trouble", record.problem);
   visit("silent_ms", record.silent_ms);
   visit("clock_ahead_ms", record.clock_ahead_ms);
+  visit("zone", record.zone);
+  visit("role", record.role);
+  visit("round_trip_us", record.round_trip_us);
+  visit("echo_us", record.echo_us);
 }
 
 void ForEachField(Is<Certificate> auto& record, auto visit) {
@@ -92,6 +98,8 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("data_dir", record.data_dir);
   visit("wall_ms", record.wall_ms);
   visit("uptime_seconds", record.uptime_seconds);
+  visit("sent_us", record.sent_us);
+  visit("election_ms", record.election_ms);
   visit("seats", record.members);
   visit("leader", record.leader);
   visit("leaderless_seconds", record.leaderless_seconds);
@@ -173,6 +181,11 @@ void FromJson(const json::value& from, T& to) {
 }
 
 }  // namespace
+
+bool MemberStatus::NeverVotes() const {
+  const Result<coord::NodeRole> parsed = coord::ParseNodeRole(role);
+  return parsed.ok() && coord::NeverVotes(*parsed);
+}
 
 const MemberStatus* HealthReport::FindMember(ReplicaId member) const {
   const auto found =

@@ -38,6 +38,12 @@ struct MemberStatus {
   std::string problem;              // Why the member is unreachable, if known.
   std::int64_t silent_ms = -1;      // Time since the last contact, or -1 if none since the reporter started.
   std::int64_t clock_ahead_ms = 0;  // A lower bound on how far its clock is ahead of the reporter's.
+  std::string zone = {};
+  std::string role = {};            // Empty for a regular node.
+  std::int64_t round_trip_us = -1;  // From the reporter and back, or -1 if unknown.
+  std::int64_t echo_us = -1;        // See ReportExchange.
+
+  bool NeverVotes() const;  // It is a read replica or a standby.
 };
 
 struct Certificate {
@@ -83,6 +89,8 @@ struct HealthReport {
   std::string data_dir;
   std::int64_t wall_ms = 0;
   std::int64_t uptime_seconds = 0;
+  std::int64_t sent_us = -1;  // See ReportExchange.
+  std::int64_t election_ms = 0;
 
   std::vector<MemberStatus> members;
   ReplicaId leader;  // Zero if no leader is known.

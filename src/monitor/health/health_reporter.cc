@@ -55,6 +55,7 @@ struct HealthReporter::HostProbe {
     pending.on_localhost = peer == "127.0.0.1" || peer == "localhost" || peer == "::1";
     pending.data_dir = std::filesystem::absolute(config.data_dir, error);
     pending.feature_level_max = config.feature_level_max;
+    pending.election_ms = NsToMs(config.election_ns);
     pending.quota_bytes = config.quota_bytes;
     pending.auto_compaction = config.auto_compaction.mode != host::CompactionPolicy::Mode::kOff;
     pending.archive_folder = FindArchiveFolder(pending.data_dir);
@@ -80,7 +81,8 @@ HealthReporter::HealthReporter(Sources sources)
     : sources_(std::move(sources)),
       start_ns_(sources_.clock.MonotonicNs()),
       probe_(std::make_shared<HostProbe>(sources_.config)),
-      exchange_(sources_.links, sources_.group, sources_.clock, [this] { return LocalReport(); }) {}
+      exchange_(sources_.config.self, sources_.links, sources_.group, sources_.clock,
+                [this] { return LocalReport(); }) {}
 
 void HealthReporter::Poll(std::uint64_t now_ns) {
   const std::pair state(sources_.backend.cluster().leader, sources_.transport.counters().links_open);
@@ -140,6 +142,7 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
   const std::map<ReplicaId, env::TcpPeerState> peers = sources_.transport.peers();
   const std::vector<ReplicaId>& voters = sources_.group.membership().voters;
   const env::KnownPeers& known_peers = sources_.peer_memory.all();
+  const coord::PlacementPolicy& policy = sources_.backend.machine().spaces().policy();
   std::vector<MemberStatus> statuses;
   for (const coord::MemberInfo& member : sources_.backend.members()) {
     MemberStatus& status = statuses.emplace_back();
@@ -148,6 +151,9 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     if (!member.peer_urls.empty()) status.peer_url = member.peer_urls.front();
     if (!member.client_urls.empty()) status.client_url = member.client_urls.front();
     status.is_voter = std::find(voters.begin(), voters.end(), member.id) != voters.end();
+    status.zone = policy.ZoneOf(member.name);
+    if (const coord::NodeRole role = policy.RoleOf(member.name, member.learner); role != coord::NodeRole::kRegular)
+      status.role = coord::NameOf(role);
     status.reachable = member.id == sources_.config.self;
     if (const auto known = known_peers.find(member.id); known != known_peers.end())
       status.rolled_back = known->second.rolled_back;
@@ -159,6 +165,7 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     if (state.linked && !status.reachable) status.problem = kSilentPeerProblem;
     status.silent_ms = state.linked && !state.report ? 0 : NsToMs(sources_.clock.MonotonicNs() - state.last_contact_ns);
     status.clock_ahead_ms = state.clock_ahead_ms;
+    status.round_trip_us = status.reachable ? state.RoundTripUs() : -1;
   }
   std::stable_sort(statuses.begin(), statuses.end(),
                    [](const MemberStatus& a, const MemberStatus& b) { return a.name < b.name; });

@@ -192,14 +192,15 @@ struct ReportExchangeTest : ::testing::Test, env::Transport, env::TransportListe
   void OnLinkDown(ReplicaId, LinkId) override { forwarded += "down"; }
   void OnLinkRefused(ReplicaId) override {}
   void OnFrame(ReplicaId, LinkId, Bytes) override { forwarded += "frame "; }
-  std::uint64_t MonotonicNs() const override { return 0; }
+  std::uint64_t MonotonicNs() const override { return now_ns; }
   std::int64_t WallNs() const override { return (kTestNow - 3) * kSecond; }
   std::vector<Bytes> sent;
   std::string forwarded;
+  std::uint64_t now_ns = 0;
 };
 
 TEST_F(ReportExchangeTest, BroadcastsOnlyToPeersThatReportedAndForwardsOtherFrames) {
-  ReportExchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
+  ReportExchange exchange(ReplicaId(1), *this, *this, *this, [] { return HealthyMembers(1)[0]; });
   const ReplicaId peer(1);
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
   exchange.OnFrame(peer, LinkId(1), sent.at(0).Slice(0, 20));
@@ -215,6 +216,32 @@ TEST_F(ReportExchangeTest, BroadcastsOnlyToPeersThatReportedAndForwardsOtherFram
   EXPECT_EQ(forwarded, "up frame frame down");
 }
 
+TEST_F(ReportExchangeTest, RoundTripLeavesOutTheTimeForWhichThePeerHeldTheReport) {
+  ReportExchange first(ReplicaId(1), *this, *this, *this, [] { return HealthyMembers(2)[0]; });
+  ReportExchange second(ReplicaId(2), *this, *this, *this, [] { return HealthyMembers(2)[1]; });
+  first.OnLinkUp(ReplicaId(2), LinkId(1), Incarnation(1));
+  now_ns += 30 * kMillisecond;
+  second.OnFrame(ReplicaId(1), LinkId(1), sent.back());
+  EXPECT_EQ(second.peers().at(ReplicaId(1)).RoundTripUs(), -1);
+  now_ns += kSecond;
+  second.Broadcast();
+  now_ns += 50 * kMillisecond;
+  first.OnFrame(ReplicaId(2), LinkId(1), sent.back());
+  EXPECT_EQ(first.peers().at(ReplicaId(2)).RoundTripUs(), 80'000);
+}
+
+TEST_F(DiagnosisTest, ElectionTimeoutMustCoverFiveRoundTripsBetweenVoters) {
+  reports[0].members[2].round_trip_us = reports[2].members[0].round_trip_us = 80'000;
+  for (HealthReport& report : reports) report.election_ms = 400;
+  EXPECT_EQ(FindingHeadings(), "note round-trip");
+  reports[2].election_ms = 399;
+  EXPECT_EQ(FindingHeadings(), "warning round-trip, note round-trip");
+  for (HealthReport& report : reports) report.members[2].role = "read-replica";
+  EXPECT_EQ(FindingHeadings(), "note round-trip");
+  reports[2].election_ms = 159;
+  EXPECT_EQ(FindingHeadings(), "warning round-trip, note round-trip");
+}
+
 TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
   const std::filesystem::path data = std::filesystem::path(::testing::TempDir()) / "survey_archives";
   for (const char* name : {"set-back-9", "set-back-10", "write-ahead-log"})
@@ -224,7 +251,7 @@ TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
 }
 
 TEST_F(ReportExchangeTest, PeerCountsAsLinkedBeforeItsFirstReport) {
-  ReportExchange exchange(*this, *this, *this, [] { return HealthyMembers(1)[0]; });
+  ReportExchange exchange(ReplicaId(1), *this, *this, *this, [] { return HealthyMembers(1)[0]; });
   const ReplicaId peer(2);
   exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
   ASSERT_TRUE(exchange.peers().contains(peer));

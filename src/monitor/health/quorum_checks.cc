@@ -170,7 +170,7 @@ void CheckQuorum(const ClusterHealth& cluster, Findings* out) {
     if (!cluster.IsUp(peer.id)) {
       out->push_back(MissingMemberFinding(cluster, peer));
       if (peer.is_voter) down_voters.push_back(peer);
-    } else if (!peer.is_voter) {
+    } else if (!peer.is_voter && !peer.NeverVotes()) {
       out->push_back(
           {Severity::kNote,
            Check::kBehind,

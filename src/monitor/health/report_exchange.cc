@@ -10,11 +10,30 @@ namespace {
 // A frame header as in replica/peer_message.h, with version 1 and group 0. No real group has that id.
 constexpr std::string_view kReportFramePrefix("\1\0", 2);
 constexpr std::size_t kReportBytesMax = 64 << 10;
+constexpr std::size_t kRoundTripSamples = 5;
+
+std::int64_t ToMicroseconds(std::uint64_t ns) {
+  return static_cast<std::int64_t>(ns / 1'000);
+}
 
 }  // namespace
 
+std::int64_t ReportExchange::PeerState::RoundTripUs() const {
+  return round_trips_us.empty() ? -1 : std::ranges::min(round_trips_us);
+}
+
 Bytes ReportExchange::EncodeLocalReport() const {
-  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({local_report_()}));
+  HealthReport report = local_report_();
+  const std::uint64_t now_ns = clock_.MonotonicNs();
+  report.sent_us = ToMicroseconds(now_ns);
+  for (MemberStatus& member : report.members) {
+    const auto found = peers_.find(member.id);
+    if (found == peers_.end()) continue;
+    const PeerState& state = found->second;
+    if (state.report && state.report->sent_us >= 0)
+      member.echo_us = state.report->sent_us + ToMicroseconds(now_ns - state.last_contact_ns);
+  }
+  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({std::move(report)}));
 }
 
 void ReportExchange::Broadcast() {
@@ -44,10 +63,15 @@ void ReportExchange::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
 
 bool ReportExchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
   if (!frame.starts_with(kReportFramePrefix) || frame.size() > kReportBytesMax) return false;
+  const std::uint64_t now_ns = clock_.MonotonicNs();
   std::optional<std::vector<HealthReport>> reports = DecodeHealthReports(frame.substr(kReportFramePrefix.size()));
   if (!reports || reports->front().id != peer) return false;
   const std::int64_t ahead_ms = reports->front().wall_ms - NsToMs(clock_.WallNs());
-  peers_[peer] = {true, std::move(reports->front()), clock_.MonotonicNs(), std::max<std::int64_t>(ahead_ms, 0)};
+  std::deque<std::int64_t> samples = std::move(peers_[peer].round_trips_us);
+  if (const MemberStatus* self = reports->front().FindMember(self_); self != nullptr && self->echo_us >= 0)
+    samples.push_back(std::max<std::int64_t>(ToMicroseconds(now_ns) - self->echo_us, 0));
+  if (samples.size() > kRoundTripSamples) samples.pop_front();
+  peers_[peer] = {true, std::move(reports->front()), now_ns, std::max<std::int64_t>(ahead_ms, 0), std::move(samples)};
   return true;
 }
 

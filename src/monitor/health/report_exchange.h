@@ -2,6 +2,10 @@
 // peer. Any member can therefore describe the whole cluster. It sits between the transport and the group, and consumes
 // only the report frames. It runs on the main thread.
 //
+// The reports also measure round trips, without comparing clocks. Each report has its sender's monotonic time. For each
+// peer, it echoes the time of that peer's last report, plus the time for which the sender has held that report. The
+// peer subtracts the echo from its own clock.
+//
 // Invariants:
 // 1. All other frames and all link events reach the group unchanged.
 // 2. A peer gets one report when its link comes up, and more only after it has sent a report itself. Older versions
@@ -10,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -29,11 +34,15 @@ class ReportExchange final : public env::TransportListener {
     std::uint64_t last_contact_ns = 0;
     // A lower bound, because the transit time of a frame only makes the sender's clock appear behind.
     std::int64_t clock_ahead_ms = 0;
+    std::deque<std::int64_t> round_trips_us = {};  // The latest samples on the current link.
+
+    // Returns the lowest recent sample, which has the least queueing in it. Returns -1 if there is none.
+    std::int64_t RoundTripUs() const;
   };
 
-  ReportExchange(env::Transport& transport, env::TransportListener& group, const env::Clock& clock,
+  ReportExchange(ReplicaId self, env::Transport& transport, env::TransportListener& group, const env::Clock& clock,
                  std::function<HealthReport()> local_report)
-      : transport_(transport), group_(group), clock_(clock), local_report_(std::move(local_report)) {}
+      : self_(self), transport_(transport), group_(group), clock_(clock), local_report_(std::move(local_report)) {}
 
   // Sends the local report to every peer that has sent a report on its current link.
   void Broadcast();
@@ -48,6 +57,7 @@ class ReportExchange final : public env::TransportListener {
   Bytes EncodeLocalReport() const;
   bool TryHandleReport(ReplicaId peer, std::string_view frame);
 
+  const ReplicaId self_;
   env::Transport& transport_;
   env::TransportListener& group_;
   const env::Clock& clock_;

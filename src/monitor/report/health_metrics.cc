@@ -35,6 +35,10 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
   for (const health::MemberStatus& peer : report.members) behind_ms = std::max(behind_ms, peer.clock_ahead_ms);
   gauge("quorate_clock_behind_seconds", "lower bound on how far another member's clock is ahead of this member's",
         behind_ms / 1e3);
+  std::int64_t round_trip_us = 0;
+  for (const health::MemberStatus& peer : report.members) round_trip_us = std::max(round_trip_us, peer.round_trip_us);
+  gauge("quorate_round_trip_max_seconds", "the longest round trip to a member that this member can reach",
+        round_trip_us / 1e6);
   out->Head("quorate_alarm", "1 while the alarm is raised", "gauge");
   out->Sample("quorate_alarm", "type=\"NOSPACE\"", report.alarm_no_space ? 1 : 0);
   out->Sample("quorate_alarm", "type=\"CORRUPT\"", report.alarm_corrupt ? 1 : 0);

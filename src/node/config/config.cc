@@ -13,6 +13,7 @@
 #include "node/config/compaction_flags.h"
 #include "node/config/consul_settings.h"
 #include "node/config/require_auth.h"
+#include "node/config/site_flags.h"
 #include "node/config/space_flags.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/settings.h"
@@ -21,6 +22,7 @@ namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kMemoryMin = 64 << 20;
+constexpr std::uint64_t kDefaultMemory = 512 << 20;
 constexpr int kBcryptCostMin = 4;
 constexpr int kBcryptCostMax = 31;
 constexpr std::uint64_t kLogKeepMin = 1 << 20;
@@ -286,8 +288,9 @@ Status SetListeners(const ServeFlags& flags, ServeConfig* config) {
   const std::string admin_flag = UnlessClosed(flags.listen_admin);
   const bool none_named = flags.listen_etcd.empty() && admin_flag.empty() && flags.zoo_cfg.empty();
   const bool mixed = flags.listen_etcd.find("https://") != std::string::npos;
+  const bool default_etcd = none_named && config->role != coord::NodeRole::kTieBreaker;
   Result<std::vector<ClientAddress>> etcd =
-      ParseClientUrls("listen-etcd", none_named ? kDefaultEtcd : UnlessClosed(DropSpaceAddresses(flags.listen_etcd)),
+      ParseClientUrls("listen-etcd", default_etcd ? kDefaultEtcd : UnlessClosed(DropSpaceAddresses(flags.listen_etcd)),
                       config->etcd_tls, mixed);
   if (!etcd.ok()) return etcd.status();
   config->listen_etcd = *std::move(etcd);
@@ -449,7 +452,9 @@ Status SetMembers(const ServeFlags& flags, ServeConfig* config) {
 }
 
 Status SetLimits(const ServeFlags& flags, ServeConfig* config) {
-  const Result<std::uint64_t> memory = SizeOf("memory", flags.memory, kMemoryMin, kSizeMax);
+  const Result<std::uint64_t> memory = !flags.memory.empty() ? SizeOf("memory", flags.memory, kMemoryMin, kSizeMax)
+                                       : config->role == coord::NodeRole::kTieBreaker ? kMemoryMin
+                                                                                      : kDefaultMemory;
   if (!memory.ok()) return memory.status();
   config->memory_bytes = *memory;
   if (!flags.snapshot_rate.empty()) {
@@ -727,6 +732,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   const Result<consensus::Protocol> protocol = consensus::ParseProtocol(flags.protocol);
   if (!protocol.ok()) return FlagError("protocol", protocol.status().message());
   config.protocol = *protocol;
+  RETURN_IF_ERROR(SetSiteSettings(flags, &config));
   RETURN_IF_ERROR(SetTls(flags, &config));
   RETURN_IF_ERROR(SetZooKeeper(flags, std::move(properties), &config));
   if (config.zookeeper) RETURN_IF_ERROR(SetQuorumTls(config.zookeeper->auth, &config.peer_tls));

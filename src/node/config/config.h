@@ -61,6 +61,11 @@ struct HttpAccess {
   bool insecure_admin_gateway = false;
 };
 
+// Bounds on the age of the reads that may be stale, for the ports of each protocol. Zero means no bound.
+struct StalenessBounds {
+  std::uint64_t etcd_ns = 0, zookeeper_ns = 0, consul_ns = 0;
+};
+
 struct Member {
   ReplicaId id;
   std::string name;
@@ -102,7 +107,7 @@ struct ServeFlags {
   std::string snapshot_rate;
   std::string log_retention;
   std::string log_keep;
-  std::string memory = "512MiB";
+  std::string memory;
   std::string initial_cluster_state;
   std::string auth_token = "simple";
   std::string auth_token_ttl = "300";
@@ -141,6 +146,9 @@ struct ServeFlags {
   std::string tls_min_version = "TLS1.2";
   std::string tls_max_version;
   std::string join;
+  std::string zone;
+  std::string role = "regular";
+  std::string max_staleness;
   std::string databases;
   std::string heartbeat_interval;  // A duration, or milliseconds as in etcd.
   std::string election_timeout;
@@ -243,6 +251,9 @@ struct ServeConfig {
   std::uint64_t ping_min_interval_ns = 5 * kSecond;
   std::size_t max_learners = 1;
   bool strict_reconfig_check = true;
+  std::string zone;  // This and `role` only seed the cluster's table (server/services/site_seeder.h).
+  coord::NodeRole role = coord::NodeRole::kRegular;
+  StalenessBounds max_staleness;
   HttpAccess http;
   bool require_auth = false;   // No listener serves data without credentials. See node/config/require_auth.h.
   bool anonymous_dns = false;  // DNS ports are exempt from require_auth.

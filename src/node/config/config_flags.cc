@@ -55,6 +55,11 @@ const std::vector<FlagSpec>& MemberFlags() {
        "address at which peers reach this member; changing it updates the member's peer address"},
       {"cluster-token", &Flags::cluster_token, Kind::kText, Group::kCluster, "TEXT", "quorate", "",
        "token that distinguishes clusters with the same addresses"},
+      {"zone", &Flags::zone, Kind::kText, Group::kCluster, "NAME", "", "",
+       "this member's site or rack; used unless the cluster has a zone for it already (`quorate space node`)"},
+      {"role", &Flags::role, Kind::kText, Group::kCluster, "ROLE", "regular", "",
+       "regular, tie-breaker, read-replica or standby; used unless the cluster has a role for it already. A "
+       "tie-breaker defaults to --listen-etcd none, --reactors 0 and --memory 64MiB"},
       {"heartbeat-interval", &Flags::heartbeat_interval, Kind::kTime, Group::kCluster, "TIME", "50ms", "ms",
        "time between leader heartbeats, at least 10ms; set it to about the round-trip time between members"},
       {"election-timeout", &Flags::election_timeout, Kind::kTime, Group::kCluster, "TIME", "300ms", "ms",
@@ -83,6 +88,9 @@ const std::vector<FlagSpec>& ClientFlags() {
        "addresses at which clients reach this member; defaults to --listen-etcd", kCommon},
       {"space-domain", &Flags::space_domain, Kind::kList, Group::kClients, "DOMAIN,...", "", "",
        "route clients whose TLS server name is SPACE.DOMAIN to that space"},
+      {"max-staleness", &Flags::max_staleness, Kind::kList, Group::kClients, "TIME,...", "", "",
+       "maximum age of serializable, ZooKeeper and ?stale reads, like 2s; etcd=TIME, zookeeper=TIME or consul=TIME "
+       "applies to one protocol"},
       {"enable-grpc-gateway", &Flags::enable_grpc_gateway, Kind::kSwitch, Group::kClients, "", "true", "",
        "serve etcd's API as JSON under /v3/ on the etcd and admin ports"},
       {"cors", &Flags::cors, Kind::kList, Group::kClients, "ORIGIN,...", "*", "",

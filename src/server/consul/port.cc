@@ -204,6 +204,7 @@ Result<std::unique_ptr<Port>> OpenAt(const Port::Context& context, const std::ve
   options.node = context.config.name;
   options.address = AdvertisedAddress(context.config, http);
   options.can_remove_members = removes_members;
+  options.max_staleness_ns = context.config.max_staleness.consul_ns;
   options.acl.required = context.config.require_auth;
   options.acl.space = context.space;
   const DescriptorShares shares(context, !dns.empty());

@@ -171,6 +171,7 @@ void ClientEndpoints::StartFrontends() {
   frontend_options.max_request_bytes = config_.max_request_bytes;
   frontend_options.max_txn_operations = config_.max_txn_operations;
   frontend_options.progress_interval_ns = config_.watch_progress_interval_ns;
+  frontend_options.max_staleness_ns = config_.max_staleness.etcd_ns;
   frontend_options.auth.bcrypt_cost = config_.bcrypt_cost;
   frontend_options.auth.token_ttl_ms = config_.auth_token_ttl_ms;
   // A stream reports a name only with --client-cert-auth, or if a space's own CA verified the certificate.

@@ -42,6 +42,7 @@ std::vector<ClientAddress> SpacePorts::AddressesOf(const coord::SpacePort& port)
 }
 
 void SpacePorts::Reconcile(const coord::SpaceTable& table) {
+  if (config_.role == coord::NodeRole::kTieBreaker && config_.listen_etcd.empty()) return;  // It takes no clients.
   std::map<std::string, Port> wanted;
   for (const auto& [group, space] : table.all()) {
     if (space.phase != coord::Space::Phase::kServing) continue;

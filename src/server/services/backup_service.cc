@@ -42,15 +42,17 @@ spaces::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
 }
 
 // Chooses the replica to back up. In order of priority, it prefers a serving replica, one that is not being moved away,
-// the local one, and the leader.
+// the local one, and the leader. A read replica may be distant, so it is preferred only on its own node.
 ReplicaId BestSource(const coord::Space& space, NodeId self, const spaces::Reports& reports) {
   const auto found = reports.find(space.group);
   if (found == reports.end() || found->second.empty()) return {};
   return std::ranges::max(found->second, {},
                           [&](const spaces::ReplicaReport& report) {
-                            return std::tuple(report.is_serving,
-                                              std::ranges::binary_search(space.desired, report.replica),
-                                              coord::IsSameNode(report.replica, self), report.is_leader);
+                            const bool is_local = coord::IsSameNode(report.replica, self);
+                            const bool is_preferred =
+                                std::ranges::binary_search(space.desired, report.replica) ||
+                                (is_local && std::ranges::binary_search(space.readers, report.replica));
+                            return std::tuple(report.is_serving, is_preferred, is_local, report.is_leader);
                           })
       .replica;
 }

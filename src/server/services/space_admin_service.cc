@@ -1,9 +1,11 @@
 #include "server/services/space_admin_service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "coord/space/errors.h"
 #include "node/config/reserved_ports.h"
+#include "server/services/call_handler.h"
 #include "server/services/space_messages.h"
 #include "server/services/space_overrides.h"
 #include "spaces/placement/balance.h"
@@ -13,18 +15,46 @@ namespace {
 
 Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolicy& policy, const spaces::Nodes& nodes) {
   constexpr std::uint32_t kMovesMax = 1'000;
+  constexpr std::size_t kNameMax = 255;
   if (request.has_replace_after_ms()) policy.replace_after_ms = request.replace_after_ms();
   if (request.has_moves_at_once()) policy.moves_at_once = request.moves_at_once();
   if (policy.moves_at_once == 0 || policy.moves_at_once > kMovesMax) {
     return Status::InvalidArgument("quorate: 1 to " + std::to_string(kMovesMax) + " spaces may move at once");
   }
-  if (request.node().empty() && !request.has_zone() && !request.has_drain()) return Status::Ok();
-  RETURN_IF_ERROR(spaces::FindNodeByName(nodes, request.node()).status());
-  if (!request.has_zone()) return Status::Ok();
-  std::erase_if(policy.zones, [&](const coord::NodeZone& zone) { return zone.node == request.node(); });
-  if (request.zone().empty()) return Status::Ok();
-  policy.zones.push_back({request.node(), request.zone()});
-  return spaces::ValidateLabel("zone", request.zone());
+  if (request.node().empty() && !request.has_zone() && !request.has_drain() && !request.has_role()) return Status::Ok();
+  const Result<spaces::NodeInfo> node = spaces::FindNodeByName(nodes, request.node());
+  const bool is_future_node = request.before_join() && !request.node().empty() && request.node().size() <= kNameMax;
+  if (!node.ok() && !is_future_node) return node.status();
+  if (!request.zone().empty()) RETURN_IF_ERROR(coord::ValidateLabel("zone", request.zone()));
+  if (request.has_zone()) policy.SetZone(request.node(), request.zone());
+  if (!request.has_role()) return Status::Ok();
+  const Result<coord::NodeRole> role = coord::ParseNodeRole(request.role());
+  if (!role.ok()) return role.status();
+  if (coord::NeverVotes(*role) && node.ok() && !node->is_learner) {
+    return Status::FailedPrecondition("quorate: " + node->name + " is a voter, and cannot become a " + request.role() +
+                                      ". Remove it, and add it again with: quorate member add --role " +
+                                      request.role());
+  }
+  policy.SetRole(request.node(), *role);
+  return Status::Ok();
+}
+
+// A misspelt zone would otherwise have no effect, and nothing would say so.
+Status CheckLeaderZonesExist(const v1::SpaceRequest& request, const coord::PlacementPolicy& policy) {
+  std::vector<std::string> zones;
+  RETURN_IF_ERROR(ParseLeaderZones(request.leader_zones(), &zones));
+  for (const std::string& zone : zones) {
+    if (std::ranges::count(policy.zones, zone, &coord::NodeZone::zone) == 0)
+      return Status::InvalidArgument("quorate: no node is in zone " + zone + ": see quorate space nodes");
+  }
+  return Status::Ok();
+}
+
+bool ChangesOnlyLeaderZones(v1::SpaceRequest request) {
+  if (!request.has_leader_zones()) return false;
+  request.clear_name();
+  request.clear_leader_zones();
+  return request.ByteSizeLong() == 0;
 }
 
 }  // namespace
@@ -44,13 +74,7 @@ SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceMan
 template <class Request>
 void SpaceAdminService::RegisterHandler(coord::NodeMethod method,
                                         void (SpaceAdminService::*handler)(const Request&, const ReplyFn&)) {
-  manager_.context().system_group.backend().RegisterCallHandler(
-      method, [this, handler](const coord::RequestContext&, const std::string& encoded, const ReplyFn& done) {
-        Request request;
-        if (!request.ParseFromString(encoded))
-          return done(Status::InvalidArgument("quorate: the request is malformed"));
-        (this->*handler)(request, done);
-      });
+  RegisterCallHandler<Request>(manager_.context().system_group.backend(), method, std::bind_front(handler, this));
 }
 
 Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request) const {
@@ -82,6 +106,7 @@ spaces::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn rep
 void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& reply) {
   Result<coord::Space> space = NewSpace(request);
   if (!space.ok()) return reply(space.status());
+  if (const Status known = CheckLeaderZonesExist(request, table().policy()); !known.ok()) return reply(known);
   if (const Status ports_free = CheckPortsNotReserved(config_, space->ports); !ports_free.ok())
     return reply(ports_free);
   manager_.admin().Create(
@@ -91,6 +116,7 @@ void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& r
 }
 
 void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  if (request.name() == coord::kDefaultSpace && ChangesOnlyLeaderZones(request)) return UpdateDefault(request, reply);
   coord::Space requested;  // Holds only the ports in this request, not the space's current ones.
   // A retention without a mode is valid or not depending on the space's current mode.
   if (const coord::Space* current = table().FindByName(request.name())) requested.overrides = current->overrides;
@@ -98,13 +124,24 @@ void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& r
   if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
   if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok())
     return reply(ports_free);
-  const auto change = [request](coord::Space& space) {
+  const auto change = [this, request](coord::Space& space) {
+    RETURN_IF_ERROR(CheckLeaderZonesExist(request, table().policy()));
     if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
       return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
     }
     return ApplySpaceSettings(request, space);
   };
   manager_.admin().Update(request.name(), change, ReplyWithSpaceInfo(request.name(), reply));
+}
+
+void SpaceAdminService::UpdateDefault(const v1::SpaceRequest& request, const ReplyFn& reply) {
+  const auto change = [request](coord::PlacementPolicy& policy, const spaces::Nodes&) {
+    RETURN_IF_ERROR(CheckLeaderZonesExist(request, policy));
+    return ParseLeaderZones(request.leader_zones(), &policy.leader_zones);
+  };
+  manager_.admin().SetPolicy(change, [this, reply](const Status& status) {
+    status.ok() ? DescribeDefault(/*serializable=*/true, reply) : reply(status);
+  });
 }
 
 void SpaceAdminService::Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply) {
@@ -136,18 +173,20 @@ void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const R
 }
 
 void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {
-  if (request.name() == coord::kDefaultSpace) return DescribeDefault(reply);
+  if (request.name() == coord::kDefaultSpace) return DescribeDefault(/*serializable=*/false, reply);
   const auto find = [this, name = request.name()](const spaces::Done& found) {
     found(manager_.admin().GetRow(name).status());
   };
   manager_.admin().RunWithLatestTable(find, ReplyWithSpaceInfo(request.name(), reply));
 }
 
-void SpaceAdminService::DescribeDefault(const ReplyFn& reply) {
-  ReplyFromReports(coord::kSystemGroup, /*serializable=*/false, reply, [this](const spaces::Reports& reports) {
+void SpaceAdminService::DescribeDefault(bool serializable, const ReplyFn& reply) {
+  ReplyFromReports(coord::kSystemGroup, serializable, reply, [this](const spaces::Reports& reports) {
     const ReplicaId leader = manager_.context().system_group.backend().cluster().leader;
+    coord::Space settings = *NewSpace({});
+    settings.leader_zones = table().policy().leader_zones;
     v1::SpaceResponse response;
-    *response.mutable_space() = MakeDefaultSpaceInfo(*NewSpace({}), manager_.repairer().nodes(), leader, reports);
+    *response.mutable_space() = MakeDefaultSpaceInfo(settings, manager_.repairer().nodes(), leader, reports);
     return response.SerializeAsString();
   });
 }

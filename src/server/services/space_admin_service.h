@@ -38,7 +38,8 @@ class SpaceAdminService {
   void Move(const v1::SpaceMove& request, const ReplyFn& reply);
   void SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply);
   void Describe(const v1::SpaceRequest& request, const ReplyFn& reply);
-  void DescribeDefault(const ReplyFn& reply);
+  void UpdateDefault(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void DescribeDefault(bool serializable, const ReplyFn& reply);
   void List(const v1::ListSpacesRequest& request, const ReplyFn& reply);
   void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);
 

@@ -1,5 +1,7 @@
-// Implements CheckSpaces, which space_overview.h declares.
+// Implements CheckSpaces and CheckZones, which space_overview.h declares.
 #include <algorithm>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "monitor/health/quota_advice.h"
@@ -43,7 +45,8 @@ constexpr SpaceProblem kSpaceProblems[] = {
      "a replica is unreachable", "Start its node, or add a node that can host the replica", "quorate space describe "},
     {health::Severity::kWarning,
      [](const v1::SpaceInfo& space) {
-       return space.state() == "degraded" && std::cmp_less(space.copies_size(), space.settings().copies());
+       const auto voters = std::ranges::count(space.copies(), false, &v1::SpaceInfo::Copy::never_votes);
+       return space.state() == "degraded" && std::cmp_less(voters, space.settings().copies());
      },
      "fewer replicas than configured", "Start or add a node that can host a replica, or configure fewer replicas",
      "quorate space update --copies NUMBER "},
@@ -84,7 +87,85 @@ std::vector<health::Remedy> RemediesFor(const SpaceProblem& problem, const v1::S
   return {{problem.remedy, problem.command + ShellQuote(space.settings().name())}};
 }
 
+// Returns, for example, "space a" or "spaces a, b and c".
+std::string NameSpaces(std::vector<std::string> names) {
+  if (const std::size_t total = names.size(); total > kListedSpacesMax) {
+    names.resize(kListedSpacesMax);
+    names.push_back(health::Concat(total - kListedSpacesMax, " more"));
+  }
+  return health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names));
+}
+
+// Returns the spaces that each zone's loss would stop, because the zone has at least half of their voters.
+std::map<std::string, std::vector<std::string>> SpacesByCriticalZone(const v1::ListSpacesResponse& list,
+                                                                     bool include_default) {
+  std::map<std::string, std::vector<std::string>> by_zone;
+  const auto add = [&by_zone](const std::string& space, const std::multiset<std::string>& voter_zones) {
+    for (auto zone = voter_zones.begin(); zone != voter_zones.end(); zone = voter_zones.upper_bound(*zone)) {
+      if (!zone->empty() && 2 * voter_zones.count(*zone) >= voter_zones.size()) by_zone[*zone].push_back(space);
+    }
+  };
+  std::map<std::string, std::string> zone_of_node;
+  std::multiset<std::string> voter_zones;
+  for (const auto& node : list.nodes()) {
+    zone_of_node[node.name()] = node.zone();
+    if (!node.learner()) voter_zones.insert(node.zone());
+  }
+  if (include_default) add("default", voter_zones);
+  for (const v1::SpaceInfo& space : list.spaces()) {
+    voter_zones.clear();
+    for (const auto& replica : space.copies()) {
+      if (!replica.never_votes() && replica.role() != "leaving") voter_zones.insert(zone_of_node[replica.node()]);
+    }
+    add(space.settings().name(), voter_zones);
+  }
+  return by_zone;
+}
+
+void CheckStandby(const v1::ListSpacesResponse& list, const std::string& node, health::Findings* out) {
+  std::vector<std::string> lacking;
+  for (const v1::SpaceInfo& space : list.spaces()) {
+    const auto is_there = [&node](const auto& replica) {
+      return replica.node() == node && replica.role() == "read replica";
+    };
+    const bool serves = space.state() != "deleting" && space.state() != "restoring";
+    if (serves && std::ranges::none_of(space.copies(), is_there)) lacking.push_back(space.settings().name());
+  }
+  if (lacking.empty()) return;
+  out->push_back({health::Severity::kWarning,
+                  health::Check::kZones,
+                  node,
+                  health::Concat("the standby ", node, " has no complete replica of ", NameSpaces(lacking), " yet"),
+                  {{"A new replica needs time to catch up. To follow it, ask the standby", "quorate standby status"}}});
+}
+
 }  // namespace
+
+health::Findings CheckZones(const v1::ListSpacesResponse& list, bool include_default) {
+  health::Findings findings;
+  const auto has_role = [&list](std::string_view role) {
+    return std::ranges::any_of(list.nodes(), [role](const auto& node) { return node.role() == role; });
+  };
+  // A cluster has a tie-breaker only in order to survive the loss of a site.
+  const health::Severity severity = has_role("tie-breaker") ? health::Severity::kWarning : health::Severity::kNote;
+  const health::Remedy remedy =
+      has_role("standby")
+          ? health::Remedy{"If that happens, promote a standby in another zone (docs/guide/sites.md)",
+                           "quorate standby promote"}
+          : health::Remedy{
+                "To survive that, keep fewer than half of each space's voters in any zone (docs/guide/sites.md)"};
+  for (const auto& [zone, names] : SpacesByCriticalZone(list, include_default)) {
+    findings.push_back({severity,
+                        health::Check::kZones,
+                        "",
+                        health::Concat("the loss of zone ", zone, " would stop ", NameSpaces(names)),
+                        {remedy}});
+  }
+  for (const auto& node : list.nodes()) {
+    if (node.role() == "standby" && node.state() == "up") CheckStandby(list, node.name(), &findings);
+  }
+  return findings;
+}
 
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms) {
   std::map<const SpaceProblem*, std::vector<std::string>> names_by_problem;
@@ -103,14 +184,9 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
     if (problem != std::end(kSpaceProblems)) add(problem, space);
   }
   health::Findings findings;
-  for (auto& [problem, names] : names_by_problem) {
-    if (const std::size_t total = names.size(); total > kListedSpacesMax) {
-      names.resize(kListedSpacesMax);
-      names.push_back(health::Concat(total - kListedSpacesMax, " more"));
-    }
+  for (const auto& [problem, names] : names_by_problem) {
     findings.push_back({problem->severity, health::Check::kSpaces, "",
-                        health::Concat(names.size() == 1 ? "space " : "spaces ", health::FormatNames(names), ": ",
-                                       problem->description),
+                        health::Concat(NameSpaces(names), ": ", problem->description),
                         RemediesFor(*problem, *examples.at(problem))});
   }
   return findings;

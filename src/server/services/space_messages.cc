@@ -37,13 +37,19 @@ std::string FormatPorts(Wire protocol, const coord::Space& space) {
   return list;
 }
 
+std::string JoinWithCommas(const std::vector<std::string>& names) {
+  std::string list;
+  for (const std::string& name : names) list.append(list.empty() ? "" : ",").append(name);
+  return list;
+}
+
 v1::SpaceRequest MakeSettings(const coord::Space& space) {
   v1::SpaceRequest settings;
   settings.set_name(space.name);
   settings.set_protocol(std::string(consensus::ProtocolName(space.protocol)));
   settings.set_copies(space.replica_count);
-  std::string& nodes = *settings.mutable_nodes();
-  for (const std::string& node : space.nodes) nodes.append(nodes.empty() ? "" : ",").append(node);
+  settings.set_nodes(JoinWithCommas(space.nodes));
+  if (!space.leader_zones.empty()) settings.set_leader_zones(JoinWithCommas(space.leader_zones));
   settings.set_across_zones(space.distinct_zones);
   settings.set_quota_bytes(space.quota_bytes);
   settings.set_listen(FormatPorts(Wire::kEtcd, space));
@@ -61,13 +67,13 @@ const spaces::ReplicaReport* FindReplicaReport(const spaces::Reports& reports, G
   return found == space_reports->second.end() ? nullptr : &*found;
 }
 
-const char* RoleOfReplica(const spaces::ReplicaReport* report, const spaces::NodeInfo* node, bool wanted,
-                          bool is_leader) {
-  if (is_leader) return "leader";
-  if (!wanted) return "leaving";
+const char* RoleOfReplica(const coord::Space& space, ReplicaId replica, const spaces::ReplicaReport* report,
+                          const spaces::NodeInfo* node) {
+  if (std::ranges::binary_search(space.leaving, replica)) return "leaving";
   if (report == nullptr) return node != nullptr && node->reachable ? "arriving" : "unreachable";
   if (!report->problem.empty()) return "broken";
-  return report->is_serving ? "follower" : "arriving";
+  if (!report->is_serving) return "arriving";
+  return std::ranges::binary_search(space.readers, replica) ? "read replica" : "follower";
 }
 
 // A needed move may not have started yet, because ReplicaRepairer limits the number of concurrent moves.
@@ -92,10 +98,25 @@ const char* StateOfNode(const spaces::NodeInfo& node) {
 
 }  // namespace
 
+Status ParseLeaderZones(const std::string& list, std::vector<std::string>* zones) {
+  constexpr std::size_t kLeaderZonesMax = 16;
+  const std::vector<std::string_view> names = SplitList(list);
+  if (names.size() > kLeaderZonesMax)
+    return Status::InvalidArgument("quorate: a space has at most " + std::to_string(kLeaderZonesMax) + " leader zones");
+  for (const std::string_view name : names) {
+    RETURN_IF_ERROR(coord::ValidateLabel("zone", name));
+    if (std::ranges::count(names, name) != 1)
+      return Status::InvalidArgument("quorate: zone " + std::string(name) + " is named twice");
+  }
+  zones->assign(names.begin(), names.end());
+  return Status::Ok();
+}
+
 Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) {
   if (request.quota_bytes() < 0) return Status::InvalidArgument("quorate: a quota is not negative; 0 is none");
   const std::vector<std::string_view> nodes = SplitList(request.nodes());
   if (request.has_nodes()) space.nodes.assign(nodes.begin(), nodes.end());
+  if (request.has_leader_zones()) RETURN_IF_ERROR(ParseLeaderZones(request.leader_zones(), &space.leader_zones));
   if (request.copies() != 0) space.replica_count = request.copies();
   if (request.has_across_zones()) space.distinct_zones = request.across_zones();
   if (request.has_quota_bytes()) space.quota_bytes = request.quota_bytes();
@@ -133,14 +154,14 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
     const spaces::ReplicaReport* report = FindReplicaReport(reports, space.group, id);
     v1::SpaceInfo::Copy& replica = *info.add_copies();
     replica.set_node(NameOfNode(nodes, id));
-    replica.set_role(RoleOfReplica(report, spaces::FindNode(nodes, id), std::ranges::binary_search(space.desired, id),
-                                   id == leader));
+    replica.set_role(id == leader ? "leader" : RoleOfReplica(space, id, report, spaces::FindNode(nodes, id)));
+    replica.set_never_votes(std::ranges::binary_search(space.readers, id));
     if (report == nullptr) continue;
     replica.set_asleep(report->quiesced);
     replica.set_applied(report->applied.value);
     replica.set_trouble(report->problem);
     info.set_load(std::max(info.load(), report->load));
-    voting += report->is_serving ? 1 : 0;
+    voting += report->is_serving && !replica.never_votes() ? 1 : 0;
   }
   info.set_state(StateOfSpace(space, nodes, bool(leader), voting));
   return info;
@@ -150,9 +171,11 @@ v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& node
                                    spaces::Reports reports) {
   space.group = coord::kSystemGroup;
   space.name = coord::kDefaultSpace;
-  space.replica_count = nodes.size();
-  for (const spaces::NodeInfo& node : nodes) space.desired.push_back(MemberIdOf(node.id));
+  for (const spaces::NodeInfo& node : nodes)
+    (coord::NeverVotes(node.role) ? space.readers : space.desired).push_back(MemberIdOf(node.id));
   std::ranges::sort(space.desired);
+  std::ranges::sort(space.readers);
+  space.replica_count = space.desired.size();
   space.voters = space.desired;
   // An older node sends no report of the system group. Its role follows from what this node knows.
   const spaces::ReplicaReport* best_report = spaces::MostAuthoritativeReport(reports, space.group);
@@ -185,6 +208,8 @@ v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const space
     node.set_name(facts.name);
     node.set_zone(facts.zone);
     node.set_state(StateOfNode(facts));
+    node.set_role(std::string(coord::NameOf(facts.role)));
+    node.set_learner(facts.is_learner);
     for (const auto& [group, space] : table.all()) {
       const ReplicaId replica = coord::ReplicaOnNode(facts.id, space.placed());
       if (replica) node.set_copies(node.copies() + 1);

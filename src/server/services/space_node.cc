@@ -41,6 +41,14 @@ SpaceNode::SpaceNode(const Dependencies& deps, const host::HostOptions& system_o
       manager_(MakeManagerOptions(this, deps, system_options, std::move(open_etcd_file)), deps.node, deps.store,
                deps.random, deps.system_group) {}
 
+void SpaceNode::Tick() {
+  manager_.Tick();
+  backups_->Tick();
+  integrity_.Tick();
+  ledgers_.Tick();
+  site_seeder_.Tick();
+}
+
 Status SpaceNode::Open() {
   const std::uint64_t start_ns = deps_.node.clock.MonotonicNs();
   RETURN_IF_ERROR(manager_.replicas().Open());

@@ -8,8 +8,10 @@
 #include "server/services/backup_service.h"
 #include "server/services/integrity_guard.h"
 #include "server/services/ledger_scanner.h"
+#include "server/services/site_seeder.h"
 #include "server/services/space_admin_service.h"
 #include "server/services/space_overview.h"
+#include "server/services/standby_service.h"
 #include "spaces/manager/space_manager.h"
 #include "spaces/space_backends.h"
 #include "spaces/txn/transaction_manager.h"
@@ -25,12 +27,14 @@ class SpaceNode {
     env::Random& random;
     host::GroupHost& system_group;
     bool has_reactors = false;
-    std::function<void(const Status&)> restart;  // See IntegrityGuard.
+    std::function<void(const Status&)> restart;  // Fails the node instead if it is given an error.
+    PromotionState& promotion;
   };
   // The options of the spaces are derived from `system_options`, the options of the system group.
   SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file);
 
   Status Open();  // Opens the replicas that the log lists, and restores their quarantines. Blocks.
+  void Tick();    // Call about every 100 ms.
   spaces::SpaceManager& manager() { return manager_; }
   spaces::SpaceBackends& backends() { return backends_; }
   spaces::TransactionManager& transactions() { return transactions_; }
@@ -48,6 +52,8 @@ class SpaceNode {
   IntegrityGuard integrity_{manager_, deps_.restart};
   LedgerScanner ledgers_{manager_};
   SpaceAdminService service_{deps_.config, manager_};
+  SiteSeeder site_seeder_{deps_.config, manager_};
+  StandbyService standby_{deps_.config, manager_, deps_.promotion, [this] { deps_.restart({}); }};
   const std::unique_ptr<BackupService> backups_ = BackupService::Make(manager_, service_, transactions_);
 };
 

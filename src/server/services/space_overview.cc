@@ -53,6 +53,34 @@ void AddQuotaSeries(const spaces::ReplicaSet& replicas, bool by_name, Exposition
   for (const auto& [name, ratio] : ratios) out->Sample(kName, "space=\"" + name + "\"", ratio);
 }
 
+void AddSiteMetrics(spaces::SpaceManager& manager, Exposition* out) {
+  out->Counter("quorate_leader_placements_total", "leadership transfers to a preferred zone or away from a tie-breaker",
+               manager.leader_placer().transfers());
+  out->Gauge("quorate_leaders_misplaced", "spaces that this node leads although they prefer another voter",
+             static_cast<double>(manager.leader_placer().misplaced()));
+  constexpr char kReads[] = "quorate_bounded_reads_total";
+  const host::BoundedReadCounts& reads = *manager.context().options.host.bounded_reads;
+  out->Head(kReads, "reads with a bound on their staleness, by whether they had to wait for the leader", "counter");
+  out->Sample(kReads, "waited=\"false\"", static_cast<double>(reads.local.load()));
+  out->Sample(kReads, "waited=\"true\"", static_cast<double>(reads.after_barrier.load()));
+  std::uint64_t staleness_ns = 0, unknown = 0;
+  const auto add = [&](GroupId group) {
+    const std::optional<std::uint64_t> known_ns = manager.standby_monitor().StalenessNs(group);
+    staleness_ns = std::max(staleness_ns, known_ns.value_or(0));
+    unknown += known_ns ? 0 : 1;
+  };
+  if (manager.standby_monitor().is_standby()) {
+    add(coord::kSystemGroup);
+    for (const auto& [group, space] : manager.context().table().all()) {
+      if (space.phase == coord::Space::Phase::kServing) add(group);
+    }
+  }
+  out->Gauge("quorate_standby_staleness_seconds", "on a standby, how far behind its most stale replica may be",
+             static_cast<double>(staleness_ns) / kSecond);
+  out->Gauge("quorate_standby_spaces_unconfirmed", "on a standby, spaces whose replica is missing or of unknown age",
+             static_cast<double>(unknown));
+}
+
 }  // namespace
 
 std::string SpaceOverview::Metrics(bool by_name) const {
@@ -84,6 +112,7 @@ std::string SpaceOverview::Metrics(bool by_name) const {
   out.Gauge("quorate_upgrade_spaces_behind", "spaces whose replica on this node has not caught up", behind);
   out.Gauge("quorate_upgrade_spaces_depending", "spaces that are unavailable while this node is down", dependent);
   AddQuotaSeries(manager_.replicas(), by_name, &out);
+  AddSiteMetrics(manager_, &out);
   if (replicas.empty()) return out.Take();
 
   std::ranges::stable_sort(replicas, std::greater(),
@@ -106,8 +135,9 @@ const health::Findings& SpaceOverview::Findings() {
   if (context.now_ns() > last_refresh_ns_ + 2 * kRefreshIntervalNs) findings_.clear();  // Too old to show.
   last_refresh_ns_ = context.now_ns();
   manager_.status_collector().Collect({}, [this, &context](const spaces::Reports& reports) {
-    findings_ = CheckSpaces(MakeSpaceList(context.table(), manager_.repairer().nodes(), reports),
-                            NsToMs(context.node.clock.WallNs()));
+    const v1::ListSpacesResponse list = MakeSpaceList(context.table(), manager_.repairer().nodes(), reports);
+    findings_ = CheckSpaces(list, NsToMs(context.node.clock.WallNs()));
+    std::ranges::move(CheckZones(list, /*include_default=*/true), std::back_inserter(findings_));
   });
   return findings_;
 }

@@ -21,6 +21,9 @@ namespace quorate::server {
 // Diagnoses the spaces in `list` for the status page and `quorate doctor`, with one finding per kind of problem. Any
 // thread.
 health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wall_ms);
+// Says which zone's loss would stop which space, and which spaces a standby lacks. `default` is derived from the nodes
+// of `list`. Any thread.
+health::Findings CheckZones(const v1::ListSpacesResponse& list, bool include_default);
 
 class SpaceOverview {
  public:

@@ -70,6 +70,7 @@ class PortImpl final : public Port {
     frontend::zookeeper::Options options = settings_.service;
     options.server_id = ensemble_.OwnId();
     options.exists_checks_acl = options.exists_checks_acl || context_.config.require_auth;
+    options.max_staleness_ns = context_.config.max_staleness.zookeeper_ns;
     options.leaderless_grace_ns = coord::ZnodeLeaderlessTimeoutNs(context_.config.election_ns);
     if (options.connections_max == 0 || options.connections_max > context_.descriptors) {
       options.connections_max = context_.descriptors;
@@ -85,6 +86,7 @@ class PortImpl final : public Port {
     if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&ReconfigHandler::Run, &reconfig_);
     hooks.begin_sasl = settings_.auth.sasl;
     hooks.refuses_clients = context_.refuses_clients;
+    hooks.is_fresh = [this](std::uint64_t bound_ns) { return context_.host.backend().freshness().AdmitRead(bound_ns); };
     return hooks;
   }
 

@@ -1,4 +1,6 @@
 // Implements DiagnoseSpaces, which gather.h declares.
+#include <algorithm>
+
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/space/spaces_client.h"
 #include "coord/space/errors.h"
@@ -44,9 +46,11 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
   for (const ProbeResult& probe : facts.probes) {
     if (probe.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &probe;
   }
-  if (best == nullptr || selected_space == coord::kDefaultSpace ||
-      (best->reports.front().spaces == 0 && selected_space.empty()))
-    return health::Findings();
+  if (best == nullptr) return health::Findings();
+  const health::HealthReport& report = best->reports.front();
+  const bool only_default = selected_space == coord::kDefaultSpace || (report.spaces == 0 && selected_space.empty());
+  const auto has_zone = [](const health::MemberStatus& member) { return !member.zone.empty(); };
+  if (only_default && std::ranges::none_of(report.members, has_zone)) return health::Findings();
   if (connection.admin_socket == nullptr) connection.endpoints = ClientUrlOf(*best);
   Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
   if (!list.ok()) {
@@ -56,13 +60,15 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
                              "the spaces were not checked: " + list.status().message(),
                              {ListFailureRemedy(list.status(), *best)}}};
   }
-  if (selected_space.empty()) return server::CheckSpaces(*list, facts.wall_ms);
-  v1::ListSpacesResponse selected;
-  for (const v1::SpaceInfo& space : list->spaces()) {
-    if (space.settings().name() == selected_space) *selected.add_spaces() = space;
+  if (!selected_space.empty()) {
+    auto& spaces = *list->mutable_spaces();
+    const auto is_other = [&](const v1::SpaceInfo& space) { return space.settings().name() != selected_space; };
+    spaces.erase(std::remove_if(spaces.begin(), spaces.end(), is_other), spaces.end());
+    if (spaces.empty() && !only_default) return coord::errors::NoSuchSpace(selected_space);
   }
-  if (selected.spaces().empty()) return coord::errors::NoSuchSpace(selected_space);
-  return server::CheckSpaces(selected, facts.wall_ms);
+  health::Findings findings = server::CheckSpaces(*list, facts.wall_ms);
+  std::ranges::move(server::CheckZones(*list, selected_space.empty() || only_default), std::back_inserter(findings));
+  return findings;
 }
 
 }  // namespace quorate::cli::doctor

@@ -115,10 +115,13 @@ void AddNodes(CLI::App& space, Action* action) {
   nodes.add_option_function<std::uint32_t>(
       "--moves-at-once", [change](std::uint32_t moves) { change->set_moves_at_once(moves); },
       "maximum number of spaces that move at once (initially 16)");
-  CLI::App& node = AddCommand(space, "node", "Assign a node to a zone, or drain it.", action, run);
+  CLI::App& node = AddCommand(space, "node", "Set a node's zone or role, or drain it.", action, run);
   node.add_option("NAME", *change->mutable_node(), "member name")->required();
   node.add_option_function<std::string>(
       "--zone", [change](const std::string& zone) { change->set_zone(zone); }, "the node's rack or site; '' for none");
+  node.add_option_function<std::string>(
+      "--role", [change](const std::string& role) { change->set_role(role); },
+      "regular, tie-breaker, read-replica or standby");
   node.add_flag_function(
       "--drain", [change](std::int64_t times) { change->set_drain(times > 0); },
       "move all replicas off the node; --drain=false allows replicas again");

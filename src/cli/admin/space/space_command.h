@@ -1,5 +1,5 @@
 // Registers `quorate space` and its subcommands. AddSpace adds create, list, describe, update and delete, and calls the
-// other two functions for the backup and replica placement commands. Not thread-safe.
+// next two functions for the backup and replica placement commands. Not thread-safe.
 #pragma once
 
 #include "cli/common/action.h"
@@ -9,5 +9,6 @@ namespace quorate::cli::space {
 void AddSpace(CLI::App& app, Action* action);
 void AddBackupCommands(CLI::App& space, Action* action);
 void AddPlacementCommands(CLI::App& space, Action* action);
+void AddStandby(CLI::App& app, Action* action);  // Registers `quorate standby`, which uses the same service.
 
 }  // namespace quorate::cli::space

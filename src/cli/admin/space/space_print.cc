@@ -56,8 +56,12 @@ std::string TrustedCaText(const v1::SpaceInfo& space) {
 
 std::string ReplicaNodeNames(const v1::SpaceInfo& space) {
   std::string names;
-  for (const auto& replica : space.copies()) names.append(names.empty() ? "" : ",").append(replica.node());
-  return OrDash(names);
+  int read_replicas = 0;
+  for (const auto& replica : space.copies()) {
+    read_replicas += replica.never_votes() ? 1 : 0;
+    if (!replica.never_votes()) names.append(names.empty() ? "" : ",").append(replica.node());
+  }
+  return OrDash(names) + (read_replicas == 0 ? "" : " +" + std::to_string(read_replicas) + " read");
 }
 
 std::string SpaceText(const v1::SpaceInfo& space) {
@@ -73,6 +77,7 @@ std::string SpaceText(const v1::SpaceInfo& space) {
   add("protocol", settings.protocol());
   add("copies", std::to_string(settings.copies()) + (settings.across_zones() ? ", each in another zone" : ""));
   add("only on", settings.nodes());
+  add("leader zones", settings.leader_zones());
   add("size", FormatBinarySize(space.size_bytes()));
   add("quota", QuotaText(space));
   add("revision", std::to_string(space.revision()));
@@ -110,11 +115,18 @@ std::string SpacesTable(const v1::ListSpacesResponse& list) {
 }
 
 std::string NodesTable(const v1::ListSpacesResponse& list) {
-  Table table({"NODE", "STATE", "ZONE", "COPIES", "LEADS", "SIZE", "LOAD"});
+  const bool has_roles = std::ranges::any_of(
+      list.nodes(), [](const auto& node) { return !node.role().empty() && node.role() != "regular"; });
+  const auto row = [has_roles](std::vector<std::string> cells, std::string role) {
+    if (has_roles) cells.push_back(std::move(role));
+    return cells;
+  };
+  Table table(row({"NODE", "STATE", "ZONE", "COPIES", "LEADS", "SIZE", "LOAD"}, "ROLE"));
   for (const auto& node : list.nodes()) {
-    table.Add({OrDash(node.name()), node.state(), OrDash(node.zone()), std::to_string(node.copies()),
-               std::to_string(node.leaders()), FormatBinarySize(node.size_bytes()),
-               std::to_string(node.load()) + "/s"});
+    table.Add(
+        row({OrDash(node.name()), node.state(), OrDash(node.zone()), std::to_string(node.copies()),
+             std::to_string(node.leaders()), FormatBinarySize(node.size_bytes()), std::to_string(node.load()) + "/s"},
+            OrDash(node.role())));
   }
   const std::string when = list.replace_after_ms() == 0
                                ? "only when it is removed"

@@ -97,7 +97,7 @@ CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action
   AddConnectionOptions(command, arguments.get());
   AddDataDirOption(command, arguments.get());
   command.remove_option(command.get_option("--space"));  // Spaces are administered through `default`.
-  const Action run_action = [arguments, run = std::move(run), command_name = std::string("space ") + name] {
+  const Action run_action = [arguments, run = std::move(run), command_name = space.get_name() + " " + name] {
     arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);
     if (!client.ok()) return FailToRun(command_name, client.status().message());
@@ -126,6 +126,8 @@ void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request) {
   command.add_flag_function(
       "--across-zones", [request](std::int64_t times) { request->set_across_zones(times > 0); },
       "place each replica in a different zone");
+  add_string_option("--leader-zones", &v1::SpaceRequest::mutable_leader_zones,
+                    "comma-separated zones in which the leader should be, best first; '' for any");
   command.add_option_function<std::int64_t>(
       "--quota", [request](std::int64_t bytes) { request->set_quota_bytes(bytes); },
       "size limit for keys and their history; 0 for none (default: the cluster's)");

@@ -13,10 +13,19 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kEtcdEnvPrefix = "ETCD_";
-constexpr std::array<std::string_view, 10> kQuorateOnlyFlags{
-    "protocol",     "memory",       "snapshot-rate",          "log-retention",
-    "log-keep",     "listen-admin", "insecure-admin-gateway", "require-auth",
-    "etcd-version", "drain-timeout"};
+constexpr std::array<std::string_view, 13> kQuorateOnlyFlags{"protocol",
+                                                             "memory",
+                                                             "snapshot-rate",
+                                                             "log-retention",
+                                                             "log-keep",
+                                                             "listen-admin",
+                                                             "insecure-admin-gateway",
+                                                             "require-auth",
+                                                             "etcd-version",
+                                                             "drain-timeout",
+                                                             "zone",
+                                                             "role",
+                                                             "max-staleness"};
 
 std::string EtcdEnvVariableName(std::string_view flag, std::string_view prefix = kEtcdEnvPrefix) {
   std::string variable(prefix);

@@ -183,8 +183,8 @@ Status RunTxn(Call& call) {
   if (has_writes)
     return call.Propose(operations,
                         [](Call& resumed, const Outcome& outcome) { return RespondToTxn(resumed, outcome, true); });
-  return !call.request.stale && call.WaitForBarrier() ? Status()
-                                                      : RespondToTxn(call, Read(call.store(), operations), false);
+  const bool waits = call.request.stale ? call.WaitUntilFresh() : call.WaitForBarrier();
+  return waits ? Status() : RespondToTxn(call, Read(call.store(), operations), false);
 }
 
 }  // namespace

@@ -3,9 +3,12 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/message_lite.h>
 
+#include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "base/quantities.h"
 #include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/common/errors.h"
 
@@ -44,6 +47,7 @@ void Reply::Fail(const Status& status) const {
 coord::RequestContext Reply::context() const {
   coord::RequestContext context;
   context.deadline_ns = state_->call->deadline_ns();
+  context.max_staleness_ns = state_->max_staleness_ns;
   if (state_->who != nullptr) context.who = state_->who->GetCredential();
   return context;
 }
@@ -52,6 +56,21 @@ bool Reply::ShowFences(coord::Envelope* envelope) const {
   const Status read = ReadFences(*state_->call, envelope);
   if (!read.ok()) Fail(read);
   return read.ok();
+}
+
+bool Reply::BoundStaleness(std::uint64_t listener_bound_ns, bool* serializable) const {
+  if (!*serializable) return true;
+  state_->max_staleness_ns = listener_bound_ns;
+  if (const std::optional<std::string> text = state_->call->metadata(kStalenessMetadata)) {
+    const Result<std::uint64_t> bound_ns = ParseDuration(*text);
+    if (!bound_ns.ok()) {
+      Fail(Status::InvalidArgument("quorate: quorate-max-staleness takes one duration, such as 2s or 500ms"));
+      return false;
+    }
+    state_->max_staleness_ns = coord::TighterBound(listener_bound_ns, std::max<std::uint64_t>(*bound_ns, 1));
+  }
+  *serializable = state_->max_staleness_ns == 0;
+  return true;
 }
 
 void UnaryHandler::OnMessage(std::string_view message) {

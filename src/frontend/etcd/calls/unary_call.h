@@ -24,6 +24,8 @@ class MessageLite;
 
 namespace quorate::frontend::etcd {
 
+inline constexpr std::string_view kStalenessMetadata = "quorate-max-staleness";
+
 class Reply {
  public:
   explicit Reply(net::ServerCall& call, std::shared_ptr<CallAuth> who = nullptr)
@@ -37,6 +39,10 @@ class Reply {
   void Fail(const Status& status) const;
   coord::RequestContext context() const;             // REQUIRES live()
   bool ShowFences(coord::Envelope* envelope) const;  // the same; false: they are none, and the call has failed
+  // If the request or the listener bounds the age of a serializable read, puts that bound into context() and clears
+  // `serializable`, so that the read passes a bounded barrier. Fails the call and returns false if the request's bound
+  // is malformed. REQUIRES live()
+  bool BoundStaleness(std::uint64_t listener_bound_ns, bool* serializable) const;
   std::string certificate_name() const { return state_->call->certificate_name(); }  // REQUIRES live()
   // Of the call, see net::ServerCall; nothing happens once it is over.
   template <class Start>
@@ -56,6 +62,7 @@ class Reply {
   struct State {
     net::ServerCall* call;
     std::shared_ptr<CallAuth> who;  // null: nobody
+    std::uint64_t max_staleness_ns = 0;
   };
   std::shared_ptr<State> state_;
 };

@@ -45,6 +45,7 @@ struct Options {
   std::uint64_t progress_interval_ns = 600'000'000'000;  // of an idle watch that asked for progress; at least 100 ms
   std::size_t watches_per_stream = 1 << 16;
   std::size_t keep_alives_per_stream = 1 << 16;  // not yet answered
+  std::uint64_t max_staleness_ns = 0;            // Bounds the age of serializable reads. Zero means no bound.
   AuthOptions auth = {};
   GroupId space{1};
   std::string space_name = "default";

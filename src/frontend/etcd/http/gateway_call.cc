@@ -8,6 +8,7 @@
 
 #include "base/json_string.h"
 #include "frontend/etcd/calls/fence_metadata.h"
+#include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/json/reader.h"
 #include "frontend/json/scanner.h"
@@ -279,7 +280,7 @@ void GatewayCall::Reserve(std::size_t bytes) {
 }
 
 std::optional<std::string> GatewayCall::metadata(std::string_view lower_case_name) const {
-  if (lower_case_name == kSpaceMetadata ||
+  if (lower_case_name == kSpaceMetadata || lower_case_name == kStalenessMetadata ||
       std::find(kFenceMetadata.begin(), kFenceMetadata.end(), lower_case_name) != kFenceMetadata.end()) {
     return OwnMetadata(headers_, lower_case_name);
   }

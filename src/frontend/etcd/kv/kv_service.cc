@@ -129,8 +129,9 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
 void KvService::Range(std::string_view message, const Reply& reply) {
   etcdserverpb::RangeRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
-  const bool serializable = wire.serializable();
+  bool serializable = wire.serializable();
   if (!serializable && wiring_.backend.cluster().self_is_learner) return reply.Fail(NotSupportedForLearner());
+  if (!reply.BoundStaleness(wiring_.options.max_staleness_ns, &serializable)) return;
   coord::RangeRequest request = FromWire(&wire);
   if (const Status status = coord::CheckRange(request); !status.ok()) return reply.Fail(status);
   ReadRange(std::move(request), serializable, reply);
@@ -192,6 +193,7 @@ void KvService::Txn(std::string_view message, const Reply& reply) {
 }
 
 void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Reply& reply) {
+  if (!reply.BoundStaleness(wiring_.options.max_staleness_ns, &serializable)) return;
   ReadWhenAnswerFits(coord::TxnQuery{std::move(request), serializable}, serializable, AnswerSize::kLarge, reply,
                      [this](const Reply& client_reply, const coord::Answer& read) {
                        SendTxn(wiring_.backend, std::get<coord::TxnResponse>(read.body), read.revision, client_reply);

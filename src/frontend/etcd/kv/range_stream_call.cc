@@ -42,8 +42,9 @@ void RangeStreamCall::OnMessage(std::string_view message) {
   if (const Status good = CheckStreamable(wire); !good.ok()) return reply_.Fail(good);
   wire.clear_sort_order();  // the order of the keys anyway
   wire.clear_sort_target();
-  const bool serializable = wire.serializable();
+  bool serializable = wire.serializable();
   if (!serializable && wiring_.backend.cluster().self_is_learner) return reply_.Fail(NotSupportedForLearner());
+  if (!reply_.BoundStaleness(wiring_.options.max_staleness_ns, &serializable)) return;
   reader_ = std::make_shared<RangeReader>(wiring_.backend, FromWire(&wire));
   if (!serializable) reader_->WaitForHeldKeys();
   limits_ = {.keys = kFirstChunkKeys,

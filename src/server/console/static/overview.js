@@ -32,15 +32,17 @@ function members(reports, findings) {
     const severity = (/** @type {string[]} */ ...checks) =>
       findings.find(found => checks.includes(found.check) && [member.name, ""].includes(found.member))?.severity;
     const reach = member.reached ? undefined : "bad";
-    const role = member.id === own.leader ? "leader" : !member.votes ? "learner" : own.leader === "0" ? "voter" : "follower";
+    const role = member.id === own.leader ? "leader" : !member.votes ? member.role?.replace("-", " ") || "learner" : own.leader === "0" ? "voter" : "follower";
     const contact = member.id === own.id ? "this one" : member.silent_ms < 0 ? "none yet"
       : member.reached && member.silent_ms < 2000 ? "just now" : `${duration(member.silent_ms, 1000)} ago`;
     return [
       h("b", {}, member.name || "(not started)"),
-      styled(reach, member.reached ? role : "not reached"),
+      styled(reach, member.reached ? role : "not reached", member.votes && member.role && `\n${member.role}`,
+        member.zone && `\nzone ${member.zone}`),
       report ? styled(severity("behind"), report.installing ? "loading a snapshot"
         : report.lag_entries ? `${count(report.lag_entries)} entries\n${duration(report.lag_seconds)}` : "none") : unknown,
-      styled(reach, contact),
+      styled(reach ?? (member.round_trip_us >= 0 && severity("round-trip") === "warning" ? "warning" : undefined), contact,
+        member.round_trip_us >= 0 && `\nround trip ${(member.round_trip_us / 1000).toFixed(1)} ms`),
       report ? styled(severity("disk-full", "room", "slow-disk"), report.disk_full ? "full" : `${size(report.disk.free_bytes)} free`,
         report.syncs > 0 && `\nsync ${(report.sync_mean_us / 1000).toFixed(1)} ms`) : unknown,
       report ? styled(severity("quota", "alarm"), report.quota_bytes

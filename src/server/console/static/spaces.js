@@ -52,8 +52,8 @@ export async function spacesView(route) {
       table("Spaces", ["space", "state", "requests per second", "size", "leader", "replicas (zone)", "protocol"],
         shown.map(space => spaceRow(route, space, zones))), pager),
     section("Moves in progress", table("Moves", ["space", "now on", "arriving on"], moves.slice(0, MOVES_SHOWN))),
-    section("Nodes", note("These figures leave out the space default, which is on every node."), table("Nodes", ["node", "zone", "state", "replicas", "leaders", "size", "requests per second"], nodes.map(node => [
-      node.name, node.zone, styled(node.state === "up" ? undefined : "warning", node.state),
+    section("Nodes", note("These figures leave out the space default, which is on every node."), table("Nodes", ["node", "zone", "role", "state", "replicas", "leaders", "size", "requests per second"], nodes.map(node => [
+      node.name, node.zone, node.role, styled(node.state === "up" ? undefined : "warning", node.state),
       count(node.copies), count(node.leaders), size(node.size_bytes), count(node.load)]))),
   ];
 }

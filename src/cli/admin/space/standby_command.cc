@@ -1,0 +1,132 @@
+// Implements `quorate standby`, which shows how far behind a standby node is, and promotes it when the first site is
+// lost.
+#include <CLI/CLI.hpp>
+#include <chrono>
+#include <cstdio>
+#include <memory>
+#include <thread>
+
+#include "backup/restore/promote.h"
+#include "base/quantities.h"
+#include "base/time_units.h"
+#include "cli/admin/space/space_command.h"
+#include "cli/admin/space/spaces_client.h"
+#include "cli/common/input.h"
+#include "cli/common/output.h"
+#include "cli/common/program_name.h"
+#include "cli/common/table.h"
+
+namespace quorate::cli::space {
+namespace {
+
+constexpr std::chrono::milliseconds kPromotionPollInterval(50);
+
+std::string LossText(const v1::StandbyStatus::Replica& replica) {
+  if (replica.missing()) return "the whole space";
+  if (!replica.has_staleness_ms()) return "unknown: no contact with a leader since this node started";
+  const std::uint64_t tenths = (replica.staleness_ms() + 99) / 100;
+  return "writes of the last " + FormatGoDuration(tenths * 100 * kMillisecond);
+}
+
+std::string StandbyText(const v1::StandbyStatus& status) {
+  const std::string node = Printable(status.node());
+  if (!status.promotion().error().empty() && !status.is_standby())
+    return "The promotion of " + node + " failed: " + Printable(status.promotion().error()) + "\n";
+  if (!status.is_standby()) return WithProgramName(server::PromotionText(status.promotion()));
+  Table table({"SPACE", "REVISION", "MAY LACK", "FURTHER AHEAD"});
+  for (const auto& replica : status.replicas()) {
+    table.Add({Printable(replica.space()), replica.missing() ? "-" : std::to_string(replica.revision()),
+               LossText(replica), replica.ahead().empty() ? "-" : Printable(replica.ahead())});
+  }
+  return "Standby " + node +
+         (status.leader().empty() ? " reaches no leader" : " follows " + Printable(status.leader())) + ".\n\n" +
+         table.Text();
+}
+
+Result<v1::StandbyStatus> DescribeStandby(SpacesClient& client) {
+  v1::StandbyStatus status;
+  RETURN_IF_ERROR(client.Read("DescribeStandby", v1::DescribeStandbyRequest(), &status));
+  return status;
+}
+
+Status NotAStandby(const v1::StandbyStatus& status) {
+  return Status::FailedPrecondition("node " + Printable(status.node()) +
+                                    " is not a standby: give the standby's own address to --endpoints");
+}
+
+Status ShowStandby(SpacesClient& client) {
+  const Result<v1::StandbyStatus> status = DescribeStandby(client);
+  if (!status.ok()) return status.status();
+  if (!status->is_standby() && !status->has_promotion()) return NotAStandby(*status);
+  return client.Print(*status, StandbyText(*status));
+}
+
+// The node restarts, and takes as long as its data needs. So this waits without a deadline, and says why it waits.
+Result<v1::StandbyStatus> AwaitPromotion(const std::string& node, SpacesClient& client) {
+  constexpr std::chrono::seconds kNoticeInterval(15);
+  for (auto notice_at = std::chrono::steady_clock::now() + kNoticeInterval;;) {
+    std::this_thread::sleep_for(kPromotionPollInterval);
+    Result<v1::StandbyStatus> status = DescribeStandby(client);
+    if (status.ok() && status->node() == node && !status->promoting()) return status;
+    if (std::chrono::steady_clock::now() < notice_at) continue;
+    notice_at += kNoticeInterval;
+    std::fprintf(stderr, "Still waiting for %s; its log shows the progress. %s\n", Printable(node).c_str(),
+                 status.status().message().c_str());
+  }
+}
+
+Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {
+  const Result<v1::StandbyStatus> before = DescribeStandby(client);
+  if (!before.ok()) return before.status();
+  if (!before->is_standby()) return NotAStandby(*before);
+  std::fputs((StandbyText(*before) + "\n").c_str(), stderr);
+  // If the server is going to refuse, there is no point in asking. It explains the refusal.
+  if (request.confirm().empty() && (before->leader().empty() || request.force())) {
+    std::fputs(
+        "This abandons the first site and the writes above, and ends all leases and sessions.\n"
+        "Type the standby's name to promote it: ",
+        stderr);
+    const std::optional<Result<std::string>> input = ReadStdinLine();
+    if (input && input->ok()) request.set_confirm(std::string(Trim(**input)));
+  }
+  v1::StandbyStatus accepted;
+  RETURN_IF_ERROR(client.Write("PromoteStandby", request, &accepted));
+  const Result<v1::StandbyStatus> after = AwaitPromotion(accepted.node(), client);
+  if (!after.ok()) return after.status();
+  if (!after->promotion().error().empty())
+    return Status::FailedPrecondition("the promotion failed: " + Printable(after->promotion().error()));
+  if (after->has_promotion()) return client.Print(*after, StandbyText(*after));
+  return Status::FailedPrecondition(
+      after->is_standby()
+          ? "the node was restarted before it was promoted: run this command again"
+          : "the node was promoted and then restarted: read before-recovery-N/promotion.txt in its data directory");
+}
+
+}  // namespace
+
+void AddStandby(CLI::App& app, Action* action) {
+  CLI::App& standby =
+      *app.add_subcommand("standby", "Check a standby site, and promote it when the first site is lost.");
+  standby.require_subcommand(1);
+  AddCommand(standby, "status", "Show how far behind each space on a standby may be.", action, ShowStandby);
+  const auto request = std::make_shared<v1::PromoteStandbyRequest>();
+  CLI::App& promote =
+      AddCommand(standby, "promote", "Turn a standby into a new cluster. Acknowledged writes may be lost.", action,
+                 [request](SpacesClient& client) { return PromoteStandby(*request, client); });
+  promote.add_option("--confirm", *request->mutable_confirm(), "the standby's name, to skip the confirmation prompt");
+  promote.add_flag_callback(
+      "--force", [request] { request->set_force(true); }, "promote even if the first site still has a leader");
+  promote
+      .add_option_function<Revision>(
+          "--bump-revision", [request](Revision bump) { request->set_bump_revision(bump); },
+          "amount to add to each revision; must exceed the number of lost writes (default: 1000000000)")
+      ->check(CLI::Range(Revision{1}, Revision{1} << 62));
+  promote.footer(
+      "Promote only one standby. The others in its zone then join it as voters.\n"
+      "Logging in needs a leader. If users are enabled, use root's certificate, or run\n"
+      "this on the standby's machine with --data-dir.\n"
+      "Example:\n"
+      "  quorate standby promote --endpoints 10.1.0.1:2379");
+}
+
+}  // namespace quorate::cli::space

@@ -1,0 +1,64 @@
+#include "server/services/site_seeder.h"
+
+#include <string>
+
+#include "base/log.h"
+#include "base/time_units.h"
+
+namespace quorate::server {
+
+void SiteSeeder::Tick() {
+  const spaces::SpaceContext& context = manager_.context();
+  if (finished_ || context.now_ns() < next_attempt_ns_ || !context.system_group.catch_up_state().caught_up()) return;
+  const spaces::Nodes nodes = manager_.repairer().Members();
+  const spaces::NodeInfo* self = spaces::FindNode(nodes, context.self);
+  if (self == nullptr || self->name != config_.name) return;  // The node has yet to publish its name.
+  coord::PlacementPolicy current = context.table().policy();
+  finished_ = !AddEntry(nodes, &current);
+  if (finished_) return WarnAboutDifferences(*self);
+  next_attempt_ns_ = UINT64_MAX;
+  const auto change = [this](coord::PlacementPolicy& policy, const spaces::Nodes& latest) {
+    AddEntry(latest, &policy);
+    return Status::Ok();
+  };
+  manager_.admin().SetPolicy(change, lifetime_.Guard([this](const Status& status) { OnProposed(status); }));
+}
+
+// The zone goes first and alone, because a role needs a higher feature level.
+bool SiteSeeder::AddEntry(const spaces::Nodes& nodes, coord::PlacementPolicy* policy) const {
+  if (!config_.zone.empty() && policy->ZoneOf(config_.name).empty()) {
+    policy->SetZone(config_.name, config_.zone);
+    return true;
+  }
+  const spaces::NodeInfo* self = spaces::FindNode(nodes, manager_.context().self);
+  if (self == nullptr || self->role != coord::NodeRole::kRegular || config_.role == self->role) return false;
+  if (coord::NeverVotes(config_.role) && !self->is_learner) return false;
+  policy->SetRole(config_.name, config_.role);
+  return true;
+}
+
+void SiteSeeder::OnProposed(const Status& status) {
+  constexpr int kFailuresBeforeWarning = 20;  // A new cluster refuses until it has raised its feature level.
+  constexpr std::uint64_t kRetryNs = 250 * kMillisecond, kSlowRetryNs = 5 * kSecond;
+  next_attempt_ns_ = 0;
+  if (status.ok()) return;
+  if (++failures_ == kFailuresBeforeWarning) LogWarn("--zone or --role is not in effect yet: " + status.message());
+  next_attempt_ns_ = manager_.context().now_ns() + (failures_ < kFailuresBeforeWarning ? kRetryNs : kSlowRetryNs);
+}
+
+void SiteSeeder::WarnAboutDifferences(const spaces::NodeInfo& self) const {
+  const std::string fix = ". To change that, run: quorate space node " + config_.name;
+  if (!config_.zone.empty() && self.zone != config_.zone)
+    LogWarn("--zone is ignored, because the cluster has this node in zone " + self.zone + fix + " --zone " +
+            config_.zone);
+  if (config_.role == coord::NodeRole::kRegular || self.role == config_.role) return;
+  const std::string role(coord::NameOf(config_.role));
+  if (coord::NeverVotes(config_.role) && !self.is_learner) {
+    return LogWarn("--role " + role + " is ignored, because this node is a voter. A " + role +
+                   " must be added with: quorate member add --role " + role);
+  }
+  LogWarn("--role is ignored, because the cluster has this node as a " + std::string(coord::NameOf(self.role)) + fix +
+          " --role " + role);
+}
+
+}  // namespace quorate::server
