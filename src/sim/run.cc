@@ -22,6 +22,7 @@
 #include "sim/workloads/consul/clients.h"
 #include "sim/workloads/lock_clients.h"
 #include "sim/workloads/session_clients.h"
+#include "sim/workloads/sites/site_workload.h"
 #include "sim/workloads/spaces/space_workload.h"
 #include "sim/workloads/txn/clients.h"
 #include "sim/workloads/workload.h"
@@ -62,12 +63,14 @@ class Simulation {
         tenants_(options.seed, options.scenario, cluster_),
         consul_(options.seed, options.scenario, cluster_),
         transactions_(options.seed, options.scenario, cluster_),
+        sites_(options.seed, options.scenario, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
   Report Run() {
     if (!options_.trace.empty()) BeginTrace();
     cluster_.StartAll();
+    sites_.Start();
     workload_.Start();
     background_.Start();
     sessions_.Start();
@@ -79,8 +82,8 @@ class Simulation {
     transactions_.Start();
     churn_.Start();
     nemesis_.Start();
-    const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && tenants_.AwaitConvergence() &&
-                      transactions_.StopAndCheck() && Settle() && Rest();
+    const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && sites_.AwaitLeaders() &&
+                      tenants_.AwaitConvergence() && transactions_.StopAndCheck() && Settle() && Rest();
     if (calm) Judge();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
@@ -126,6 +129,7 @@ class Simulation {
     zookeeper_.Stop();
     consul_.Stop();
     collections_.Stop();
+    sites_.Stop();
     tenants_.Stop(churn_.leaving());
     // A newcomer may stay behind as long as clients write as fast as it reads.
     for (std::uint64_t turn = 0; turn < kRecoveryTurnsMax && churn_.busy(); ++turn) {
@@ -380,6 +384,7 @@ class Simulation {
   SpaceWorkload tenants_;
   consul::Clients consul_;
   cross_space::Clients transactions_;
+  SiteWorkload sites_;
   Churn churn_;
   Nemesis nemesis_;
   std::uint64_t extra_turns_ = 0;

@@ -88,11 +88,33 @@ std::vector<SeededBug> ForwardingBugs() {
   };
 }
 
+std::vector<SeededBug> SiteBugs() {
+  return {
+      {"freshness_counted_from_the_reply",
+       "a replica counts its freshness from the reply to a barrier, not the request",
+       "host/freshness.h",
+       {"staleness"}},
+      {"freshness_ended_by_a_timer",
+       "a timer ends a replica's freshness, so a pause extends it",
+       "host/freshness.h",
+       {"staleness"}},
+      {"promotion_token_falls",
+       "a promoted standby continues from its own revision",
+       "host/restore_rows.h",
+       {"promotion"}},
+      {"promotion_hides_partial_transaction",
+       "a promotion does not report a transaction that only some spaces have",
+       "spaces/standby/promotion.h",
+       {"promotion"}},
+  };
+}
+
 }  // namespace
 
 std::vector<SeededBug> FleetBugs() {
   std::vector<SeededBug> bugs = ReplicaBugs();
   for (SeededBug& bug : ForwardingBugs()) bugs.push_back(std::move(bug));
+  for (SeededBug& bug : SiteBugs()) bugs.push_back(std::move(bug));
   return bugs;
 }
 

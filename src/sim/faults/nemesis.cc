@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::uint64_t kWeightMax = 3;
 // For scenarios that name them; seeds without one do not draw them.
-const std::set<std::string> kOnlyAsked = {"clock-jump",    "move",         "disk-refill",
-                                          "mending-links", "easing-flush", "set-back"};
+const std::set<std::string> kOnlyAsked = {"clock-jump",   "move",     "disk-refill", "mending-links",
+                                          "easing-flush", "set-back", "zone-loss"};
 constexpr std::uint64_t kStormGapMinNs = 2 * kMillisecond;
 constexpr std::uint64_t kStormFaultMaxNs = 700 * kMillisecond;  // how long one fault of a storm lasts
 constexpr std::uint64_t kCalmMinNs = 3 * kSecond;               // after a storm
@@ -81,6 +81,7 @@ const std::vector<Nemesis::Fault>& Nemesis::AllFaults() {
       {"mending-links", 0, &Nemesis::MendLinks},
       {"easing-flush", 0, &Nemesis::EaseFlush},
       {"set-back", 0, &Nemesis::SetBack},
+      {"zone-loss", 0, &Nemesis::LoseZone},
   };
   return all;
 }
@@ -350,6 +351,20 @@ void Nemesis::Partition() {
     }
   }
   CutFor(directions, DrawDuration(200 * kMillisecond, 6 * kSecond));
+}
+
+// The members of one zone lose their power, or their links to all other zones.
+void Nemesis::LoseZone() {
+  const std::string zone = Anybody().zone();
+  const bool loses_power = random_.Chance(300);
+  std::vector<std::pair<ReplicaId, ReplicaId>> directions;
+  for (Member* from : Present()) {
+    if (loses_power && from->zone() == zone) cluster_.Crash(*from, Exit::kHost, DrawSurvival());
+    for (const Member* to : Present()) {
+      if ((from->zone() == zone) != (to->zone() == zone)) directions.emplace_back(from->id(), to->id());
+    }
+  }
+  CutFor(directions, DrawDuration(kSecond, 6 * kSecond));
 }
 
 void Nemesis::CutOneWay() {

@@ -66,6 +66,7 @@ class Nemesis {
   void RevolveLeaders();
   void LosePowerSoon();
   void Partition();
+  void LoseZone();
   void CutOneWay();
   void Bridge();
   void Flap();

@@ -33,6 +33,7 @@ struct Scenario {
   bool by_table = false;               // the members follow the member table, as those of a server do
   Span spaces;                         // beside the default one, with an operator and clients (sim/fleet)
   Span reactors;                       // of each member, to which it lends spaces
+  bool sites = false;                  // zones, a tie-breaker, a read replica and a standby (sim/workloads/sites)
   bool small_steps = false;            // every size at which the code goes another way is drawn small
   std::optional<Span> quota_kib;       // of the keyspace; an operator makes room when it was met
   std::uint64_t older_permille = 0;    // of the first members, whose build knows a feature level less at first
@@ -63,7 +64,7 @@ struct Scenario {
   std::optional<Span> gap_ms;                       // the longest time from one fault to the next
   std::optional<std::uint64_t> storm_permille;
 
-  bool has_spaces() const { return spaces.high != 0 || transactions.high != 0; }
+  bool has_spaces() const { return spaces.high != 0 || transactions.high != 0 || sites; }
   bool needs_flexible_quorums() const { return phase1_quorum != 0 || phase2_quorum != 0; }
 };
 

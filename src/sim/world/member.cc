@@ -212,6 +212,12 @@ Member::Image Member::TakeImage() const {
   return {disk_->Save(), keyspace_.image(), life_->log->position() + 1};  // one write may be under way
 }
 
+const store::MemoryStorage* Member::DurableRows(GroupId group) const {
+  if (group == coord::kSystemGroup) return &keyspace_;
+  const auto found = spaces_rows_.find(group);
+  return found == spaces_rows_.end() ? nullptr : &found->second;
+}
+
 void Member::SetBack(const Image& image) {
   CHECK(!running());
   disk_->Restore(*image.disk);

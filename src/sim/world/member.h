@@ -86,6 +86,8 @@ class Member {
   ReplicaId id() const { return options_.core.self; }
   Standing standing() const { return standing_; }
   void set_standing(Standing standing) { standing_ = standing; }
+  const std::string& zone() const { return zone_; }  // Empty unless the scenario has sites.
+  void set_zone(std::string zone) { zone_ = std::move(zone); }
   bool running() const { return life_ != nullptr; }
   ProcessId process() const;
 
@@ -121,8 +123,9 @@ class Member {
     std::shared_ptr<const store::MemoryStorage::Image> keyspace;
     std::uint64_t position = 0;  // of its log, at most
   };
-  Image TakeImage() const;           // REQUIRES running()
-  void SetBack(const Image& image);  // REQUIRES !running()
+  Image TakeImage() const;                                       // REQUIRES running()
+  void SetBack(const Image& image);                              // REQUIRES !running()
+  const store::MemoryStorage* DurableRows(GroupId group) const;  // Null if it has no replica of the group.
   bool set_back() const { return damage_.set_back; }
   // As a SIGTERM does. REQUIRES running().
   void CloseLog();
@@ -188,6 +191,7 @@ class Member {
   SeededRandom random_;
   WatchProbe probe_;
   Standing standing_ = Standing::kMember;
+  std::string zone_;
   Faults faults_;
   Damage damage_;
   bool failed_ = false;

@@ -78,6 +78,7 @@ class Network {
   void HealAll();
   bool cut(ReplicaId from, ReplicaId to) const { return cuts_.contains({from, to}); }
   void ResetLink(ReplicaId a, ReplicaId b);
+  void PlaceApart(ReplicaId a, ReplicaId b) { PairOf(a, b).distance_ns = options_.far_max_ns / 2; }  // Until CalmDown.
   // Added to every frame's delay from now on.
   void set_extra_delay(std::uint64_t max_ns) { extra_delay_max_ns_ = max_ns; }
   // Sees every frame that a member hands to a link, before anything happens to it.

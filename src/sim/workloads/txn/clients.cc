@@ -107,7 +107,8 @@ class Clients::Impl {
                                                         [](const Status&) {});
       }
       // Propose ForgetOutcomes too early, as a leader with a fast clock would.
-      const coord::ForgetOutcomes early{static_cast<std::uint64_t>(member.clock().WallNs()) / kMillisecond - 20'000};
+      const coord::ForgetOutcomes early{static_cast<std::uint64_t>(member.clock().WallNs()) / kMillisecond -
+                                        kOutcomesKeptMs};
       member.backend(random_.Pick(spaces).group).Propose({}, {{}, early}, [](const auto&) {});
     });
   }

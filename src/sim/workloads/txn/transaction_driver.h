@@ -11,6 +11,9 @@
 
 namespace quorate::sim::cross_space {
 
+// The workload has stored outcomes forgotten after this time, which is much shorter than their retention.
+inline constexpr std::uint64_t kOutcomesKeptMs = 20'000;
+
 using DoneCallback = std::function<void()>;
 using AnswerCallback = std::function<void(const Result<txn::TransactionResult>&)>;
 
