@@ -94,6 +94,7 @@ bench: build packages-peers packages-zookeeper
 	@bench/dns.py
 	@bench/spaces.py
 	@bench/cross_space.py
+	@bench/sites.py
 	@bench/cores.py
 
 fuzz: packages-build packages-fuzz

@@ -122,6 +122,7 @@ add_subdirectory(zookeeper)
 add_subdirectory(consul)
 add_subdirectory(access)
 add_subdirectory(spaces)
+add_subdirectory(sites)
 add_subdirectory(kubernetes)
 add_test(NAME mutants.mutations COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/mutations_test.py)
 
