@@ -83,6 +83,10 @@ class Bench:
             load.wait()
 
 
+def latency(report: typing.Any) -> str:
+    return f"{report['p50_ms']:.1f}, {report['p99_ms']:.1f}"
+
+
 def fill(node: typing.Any, space: str, keys: int) -> None:
     subprocess.check_output([servers.QUORATE, "bench", "fill", "--keys", str(keys), "--space", space, "--endpoints", node.etcd])
 
@@ -101,8 +105,7 @@ def reads(bench: Bench) -> Rows:
     yield ("Read no older than 2 s at a distant read replica: p50, p99, ms", f"{bounded['p50_ms']:.2f}, {bounded['p99_ms']:.2f}", "-",
            "p99 below 2", bounded["p99_ms"] < 2)
     for clients, one, other in zip(("1 client", "16 clients"), ours, theirs):
-        yield (f"Linearizable read there, {clients}: p50, p99, ms", *(f"{it['p50_ms']:.1f}, {it['p99_ms']:.1f}" for it in (one, other)),
-               "at most 88", one["p99_ms"] <= 1.1 * ROUND_TRIP_MS)  # type: ignore[misc]
+        yield f"Linearizable read there, {clients}: p50, p99, ms", latency(one), latency(other), "at most 88", one["p99_ms"] <= 1.1 * ROUND_TRIP_MS
 
 
 def writes(bench: Bench) -> Rows:
@@ -138,24 +141,30 @@ def leadership(bench: Bench) -> Rows:
 
 
 def fan_out(bench: Bench) -> Rows:
-    def measure(cluster: typing.Any) -> tuple[float, float]:
-        leader, voters = cluster.leader(), ",".join(str(node.process.pid) for node in cluster.in_zone("a"))
-        before = [leader.metric(name) for name in ("quorate_peer_sent_bytes_total", "quorate_revision")]
-        report = bench.run(f"put --conns 64 --value-bytes 1000 --pids {voters}", leader)
-        sent, written = (leader.metric(name) - was for name, was in zip(("quorate_peer_sent_bytes_total", "quorate_revision"), before))
-        return report["server_cpu_us_per_op"], sent / written / (len(cluster.members) - 1)
+    def bytes_per_write_and_peer(cluster: typing.Any) -> float:
+        leader, names = cluster.leader(), ("quorate_peer_sent_bytes_total", "quorate_revision")
+        before = [leader.metric(name) for name in names]
+        bench.run("availability --rate 100 --value-bytes 10000", leader)
+        sent, written = (leader.metric(name) - was for name, was in zip(names, before))
+        return float(sent / written / (len(cluster.members) - 1))
+
+    def cpu_per_write(cluster: typing.Any) -> float:
+        voters = ",".join(str(node.process.pid) for node in cluster.in_zone("a"))
+        return float(statistics.median(bench.run(f"put --conns 64 --pids {voters}", cluster.leader())["server_cpu_us_per_op"]
+                                       for _ in range(bench.rounds)))
 
     with bench.cluster() as cluster:
-        alone = sorted(measure(cluster) for _ in range(bench.rounds))[bench.rounds // 2]
+        alone = bytes_per_write_and_peer(cluster), cpu_per_write(cluster)
     with bench.cluster() as cluster:
         replicas = [cluster.add("b", "read-replica", "--memory", "64MiB") for _ in range(20)]
+        sent = bytes_per_write_and_peer(cluster)
         with bench.beside("watch --watches 20000 --conns 20 --keys 1000 --rate 20 --writers 4", *replicas):
             wait_for("the watches", lambda: all(node.metric("etcd_debugging_mvcc_watcher_total") >= 1000 for node in replicas))
-            joined = sorted(measure(cluster) for _ in range(bench.rounds))[bench.rounds // 2]
-    for title, index, target in (("the voters' CPU per write, µs", 0, 1.25), ("bytes from the leader per write and peer", 1, 1.1)):
-        yield (f"With / without 20 read replicas that have 1,000 watches each: {title}",
-               f"{joined[index]:,.0f} / {alone[index]:,.0f} = {joined[index] / alone[index]:.2f}", "-", f"at most {target}",
-               joined[index] <= target * alone[index])
+            joined = sent, cpu_per_write(cluster)
+    titles = ("bytes from the leader per peer and write of 10,000 bytes", "the voters' CPU per write while each has 1,000 watches, µs")
+    for title, far, near, target in zip(titles, joined, alone, (1.1, 1.25)):
+        yield (f"With / without 20 read replicas: {title}", f"{far:,.0f} / {near:,.0f} = {far / near:.2f}", "-", f"at most {target}",
+               far <= target * near)
 
 
 def standby(bench: Bench) -> Rows:
@@ -190,7 +199,7 @@ def tie_breaker(bench: Bench) -> Rows:
             fill(cluster.node("n1"), space, 10_000)
         report = bench.run("put --conns 64", cluster.node("n1"))
         peak = servers.memory_mib(cluster.node("n3").process.pid, "VmHWM")
-    yield "Write with two sites and a tie-breaker, 64 clients: p50, p99, ms", f"{report['p50_ms']:.1f}, {report['p99_ms']:.1f}", "-", "", True
+    yield "Write with two sites and a tie-breaker, 64 clients: p50, p99, ms", latency(report), "-", "", True
     yield "The tie-breaker's peak memory, with two spaces of 10,000 keys, MiB", f"{peak:.0f}", "-", "at most 64", peak <= 64
 
 

@@ -44,7 +44,8 @@ struct ClusterView {
   std::uint64_t term = 0;  // the ballot's number
   LogIndex commit;
   LogIndex applied;
-  bool self_is_learner = false;  // False for a read replica, which serves clients as a follower does.
+  bool self_is_learner = false;   // False for a read replica, which serves clients as a follower does.
+  std::size_t read_replicas = 0;  // Also counts standbys, and names that have such a role but are no members yet.
   Revision revision = 0;
   bool auth_enabled = false;
   std::uint64_t answer_bytes_max = 0;  // of the values in one answer; 0 = no bound

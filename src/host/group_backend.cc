@@ -262,6 +262,7 @@ void GroupBackend::UpdateRole() {
   if (std::exchange(role_read_at_, changes) == changes) return;
   const std::vector<coord::MemberInfo> table = machine_.members();
   const auto self = std::ranges::find(table, self_.id, &coord::MemberInfo::id);
+  read_replicas_ = machine_.spaces().policy().CountNeverVoting();
   role_ = machine_.spaces().policy().RoleOf(self_.name, self != table.end() && self->learner);
 }
 
@@ -316,6 +317,7 @@ coord::ClusterView GroupBackend::cluster() const {
   view.commit = group_.decided();
   view.applied = machine_.applied();
   view.self_is_learner = leadership.role == consensus::Role::kLearner && !coord::NeverVotes(role_);
+  view.read_replicas = read_replicas_;
   view.revision = machine_.revision();
   view.auth_enabled = machine_.auth().enabled();
   view.answer_bytes_max = machine_.answer_bytes_max();

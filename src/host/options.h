@@ -42,7 +42,7 @@ struct HostOptions {
   CompactionPolicy auto_compaction;
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
-  std::shared_ptr<BoundedReadCounts> bounded_reads = std::make_shared<BoundedReadCounts>();  // Shared by all copies.
+  std::shared_ptr<BoundedReadCounts> bounded_reads = std::make_shared<BoundedReadCounts>();  // Shared by all groups.
 
   // A space's group has no member table and does not choose its own feature level (spaces/replicas/reconciler.h).
   bool is_space_group() const { return group.group != GroupId(1); }

@@ -230,8 +230,8 @@ class Node {
     options.superseded = SupersededClusters(config_.token);
     options.on_superseded = [this] {
       Return(
-          "belongs to a cluster that was given up: another member went on without it, by quorate recover or quorate "
-          "standby promote");
+          "belongs to a cluster that was given up: a recovery, or the promotion of a standby, has replaced that "
+          "cluster");
     };
     options.other_addresses = AlternatePeerAddresses(config_);
     memory_.emplace(directory_->lives(), [this](const env::KnownPeers& peers) { directory_->KeepLives(peers); });

@@ -206,6 +206,21 @@ def spaces_of_an_earlier_build_are_opened_and_restored():
         assert spaces.read_state(member) == expected
 
 
+def a_standby_of_an_earlier_build_is_opened_and_promoted():
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        member = cluster.members[0]
+        member.name, member.data_dir = "n2", cluster.directory / "n2"
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "sites-1.tar.xz")], check=True)
+        member.start("--listen-peer", member.peer)
+        listed = wait_for("the table", lambda: call(member, "spaces/list", {"serializable": True}))
+        assert [(node["zone"], node["role"]) for node in listed["nodes"]] == [("east", "regular"), ("west", "standby")]
+        tenant, = listed["spaces"]
+        assert tenant["settings"]["leader_zones"] == "east" and tenant["copies"][1]["role"] == "read replica", tenant
+        transaction, = spaces.quorate(member, "standby", "promote", "--confirm", "n2")["promotion"]["transactions"]
+        assert transaction["present_in"] == ["tenant"] and len(transaction["missing_in"]) == 1, transaction  # The other space was deleted.
+        assert wait_for("the key", lambda: call(spaces.within(member, "tenant"), "kv/range", {"key": text("k")}))["count"] == "1"
+
+
 def a_snapshot_file_is_restored():
     expected = json.loads((HERE / "keyspace-1.json").read_text())
     with Cluster(1, start=False) as cluster:
@@ -250,6 +265,7 @@ if __name__ == "__main__":
     run([a_log_written_before_there_was_a_keyspace_on_disk_is_opened, a_directory_with_a_released_log_and_a_keyspace_is_opened,
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
+         a_standby_of_an_earlier_build_is_opened_and_promoted,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])

@@ -53,7 +53,7 @@ def leaders_follow_their_zones_without_failing_a_write():
         wait_for("the leaders to return", lambda: {cluster.leader_zone(space, others) for space in spaces} == {"a"})
         assert first.metric("quorate_leader_placements_total") == first.metric("quorate_leaders_misplaced") == 0
 
-        for arguments, message in ((("update", "default", "--leader-zones", "x"), "no node is in zone x"),
+        for arguments, message in ((("update", "default", "--leader-zones", "x"), "no node that can lead is in zone x"),
                                    (("create", "new", "--leader-zones", "a,a"), "named twice"),
                                    (("node", "n1", "--role", "standby"), "n1 is a voter"),
                                    (("node", "n1", "--role", "witness"), "tie-breaker")):
@@ -91,7 +91,12 @@ def two_sites_with_a_tie_breaker_survive_the_loss_of_either():
         with socket.socket() as probe:
             assert probe.connect_ex((tie_breaker.host, port)) != 0
         assert "etcd on" not in tie_breaker.log_text().rpartition(" is serving")[2]
+        wait_for("a safe upgrade", lambda: cluster.quorate("upgrade", "check", at=cluster.node("n1")))
         assert_growth_below(64 << 20, 0, tie_breaker.resident_bytes())
+        tie_breaker.kill()
+        assert "until n5 is healthy" in cluster.quorate("upgrade", "check", check=False).stdout
+        start = cluster.quorate("member", "replace", "n5").stdout
+        assert start.endswith("--data-dir DIR --zone t --role tie-breaker\n"), start
 
 
 def the_doctor_shows_round_trips_and_warns_of_a_short_election_timeout():

@@ -93,14 +93,23 @@ def a_read_replica_serves_all_protocols_and_never_votes():
 
 
 def an_ordinary_learner_still_refuses_current_reads_until_it_gets_a_role():
-    with SitesCluster("a") as cluster:
+    with SitesCluster("a", flags=("--max-learners", "0")) as cluster:
         learner = cluster.add("a", "read-replica")
+        assert "too many learner" in cluster.quorate("member", "add", "x", "--peer", "127.0.0.1:1", "--learner", check=False).stderr
         cluster.put("default", "k", "v")
         cluster.quorate("space", "node", learner.name, "--role", "regular")
+        learner.kill()
+        cluster.start(learner)
+        wait_for("the flag to be ignored", lambda: "--role is ignored" in learner.log_text())
         wait_for("a refusal", lambda: "rpc not supported for learner" in cluster.quorate("get", "k", at=learner, check=False).stderr)
         assert cluster.quorate("get", "k", "--max-staleness", "0s", at=learner).stdout == "k\nv\n"
         cluster.quorate("space", "node", learner.name, "--role", "read-replica")
         assert cluster.get("default", "k", learner) == "v"
+        cluster.create("tenant")
+        cluster.wait_for_read_replica("tenant", learner)
+        cluster.quorate("member", "remove", learner.name, at=cluster.node("n1"))  # It needs no drain, and its role ends with it.
+        wait_for("its replica to be dropped", lambda: cluster.nodes_of("tenant") == ["n1"])
+        assert "too many learner" in cluster.quorate("member", "add", "n2", "--peer", "127.0.0.1:1", "--learner", check=False).stderr
 
 
 def a_replica_that_is_cut_off_or_paused_never_exceeds_the_bound():

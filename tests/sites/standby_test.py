@@ -4,6 +4,7 @@
 Usage: standby_test.py [case...]
 """
 import json
+import shutil
 import subprocess
 import time
 import urllib.request
@@ -90,6 +91,12 @@ def a_promoted_standby_takes_over_and_fences_the_old_site():
         cluster.cut()
         for node in cluster.in_zone("a"):
             wait_for(f"{node.name} to set its data aside", lambda: (node.data_dir / "set-back-1/wal").exists())
+        with Cluster(1, start=False) as copy:
+            lost = copy.members[0]
+            shutil.copytree(old.data_dir / "set-back-1", lost.data_dir)
+            subprocess.run([QUORATE, "recover", "--force", "--data-dir", lost.data_dir], check=True, capture_output=True)
+            lost.start("--listen-peer", lost.peer)
+            assert [cluster.get(space, "lost", lost) for space in spaces] == ["v", "v"]
         cluster.quorate("member", "add", old.name, "--peer", old.advertised, "--role", "standby", at=standby)
         wait_for("the old node to be a standby", lambda: [replica["space"] for replica in status(cluster, old)["replicas"]
                                                           if "staleness_ms" in replica] == list(spaces))
@@ -100,7 +107,8 @@ def a_promoted_standby_takes_over_and_fences_the_old_site():
 
 def a_transaction_is_whole_after_a_promotion_or_is_reported():
     with SitesCluster("abc", flags=PATIENT) as cluster:
-        for space, node in (("near", "n1"), ("far", "n2")):
+        cluster.add("e", "regular")
+        for space, node in (("near", "n1"), ("far", "n2"), ("last", "n4")):
             cluster.create(space, "--on", node)
         cluster.quorate("space", "update", "default", "--leader-zones", "a")
         wait_for("the leader to be in a", lambda: cluster.leader_zone("default") == "a")
@@ -123,6 +131,10 @@ def a_transaction_is_whole_after_a_promotion_or_is_reported():
         partial = cluster.call("dtx/run", {"parts": put_parts("partial", "near", "far")}, at=first)["id"]
         unseen = with_database("unseen", "far", decide=True)
         assert cluster.get("near", "partial", standby) == "v" and cluster.get("default", "whole", standby) == "v"
+        cluster.cut(("b", "d"), ("a", "d"), ("c", "d"))  # Only the replica of `last` still advances.
+        forgotten = with_database("forgotten", "last", decide=True)
+        cluster.call("dtx/finish", {"id": forgotten, "spaces": ["last"]}, at=first)
+        wait_for("its commit", lambda: cluster.read(standby, "forgotten", "last", serializable=True))
         cluster.cut("d")
         assert cluster.call("dtx/decide", {"id": undecided}, at=first)["outcome"] == "COMMIT"
 
@@ -131,6 +143,7 @@ def a_transaction_is_whole_after_a_promotion_or_is_reported():
         assert sorted(reported[undecided].pop("missing_in")) == ["far", "near"], reported
         assert reported == {partial: {"state": "partial", "present_in": ["near"], "missing_in": ["far"]},
                             unseen: {"state": "partial", "present_in": ["default"], "missing_in": ["far"], "databases": ["orders"]},
+                            forgotten: {"state": "decision lost", "present_in": ["last"], "missing_in": ["default"]},
                             undecided: {"state": "undecided", "databases": ["orders"]}}, reported
         for key, expected in (("whole", ["v", "v"]), ("decided", ["v", "v"]), ("undecided", [None, None]), ("partial", ["v", None])):
             assert [cluster.get(space, key, standby) for space in ("near", "far")] == expected, key
@@ -138,6 +151,7 @@ def a_transaction_is_whole_after_a_promotion_or_is_reported():
         assert cluster.call("dtx/list", at=standby)["restored"]
         aborted = cluster.quorate("dtx", "show", undecided, "--json", at=standby).stdout
         assert "abort" not in aborted.lower(), aborted
+        cluster.quorate("dtx", "resolve", forgotten, "commit", "--why", "promotion", at=standby)
         cluster.quorate("dtx", "resolve", "--restored", at=standby)
 
 

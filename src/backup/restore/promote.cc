@@ -78,6 +78,7 @@ class StandbyPromoter {
       coord::Space unconstrained = row;  // The nodes and zones of the first site are gone.
       unconstrained.nodes.clear();
       unconstrained.distinct_zones = false;
+      unconstrained.leader_zones.clear();
       old->spaces.push_back({unconstrained, [this, id = group, prepare] { return recovery_.LoadSpace(id, prepare); }});
     }
     std::sort(report_.mutable_spaces()->begin(), report_.mutable_spaces()->end());
@@ -92,7 +93,7 @@ class StandbyPromoter {
   }
 
   void AddTransactions() {
-    constexpr std::array kStates = {"partial", "rolled back", "undecided"};
+    constexpr std::array kStates = {"partial", "rolled back", "undecided", "decision lost"};
     for (const spaces::IncompleteTransaction& found : promotion_.IncompleteTransactions()) {
       v1::PromotionReport::Transaction& transaction = *report_.add_transactions();
       transaction.set_id(found.id);
@@ -118,7 +119,6 @@ class StandbyPromoter {
       const bool joins = policy.RoleOf(member.name, member.learner) == coord::NodeRole::kStandby &&
                          policy.ZoneOf(member.name) == policy.ZoneOf(self->name) && !addresses.empty();
       if (!is_self && !joins) continue;
-      policy.SetRole(member.name, coord::NodeRole::kRegular);
       if (!is_self) report_.add_joining_nodes(member.name);
       member = is_self
                    ? coord::MemberInfo{config->self, member.name, member.peer_urls, member.client_urls}
@@ -130,6 +130,8 @@ class StandbyPromoter {
     }
     std::ranges::sort(old->member_rows, {}, &replica::SnapshotRow::key);
     std::sort(report_.mutable_joining_nodes()->begin(), report_.mutable_joining_nodes()->end());
+    policy.roles.clear();
+    policy.leader_zones.clear();
     ++policy.version;
     return recovery_.system_group().Execute({{}, coord::PutPolicy{coord::EncodeRow(policy)}}).status();
   }
@@ -149,6 +151,9 @@ std::string TransactionLine(const v1::PromotionReport::Transaction& transaction)
   if (!transaction.present_in().empty()) line += "; written in " + ListOf(transaction.present_in());
   if (!transaction.missing_in().empty()) line += "; not written in " + ListOf(transaction.missing_in());
   if (!transaction.databases().empty()) line += "; has the databases " + ListOf(transaction.databases());
+  if (transaction.state() == "decision lost")
+    line +=
+        "\n    It has committed. Run: quorate dtx resolve " + ShellQuote(transaction.id()) + " commit --why promotion";
   return line + "\n";
 }
 
@@ -189,7 +194,8 @@ std::string PromotionText(const v1::PromotionReport& report) {
   return text +
          "\nNext steps:\n"
          "  1. Keep clients away from the old site. It stops when it reaches this node, and may serve until then.\n"
-         "  2. If transactions use SQL databases, settle the open ones: quorate dtx resolve --restored\n"
+         "  2. If transactions use SQL databases, decide each open one: quorate dtx resolve ID commit|abort\n"
+         "     Then run this, which rolls back all that are still open: quorate dtx resolve --restored\n"
          "  3. Add the old site's machines again, for example: quorate member add NAME --peer HOST:PORT --role "
          "standby\n";
 }

@@ -1,7 +1,7 @@
 // Turns the data directory of a stopped standby into that of a new cluster. It is a recovery (recover.h), with the same
 // guarantee after a crash, and with these differences:
 //  - Only committed entries are applied. An uncommitted entry may hold a decision that the old cluster never made.
-//  - Transactions and sessions are settled first (spaces/standby/promotion.h).
+//  - Transactions are resolved and sessions are ended first (spaces/standby/promotion.h).
 //  - The other standbys of the node's zone are entered as voters that have yet to start. When one of them meets the new
 //    cluster, it sets its data aside and joins.
 //

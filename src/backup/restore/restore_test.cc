@@ -42,7 +42,7 @@ StateRows Sorted(StateRows rows) {
   return rows;
 }
 // Passes them in pieces of two.
-StateRows PassAll(const StateRows& rows, RestoreRows* restore) {
+StateRows PassAll(const StateRows& rows, host::RestoreRows* restore) {
   StateRows out;
   for (std::size_t at = 0; at < rows.size(); at += 2) {
     const auto end = rows.begin() + static_cast<std::ptrdiff_t>(std::min(at + 2, rows.size()));

@@ -79,6 +79,32 @@ Result<std::uint64_t> FindMember(client::EtcdClient& client, const std::string& 
                           ": see quorate member list. One that has never started has no name yet, only its id");
 }
 
+// Sets the zone and role of `arguments` to those of the member `name`. A server that does not know them sets neither.
+void ReadZoneAndRole(client::EtcdClient& client, const std::string& name, MemberArguments* arguments) {
+  v1::ListSpacesRequest request;
+  request.set_serializable(true);
+  v1::ListSpacesResponse list;
+  if (!client.Invoke("/quorate.v1.Spaces/List", request, &list, client::EtcdClient::Effect::kRead).ok()) return;
+  for (const auto& node : list.nodes()) {
+    if (name.empty() || node.name() != name) continue;
+    arguments->zone = node.zone();
+    arguments->role = node.role() == "regular" ? "" : node.role();
+  }
+}
+
+// A role is stored by name, so a later member of that name would inherit it.
+void ForgetRole(client::EtcdClient& client, const std::string& name) {
+  v1::FleetPolicyRequest request;
+  request.set_node(name);
+  request.set_role("");
+  v1::ListSpacesResponse unused;
+  const Status forgotten =
+      client.Invoke("/quorate.v1.Spaces/SetPolicy", request, &unused, client::EtcdClient::Effect::kWrite);
+  if (forgotten.ok()) return;
+  const std::string fix = WithProgramName("quorate space node ") + QuoteForShell(name) + " --role ''";
+  std::fprintf(stderr, "The name may still have its role. To clear it, run: %s\n", fix.c_str());
+}
+
 // What was not said of the new member is as the old one has it.
 Status Inherit(client::EtcdClient& client, std::uint64_t id, MemberArguments* arguments) {
   const Result<etcdserverpb::MemberListResponse> members = AskMembers(client);
@@ -87,6 +113,7 @@ Status Inherit(client::EtcdClient& client, std::uint64_t id, MemberArguments* ar
     if (member.id() != id) continue;
     if (arguments->peer.empty()) arguments->peer = Join(member.peerurls());
     if (arguments->name.empty()) arguments->name = member.name();
+    ReadZoneAndRole(client, member.name(), arguments);
     if (!arguments->name.empty()) return Status::Ok();
     return Status::FailedPrecondition("member " + Hex(id) +
                                       " has never started and has no name: say the new one's name");
@@ -127,8 +154,8 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
 int PrintAdded(const MemberArguments& arguments, const etcdserverpb::MemberAddResponse& response, const char* done) {
   const std::string serve = ServeCommand(response, arguments.name) +
                             (arguments.role == "tie-breaker" ? "" : " --listen-etcd HOST:PORT") +
-                            (arguments.zone.empty() ? "" : " --zone " + arguments.zone) +
-                            (arguments.role.empty() ? "" : " --role " + arguments.role) +
+                            (arguments.zone.empty() ? "" : " --zone " + QuoteForShell(arguments.zone)) +
+                            (arguments.role.empty() ? "" : " --role " + QuoteForShell(arguments.role)) +
                             (ClusterRequiresAuth(arguments) ? " --require-auth --tls-dir FOLDER" : "");
   if (arguments.json) {
     JsonObject line;
@@ -226,6 +253,8 @@ int Add(const MemberArguments& arguments) {
   const Result<coord::NodeRole> role = coord::ParseNodeRole(arguments.role);
   request.set_islearner(arguments.learner || (role.ok() && coord::NeverVotes(*role)));
   const Result<etcdserverpb::MemberAddResponse> response = (*client)->MemberAdd(request);
+  const bool refused = !response.ok() && response.status().code() == StatusCode::kFailedPrecondition;
+  if (refused && !arguments.role.empty()) ForgetRole(**client, arguments.name);
   if (!response.ok()) return FailMember("member add", response.status());
   return PrintMessage(*response, arguments) ? kExitGood : PrintAdded(arguments, *response, "added to");
 }
@@ -250,10 +279,17 @@ int Remove(const MemberArguments& arguments) {
   if (!client.ok()) return FailToRun("member remove", client.status().message());
   const Result<std::uint64_t> id = FindMember(**client, arguments.target);
   if (!id.ok()) return FailMember("member remove", id.status());
+  MemberArguments removed;
+  if (const auto members = (*client)->MemberList({}); members.ok()) {
+    for (const etcdserverpb::Member& member : members->members()) {
+      if (member.id() == *id) ReadZoneAndRole(**client, removed.name = member.name(), &removed);
+    }
+  }
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(*id);
   const Result<etcdserverpb::MemberRemoveResponse> response = (*client)->MemberRemove(request);
   if (!response.ok()) return FailMember("member remove", response.status());
+  if (!removed.role.empty()) ForgetRole(**client, removed.name);
   if (PrintMessage(*response, arguments)) return kExitGood;
   return PrintDone(arguments, *id, "removed from", response->header().cluster_id());
 }

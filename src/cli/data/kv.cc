@@ -44,8 +44,10 @@ void AddGet(CLI::App& kv, Action* action) {
     arguments->get.serializable = true;
     arguments->connection.max_staleness_seconds = seconds;
   };
-  command->add_option_function<double>("--max-staleness", bound_staleness,
-                                       "accept the member's local state if it is no older than this, like 2s");
+  command
+      ->add_option_function<double>("--max-staleness", bound_staleness,
+                                    "accept the member's local state if it is no older than this, like 2s")
+      ->excludes("--consistency");
   AddConnectionOptions(*command, &arguments->connection);
   AddOutputOptions(*command, &arguments->connection);
   command->footer(

@@ -1,7 +1,5 @@
 #include "coord/cluster/commands.h"
 
-#include <algorithm>
-
 #include "coord/execution.h"
 
 namespace quorate::coord {
@@ -25,8 +23,7 @@ Result<MembersResponse> Execute(const AddMember& add, const Execution& run) {
   // The limit does not apply in a cluster with spaces either, where few nodes need to vote in the system group.
   if (observer || !run.state.spaces.all().empty()) return run.state.members.Execute(add, std::nullopt);
   // Read replicas do not count. Their roles are set before they are added.
-  const auto never_votes = [](const NodeRoleEntry& entry) { return NeverVotes(entry.role); };
-  return run.state.members.Execute(add, std::ranges::count_if(run.state.spaces.policy().roles, never_votes));
+  return run.state.members.Execute(add, run.state.spaces.policy().CountNeverVoting());
 }
 Result<MembersResponse> Execute(const RemoveMember& remove, const Execution& run) {
   return run.state.members.Execute(remove);

@@ -14,14 +14,18 @@ NodeRole PlacementPolicy::RoleOf(std::string_view node, bool is_learner) const {
   return found == roles.end() || (NeverVotes(found->role) && !is_learner) ? NodeRole::kRegular : found->role;
 }
 
+std::size_t PlacementPolicy::CountNeverVoting() const {
+  return std::ranges::count_if(roles, NeverVotes, &NodeRoleEntry::role);
+}
+
 void PlacementPolicy::SetZone(const std::string& node, const std::string& zone) {
   std::erase_if(zones, [&node](const NodeZone& entry) { return entry.node == node; });
-  if (!zone.empty()) zones.push_back({node, zone});
+  zones.push_back({node, zone});
 }
 
 void PlacementPolicy::SetRole(const std::string& node, NodeRole role) {
   std::erase_if(roles, [&node](const NodeRoleEntry& entry) { return entry.node == node; });
-  if (role != NodeRole::kRegular) roles.push_back({node, role});
+  roles.push_back({node, role});
 }
 
 Result<NodeRole> ParseNodeRole(std::string_view name) {

@@ -151,12 +151,13 @@ struct PlacementPolicy {
   std::uint32_t moves_at_once = 16;
   std::vector<NodeZone> zones;
   std::vector<NodeId> draining;                // Nodes whose replicas must move elsewhere.
-  std::vector<NodeRoleEntry> roles = {};       // Has no entry for a regular node.
+  std::vector<NodeRoleEntry> roles = {};       // A node without an entry is regular.
   std::vector<std::string> leader_zones = {};  // Those of the space `default`.
 
   std::string ZoneOf(std::string_view node) const;  // Empty if the node is in no zone.
   // A role that never votes counts only for a learner of the system group, because a voter cannot be demoted.
   NodeRole RoleOf(std::string_view node, bool is_learner) const;
+  std::size_t CountNeverVoting() const;  // Counts the entries of `roles`, whether or not they name a member.
   void SetZone(const std::string& node, const std::string& zone);
   void SetRole(const std::string& node, NodeRole role);
 };

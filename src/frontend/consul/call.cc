@@ -102,7 +102,7 @@ bool Call::MayBeStale() const {
 }
 
 Status Call::Dispatch() {
-  if (MayBeStale()) return RunWhenFresh(&Call::Run);
+  if (MayBeStale()) return RunWhenFresh();
   return route_.Is(Route::kBlindWrite) && !options().acl.enabled ? Run() : RunAfterBarrier();
 }
 
@@ -110,15 +110,15 @@ std::uint64_t Call::StalenessBoundNs() const {
   return route_.Is(Route::kLocal) ? 0 : coord::TighterBound(request.stale_ns_max, options().max_staleness_ns);
 }
 
-Status Call::RunWhenFresh(Status (Call::*run)()) {
-  if (StalenessBoundNs() == 0) return (this->*run)();
+Status Call::RunWhenFresh() {
+  if (StalenessBoundNs() == 0) return Run();
   freshness_requested_ = true;
-  api.group().Barrier(BindCallback(run), StalenessBoundNs());
+  api.group().Barrier(BindCallback(&Call::Run), StalenessBoundNs());
   return {};
 }
 
 bool Call::WaitUntilFresh() {
-  return StalenessBoundNs() != 0 && !freshness_requested_ && RunWhenFresh(&Call::Run).ok();
+  return StalenessBoundNs() != 0 && !freshness_requested_ && RunWhenFresh().ok();
 }
 
 Status Call::RunAfterBarrier() {
@@ -206,7 +206,8 @@ void Call::ExpireWait() {
 }
 
 void Call::OnWoken() {
-  if (MayBeStale()) return Finish(RunWhenFresh(&Call::RunHandler));
+  // After a barrier, the handler no longer runs within the time slice of the waker, so it needs one of its own.
+  if (MayBeStale()) return Finish(StalenessBoundNs() == 0 ? RunHandler() : RunWhenFresh());
   Finish(api.isolated() ? Error("No cluster leader") : RunHandler());
 }
 

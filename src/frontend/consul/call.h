@@ -115,7 +115,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   Status RunHandler();
   Status RunAfterBarrier();
   std::uint64_t StalenessBoundNs() const;  // From ?max_stale and the listener. Zero means no bound.
-  Status RunWhenFresh(Status (Call::*run)());
+  Status RunWhenFresh();
   bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
   void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);

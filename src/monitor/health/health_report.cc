@@ -34,6 +34,7 @@ void ForEachField(Is<MemberStatus> auto& record, auto visit) {
   visit("zone", record.zone);
   visit("role", record.role);
   visit("round_trip_us", record.round_trip_us);
+  visit("incarnation", record.incarnation);
   visit("echo_us", record.echo_us);
 }
 

@@ -41,6 +41,7 @@ struct MemberStatus {
   std::string zone = {};
   std::string role = {};            // Empty for a regular node.
   std::int64_t round_trip_us = -1;  // From the reporter and back, or -1 if unknown.
+  std::int64_t incarnation = 0;     // Of its current link. Zero if there is none.
   std::int64_t echo_us = -1;        // See ReportExchange.
 
   bool NeverVotes() const;  // It is a read replica or a standby.

@@ -165,6 +165,7 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     if (state.linked && !status.reachable) status.problem = kSilentPeerProblem;
     status.silent_ms = state.linked && !state.report ? 0 : NsToMs(sources_.clock.MonotonicNs() - state.last_contact_ns);
     status.clock_ahead_ms = state.clock_ahead_ms;
+    status.incarnation = static_cast<std::int64_t>(state.incarnation.value);
     status.round_trip_us = status.reachable ? state.RoundTripUs() : -1;
   }
   std::stable_sort(statuses.begin(), statuses.end(),

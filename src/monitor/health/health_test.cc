@@ -242,6 +242,15 @@ TEST_F(DiagnosisTest, ElectionTimeoutMustCoverFiveRoundTripsBetweenVoters) {
   EXPECT_EQ(FindingHeadings(), "warning round-trip, note round-trip");
 }
 
+TEST_F(DiagnosisTest, IfOnlyAStandbyIsLeftItsPromotionIsAdvisedInsteadOfRecovery) {
+  reports = {reports[2]};
+  reports[0].leader = {};
+  for (MemberStatus& peer : reports[0].members) peer.reachable = !(peer.is_voter = peer.id != reports[0].id);
+  EXPECT_EQ(AdvisedCommands(), "quorate recover --data-dir /data/n3;");
+  reports[0].members[2].role = "standby";
+  EXPECT_EQ(AdvisedCommands(), "quorate standby promote --endpoints STANDBY;");
+}
+
 TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
   const std::filesystem::path data = std::filesystem::path(::testing::TempDir()) / "survey_archives";
   for (const char* name : {"set-back-9", "set-back-10", "write-ahead-log"})

@@ -162,7 +162,8 @@ void CheckMember(const HealthReport& member, Findings* out) {
        Check::kReplaced,
        member.name,
        Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
-       {{"The outdated data is still on its machine and can be deleted",
+       {{"The outdated data is still on its machine. After a recovery or a promotion, it may have writes that the "
+         "cluster lacks. Otherwise it can be deleted",
          Concat("rm -r ", ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder, "DIR"))}}});
 }
 

@@ -154,6 +154,15 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
         {"A network partition looks the same from here: check on their machines whether they are running, and never "
          "recover on both sides"});
   }
+  const auto is_running_standby = [&cluster](const MemberStatus& peer) {
+    return peer.role == "standby" && cluster.IsUp(peer.id);
+  };
+  if (up == 0 && std::ranges::any_of(best.members, is_running_standby)) {
+    finding.fixes.push_back(
+        {"Only if their site is lost: promote one standby; the newest writes may be missing (docs/guide/sites.md)",
+         "quorate standby promote --endpoints STANDBY"});
+    return finding;
+  }
   finding.fixes.push_back(RecoverRemedy(
       Concat("Only if they are permanently lost: stop ", best.name, up > 1 ? ", which is the most up to date," : ""),
       best.data_dir));

@@ -46,7 +46,7 @@ void ReportExchange::Broadcast() {
 }
 
 void ReportExchange::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
-  peers_[peer] = {true, std::nullopt, clock_.MonotonicNs()};
+  peers_[peer] = {true, std::nullopt, clock_.MonotonicNs(), 0, incarnation};
   group_.OnLinkUp(peer, link, incarnation);
   transport_.Send(peer, EncodeLocalReport());
 }
@@ -67,11 +67,14 @@ bool ReportExchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
   std::optional<std::vector<HealthReport>> reports = DecodeHealthReports(frame.substr(kReportFramePrefix.size()));
   if (!reports || reports->front().id != peer) return false;
   const std::int64_t ahead_ms = reports->front().wall_ms - NsToMs(clock_.WallNs());
-  std::deque<std::int64_t> samples = std::move(peers_[peer].round_trips_us);
+  PeerState& state = peers_[peer];
   if (const MemberStatus* self = reports->front().FindMember(self_); self != nullptr && self->echo_us >= 0)
-    samples.push_back(std::max<std::int64_t>(ToMicroseconds(now_ns) - self->echo_us, 0));
-  if (samples.size() > kRoundTripSamples) samples.pop_front();
-  peers_[peer] = {true, std::move(reports->front()), now_ns, std::max<std::int64_t>(ahead_ms, 0), std::move(samples)};
+    state.round_trips_us.push_back(std::max<std::int64_t>(ToMicroseconds(now_ns) - self->echo_us, 0));
+  if (state.round_trips_us.size() > kRoundTripSamples) state.round_trips_us.pop_front();
+  state.linked = true;
+  state.report = std::move(reports->front());
+  state.last_contact_ns = now_ns;
+  state.clock_ahead_ms = std::max<std::int64_t>(ahead_ms, 0);
   return true;
 }
 

@@ -34,6 +34,7 @@ class ReportExchange final : public env::TransportListener {
     std::uint64_t last_contact_ns = 0;
     // A lower bound, because the transit time of a frame only makes the sender's clock appear behind.
     std::int64_t clock_ahead_ms = 0;
+    Incarnation incarnation = {};
     std::deque<std::int64_t> round_trips_us = {};  // The latest samples on the current link.
 
     // Returns the lowest recent sample, which has the least queueing in it. Returns -1 if there is none.

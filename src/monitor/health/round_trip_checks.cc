@@ -11,8 +11,8 @@ namespace {
 // An election takes two round trips, and must end before the next member starts one. The remedy leaves more room.
 constexpr std::int64_t kRoundTripsPerElectionMin = 5;
 constexpr std::int64_t kRoundTripsPerElectionAdvised = 10;
-constexpr std::int64_t kRoundTripsToReadReplicaMin =
-    2;  // It gives up a leader that does not answer within the timeout.
+// A read replica gives up a leader that does not answer within the timeout.
+constexpr std::int64_t kRoundTripsToReadReplicaMin = 2;
 constexpr std::int64_t kDistantUs = 10'000;
 
 struct RoundTrip {

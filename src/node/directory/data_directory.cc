@@ -332,7 +332,8 @@ Status DataDirectory::PrepareReturn(const std::string& folder, ServeConfig* conf
   config->token = file->token;
   config->rejoining = true;
   LogWarn("member " + config->name + " returns under a new id. What its data directory held is in " + path_ + "/" +
-          folder + ", and of no use to the cluster: delete it when you do not need it");
+          folder +
+          ". The cluster does not need that folder, but after a recovery or a promotion it may have lost writes");
   return Status::Ok();
 }
 

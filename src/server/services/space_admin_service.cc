@@ -24,16 +24,23 @@ Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolic
   if (request.node().empty() && !request.has_zone() && !request.has_drain() && !request.has_role()) return Status::Ok();
   const Result<spaces::NodeInfo> node = spaces::FindNodeByName(nodes, request.node());
   const bool is_future_node = request.before_join() && !request.node().empty() && request.node().size() <= kNameMax;
-  if (!node.ok() && !is_future_node) return node.status();
+  const bool forgets_role = request.has_role() && request.role().empty();
+  if (forgets_role) std::erase_if(policy.roles, [&](const auto& entry) { return entry.node == request.node(); });
+  if (!node.ok() && !is_future_node) return forgets_role ? Status() : node.status();
   if (!request.zone().empty()) RETURN_IF_ERROR(coord::ValidateLabel("zone", request.zone()));
   if (request.has_zone()) policy.SetZone(request.node(), request.zone());
-  if (!request.has_role()) return Status::Ok();
+  if (request.role().empty()) return Status::Ok();
   const Result<coord::NodeRole> role = coord::ParseNodeRole(request.role());
   if (!role.ok()) return role.status();
   if (coord::NeverVotes(*role) && node.ok() && !node->is_learner) {
     return Status::FailedPrecondition("quorate: " + node->name + " is a voter, and cannot become a " + request.role() +
                                       ". Remove it, and add it again with: quorate member add --role " +
                                       request.role());
+  }
+  if (coord::NeverVotes(*role) && node.ok() && node->replica_count != 0) {
+    return Status::FailedPrecondition(
+        "quorate: " + node->name +
+        " votes in some spaces. Empty it with --drain, and then set the role together with --drain=false");
   }
   policy.SetRole(request.node(), *role);
   return Status::Ok();
@@ -44,8 +51,11 @@ Status CheckLeaderZonesExist(const v1::SpaceRequest& request, const coord::Place
   std::vector<std::string> zones;
   RETURN_IF_ERROR(ParseLeaderZones(request.leader_zones(), &zones));
   for (const std::string& zone : zones) {
-    if (std::ranges::count(policy.zones, zone, &coord::NodeZone::zone) == 0)
-      return Status::InvalidArgument("quorate: no node is in zone " + zone + ": see quorate space nodes");
+    const auto can_lead_there = [&](const coord::NodeZone& entry) {
+      return entry.zone == zone && policy.RoleOf(entry.node, /*is_learner=*/true) == coord::NodeRole::kRegular;
+    };
+    if (std::ranges::none_of(policy.zones, can_lead_there))
+      return Status::InvalidArgument("quorate: no node that can lead is in zone " + zone + ": see quorate space nodes");
   }
   return Status::Ok();
 }

@@ -148,13 +148,14 @@ health::Findings CheckZones(const v1::ListSpacesResponse& list, bool include_def
   };
   // A cluster has a tie-breaker only in order to survive the loss of a site.
   const health::Severity severity = has_role("tie-breaker") ? health::Severity::kWarning : health::Severity::kNote;
-  const health::Remedy remedy =
-      has_role("standby")
-          ? health::Remedy{"If that happens, promote a standby in another zone (docs/guide/sites.md)",
-                           "quorate standby promote"}
-          : health::Remedy{
-                "To survive that, keep fewer than half of each space's voters in any zone (docs/guide/sites.md)"};
   for (const auto& [zone, names] : SpacesByCriticalZone(list, include_default)) {
+    const bool has_fallback = has_role("standby") && names.front() == "default";
+    const health::Remedy remedy =
+        has_fallback
+            ? health::Remedy{"If that happens, promote a standby in another zone (docs/guide/sites.md)",
+                             "quorate standby promote"}
+            : health::Remedy{
+                  "To survive that, keep fewer than half of each space's voters in any zone (docs/guide/sites.md)"};
     findings.push_back({severity,
                         health::Check::kZones,
                         "",

@@ -71,7 +71,7 @@ Status StandbyService::CheckPromotion(const v1::PromoteStandbyRequest& request) 
                                       " leads it. To abandon that site anyway, stop its clients and use --force");
   }
   if (request.confirm() != config_.name)
-    return Status::InvalidArgument("quorate: nothing was changed: a promotion is confirmed by the node's name");
+    return Status::InvalidArgument("quorate: nothing was changed: to confirm, give this node's name, " + config_.name);
   return Status::Ok();
 }
 
@@ -106,9 +106,10 @@ v1::StandbyStatus StandbyService::MakeStatus(const spaces::Reports& reports) con
     LogIndex furthest = replica.missing() ? LogIndex() : usable.at(group);
     const auto found = reports.find(group);
     for (const auto& report : found == reports.end() ? std::vector<spaces::ReplicaReport>() : found->second) {
-      if (report.applied <= furthest) continue;
+      const spaces::NodeInfo* node = spaces::FindNode(nodes, report.replica);
+      if (report.applied <= furthest || node == nullptr || node->role != coord::NodeRole::kStandby) continue;
       furthest = report.applied;
-      replica.set_ahead(NameOfNode(nodes, report.replica));
+      replica.set_ahead(node->name);
     }
     if (replica.missing()) return;
     replica.set_revision(group == coord::kSystemGroup ? context_.system_group.machine().revision()

@@ -15,7 +15,6 @@ constexpr unsigned kDoublingsMax = 4;
 constexpr std::uint64_t kRecentNs = 20 * kSecond;
 constexpr std::uint64_t kRetryNs = 500 * kMillisecond;
 constexpr std::uint64_t kTransferTimeoutNs = 2 * kSecond;
-constexpr std::uint64_t kEntriesBehindMax = 1'000;
 constexpr std::size_t kAttemptsPerTickMax = 64;
 
 }  // namespace
@@ -35,9 +34,11 @@ void LeaderPlacer::Tick() {
     const std::vector<NodeId> targets = StableTargets(state);
     if (targets.empty()) continue;
     ++attempts;
+    const std::optional<LogIndex> earlier = std::exchange(state.applied_at_last_attempt, applied);
+    const LogIndex required = now_ns < state.next_attempt_ns + kRetryNs ? earlier.value_or(*applied) : *applied;
     state.next_attempt_ns = now_ns + kRetryNs;
-    context_.collect_status(group, lifetime_.Guard([this, id = group, targets, index = *applied](Reports reports) {
-      TransferToFirstReady(id, targets, index, reports[id]);
+    context_.collect_status(group, lifetime_.Guard([this, id = group, targets, required](Reports reports) {
+      TransferToFirstReady(id, targets, required, reports[id]);
     }));
   }
 }
@@ -114,8 +115,7 @@ void LeaderPlacer::TransferToFirstReady(GroupId group, const std::vector<NodeId>
                                         const std::vector<ReplicaReport>& reports) {
   const auto target = std::ranges::find_if(targets, [&](NodeId node) {
     return std::ranges::any_of(reports, [&](const ReplicaReport& report) {
-      return coord::IsSameNode(report.replica, node) && report.is_serving &&
-             report.applied.value + kEntriesBehindMax >= applied.value;
+      return coord::IsSameNode(report.replica, node) && report.is_serving && report.applied >= applied;
     });
   });
   const auto found = groups_.find(group);
@@ -130,7 +130,9 @@ void LeaderPlacer::TransferToFirstReady(GroupId group, const std::vector<NodeId>
   ++transfers_;
   QUORATE_PROBE(spaces_leader_moves_to_a_better_node);
   if (group == coord::kSystemGroup) {
-    LogInfo(std::string("transferring leadership to member ") + std::to_string(target->value) +
+    const Nodes nodes = repairer_.Members();
+    const NodeInfo* node = FindNode(nodes, *target);
+    LogInfo("transferring leadership to " + (node == nullptr ? "another voter" : node->name) +
             (is_tie_breaker_ ? ", because this node is a tie-breaker" : ", which is in a preferred zone"));
     return context_.system_group.group().TransferLeadership(MemberIdOf(*target), now_ns + kTransferTimeoutNs,
                                                             [](replica::Fate) {});

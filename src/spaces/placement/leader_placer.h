@@ -7,7 +7,8 @@
 //  - This node has led, and the target has been reachable over one link, for two seconds. That time doubles with each
 //    recent transfer of the group, so a node that keeps failing gets the leadership ever more rarely. A tie-breaker
 //    does not wait, because it may be too small to lead.
-//  - The target has just reported that it serves the group, and has applied nearly all of its log.
+//  - The target has just reported that it serves the group, and has applied what this node had applied half a
+//    second earlier.
 //
 // Runs on the main thread.
 #pragma once
@@ -29,16 +30,17 @@ class LeaderPlacer {
   LeaderPlacer(SpaceContext& context, ReplicaSet& replicas, const ReplicaRepairer& repairer)
       : context_(context), replicas_(replicas), repairer_(repairer) {}
 
-  void Tick();                                            // Call about every 100 ms.
-  std::uint64_t transfers() const { return transfers_; }  // Counts the transfers that were started.
-  std::size_t misplaced() const {
-    return misplaced_;
-  }  // The groups that this node leads although another ranks better.
+  void Tick();  // Call about every 100 ms.
+  // Counts the transfers that were started.
+  std::uint64_t transfers() const { return transfers_; }
+  // Counts the groups that this node leads although another node ranks better.
+  std::size_t misplaced() const { return misplaced_; }
 
  private:
   struct GroupState {
     std::vector<NodeId> better_nodes;  // Best first.
     std::optional<std::uint64_t> leading_since_ns;
+    std::optional<LogIndex> applied_at_last_attempt;
     std::uint64_t next_attempt_ns = 0;
     std::uint64_t last_transfer_ns = 0;
     unsigned recent_transfers = 0;

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "coord/space/rows.h"
 #include "spaces/placement/balance.h"
 #include "spaces/replicas/replica_spec.h"

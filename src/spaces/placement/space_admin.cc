@@ -242,7 +242,7 @@ void SpaceAdmin::Drain(NodeId node, bool drain, Done done) {
 
 Status SpaceAdmin::DrainBeforeRemoval(NodeId node) {
   const auto replica_count = std::ranges::count_if(context_.table().all(), [node](const auto& entry) {
-    return bool(coord::ReplicaOnNode(node, entry.second.placed()));
+    return coord::ReplicaOnNode(node, entry.second.desired) || coord::ReplicaOnNode(node, entry.second.leaving);
   });
   if (replica_count == 0 || !context_.IsReachable(node)) return Status::Ok();
   RETURN_IF_ERROR(CheckCapacityWithout(node));

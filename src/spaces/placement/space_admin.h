@@ -33,8 +33,8 @@ class SpaceAdmin {
   void MoveLeader(const std::string& name, const std::string& to, Done done);
   void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
   void Drain(NodeId node, bool drain, Done done);
-  // Returns ok if the node has no replicas or is unreachable. Otherwise it returns an error, and starts to drain the
-  // node if the other nodes can take its replicas.
+  // Returns ok if the node has no voting replicas or is unreachable. Otherwise it returns an error, and starts to drain
+  // the node if the other nodes can take its replicas.
   Status DrainBeforeRemoval(NodeId node);
 
   // Runs `attempt` after a read barrier on the system group, and retries if it fails with Reason::kFleetChanged.

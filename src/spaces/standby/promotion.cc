@@ -134,6 +134,7 @@ std::optional<IncompleteTransaction> Promotion::Diagnose(const std::string& key,
   }
   if (IsDecidedByLedger(key))
     (decision == txn::Outcome::kCommit ? found.present_in : found.missing_in).push_back(coord::kSystemGroup);
+  if (IsDecidedByLedger(key) && decision != txn::Outcome::kCommit) found.state = State::kDecisionLost;
   for (const GroupId group : transaction.participants)
     (IsPresent(key, transaction, group) ? found.present_in : found.missing_in).push_back(group);
   if (found.missing_in.empty() || QUORATE_BUG(promotion_hides_partial_transaction)) return std::nullopt;

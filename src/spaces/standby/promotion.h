@@ -13,6 +13,7 @@
 //  - If it is only prepared, it is rolled back everywhere. It is reported, because its client may have seen it commit.
 //  - If it has databases, and the ledger has no decision, it is reported as undecided. Its parts in spaces are rolled
 //    back. Its branches are left to the operator, as after any restore (txn/sql/recovery.h).
+//    If a space has committed it all the same, the report says that the operator must record a commit.
 //
 // Limit: outcomes are stored for two hours. A partial transaction is missed if one space is that much behind another.
 //
@@ -33,7 +34,7 @@
 namespace quorate::spaces {
 
 struct IncompleteTransaction {
-  enum class State : std::uint8_t { kPartial, kRolledBack, kUndecided };
+  enum class State : std::uint8_t { kPartial, kRolledBack, kUndecided, kDecisionLost };
   std::string id;
   State state = State::kPartial;
   std::vector<GroupId> present_in = {}, missing_in = {};

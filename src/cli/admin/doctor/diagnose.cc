@@ -192,9 +192,12 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
                             "quorate snapshot verify FILE"}});
     case LocalMember::State::kRolledBack:
       return make_finding(
-          Concat(report.data_dir, " was rolled back to an older copy of the member's disk, so its data was set aside"),
+          Concat("the data in ", report.data_dir,
+                 " was set aside, because it was an older copy of the member's disk, or because a recovery or a "
+                 "promotion has replaced its cluster"),
           {{Concat(local.running ? "Leave it running" : "Start it",
-                   ": it rejoins automatically as soon as the other members have a majority")}});
+                   ": it rejoins automatically as soon as the other members have a majority")},
+           {"After a recovery or a promotion, add it first", "quorate member add NAME --peer HOST:PORT"}});
     case LocalMember::State::kIntact:
       break;
   }

@@ -121,7 +121,7 @@ void AddNodes(CLI::App& space, Action* action) {
       "--zone", [change](const std::string& zone) { change->set_zone(zone); }, "the node's rack or site; '' for none");
   node.add_option_function<std::string>(
       "--role", [change](const std::string& role) { change->set_role(role); },
-      "regular, tie-breaker, read-replica or standby");
+      "regular, tie-breaker, read-replica or standby; '' forgets the role");
   node.add_flag_function(
       "--drain", [change](std::int64_t times) { change->set_drain(times > 0); },
       "move all replicas off the node; --drain=false allows replicas again");

@@ -30,9 +30,6 @@ std::string LossText(const v1::StandbyStatus::Replica& replica) {
 
 std::string StandbyText(const v1::StandbyStatus& status) {
   const std::string node = Printable(status.node());
-  if (!status.promotion().error().empty() && !status.is_standby())
-    return "The promotion of " + node + " failed: " + Printable(status.promotion().error()) + "\n";
-  if (!status.is_standby()) return WithProgramName(server::PromotionText(status.promotion()));
   Table table({"SPACE", "REVISION", "MAY LACK", "FURTHER AHEAD"});
   for (const auto& replica : status.replicas()) {
     table.Add({Printable(replica.space()), replica.missing() ? "-" : std::to_string(replica.revision()),
@@ -57,7 +54,7 @@ Status NotAStandby(const v1::StandbyStatus& status) {
 Status ShowStandby(SpacesClient& client) {
   const Result<v1::StandbyStatus> status = DescribeStandby(client);
   if (!status.ok()) return status.status();
-  if (!status->is_standby() && !status->has_promotion()) return NotAStandby(*status);
+  if (!status->is_standby()) return NotAStandby(*status);
   return client.Print(*status, StandbyText(*status));
 }
 
@@ -95,7 +92,7 @@ Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {
   if (!after.ok()) return after.status();
   if (!after->promotion().error().empty())
     return Status::FailedPrecondition("the promotion failed: " + Printable(after->promotion().error()));
-  if (after->has_promotion()) return client.Print(*after, StandbyText(*after));
+  if (after->has_promotion()) return client.Print(*after, WithProgramName(server::PromotionText(after->promotion())));
   return Status::FailedPrecondition(
       after->is_standby()
           ? "the node was restarted before it was promoted: run this command again"

@@ -9,6 +9,9 @@
 #include "cli/common/blocking_http.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
+#include "monitor/health/health_report.h"
+#include "node/config/config.h"
+#include "quorate/spaces.pb.h"
 
 namespace quorate::cli {
 namespace {
@@ -52,7 +55,6 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
 // Fills in `member` and the cluster-wide fields of `rollout`. An error describes why the member is unhealthy.
 Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments connection, Rollout::Member* member,
                          Rollout* rollout) {
-  if (listed.clienturls().empty()) return Status::Unavailable("has never started, or has no port for clients");
   const Result<client::ClientOptions> options = OptionsOf(connection);
   if (!options.ok()) return options.status();
   connection.endpoints.clear();
@@ -74,6 +76,45 @@ Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments
   if (!status->errors().empty()) return Status::Unavailable("says: " + status->errors(0));
   if (status->islearner() && member->is_voter) return Status::Unavailable("is catching up, and has no vote yet");
   return caught_up.ok() ? caught_up : Status::Unavailable("is behind: " + caught_up.message());
+}
+
+Status CheckReplicasOf(const std::string& node, client::EtcdClient& client, Rollout::Member* member) {
+  constexpr std::uint64_t kEntriesBehindMax = 1'000;
+  v1::ListSpacesResponse list;
+  RETURN_IF_ERROR(
+      client.Invoke("/quorate.v1.Spaces/List", v1::ListSpacesRequest(), &list, client::EtcdClient::Effect::kRead));
+  for (const v1::SpaceInfo& space : list.spaces()) {
+    const auto replica = std::ranges::find(space.copies(), node, &v1::SpaceInfo::Copy::node);
+    if (replica == space.copies().end() || replica->never_votes() || space.leader().empty()) continue;
+    member->needed_by_spaces = member->needed_by_spaces || space.settings().copies() < 3;
+    const std::uint64_t furthest = std::ranges::max(space.copies(), {}, &v1::SpaceInfo::Copy::applied).applied();
+    if (replica->applied() == 0 || replica->applied() + kEntriesBehindMax < furthest)
+      return Status::Unavailable("has copies of spaces that are catching up");
+  }
+  return Status::Ok();
+}
+
+// Like CheckMemberHealth, for a member without a client port, such as a tie-breaker. Another member relays its report.
+Status CheckRelayedHealth(const etcdserverpb::Member& listed, client::EtcdClient& client, Rollout::Member* member) {
+  namespace health = server::health;
+  if (listed.name().empty()) return Status::Unavailable("has never started");
+  const auto reports = health::DecodeHealthReports(HttpGet(client.current(), "/vitals").value_or(""))
+                           .value_or(std::vector<health::HealthReport>());
+  const auto report = std::ranges::find(reports, ReplicaId(listed.id()), &health::HealthReport::id);
+  const health::MemberStatus* seen = report == reports.end() ? nullptr : reports.front().FindMember(report->id);
+  if (seen == nullptr) return Status::Unavailable("has no port for clients, and does not report to the other members");
+  const Result<env::HostPort> peer = server::ParseAddress(listed.peerurls().empty() ? "" : listed.peerurls(0));
+  if (peer.ok()) member->host = peer->host;
+  member->version = report->version;
+  member->max_feature_level = static_cast<std::uint32_t>(report->feature_level_max);
+  member->incarnation = static_cast<std::uint64_t>(seen->incarnation);
+  member->is_leader = report->leader == report->id;
+  if (!report->leader) return Status::Unavailable("knows no leader");
+  if (report->installing || report->lag_seconds > 1 || seen->is_voter != member->is_voter)
+    return Status::Unavailable("is catching up");
+  if (report->disk_full || report->integrity.quarantined != 0)
+    return Status::Unavailable("has a problem: see quorate doctor");
+  return report->spaces == 0 ? Status::Ok() : CheckReplicasOf(listed.name(), client, member);
 }
 
 }  // namespace
@@ -110,7 +151,9 @@ Result<Rollout> FetchRollout(const ConnectionArguments& connection) {
     Rollout::Member& member = rollout.members.emplace_back();
     member.name = listed.name().empty() ? Hex(listed.id()) : listed.name();
     member.is_voter = !listed.islearner();
-    member.problem = Printable(CheckMemberHealth(listed, connection, &member, &rollout).message());
+    const Status healthy = listed.clienturls().empty() ? CheckRelayedHealth(listed, **client, &member)
+                                                       : CheckMemberHealth(listed, connection, &member, &rollout);
+    member.problem = Printable(healthy.message());
   }
   std::sort(rollout.members.begin(), rollout.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.is_leader, a.name) < std::tie(b.is_leader, b.name); });

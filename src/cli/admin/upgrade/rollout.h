@@ -33,7 +33,7 @@ struct Rollout {
   std::uint32_t CommonFeatureLevel() const;  // The highest level that every member supports.
 };
 
-// Queries every member at its own client URLs. Fails if the linearizable read of the member list fails.
+// Queries every member at its own client URLs, if it has any. Fails if the linearizable read of the member list fails.
 Result<Rollout> FetchRollout(const ConnectionArguments& connection);
 
 }  // namespace quorate::cli

@@ -92,9 +92,10 @@ void ProposeNew(const Wiring& wiring, coord::CommandBody body, ReplicaId id, con
 
 // Apply admits only one learner from a client, because --max-learners may differ between members. If that limit is
 // apply's only objection, the caller is authorized. This member then checks its own limit, and repeats the command in
-// the server's name, for which apply has no limit.
+// the server's name, for which apply has no limit. Read replicas raise both limits.
 void ProposeLearner(const Wiring& wiring, const coord::AddMember& add, const Reply& reply) {
-  if (wiring.options.max_learners == 0) return reply.Fail(coord::errors::TooManyLearners());
+  const std::size_t limit = wiring.options.max_learners + wiring.backend.cluster().read_replicas;
+  if (limit == 0) return reply.Fail(coord::errors::TooManyLearners());
   coord::Command command{.envelope = {}, .body = add};
   if (!reply.ShowFences(&command.envelope)) return;
   const auto finish = [&wiring, reply, id = add.id](const Result<coord::CommandOutcome>& outcome) {
@@ -102,17 +103,25 @@ void ProposeLearner(const Wiring& wiring, const coord::AddMember& add, const Rep
     const Status status = outcome.ok() ? outcome->status : outcome.status();
     status.ok() ? SendNew<etcdserverpb::MemberAddResponse>(wiring, *outcome, id, reply) : reply.Fail(status);
   };
-  const auto repeat = [&wiring, command, reply, finish](const std::vector<coord::MemberInfo>& members, Revision) {
-    const auto learners = static_cast<std::size_t>(std::ranges::count(members, true, &coord::MemberInfo::learner));
-    if (learners >= wiring.options.max_learners) return reply.Fail(coord::errors::TooManyLearners());
-    wiring.backend.Propose({.who = coord::ServerIdentity()}, command, finish);
+  const auto if_below_limit = [&wiring, reply, limit](const std::function<void()>& then) {
+    ReadThen<std::vector<coord::MemberInfo>>(
+        wiring.backend, coord::MembersQuery(), reply, [=](const auto& members, Revision) {
+          const auto learners =
+              static_cast<std::size_t>(std::ranges::count(members, true, &coord::MemberInfo::learner));
+          learners < limit ? then() : reply.Fail(coord::errors::TooManyLearners());
+        });
   };
-  wiring.backend.Propose(
-      reply.context(), command, [&wiring, reply, finish, repeat](const Result<coord::CommandOutcome>& outcome) {
-        if (!reply.live() || !outcome.ok() || coord::ReasonOf(outcome->status) != coord::Reason::kTooManyLearners)
-          return finish(outcome);
-        ReadThen<std::vector<coord::MemberInfo>>(wiring.backend, coord::MembersQuery(), reply, repeat);
-      });
+  const auto on_outcome = [&wiring, command, reply, finish,
+                           if_below_limit](const Result<coord::CommandOutcome>& outcome) {
+    if (!reply.live() || !outcome.ok() || coord::ReasonOf(outcome->status) != coord::Reason::kTooManyLearners)
+      return finish(outcome);
+    if_below_limit(
+        [&wiring, command, finish] { wiring.backend.Propose({.who = coord::ServerIdentity()}, command, finish); });
+  };
+  const auto propose = [&wiring, command, reply, on_outcome] {
+    wiring.backend.Propose(reply.context(), command, on_outcome);
+  };
+  wiring.options.max_learners == 0 ? if_below_limit(propose) : propose();
 }
 
 }  // namespace
