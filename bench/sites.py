@@ -179,7 +179,7 @@ def standby(bench: Bench) -> Rows:
             while time.monotonic() < end:
                 lags.append(node.metric("quorate_standby_staleness_seconds"))
                 time.sleep(0.05)
-        yield "Standby's bound on its lag while two spaces take all the writes they can: highest, s", f"{max(lags):.2f}", "-", "below 1", max(lags) < 1
+        yield "Standby's bound on its lag while two spaces are written at full speed: highest, s", f"{max(lags):.2f}", "-", "below 1", max(lags) < 1
         for voter in cluster.in_zone("a"):
             voter.kill()
         begun = time.monotonic()
@@ -219,8 +219,8 @@ def main() -> None:
             lines.append("| " + " | ".join([*cells, "yes" if met else "**no**"]) + " |")
             print(lines[-1], flush=True)
     if not arguments.no_write and not arguments.parts:
-        servers.write_section("<!-- sites: written by bench/sites.py -->", "<!-- end of sites -->",
-                              f"{datetime.date.today()}, commit {servers.commit()}, {arguments.protocol}; {servers.machine()}.\n\n" + "\n".join(lines))
+        heading = f"{datetime.date.today()}, commit {servers.commit()}, {arguments.protocol}; {servers.machine()}."
+        servers.write_section("<!-- sites: written by bench/sites.py -->", "<!-- end of sites -->", "\n".join([heading, "", *lines]))
 
 
 if __name__ == "__main__":
