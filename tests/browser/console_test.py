@@ -263,7 +263,7 @@ def spaces_show_replicas_zones_quotas_and_moves():
     page.lists("Spaces", ["default", "billing", "shop"])
     row = page.rows("Spaces")[1]
     assert row[1] == "serving" and row[3].endswith(" of 1.0 MiB") and row[4:] == ["n2", "n2 (west)", "paxos"], row
-    assert page.rows("Nodes")[1][:3] == ["n2", "west", "up"]
+    assert page.rows("Nodes")[1][:4] == ["n2", "west", "regular", "up"]
     page.check_view("spaces")
     # A restored space can move only as a snapshot, which takes many minutes at this cluster's snapshot rate.
     cluster.put("billing", "large", "x" * 900_000)

@@ -3,6 +3,7 @@
 
 Usage: overview_test.py [case...]
 """
+import re
 import urllib.request
 
 from console_page import ConsolePage, require_chromium
@@ -18,9 +19,9 @@ def plot_label(page, title):
 def check_verdict_and_members(page, cluster, shown):
     def all_are_described():
         leader = cluster.leader()
-        wanted = [[m.name, "leader" if m is leader else "follower", "none", "this one" if m is shown else "just now", True, "0 % of 2.0 GiB"]
-                  for m in cluster.members]
-        rows = [[*row[:4], " free" in row[4], row[5]] for row in page.rows("Members")]
+        wanted = [[m.name, "leader" if m is leader else "follower", "none", "this one" if m is shown else "just now round trip N ms", True,
+                   "0 % of 2.0 GiB"] for m in cluster.members]
+        rows = [[*row[:3], re.sub(r"[0-9.]+", "N", " ".join(row[3].split())), " free" in row[4], row[5]] for row in page.rows("Members")]
         return rows == wanted and f": {leader.name} leads, 3 of 3 members are up" in page.text("#state")
     wait_for("role, lag, contact, disk and quota of all", all_are_described)
     titles = page.run("Array.from(document.querySelectorAll('h2'), title => title.textContent)")
