@@ -34,7 +34,7 @@ FeatureLevelRaiser::FeatureLevelRaiser(const HostOptions& options, GroupBackend&
 bool FeatureLevelRaiser::NeedsDowngradeWindow() const {
   const coord::Machine& machine = backend_.machine();
   const bool has_data = machine.revision() > 1 || machine.auth().enabled();
-  return delay_ns_ != 0 && has_data && !restored_ && machine.feature_level() >= coord::kMembersLevel;
+  return delay_ns_ != 0 && has_data && !starting_ && machine.feature_level() >= coord::kMembersLevel;
 }
 
 bool FeatureLevelRaiser::HasDelayElapsed(std::uint32_t level) {
@@ -69,13 +69,16 @@ void FeatureLevelRaiser::Tick() {
       current_level >= coord::kMembersLevel && !initial_members_.empty() && machine.members().empty();
   if (current_level >= coord::kFeatureLevelMax && !unknown_members) return;
   const auto [common_level, linked] = get_support_();
-  restored_ = unknown_members || (restored_ && (common_level == 0 || common_level > current_level));
+  // With a ZooKeeper or Consul port, a new cluster raises its level part of the way before its last member has started.
+  const bool is_leader = backend_.cluster().leader == self_;
+  starting_ = unknown_members || (is_leader && current_level < coord::kMembersLevel) ||
+              (starting_ && (common_level == 0 || common_level > current_level));
   if (common_level <= current_level && !unknown_members) {
     pending_level_ = 0;
     return;
   }
   if (NeedsDowngradeWindow() && !(HasDelayElapsed(common_level) && linked)) return;
-  if (raising_ || backend_.cluster().leader != self_) return;
+  if (raising_ || !is_leader) return;
   raising_ = true;
   if (common_level > current_level)
     LogInfo("every member supports feature level " + std::to_string(common_level) + ": raising the cluster to it");

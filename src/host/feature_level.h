@@ -46,7 +46,7 @@ class FeatureLevelRaiser {
   GroupBackend& backend_;
   const env::Clock& clock_;
   const std::function<MemberSupport()> get_support_;
-  bool restored_ = false;            // The member table was empty, and the members' common level is not reached yet.
+  bool starting_ = false;            // The cluster is new or restored, and has yet to reach its members' common level.
   std::uint32_t pending_level_ = 0;  // The level whose delay is running. Zero means none.
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;

@@ -68,5 +68,20 @@ TEST(FeatureLevelRaiserTest, NewEmptyOrRestoredClusterRaisesLevelWithoutDelay) {
   EXPECT_EQ(restored.LevelAfter(0), kNewest);
 }
 
+TEST(FeatureLevelRaiserTest, NewClusterNeedsNoDelayWhenItsLastMemberStartsLate) {
+  for (const std::uint32_t first_build : {kNewest, kNewest - 1}) {
+    UpgradedCluster cluster(coord::kFeatureLevelMin);
+    cluster.support.level = kNewest - 1;  // The missing member is assumed to support the ports that are open.
+    cluster.raiser.Tick();
+    cluster.member.executor.RunDue();
+    cluster.support.level = 0;
+    EXPECT_EQ(cluster.LevelAfter(0), kNewest - 1);
+    cluster.support.level = first_build;
+    EXPECT_EQ(cluster.LevelAfter(0), first_build);
+    cluster.support.level = kNewest;  // If it started with an older build, this is an upgrade, which does wait.
+    EXPECT_EQ(cluster.LevelAfter(0), first_build);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::host

@@ -45,19 +45,25 @@ class ZoneRelay(Proxy):
 
 
 class SitesCluster(SpacesCluster):
-    """`zones` has one letter for each initial node. A node in zone t is a tie-breaker."""
+    """`zones` has one letter for each initial node. A node in zone t is a tie-breaker. The nodes named in `late` start
+    only when the others have stored data."""
 
-    def __init__(self, zones, round_trip_ms=20, flags=(), **options):
+    def __init__(self, zones, round_trip_ms=20, flags=(), late=(), **options):
         super().__init__(len(zones), start=False, flags=("--bcrypt-cost", "4", *flags), **options)
-        self.round_trip_seconds = round_trip_ms / 1000
+        self.round_trip_seconds, self.late = round_trip_ms / 1000, late
         self.cut_off, self.changed = [], threading.Condition()
         for member, zone in zip(self.members, zones):
             self.place(member, zone, "tie-breaker" if zone == "t" else "regular")
 
     def __enter__(self):
         for member in self.members:
-            self.start(member)
+            if member.name not in self.late:
+                self.start(member)
         try:
+            for name in self.late:
+                wait_for("the first feature level", lambda: any("raising the cluster" in m.log_text() for m in self.members if m.process))
+                self.put("default", "before", name)
+                self.start(self.node(name))
             self.wait_healthy()
             wait_for("the zones and roles", lambda: self.layout() == {member.name: (member.zone, member.role) for member in self.members})
         except AssertionError:

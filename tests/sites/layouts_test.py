@@ -61,6 +61,11 @@ def leaders_follow_their_zones_without_failing_a_write():
             assert refused.returncode == 1 and message in refused.stderr, refused
 
 
+def a_founder_that_starts_after_the_first_write_gets_its_role():
+    with SitesCluster("abt", flags=PATIENT, late=("n3",)) as cluster:
+        assert cluster.layout()["n3"] == ("t", "tie-breaker")
+
+
 def two_sites_with_a_tie_breaker_survive_the_loss_of_either():
     with SitesCluster("aabbt", flags=PATIENT) as cluster:
         port, tie_breaker = free_ports(1)[0], cluster.node("n5")
@@ -117,5 +122,5 @@ def the_doctor_shows_round_trips_and_warns_of_a_short_election_timeout():
 
 
 if __name__ == "__main__":
-    run([leaders_follow_their_zones_without_failing_a_write, two_sites_with_a_tie_breaker_survive_the_loss_of_either,
-         the_doctor_shows_round_trips_and_warns_of_a_short_election_timeout])
+    run([leaders_follow_their_zones_without_failing_a_write, a_founder_that_starts_after_the_first_write_gets_its_role,
+         two_sites_with_a_tie_breaker_survive_the_loss_of_either, the_doctor_shows_round_trips_and_warns_of_a_short_election_timeout])
