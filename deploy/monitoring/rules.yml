@@ -122,6 +122,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is behind"
           description: "It needs a faster disk or network, more --memory, or less load. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateStandbyBehind
+        expr: |-
+          quorate_standby_staleness_seconds{job=~".*quorate.*"} >= 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "standby {{ $labels.instance }} is behind"
+          description: "A promotion would lose the newer writes. quorate standby status names the spaces. Check the link between the sites. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateStandbyIncomplete
+        expr: |-
+          quorate_standby_spaces_unconfirmed{job=~".*quorate.*"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "standby {{ $labels.instance }} lacks spaces, or does not know how old they are"
+          description: "quorate standby status names them. `quorate doctor` shows the state of the cluster."
       - alert: QuorateLeaderUnsteady
         expr: |-
           max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m])) > 8
