@@ -257,11 +257,10 @@ struct TombstoneRange {
   Index index = 0;
 };
 
-#define QUORATE_CONSUL_CLIENT_RECORDS(X)                                                                  \
-  X(Node)                                                                                                 \
-  X(Service)                                                                                              \
-  X(Check) X(Session) X(Entry) X(Event) X(PreparedQuery) X(Policy) X(Role) X(Token) X(Note) X(AuthMethod) \
-      X(BindingRule)
+#define QUORATE_CONSUL_CLIENT_RECORDS(X) \
+  X(Node)                                \
+  X(Service)                             \
+  X(Check) X(Session) X(Entry) X(Event) X(PreparedQuery) X(Policy) X(Role) X(Token) X(Note) X(AuthMethod) X(BindingRule)
 #define QUORATE_CONSUL_RECORDS(X) X(TopicMark) X(Tombstone) X(TombstoneRange) X(Timer) QUORATE_CONSUL_CLIENT_RECORDS(X)
 
 // An encoded record of any kind. `bytes` is the value of its row.
