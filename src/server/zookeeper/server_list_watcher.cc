@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "coord/space/space_table.h"
 #include "node/config/zookeeper/settings.h"
 #include "node/directory/lineage.h"
 #include "node/membership/join.h"
