@@ -2,6 +2,12 @@
 
     cluster         starts Quorate processes, waits for conditions, and runs a suite's cases
     spaces          a cluster whose nodes have separate addresses, with helpers for spaces
+    space_client    a gRPC etcd client for one space
+    sites           a cluster whose links can be delayed and cut
+    bank            a cluster with three spaces, and helpers for transactions across them
+    churn           an operator, faults and etcd clients that run at the same time
+    history         checks that one order of writes explains all responses
+    failing_calls   makes a server's file system calls fail
     catch_up        makes a member fall behind the log
     certificates    a certificate authority
     checksums       CRC-32C, for tests that forge files and frames

@@ -171,6 +171,7 @@ class Member:
         self.proxy = None
         self.binary = QUORATE
         self.open_files_max = None  # None: as many as the test itself
+        self.own_flags, self.environment = (), {}  # Added to every start of this member.
 
     @property
     def advertised(self):
@@ -178,14 +179,15 @@ class Member:
 
     def start(self, *extra):
         command = [self.binary, "serve", "--name", self.name, "--data-dir", str(self.data_dir), "--protocol", self.cluster.protocol,
-                   "--listen-etcd", ",".join([self.etcd, *self.also_listens]), "--listen-admin", self.admin, *self.cluster.flags, *extra]
+                   "--listen-etcd", ",".join([self.etcd, *self.also_listens]), "--listen-admin", self.admin, *self.cluster.flags,
+                   *self.own_flags, *extra]
         if self.cluster.size > 1:
             command += ["--initial-cluster", ",".join(f"{m.name}={m.advertised}" for m in self.cluster.members)]
         if self.proxy:
             command += ["--listen-peer", self.peer]
         with open(self.log, "ab") as log:
             limit = self.open_files_max
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, preexec_fn=limit and (
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **self.environment}, preexec_fn=limit and (
                 lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))))
         return self
 

@@ -98,7 +98,7 @@ class SpacesCluster(Cluster):
         """Adds a node and starts it. If `former` is a dropped node, the new node reuses its name and addresses."""
         member = former or Member(self, len(self.members), free_ports(3))
         self.assign_address(member)
-        wait_for("the member to be added", lambda: self.etcdctl("member", "add", member.name, "--peer-urls", f"http://{member.peer}"))
+        wait_for("the member to be added", lambda: self.etcdctl("member", "add", member.name, "--peer-urls", f"http://{member.advertised}"))
         self.members.append(member)
         self.size += 1
         member.start("--initial-cluster-state", "existing", *flags)

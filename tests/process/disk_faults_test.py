@@ -9,7 +9,7 @@ import os
 import signal
 
 from harness.cluster import Cluster, run, wait_for
-from failing_calls import Faults, put
+from harness.failing_calls import Faults, put
 
 CALLS = ["open", "create", "read", "write", "sync", "rename", "link", "delete", "truncate", "allocate", "lock", "list", "stat"]
 ERRORS = [errno.EMFILE, errno.ENFILE, errno.EACCES, errno.EPERM, errno.EROFS, errno.EIO, errno.ENOSPC, errno.EDQUOT, errno.ENOMEM,

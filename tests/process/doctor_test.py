@@ -19,7 +19,7 @@ import urllib.request
 
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, free_ports, run, wait_for
-from failing_calls import Faults, put
+from harness.failing_calls import Faults, put
 
 IGNORE_HOST_PROBLEMS = ("--ignore", "slow-disk,room,descriptors")  # The test machine may really have these problems.
 

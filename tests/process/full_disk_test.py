@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 
 from harness.cluster import PROTOCOL, QUORATE, Cluster, free_ports, run, wait_for
-from failing_calls import Faults, put
+from harness.failing_calls import Faults, put
 
 
 def a_full_disk_refuses_writes_loses_nothing_and_recovers():

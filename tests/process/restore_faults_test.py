@@ -5,7 +5,7 @@ import os
 import subprocess
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run
-from failing_calls import Faults
+from harness.failing_calls import Faults
 
 FILES = (".part/snapshots/", ".part/wal/0", ".part/wal/identity", ".part/cluster")  # All files that a member needs to start.
 

@@ -14,7 +14,7 @@ from harness.certificates import Ca, openssl
 from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, run, wait_for
 from harness.daemons import patroni, running
 from harness.spaces import SpacesCluster, b64
-from space_client import NO_WORKERS, WITH_WORKERS
+from harness.space_client import NO_WORKERS, WITH_WORKERS
 
 API_SERVERS = {version: ROOT / f"build/kubernetes/{version}/bin/kube-apiserver" for version in ("1.20", "1.34")}
 MAPS = "/api/v1/namespaces/default/configmaps"

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Tests that a node frees a space's frontend some time after its last client leaves, and creates it again for the next client."""
 from harness.cluster import run, wait_for
-from space_client import SpaceClient, Watch, three_nodes
+from harness.space_client import SpaceClient, Watch, three_nodes
 
 
 def an_idle_space_frontend_is_freed_and_recreated_on_demand():

@@ -10,7 +10,7 @@ import grpc
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-from space_client import WITH_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
+from harness.space_client import WITH_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
 
 MIB = b"x" * (1 << 20)
 

@@ -18,7 +18,7 @@ from kazoo.client import KazooClient
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-from space_client import SpaceClient, Watch, initialize_space, refused, three_nodes
+from harness.space_client import SpaceClient, Watch, initialize_space, refused, three_nodes
 
 ZOOKEEPER, CONSUL, ONLY_DEFAULT = free_ports(3)
 

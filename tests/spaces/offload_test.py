@@ -11,7 +11,7 @@ from kazoo.client import KazooClient
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, SANITIZER_FLAGS, free_ports, run, wait_for
 from harness.spaces import SpacesCluster
-from space_client import WITH_WORKERS, WORKERS, SpaceClient, Watch, initialize_space, refused, shared_cluster
+from harness.space_client import WITH_WORKERS, WORKERS, SpaceClient, Watch, initialize_space, refused, shared_cluster
 
 PROTOCOLS = ("raft", "paxos", "zab")
 SPACES = [f"s{number}" for number in range(6)]

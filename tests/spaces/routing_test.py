@@ -22,7 +22,7 @@ from harness.cluster import PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
 from harness.consul import dns_wire
 from harness.etcd.websocket import WebSocket
 from harness.spaces import b64
-from space_client import NO_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
+from harness.space_client import NO_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
 
 BOUND, ONLY_DEFAULT = free_ports(2)
 

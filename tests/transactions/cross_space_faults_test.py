@@ -20,7 +20,7 @@ from harness import databases
 from harness.bench.servers import Wire
 from harness.cluster import PATIENCE_SECONDS, run, wait_for
 import shop
-from bank import SPACES, Bank, new_id, part, prefix_range, put, step, values_read
+from harness.bank import SPACES, Bank, new_id, part, prefix_range, put, step, values_read
 
 SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))
 SEED = int(os.environ.get("QUORATE_SEED", "1"))

@@ -20,7 +20,7 @@ import urllib.request
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Proxy, free_ports, run, wait_for
 from harness.spaces import b64
-from bank import SPACES, Bank, equals, get, new_id, part, prefix_range, put, step, values_read
+from harness.bank import SPACES, Bank, equals, get, new_id, part, prefix_range, put, step, values_read
 
 CHEAP_HASHES = ["--bcrypt-cost", "4"]
 SHORT_TIMEOUT = {"Grpc-Timeout": "300m"}

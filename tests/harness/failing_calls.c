@@ -1,7 +1,7 @@
 // Loaded before libc into a server under test (LD_PRELOAD): calls of files fail as the mapped file that FAILING_CALLS names
 // says. Its text is "CALL ERRNO TIMES PART": calls of that name, of paths that hold PART, as often as TIMES (-1: always).
 // A negative ERRNO kills the process instead, before call number TIMES.
-// How many did stands as a 64-bit number at offset 2048. disk_faults_test.py writes it.
+// How many did stands as a 64-bit number at offset 2048. failing_calls.py writes it.
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <dlfcn.h>

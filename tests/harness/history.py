@@ -7,6 +7,11 @@ import threading
 REGISTERS = [b"r%d" % number for number in range(4)]  # These keys are written but never deleted.
 
 
+def unpadded(value):
+    """Removes the dots that pad a value, so that hours of history fit into memory."""
+    return value and value.rstrip(b".")
+
+
 class History:
     """The history of one space. Any thread may record responses.
 
@@ -19,8 +24,9 @@ class History:
         self.lock = threading.Lock()
         self.newest = base  # The highest revision in any response so far. Every later request must see it.
         self.watched = base
-        self.changes = {kv.mod_revision: (kv.key, kv.value) for kv in registers}  # A deletion has the value None.
+        self.changes = {kv.mod_revision: (kv.key, unpadded(kv.value)) for kv in registers}  # A deletion has the value None.
         self.reads = []
+        self.swaps = []  # For each successful compare-and-swap: its key, the revision that it expected, and its own revision.
         self.refused = set()  # Values that were certainly not written.
         self.leases = {}  # Maps each lease that must not expire to its key.
         self.abandoned = []  # The keys of leases that are left to expire.
@@ -29,6 +35,7 @@ class History:
         return f"{self.name} ({self.id:x})"
 
     def record_change(self, revision, key, value):
+        value = unpadded(value)
         known = self.changes.setdefault(revision, (key, value))
         assert known == (key, value), f"{self}: revision {revision} is {known} and {(key, value)}"
         assert value is None or value.startswith(self.name.encode() + b" "), f"{self} has {value} of another space"
@@ -39,6 +46,14 @@ class History:
             assert revision > floor, f"{self}: a write got revision {revision} after {floor} was reported"
             self.record_change(revision, key, value)
             self.newest = max(self.newest, revision)
+
+    def record_swap(self, key, expected, revision):
+        with self.lock:
+            self.swaps.append((key, expected, revision))
+
+    def record_refusal(self, value):
+        with self.lock:
+            self.refused.add(unpadded(value))
 
     def record_read(self, floor, revision, registers):
         with self.lock:
@@ -59,14 +74,25 @@ class History:
                 self.watched, self.newest = revision, max(self.newest, revision)
 
     def check(self):
-        """Checks all reads against the recorded writes. Call it after all threads have stopped recording."""
+        """Checks all reads against the writes that are known so far."""
+        with self.lock:
+            changes, reads, swaps, refused = dict(self.changes), list(self.reads), list(self.swaps), set(self.refused)
         written = collections.defaultdict(list)
-        for revision, (key, _) in sorted(self.changes.items()):
+        for revision, (key, _) in sorted(changes.items()):
             written[key].append(revision)
-        for revision, found in self.reads:
+        for revision, found in reads:
             for key in REGISTERS:
-                last = ([None] + written[key])[bisect.bisect_right(written[key], revision)]
+                before = bisect.bisect_right(written[key], revision)
+                last = written[key][before - 1] if before else None
                 assert found.get(key) == last, f"{self}: at revision {revision}, {key} was read as of {found.get(key)}, and written at {last}"
-        values = collections.Counter(value for _, value in self.changes.values() if value)
+        for key, expected, revision in swaps:
+            last = written[key][bisect.bisect_left(written[key], revision) - 1]
+            assert last == expected, f"{self}: the swap of {key} at revision {revision} expected {expected}, and replaced {last}"
+        values = collections.Counter(value for _, value in changes.values() if value)
         assert not (twice := [value for value, times in values.items() if times > 1]), f"{self}: written twice: {twice}"
-        assert not self.refused & values.keys(), f"{self}: refused, and written: {self.refused & values.keys()}"
+        assert not refused & values.keys(), f"{self}: refused, and written: {refused & values.keys()}"
+
+    def forget(self):
+        """Frees what `check` has checked. Responses that arrive later are checked against each other."""
+        with self.lock:
+            self.changes, self.reads, self.swaps, self.refused = {}, [], [], set()

@@ -2,7 +2,6 @@
 import base64
 import json
 import mmap
-import os
 import pathlib
 import subprocess
 import tempfile
@@ -26,12 +25,9 @@ class Faults:
         self.environment = {"LD_PRELOAD": str(folder / "failing.so"), "FAILING_CALLS": str(folder / "control")}
 
     def start(self, member):
-        os.environ.update(self.environment)
-        try:
-            member.start()
-        finally:
-            for name in self.environment:
-                del os.environ[name]
+        member.environment = self.environment
+        member.start()
+        member.environment = {}
 
     def fail(self, call, error, part, times=-1):
         self.heal()
