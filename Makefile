@@ -1,5 +1,5 @@
 # The commands of this project. `make run` and `make test` work on a fresh Debian 12 with git and make, as root.
-.PHONY: help build run install package image package-arm64 package-clients test check format bench test-sanitize test-full test-parts fuzz sim-long clean
+.PHONY: help build run install package image package-arm64 package-clients test check format bench test-sanitize test-full test-parts fuzz sim-long soak clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -17,6 +17,7 @@ help:
 	@echo "make test-sanitize  unit tests and real processes under asan+ubsan and under tsan; PART=name: one part"
 	@echo "make fuzz           hostile bytes for every decoder until Ctrl-C; FUZZ_SECONDS=600 make fuzz: so long for each"
 	@echo "make sim-long       the simulator until Ctrl-C; a report in build/sim-long, and failure if a rare branch was never reached"
+	@echo "make soak           five nodes under all clients and faults for two hours; SECONDS=600 make soak: for that long"
 	@echo "make test-full      the whole matrices: many seeds, every bug searched for, long crash loops; PART=name: one part"
 	@echo "make test-parts     list the parts of test-full and test-sanitize"
 
@@ -103,6 +104,9 @@ fuzz: packages-build packages-fuzz
 # SIM_PROTOCOL=zab make sim-long: one protocol; Ctrl-C ends it, and it says what it did.
 sim-long: packages-build packages-test
 	@tools/sim-long
+
+soak: build packages-test packages-databases
+	@QUORATE_SECONDS=$(or $(SECONDS),7200) tests/soak/soak_test.py
 
 clean:
 	@rm -rf build/release build/debug build/asan build/tsan build/bugs build/fuzz

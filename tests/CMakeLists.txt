@@ -124,6 +124,8 @@ add_subdirectory(access)
 add_subdirectory(spaces)
 add_subdirectory(sites)
 add_subdirectory(kubernetes)
+# `make soak` runs the same suite for hours.
+quorate_labelled_test(spaces.soak matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/soak/soak_test.py)
 add_test(NAME mutants.mutations COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/mutations_test.py)
 
 add_subdirectory(compat)

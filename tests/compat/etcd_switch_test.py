@@ -23,7 +23,7 @@ from harness.cluster import ETCDCTL, PATIENCE_SECONDS, PROTOCOL, QUORATE, ROOT, 
 from harness.etcd.peer import ETCD
 
 sys.path.append(str(ROOT / "tests/process"))
-from failing_calls import KILL, Faults  # noqa: E402
+from harness.failing_calls import KILL, Faults  # noqa: E402
 
 CLEAN = {key: value for key, value in os.environ.items() if not key.startswith(("ETCD", "QUORATE_"))}
 ETCDUTL = os.environ.get("QUORATE_ETCDUTL", ETCDCTL)

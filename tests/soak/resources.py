@@ -1,0 +1,51 @@
+"""Samples the resources that the nodes use, and checks that they level off."""
+import contextlib
+import os
+import pathlib
+import statistics
+
+MIB = 1 << 20
+GROWTH_MAX = 0.1
+# What each resource may grow by in addition to GROWTH_MAX, because it varies by about this much with the faults.
+SLACK = {"memory MiB": 16, "descriptors": 10, "threads": 2, "log MiB": 64, "disk MiB": 64}
+
+
+def mib_below(folder, skip=()):
+    total = 0
+    for parent, folders, files in os.walk(folder):
+        folders[:] = [name for name in folders if name not in skip]
+        for name in files:
+            with contextlib.suppress(FileNotFoundError):
+                total += os.lstat(os.path.join(parent, name)).st_blocks * 512
+    return total / MIB
+
+
+def sample(nodes):
+    """Measures the process of the first node, which is never restarted, and the largest data directory.
+
+    The snapshots of deleted spaces do not count, because the nodes keep them for a day.
+    """
+    process = pathlib.Path(f"/proc/{nodes[0].process.pid}")
+    return {"memory MiB": nodes[0].resident_bytes() / MIB,
+            "descriptors": len(os.listdir(process / "fd")),
+            "threads": len(os.listdir(process / "task")),
+            "log MiB": max(mib_below(node.data_dir / "wal") for node in nodes),
+            "disk MiB": max(mib_below(node.data_dir, skip=("wal", "deleted")) for node in nodes)}
+
+
+def quarters(samples, resource):
+    """Returns the median of each quarter of the run."""
+    values = [one[resource] for one in samples]
+    return [statistics.median(values[len(values) * quarter // 4:len(values) * (quarter + 1) // 4]) for quarter in range(4)]
+
+
+def growing(samples):
+    """Returns the resources whose last quarter is too far above their second. The first quarter is the warm-up."""
+    medians = {resource: quarters(samples, resource) for resource in SLACK}
+    return [resource for resource, (_, second, _, last) in medians.items() if last > second * (1 + GROWTH_MAX) + SLACK[resource]]
+
+
+def table(samples):
+    rows = [f"{resource:14}" + "".join(f"{median:8.0f}" for median in quarters(samples, resource)) +
+            f"{max(one[resource] for one in samples):8.0f}" for resource in SLACK]
+    return "\n".join([f"{'quarter':14}" + "".join(f"{heading:>8}" for heading in (1, 2, 3, 4, "peak")), *rows])

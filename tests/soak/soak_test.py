@@ -1,0 +1,189 @@
+#!/usr/bin/python3
+"""Runs five nodes under every kind of client and fault, checks all histories, and checks that the use of resources levels off.
+
+Usage: soak_test.py [case...]
+QUORATE_SECONDS sets the minimum duration, QUORATE_SEED the random seed, and QUORATE_PROTOCOL the protocol of the system group.
+The nodes' logs and the samples of resources are left in build/soak.
+"""
+import errno
+import functools
+import json
+import os
+import shutil
+import subprocess
+import time
+
+from harness.bank import SPACES
+from harness.churn import Churn
+from harness.cluster import QUORATE, ROOT, run, wait_for
+from harness.space_client import WITH_WORKERS
+from harness.spaces import SpacesCluster
+import clients
+import resources
+from soak_cluster import SHARED_SPACES, SoakCluster
+
+SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))
+SEED = int(os.environ.get("QUORATE_SEED", "1"))
+REPORT = ROOT / "build/soak"
+LEVELLING_SECONDS = 1800  # In a shorter run, the caches are still filling.
+
+
+class Soak(Churn):
+    """Adds the other client protocols, locks, transactions and further faults to the churn of spaces and nodes."""
+
+    THREAD_FLAGS = (WITH_WORKERS,)
+
+    def __init__(self, cluster):
+        super().__init__(cluster, SECONDS, SEED)
+        self.samples = []
+        registers = [client for kind in (clients.ZooKeeperClient, clients.ConsulClient) for space in SHARED_SPACES
+                     for client in kind.pair(cluster, space)]
+        self.histories += [client.history for client in registers[::2]]
+        self.other_clients = [*registers, *(clients.LockClient(cluster, space) for space in SHARED_SPACES * 2),
+                              clients.TransferClient(cluster, classic=False), clients.TransferClient(cluster, classic=True),
+                              clients.SqlClient(cluster)]
+
+    def run_client(self, client, rng):
+        """Also fails if the client makes no progress for ten minutes."""
+        kind, last_success = type(client).__name__, time.monotonic()
+        while not self.stop_load.wait(rng.uniform(0, 2 if isinstance(client, (clients.LockClient, clients.SqlClient)) else 0.5)):
+            try:
+                client.step(rng)
+                last_success = time.monotonic()
+                self.counts[f"steps of {kind}"] += 1
+            except clients.UNANSWERED as error:
+                assert time.monotonic() - last_success < 600, f"a {kind} is stuck: {error}"
+                self.counts[f"failed steps of {kind}"] += 1
+
+    def sample_resources(self, _):
+        with open(REPORT / "resources.jsonl", "w", buffering=1) as file:
+            while not self.stop_load.wait(5):
+                self.samples.append(resources.sample(self.cluster.members))
+                print(json.dumps({"time": int(time.time()), **self.samples[-1]}), file=file)
+
+    def tasks(self):
+        return [self.inject_faults, self.load_default_space, self.send_requests, self.send_requests, self.sample_resources,
+                *(functools.partial(self.run_client, client) for client in self.other_clients)]
+
+    # ---- the operator
+
+    def move_a_shared_space(self):
+        self.move(self.rng.choice(list(SPACES)))
+
+    def restore_the_cluster(self):
+        """Restores a backup of all spaces into a separate cluster. It must have all earlier writes, and only whole transactions."""
+        history, file = self.random_space(), self.cluster.directory / "cluster.snap"
+        floor = history.newest
+        self.command("snapshot", "save", file, "--all-spaces")
+        with SpacesCluster(1, start=False) as restored:
+            node = restored.members[0]
+            node.etcd = node.etcd.replace(node.host, "127.0.0.9")  # The ports of the spaces are taken at the other addresses.
+            subprocess.run([QUORATE, "snapshot", "restore", file, "--name", node.name, "--data-dir", node.data_dir,
+                            "--protocol", restored.protocol], check=True, stdout=subprocess.DEVNULL)
+            node.start()
+            wait_for("the restored accounts", lambda: clients.read_accounts(restored))
+            registers = self.read_registers(history.name, node).kvs
+        newest = max((register.mod_revision for register in registers), default=0)
+        history.record_read(0, max(floor, newest), registers)
+
+    def check_histories(self):
+        """Finds a violation soon after it happened, and forgets all but the ids of the spaces that have ended."""
+        for history in self.histories:
+            history.check()
+            if history.id in self.ended:
+                history.forget()
+
+    def check_state_hashes(self):
+        """The nodes compare their state hashes, which cover the data of all protocols."""
+        with self.node_lock:
+            for node in self.cluster.members:
+                assert node.metric("quorate_replicas_differing") == 0, f"a replica on {node.name} differs from its peers"
+            assert not wait_for("the alarms", lambda: self.cluster.call("maintenance/alarm")).get("alarms")
+
+    def steps(self):
+        return [*super().steps(), self.move_a_shared_space, self.move_a_shared_space, self.restore_the_cluster, self.check_histories,
+                self.check_state_hashes]
+
+    # ---- faults
+
+    def partition(self, rng):
+        """Isolates one node, splits two nodes from the other three, or cuts two single links."""
+        zones = [node.zone for node in rng.sample(self.cluster.members, 5)]
+        cuts = rng.choice(([zones[0]], [one + other for one in zones[:2] for other in zones[2:]], [zones[0] + zones[1], zones[1] + zones[2]]))
+        seconds = rng.choice((0.5, 2, 5, 12))
+        self.log(f"cut of {' '.join(cuts)} for {seconds} s")
+        self.cluster.cut(*cuts)
+        time.sleep(seconds)
+        self.cluster.cut()
+        self.counts["partitions"] += 1
+
+    def fill_a_disk(self, rng):
+        node, call, seconds = rng.choice(self.cluster.members), rng.choice(("write", "write", "sync", "allocate")), rng.choice((1, 4, 8))
+        self.log(f"no space for {call} on {node.name} for {seconds} s")
+        node.disk.fail(call, errno.ENOSPC, f"{node.data_dir}/")
+        time.sleep(seconds)
+        node.disk.heal()
+        assert node.process.poll() is None, f"{node.name} has exited because of a full disk"
+        wait_for(f"{node.name} to recover from a full disk", node.healthy)
+        self.counts["full disks"] += node.disk.hits() > 0
+
+    def kill_a_majority(self, rng):
+        nodes = rng.sample(self.cluster.members[1:], rng.choice((3, 4)))
+        self.log(f"SIGKILL of {' '.join(node.name for node in nodes)}")
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.start(*WITH_WORKERS)
+        for node in nodes:
+            wait_for(f"{node.name} to be back", node.healthy)
+        self.counts["kills of a majority"] += 1
+
+    def kill_a_database(self, rng):
+        database = rng.choice(self.cluster.databases)
+        self.log(f"SIGKILL of {database.kind}")
+        database.kill()
+        database.start()
+        self.counts["kills of a database"] += 1
+
+    def faults(self):
+        return [self.interrupt_a_node] * 5 + [self.partition] * 3 + [self.fill_a_disk] * 2 + [self.kill_a_majority, self.kill_a_database]
+
+    # ---- the end
+
+    def check_live_spaces(self):
+        super().check_live_spaces()
+        for client in self.other_clients:
+            if isinstance(client, clients.ZooKeeperClient):
+                client.disconnect()
+        for client in self.other_clients:
+            client.finish()
+        self.cluster.wait_equal_hashes()
+        self.check_state_hashes()
+
+
+def steady_growth_is_reported_and_a_plateau_is_not():
+    def samples(memory):
+        return [{**dict.fromkeys(resources.SLACK, 50), "memory MiB": memory(minute)} for minute in range(120)]
+    assert resources.growing(samples(lambda minute: 100 + minute)) == ["memory MiB"]
+    assert resources.growing(samples(lambda minute: 100 + 5 * min(minute, 25) + 200 * (minute % 10 == 0))) == []
+
+
+def histories_stay_consistent_and_resources_level_off_under_all_faults():
+    shutil.rmtree(REPORT, ignore_errors=True)
+    REPORT.mkdir(parents=True)
+    with SoakCluster() as cluster:
+        cluster.quorate("space", "nodes", "--replace-after", "10s", "--moves-at-once", 3)
+        cluster.open_spaces()
+        soak = Soak(cluster)
+        try:
+            soak.run()
+        finally:
+            for log in cluster.directory.glob("*.log"):
+                shutil.copy(log, REPORT)
+    print(resources.table(soak.samples))
+    if SECONDS >= LEVELLING_SECONDS:
+        assert not (growing := resources.growing(soak.samples)), f"still growing: {', '.join(growing)}"
+
+
+if __name__ == "__main__":
+    run([steady_growth_is_reported_and_a_plateau_is_not, histories_stay_consistent_and_resources_level_off_under_all_faults])
