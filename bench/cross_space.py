@@ -68,7 +68,6 @@ def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[
     rows = [(count, kind) for count in COUNTS for kind in KINDS if count > 1 or kind != "classic"]
     alone, contended = (transaction(3, clients, "--accounts 10") for clients in (1, MANY))
     loads = [load for clients in (1, MANY) for load in (put(clients), *(transaction(count, clients, KINDS[kind]) for count, kind in rows))]
-    untouched = statistics.median(bench(put(MANY))["ops_per_s"] for _ in range(rounds))
     measured = [{load: bench(load) for load in (*loads, alone, contended)} for _ in range(rounds)]
     put_ms, puts = median(put(1), "p50_ms"), median(put(MANY))
     yield f"| spaces | | one client: median latency | ratio to a put | {MANY} clients: per second | share of the put rate |"
@@ -78,8 +77,7 @@ def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[
         ms, rate = median(transaction(count, 1, KINDS[kind]), "p50_ms"), median(transaction(count, MANY, KINDS[kind]))
         yield f"| {count} | {kind} | {ms:.2f} ms | {ms / put_ms:.1f} | {rate:,.0f} | {rate / puts:.1%} |"
     yield (f"\nTransfers between ten accounts in three spaces, by `Transact`: one client makes {median(alone):,.0f} a second; {MANY} make "
-           f"{median(contended):,.0f}, which is {median(contended) / median(alone):.2f} times that. "
-           f"Before its first transaction the space took {untouched:,.0f} puts a second.")
+           f"{median(contended):,.0f}, which is {median(contended) / median(alone):.2f} times that.")
 
 
 def main() -> int:

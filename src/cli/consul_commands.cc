@@ -75,7 +75,8 @@ void AddAgent(CLI::App& app, Action* action) {
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
   command->add_option("--check-networks", arguments->check_networks,
-                      "networks that health checks may connect to (default: all except link-local addresses)");
+                      "networks that health checks may connect to (default: all except link-local and cloud "
+                      "metadata addresses)");
   command->add_option("--from-dir", arguments->from_dir, "data directory of a Consul agent whose checks to import");
   command->add_option("--default-token-file", arguments->default_token_file,
                       "file with the ACL token for requests that have none");
