@@ -61,6 +61,7 @@ RocksFiles::~RocksFiles() {
   if (db_ != nullptr) {
     GiveUp();
     rocksdb::CancelAllBackgroundWork(db_.get(), true);
+    merger_.reset();
     db_->Close();
   }
 }
@@ -69,6 +70,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::Open(const RocksOptions& options
   std::unique_ptr<RocksFiles> files(new RocksFiles(options.directory));
   RETURN_IF_ERROR(files->OpenDb(options));
   RETURN_IF_ERROR(files->CheckFormat());
+  files->merger_.emplace(*files->db_);
   return files;
 }
 
@@ -185,6 +187,7 @@ Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
   options.write_global_seqno = false;
   (void)disk_->TakeFailure();
   const rocksdb::Status status = db_->IngestExternalFile(paths, options);
+  if (status.ok() && merger_) merger_->NoteIngestion();
   if (status.ok() || status.IsCorruption() || !disk_->TakeFailure().ok()) return FromRocksStatus(status);
   return {StatusCode::kAborted, "RocksDB has stopped writing after an earlier failure: " + status.ToString()};
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "store/engine_rocksdb/group_rows.h"
 #include "store/engine_rocksdb/guarded_file_system.h"
 #include "store/engine_rocksdb/rocks_engine.h"
+#include "store/engine_rocksdb/small_file_merger.h"
 
 namespace quorate::store {
 
@@ -60,6 +62,7 @@ class RocksFiles {
   rocksdb::Options options_;
   std::shared_ptr<rocksdb::Cache> cache_;
   std::unique_ptr<rocksdb::DB> db_;
+  std::optional<SmallFileMerger> merger_;  // Exists once the database has opened and has the right format.
   std::uint64_t next_file_ = 0;
   bool set_back_ = false;
 };

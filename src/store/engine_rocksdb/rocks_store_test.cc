@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "env/disk_testing.h"
+#include "store/engine_rocksdb/group_rows.h"
 #include "store/engine_rocksdb/rocks_engine_testing.h"
 
 namespace quorate::store {
@@ -104,6 +105,35 @@ TEST_F(RocksStoreTest, ViewOfFirstBatchStaysValidAfterCompaction) {
   }
   ExpectStateAfterBatch(*view, 1);
   ExpectStateAfterBatch(*engine->Pin(), 1);
+}
+
+TEST_F(RocksStoreTest, FilesThatOverlapNothingDoNotPileUp) {
+  const std::unique_ptr<Engine> engine = Open(1);
+  std::uint64_t batches = 0;
+  const auto append_record = [&] {
+    const std::string key = Encode64(++batches);
+    EngineBatch batch{LogIndex(batches), {}, {}};
+    batch.writes.push_back({Table::kKv, key, Bytes(key)});
+    batch.erased.push_back({Table::kValue, key, key + "!"});
+    engine->Write([batch] { return batch; }, ExpectSuccess());
+    AwaitPending();
+  };
+  const auto table_files = [this] {
+    return std::ranges::count_if(std::filesystem::directory_iterator(directory_.keyspace() + "/db"),
+                                 [](const auto& file) { return file.path().extension() == ".sst"; });
+  };
+  const auto records_in = [](const EngineView& view) {
+    std::uint64_t records = 0;
+    EXPECT_TRUE(view.Scan(Table::kKv, {}, {}, [&](auto key, auto) { return key == Encode64(++records); }).ok());
+    return records;
+  };
+  while (batches < 50) append_record();
+  const std::shared_ptr<const EngineView> earlier = engine->Pin();
+  // The merges run in the background, so they may need further batches to catch up.
+  while (batches < 100 || (batches < 2000 && table_files() > 40)) append_record();
+  EXPECT_LT(batches, 2000u);
+  EXPECT_EQ(records_in(*earlier), 50u);
+  EXPECT_EQ(records_in(*engine->Pin()), batches);
 }
 
 TEST_F(RocksStoreTest, EngineCanBeDestroyedWithPendingBackgroundWork) {
