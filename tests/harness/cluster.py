@@ -171,7 +171,7 @@ class Member:
         self.proxy = None
         self.binary = QUORATE
         self.open_files_max = None  # None: as many as the test itself
-        self.own_flags, self.environment = (), {}  # Added to every start of this member.
+        self.own_flags, self.own_variables = (), {}  # Added to every start of this member.
 
     @property
     def advertised(self):
@@ -187,7 +187,7 @@ class Member:
             command += ["--listen-peer", self.peer]
         with open(self.log, "ab") as log:
             limit = self.open_files_max
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **self.environment}, preexec_fn=limit and (
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **self.own_variables}, preexec_fn=limit and (
                 lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))))
         return self
 

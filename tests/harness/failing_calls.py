@@ -25,9 +25,9 @@ class Faults:
         self.environment = {"LD_PRELOAD": str(folder / "failing.so"), "FAILING_CALLS": str(folder / "control")}
 
     def start(self, member):
-        member.environment = self.environment
+        member.own_variables = self.environment
         member.start()
-        member.environment = {}
+        member.own_variables = {}
 
     def fail(self, call, error, part, times=-1):
         self.heal()

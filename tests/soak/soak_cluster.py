@@ -34,7 +34,7 @@ class SoakCluster(SitesCluster, Bank):
     def place(self, member, zone, role):
         super().place(member, zone, role)
         member.disk = Faults()
-        member.environment = member.disk.environment
+        member.own_variables = member.disk.environment
         member.own_flags = ("--zone", zone, "--listen-zookeeper", member.zookeeper, "--listen-consul", member.consul)
 
     @staticmethod
