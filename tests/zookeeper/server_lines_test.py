@@ -230,7 +230,7 @@ def a_backup_that_was_restored_into_data_dir_is_not_ignored():
         refused = subprocess.run([host.binary, "serve", "--zoo-cfg", host.edit([]).data_dir / "zoo.cfg"], capture_output=True, text=True,
                                  timeout=PATIENCE_SECONDS)
         assert f"they belong in {host.data_dir}/quorate" in refused.stderr, refused
-        program("snapshot", "restore", backup, "--name", "n1", "--data-dir", host.data_dir / "quorate")
+        program("snapshot", "restore", backup, "--name", "n1", "--data-dir", host.data_dir / "quorate", "--protocol", servers.protocol)
         assert host.start().has("/data")
 
 
