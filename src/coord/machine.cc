@@ -304,7 +304,8 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
 
 void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   outcome->kind = command.body.index();
-  if (state_->level.now() >= kLateCommandsLevel && state_->cluster_time.IsLate(command.envelope.leader)) {
+  if (state_->level.now() >= kLateCommandsLevel && state_->cluster_time.IsLate(command.envelope.leader) &&
+      !QUORATE_BUG(coord_late_command_runs)) {
     outcome->status = errors::LeaderLost();
     return;
   }

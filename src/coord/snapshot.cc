@@ -152,6 +152,7 @@ void InstallSink::Finish(std::uint64_t state_hash, std::function<void(Status)> d
   std::vector<store::TableWrite> rows = {{Table::kLocal, std::string(store::LocalState::kKey), Bytes(local.Encode())}};
   // From here on the engine may hold the new state: whoever ends this must not let the old one write.
   store::WriteBuffer* const old = std::exchange(old_, nullptr);
+  if (QUORATE_BUG(coord_old_state_writes_after_install)) old_ = old;
   install_->Finish(std::move(rows), [this, old, done = std::move(done),
                                      alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
     if (alive.expired()) return;
@@ -160,6 +161,7 @@ void InstallSink::Finish(std::uint64_t state_hash, std::function<void(Status)> d
       return done(status);
     }
     install_.reset();
+    if (QUORATE_BUG(coord_old_state_writes_after_install)) old_ = nullptr;
     flip_(done);
   });
 }

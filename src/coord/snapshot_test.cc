@@ -133,6 +133,20 @@ TEST_F(SnapshotTest, ACrashBeforeItsEndLeavesTheOldState) {
   EXPECT_EQ(to_->flushed(), LogIndex(2));
 }
 
+TEST_F(SnapshotTest, OldStateIsNotFlushedOverAnInstallationThatIsAbandonedDuringItsLastBatch) {
+  const std::shared_ptr<replica::SnapshotSource> source = from_->OpenSnapshot();
+  {
+    const std::unique_ptr<replica::SnapshotSink> sink = to_->BeginInstall(source->applied());
+    sink->Add(from_.Rows(*source), [](const Status&) {});
+    to_.Settle();
+    sink->Finish(source->state_hash(), [](const Status&) {});
+  }
+  for (int i = 0; i < 10; ++i) to_.Put(Numbered("old", i), "state");  // These fill a batch.
+  to_.Settle();
+  to_.Crash();
+  ExpectSame();
+}
+
 TEST_F(SnapshotTest, ARowThatIsMissingOrAnotherIsFoundAndTheOldStateGoesOn) {
   const std::shared_ptr<replica::SnapshotSource> source = from_->OpenSnapshot();
   const std::vector<replica::SnapshotRow> rows = from_.Rows(*source);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bug.h"
+
 namespace quorate::env {
 
 void PutKnownPeers(const KnownPeers& peers, Writer* w) {
@@ -48,6 +50,7 @@ PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info
   bool has_known = false;
   bool has_older = false;
   for (const StartRecord& start : info.starts) {
+    if (QUORATE_BUG(env_earlier_starts_ignored)) break;
     has_known = has_known || start.incarnation == known.incarnation;
     has_older = has_older || start.incarnation < known.incarnation;
     if (start.incarnation > known.incarnation) start_position = std::min(start_position, start.log_position);

@@ -439,7 +439,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // The leader alone lets proposals wait: its own flushing catches up then. A member that is slower than the others'
   // load would hold its clients, and its own name, for as long as that lasts; what it waits for is executed here anyway
   // before it is answered.
-  bool IsHeld() const { return Leads() && options_.hold && options_.hold(); }
+  bool IsHeld() const {
+    return (Leads() || QUORATE_BUG(replica_follower_holds_proposals)) && options_.hold && options_.hold();
+  }
   consensus::Propose StampForwarded(const ForwardedProposal& forwarded) {
     std::string command = forwarded.command.ToString();
     env_.machine.Stamp(command, env_.clock.MonotonicNs(), env_.clock.WallNs());

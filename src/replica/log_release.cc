@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/bug.h"
+
 namespace quorate::replica {
 
 LogRelease::LogRelease(LogReleaseOptions options) : options_(options) {}
@@ -40,7 +42,9 @@ LogRelease::Point LogRelease::DecideAll(LogIndex flushed, std::optional<LogIndex
 LogIndex LogRelease::Unneeded(LogIndex upto, std::optional<LogIndex> slowest,
                               std::optional<SnapshotsUnderWay> sending) const {
   if (slowest) upto = std::min(upto, std::max(*slowest, Keeping(options_.keep_bytes)));
-  if (sending) upto = std::min(upto, std::max(sending->last, Keeping(options_.keep_bytes + sending->bytes)));
+  if (sending && !QUORATE_BUG(replica_log_released_behind_snapshot)) {
+    upto = std::min(upto, std::max(sending->last, Keeping(options_.keep_bytes + sending->bytes)));
+  }
   return upto;
 }
 

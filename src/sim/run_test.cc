@@ -153,7 +153,7 @@ TEST(Run, SeedsThatOnceFailedPass) {
 TEST(Run, OpenSeedsStillFail) {
   for (const PinnedSeed& pinned : ReadPinnedSeeds(kPinned + "open_seeds.txt")) {
     const Report report = RunSeedApart(Pinned(pinned));
-    EXPECT_FALSE(report.ok()) << pinned.name << " is mended: move its seed to regressions.txt";
+    EXPECT_FALSE(report.ok()) << pinned.name << " is fixed: turn its fault into a seeded bug";
     if (!report.ok()) {
       EXPECT_EQ(report.violations[0].checker, pinned.note) << pinned.name;
     }

@@ -206,7 +206,8 @@ void WriteBuffer::Drop(const std::vector<SealedBatch::Dropped>& dropped,
   local_.records -= records;
   local_.dropped_hash += hash;
   // Over the bound no entry comes any more, whose Commit would seal it.
-  if (batch.dropped.size() >= options_.batch_records || batch.bytes >= options_.backlog_bytes) Seal();
+  const bool over_bound = batch.bytes >= options_.backlog_bytes && !QUORATE_BUG(store_compaction_never_flushed);
+  if (batch.dropped.size() >= options_.batch_records || over_bound) Seal();
 }
 
 void WriteBuffer::Commit(LogIndex applied) {

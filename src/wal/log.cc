@@ -332,7 +332,9 @@ Status LogImpl::WriteIdentityNow(env::Disk& disk) {
 Status LogImpl::WriteNow(Write write) {
   for (;;) {
     const Result<Room> room = MakeRoom(write);
-    if (!room.ok()) {
+    if (QUORATE_BUG(wal_full_disk_gets_another_segment) && room.status().code() == StatusCode::kResourceExhausted) {
+      RETURN_IF_ERROR(segments_.PrepareNextNow());
+    } else if (!room.ok()) {
       // The current segment has to grow, so another segment would not help. The space of the reserve may.
       if (room.status().code() != StatusCode::kResourceExhausted || !segments_.has_reserve()) return room.status();
       RETURN_IF_ERROR(segments_.GiveUpReserve());

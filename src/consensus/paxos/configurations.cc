@@ -22,7 +22,8 @@ SnapshotMeta Configurations::MetaAt(LogIndex index) const {
                                       [](LogIndex wanted, const Step& step) { return wanted < step.index; });
   CHECK(after != history_.begin()) << "the members as of " << index.value << " are not known";
   const Step& step = *std::prev(after);
-  const bool under_way = step.placed && !step.members.outgoing.empty();
+  const bool under_way =
+      step.placed && !step.members.outgoing.empty() && !QUORATE_BUG(paxos_snapshot_lacks_change_slot);
   return {.id = 0, .last = index, .ballot = {under_way ? step.index.value : 0, {}}, .members = step.members};
 }
 

@@ -81,7 +81,7 @@ bool Node::ClingsToLeader(Campaign campaign) const {
 // Phase 1 may take many pages, and learning many messages: whoever is at it is left alone while it gets on, or two that
 // poll in turns would keep each other from ever leading.
 bool Node::ServesAnother(ReplicaId from, Campaign campaign) const {
-  if (campaign == Campaign::kTransfer) return false;
+  if (campaign == Campaign::kTransfer || QUORATE_BUG(paxos_phase1_interrupted)) return false;
   if (proposer_.active()) return true;
   const auto* follower = std::get_if<Follower>(&role_);
   if (follower == nullptr || !follower->served || follower->served == from) return false;

@@ -689,6 +689,23 @@ TEST(PaxosElection, AMemberThatMerelyLostContactIsRefusedByWhoHearsTheLeader) {
   EXPECT_EQ(std::get<PollReply>(one.Last<PollReply>(3)->message.body), (PollReply{8, true}));
 }
 
+// Otherwise two candidates whose phase 1 takes longer than an election timeout would preempt each other for ever.
+TEST(PaxosElection, PollIsRefusedWhileAnotherCandidatesPhase1MakesProgress) {
+  Replica one(OptionsOf(3));
+  std::uint64_t polls = 0;
+  const auto grants_poll = [&] {
+    one.Hear(3, At(1, 2), Poll{++polls, Campaign::kTimeout, Slot(1)});
+    return std::get<PollReply>(one.Last<PollReply>(3)->message.body).granted;
+  };
+  for (int page = 0; page < 5; ++page) {
+    one.Hear(2, At(1, 2), Phase1a{Campaign::kTimeout, Slot(1), {}});
+    one.Ticks(5);
+    EXPECT_FALSE(grants_poll()) << page;
+  }
+  one.Ticks(5);
+  EXPECT_TRUE(grants_poll());
+}
+
 TEST(PaxosElection, APollPromisesNothing) {
   Replica one(OptionsOf(3));
   one.Persist();

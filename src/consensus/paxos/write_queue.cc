@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "consensus/hash.h"
 
@@ -59,6 +60,7 @@ std::vector<LogIndex> WriteQueue::OnPersisted(PersistSeq upto) {
 }
 
 LogIndex WriteQueue::DurablePart(LogIndex held) const {
+  if (QUORATE_BUG(paxos_snapshot_reported_before_durable)) return std::min(held, DurableUpto());
   return std::min({held, DurableUpto(), last_install_ > persisted_ ? durable_chosen_ : held});
 }
 

@@ -238,6 +238,7 @@ bool Node::MayQuiesce() const {
     return false;
   }
   if (const auto* follower = std::get_if<Follower>(&role_)) {
+    if (QUORATE_BUG(raft_follower_awaits_append_to_quiesce) && follower->verified != last) return false;
     return follower->leader && forwarded_.empty();
   }
   const auto* leader = std::get_if<Leader>(&role_);
