@@ -184,7 +184,7 @@ void GroupBackend::WaitUntilRemoved(ReplicaId member, int polls_left, std::funct
 }
 
 bool GroupBackend::OverQuota(std::uint64_t cost) const {
-  return machine_.size_bytes() + cost >= static_cast<std::uint64_t>(quota_bytes_);
+  return quota_bytes_ != 0 && machine_.size_bytes() + cost >= static_cast<std::uint64_t>(quota_bytes_);
 }
 
 void GroupBackend::RaiseNoSpace(std::function<void()> done) {

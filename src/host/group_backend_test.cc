@@ -71,6 +71,15 @@ TEST(GroupBackendTest, ConcurrentPutsThatExceedTheQuotaSucceedAndRaiseTheAlarm) 
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
+TEST(GroupBackendTest, RemovingTheQuotaDuringAPutRaisesNoAlarm) {
+  TestMember member;
+  const std::shared_ptr<std::string> result = member.ProposeAsync(TestMember::Put("a", 10));
+  member.backend.set_quota_bytes(0);
+  member.executor.RunFor(kSecond);
+  EXPECT_EQ(*result, "ok");
+  EXPECT_TRUE(member.machine->alarms().empty());
+}
+
 TEST(GroupBackendTest, WithAuthEnabledClientsAreCheckedAndInternalCommandsPass) {
   TestMember member;
   EXPECT_EQ(member.ProposeAndWait(coord::AddUser{"root", "hash", false}), "ok");
