@@ -168,7 +168,10 @@ Status RemoveSnapshotFile(env::Disk& disk, const std::string& path) {
     const Result<std::uint64_t> found = (*file)->Size();
     if (found.ok()) size = *found;
   }
-  if (size < kLargeBytes) return disk.Remove(path);
+  if (size < kLargeBytes) {
+    const Status removed = disk.Remove(path);  // An earlier attempt may have failed only to sync the directory.
+    return removed.code() == StatusCode::kNotFound ? Status::Ok() : removed;
+  }
   const std::string gone = path + std::string(kGoneSuffix);  // another one may get the name before the bytes are gone
   RETURN_IF_ERROR(disk.Rename(path, gone));
   disk.InBackground([&disk, gone] { return disk.Remove(gone); },

@@ -366,6 +366,12 @@ TEST_F(SnapshotDirectoryTest, ALargeFileLosesItsNameAtOnceAndItsBytesInTheBackgr
   EXPECT_FALSE(disk_.Exists(part));
 }
 
+TEST_F(SnapshotDirectoryTest, RemovingAFileTwiceSucceeds) {
+  disk_.Install(SnapshotPath(7), "rows");
+  ASSERT_TRUE(RemoveSnapshotFile(disk_, SnapshotPath(7)).ok());
+  EXPECT_TRUE(RemoveSnapshotFile(disk_, SnapshotPath(7)).ok());
+}
+
 TEST_F(SnapshotDirectoryTest, WhatACrashLeftHalfReceivedGoesAndWhatIsNotKeptToo) {
   disk_.Install(SnapshotPath(4) + ".gone", "e");
   disk_.Install(SnapshotPath(5), "a");
