@@ -43,9 +43,12 @@ void SmallFileMerger::MergeRuns() {
   options.compression = rocksdb::kDisableCompressionOption;  // This selects the database's own setting.
   options.output_file_size_limit = db_.GetOptions().target_file_size_base;
   for (const auto& run : RunsOfSmallFiles(last_level, options.output_file_size_limit / kSmallFilesPerFullFile)) {
+    // RocksDB before 7.10 moves a file down from level 0 without checking for a running compaction of that range.
+    if (!db_.PauseBackgroundWork().ok()) return;
     // If a compaction has taken one of the files meanwhile, a later search tries again. RocksDB handles disk errors and
     // damage as it does for its own compactions.
     db_.CompactFiles(options, run, last_level.level).PermitUncheckedError();
+    db_.ContinueBackgroundWork().PermitUncheckedError();
   }
 }
 
