@@ -268,6 +268,7 @@ class Churn:
                 if space["settings"]["copies"] < 3:
                     self.command("space", "update", space["settings"]["name"], "--copies", 3)
             self.wait_serving()
+            self.check_nodes_are_running()
             node = self.rng.choice(self.cluster.members[1:])
             node.kill()
             shutil.rmtree(node.data_dir)
@@ -282,6 +283,7 @@ class Churn:
             self.cluster.add_node(self.spare, self.rng.choice(self.THREAD_FLAGS))
             self.command("space", "node", leaving.name, "--drain")
             self.command("member", "remove", leaving.name, done_if="no member")
+            assert (leaving.process.poll() or 0) >= 0, f"{leaving.name} has crashed while it was drained"
             self.cluster.drop_node(leaving)
             self.spare = leaving
             self.wait_serving()
@@ -291,14 +293,14 @@ class Churn:
             self.balance, self.compact, self.compare_replicas, self.back_up, self.roll_back, self.replace_a_disk, self.replace_a_node]
 
     def operate(self):
-        """Runs the operator's steps in random order, until each has run at least once and `seconds` have passed."""
+        """Runs the operator's steps in random order, until each step and fault has run at least once and `seconds` have passed."""
         steps = self.steps()
         end, pending = time.monotonic() + self.seconds, set(steps)
         while len(self.live_spaces) < len(NAMES):
             self.create()
-        while pending or time.monotonic() < end:
+        while True:
             for step in self.rng.sample(steps, len(steps)):
-                if self.stop_load.is_set() or not (pending or time.monotonic() < end):
+                if self.stop_load.is_set() or not (pending or time.monotonic() < end or not self.counts["rounds of faults"]):
                     return
                 self.log(step.__name__)
                 step()
@@ -325,14 +327,21 @@ class Churn:
         wait_for("it to be back", node.healthy)
         self.counts[signum.name] += 1
 
+    def check_nodes_are_running(self):
+        assert all(node.process.poll() is None for node in self.cluster.members), "a node has exited unexpectedly"
+
     def faults(self):
         return [self.interrupt_a_node]
 
     def inject_faults(self, rng):
-        while not self.stop_load.wait(rng.uniform(1, 4)):
-            with self.node_lock:
-                assert all(each.process.poll() is None for each in self.cluster.members), "a node has exited unexpectedly"
-                rng.choice(self.faults())(rng)
+        while True:
+            for fault in rng.sample(self.faults(), len(self.faults())):
+                if self.stop_load.wait(rng.uniform(1, 4)):
+                    return
+                with self.node_lock:
+                    self.check_nodes_are_running()
+                    fault(rng)
+            self.counts["rounds of faults"] += 1
 
     # ---- the whole run
 

@@ -8,7 +8,9 @@ import collections
 import contextlib
 import http.client
 import itertools
+import signal
 import subprocess
+import time
 
 from harness.bank import SPACES, get, part, put, step, values_read
 from harness.cluster import PATIENCE_SECONDS, CommandFailed, wait_for
@@ -19,12 +21,16 @@ from harness.zookeeper import wire
 
 UNANSWERED = (CommandFailed, OSError, http.client.HTTPException)
 TIMEOUT_SECONDS = 10
+SESSION_SECONDS = 10
 Register = collections.namedtuple("Register", "key value mod_revision")
 numbers = itertools.count(1)
 
 
 class RegisterClient:
-    """Reads, writes and swaps the registers of a history, which several clients share. Subclasses speak the protocol."""
+    """Reads, writes and swaps the registers of a history, which several clients share. Subclasses speak the protocol.
+
+    Their `visit` writes and reads through one given node.
+    """
 
     def __init__(self, cluster, history):
         self.cluster, self.history, self.space = cluster, history, history.name
@@ -65,12 +71,14 @@ class ZooKeeperClient(RegisterClient):
     def __init__(self, cluster, history):
         super().__init__(cluster, history)
         self.connection, self.session, self.ephemeral, self.zxid, self.versions = None, None, None, 0, {}
+        self.last_write = 0  # When the session's last acknowledged write was sent.
 
-    def connect(self, rng):
-        address = self.cluster.address(rng.choice(self.cluster.members), self.space, "zookeeper")
+    def connect(self, node):
+        address = self.cluster.address(node, self.space, "zookeeper")
         try:
-            self.connection = wire.Connection(address, self.session, 10_000, self.zxid, timeout=TIMEOUT_SECONDS)
+            self.connection = wire.Connection(address, self.session, 1000 * SESSION_SECONDS, self.zxid, timeout=TIMEOUT_SECONDS)
         except wire.Expired:
+            assert time.monotonic() >= self.last_write + SESSION_SECONDS, f"{self.space}: a session has expired early"
             self.session = self.ephemeral = None
             raise CommandFailed("the session has expired") from None
         self.session = self.connection.session
@@ -110,7 +118,9 @@ class ZooKeeperClient(RegisterClient):
         if not self.call(wire.exists(path, True), wire.Error.NO_NODE):
             created = self.call(wire.create2(path, value), wire.Error.NODE_EXISTS)
             return created and created[1].mzxid
+        sent = time.monotonic()
         stat = self.call(wire.set_data(path, value, self.versions[key] if expected else -1), wire.Error.BAD_VERSION)
+        self.last_write = sent if stat else self.last_write
         assert not stat or path.decode() in [event.path for event in self.connection.events], f"{self.space}: a write overtook its event"
         self.connection.events.clear()
         return stat and stat.mzxid
@@ -119,18 +129,25 @@ class ZooKeeperClient(RegisterClient):
         if rng.random() < 0.05:
             self.disconnect()
             if rng.random() < 0.2:  # The session is left to expire.
-                self.session = self.ephemeral = None
+                self.session, self.ephemeral, self.last_write = None, None, 0
         try:
             if not self.connection:
-                self.connect(rng)
+                self.connect(rng.choice(self.cluster.members))
             self.use_registers(rng)
         except UNANSWERED:
             self.disconnect()
             raise
 
-    def finish(self):
+    def visit(self, node):
         self.disconnect()
+        try:
+            self.connect(node)
+            self.checked_write(REGISTERS[0])
+            self.checked_read()
+        finally:
+            self.disconnect()
 
+    def finish(self):
         def ephemerals():
             with wire.Connection(self.cluster.address(self.cluster.members[0], self.space, "zookeeper")) as self.connection:
                 self.checked_read()
@@ -180,8 +197,12 @@ class ConsulClient(RegisterClient):
         else:
             self.use_registers(rng)
 
+    def visit(self, node):
+        self.address = self.cluster.address(node, self.space, "consul")
+        self.checked_write(REGISTERS[0])
+        self.checked_read()
+
     def finish(self):
-        self.address = self.cluster.address(self.cluster.members[0], self.space, "consul")
         wait_for(f"the Consul sessions of {self.space} to expire", lambda: not self.call("GET", "session/list?consistent").json)
         assert self.call("GET", "kv/held?recurse&consistent", None, 404).code == 404, f"{self.space}: keys have outlived their sessions"
         self.checked_read()
@@ -191,7 +212,7 @@ class LockClient:
     """Increments a guarded counter while it holds a lock. Sometimes it keeps the lock until it expires, and writes all the same."""
 
     def __init__(self, cluster, space):
-        self.cluster, self.space = cluster, space
+        self.cluster, self.space, self.count = cluster, space, 0
         wait_for("the guard", lambda: cluster.call("locks/guard", {"name": "counter", "prefix": b64("guarded/")}, space))
 
     def step(self, rng):
@@ -206,7 +227,9 @@ class LockClient:
         token, ticket = int(ticket["token"]), {field: ticket[field] for field in ("name", "ticket", "session")}
         seen = call("kv/range", {"key": b64("guarded/counter")}).get("kvs", [None])[0]
         count, last_token = map(int, base64.b64decode(seen["value"]).split()) if seen else (0, 0)
+        assert count >= self.count, f"{self.space}: the counter has fallen from {self.count} to {count}"
         replaced = write(count + 1)
+        self.count = count + 1
         assert replaced == seen, f"{self.space}: the holder of token {token} read {seen}, and then replaced {replaced}"
         assert last_token < token, f"{self.space}: token {token} was accepted after {last_token}"
         call("locks/await-end" if rng.random() < 0.05 else "locks/release", ticket)
@@ -264,7 +287,7 @@ class SqlClient:
     """Increments a key of a space and a row of each database in one transaction. Sometimes it kills its own program."""
 
     def __init__(self, cluster):
-        self.cluster, self.committed = cluster, 0
+        self.cluster, self.committed, self.highest_possible = cluster, 0, 0
         cluster.put("us", "deposits", "0")
 
     def deposits(self, at):
@@ -273,7 +296,7 @@ class SqlClient:
     def check_databases(self, at):
         """Returns the number of deposits, or raises CommandFailed while a transaction is in doubt."""
         before = self.deposits(at)
-        assert before >= self.committed, f"{self.committed} deposits were acknowledged, and the space has {before}"
+        assert self.committed <= before <= self.highest_possible, f"the space has {before} deposits, and {self.committed} were acknowledged"
         if any(database.prepared() for database in self.cluster.databases):
             raise CommandFailed("a branch is in doubt")
         amounts = [database.amounts() for database in self.cluster.databases]
@@ -289,11 +312,17 @@ class SqlClient:
                          for database in self.cluster.databases)
         endpoints = ",".join(node.etcd for node in rng.sample(self.cluster.members, 3))
         with self.cluster.start_steps(steps, "--databases", self.cluster.databases_file, "--limit", "4", endpoints=endpoints) as program:
+            if rng.random() < 0.2:
+                time.sleep(rng.uniform(0.02, 0.2))
+                program.kill()
             try:
-                output = program.communicate(timeout=rng.uniform(0.02, 0.2) if rng.random() < 0.2 else PATIENCE_SECONDS)[0]
+                output = program.communicate(timeout=PATIENCE_SECONDS)[0]
             except subprocess.TimeoutExpired:
                 program.kill()
-                output = "killed"
+                raise AssertionError("dtx run does not end") from None
+        assert program.returncode in (0, 1, 2, 3, -signal.SIGKILL), f"dtx run has ended with {program.returncode}: {output}"
+        if program.returncode not in (1, 2):
+            self.highest_possible = count + 1
         if program.returncode != 0:
             raise CommandFailed(output)
         self.committed = count + 1

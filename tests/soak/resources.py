@@ -7,7 +7,7 @@ import statistics
 MIB = 1 << 20
 GROWTH_MAX = 0.1
 # What each resource may grow by in addition to GROWTH_MAX, because it varies by about this much with the faults.
-SLACK = {"memory MiB": 16, "descriptors": 10, "threads": 2, "log MiB": 64, "disk MiB": 64}
+SLACK = {"memory MiB": 16, "descriptors": 10, "threads": 2, "log MiB": 64, "disk MiB": 4}
 
 
 def mib_below(folder, skip=()):

@@ -9,6 +9,7 @@ import errno
 import functools
 import json
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -26,6 +27,7 @@ SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 REPORT = ROOT / "build/soak"
 LEVELLING_SECONDS = 1800  # In a shorter run, the caches are still filling.
+BAD_LOG_LINE = re.compile(r"(keyspace was damaged|is quarantined|raising the alarm|the replica of space \S+ cannot be opened(?!.*No space left)).*")
 
 
 class Soak(Churn):
@@ -93,16 +95,17 @@ class Soak(Churn):
             if history.id in self.ended:
                 history.forget()
 
-    def check_state_hashes(self):
-        """The nodes compare their state hashes, which cover the data of all protocols."""
+    def check_nodes(self):
+        """The nodes compare their state hashes, which cover the data of all protocols. They repair some damage, but log it."""
         with self.node_lock:
             for node in self.cluster.members:
                 assert node.metric("quorate_replicas_differing") == 0, f"a replica on {node.name} differs from its peers"
-            assert not wait_for("the alarms", lambda: self.cluster.call("maintenance/alarm")).get("alarms")
+        for log in self.cluster.directory.glob("n*.log"):
+            assert not (found := BAD_LOG_LINE.search(log.read_text(errors="replace"))), f"{log.name}: {found[0]}"
 
     def steps(self):
         return [*super().steps(), self.move_a_shared_space, self.move_a_shared_space, self.restore_the_cluster, self.check_histories,
-                self.check_state_hashes]
+                self.check_nodes]
 
     # ---- faults
 
@@ -152,13 +155,15 @@ class Soak(Churn):
 
     def check_live_spaces(self):
         super().check_live_spaces()
+        assert self.counts["full disks"] or SECONDS < LEVELLING_SECONDS, "no call has met a full disk"
         for client in self.other_clients:
-            if isinstance(client, clients.ZooKeeperClient):
-                client.disconnect()
+            if isinstance(client, clients.RegisterClient):
+                for node in self.cluster.members:
+                    wait_for(f"{node.name} to serve a {type(client).__name__} of {client.space}", lambda: client.visit(node) is None)
         for client in self.other_clients:
             client.finish()
         self.cluster.wait_equal_hashes()
-        self.check_state_hashes()
+        self.check_nodes()
 
 
 def steady_growth_is_reported_and_a_plateau_is_not():
