@@ -312,7 +312,10 @@ def select(tests, slow):
 
 
 def run(tests, slow=()):
-    """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts."""
+    """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts. --list lists them."""
+    if sys.argv[1:] == ["--list"]:
+        print(*(f"case {test.__name__}" for test in tests), sep="\n")
+        sys.exit(0)
     tests = select(tests, slow)
     names = [test.__name__ for test in tests]
     if unknown := [name for name in sys.argv[1:] if name not in names]:
@@ -333,7 +336,5 @@ def run(tests, slow=()):
             print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
             for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))][:3]:
                 print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
-            if os.environ.get("QUORATE_FAIL_FAST"):  # Each further failing case may wait for a long timeout.
-                break
     print(f"{passed} passed, {failed} failed")
     sys.exit(1 if failed else 0)

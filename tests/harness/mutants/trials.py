@@ -1,6 +1,6 @@
 """Runs the tests that reach a fault with that fault enabled, and reports which test catches it.
 
-A test is a unit test, a range of simulator seeds, or a suite that starts real processes.
+A test is a unit test, a simulator seed, or a case of a suite that starts real processes.
 """
 from __future__ import annotations
 
@@ -18,22 +18,54 @@ import time
 
 from harness.mutants.mutated_tree import BUILD, ROOT, TREE, WORK, with_priority
 
-# Maps each folder below src/ to the test executables that cover it.
-SUITES = {
-    "consensus": ["consensus"], "wal": ["wal"], "replica": ["replica"], "store": ["store", "store_rocksdb"], "coord": ["coord"],
-    "host": ["host"], "node": ["node"], "backup": ["backup"], "monitor": ["monitor"], "sql": ["sql"], "server": ["server"],
-    "frontend": ["frontend"],
+
+@dataclasses.dataclass(frozen=True)
+class Coverage:
+    """The tests that cover a part of the sources, in the order in which a fault meets them."""
+    unit: str  # The names of test executables, separated by spaces like the other fields.
+    scenarios: str = ""  # Empty if the simulator lacks the code.
+    processes: str = ""  # Suites below tests/.
+
+
+SERVER_SUITES = ("process/metrics process/flags process/service process/tls process/auth process/membership process/snapshot process/damage "
+                 "process/rolled_back process/restore_faults")
+SPACES_SUITES = "spaces/lifecycle spaces/routing spaces/moves spaces/offload spaces/isolation spaces/backup spaces/recovery spaces/integrity"
+# Only these paths below src/ get faults. The first row that matches a fault's path applies.
+COVERAGE = {
+    "consensus/": Coverage("consensus", "all"),
+    "wal/": Coverage("wal", "all"),
+    "replica/": Coverage("replica", "all"),
+    "store/engine_rocksdb/": Coverage("store_rocksdb", "", SERVER_SUITES),
+    "store/": Coverage("store store_rocksdb", "all"),
+    "coord/txn/": Coverage("coord", "transactions", "transactions/cross_space"),
+    "coord/": Coverage("coord", "all"),
+    "host/": Coverage("host", "all", SERVER_SUITES),
+    "node/config/zookeeper/": Coverage("node", "", "zookeeper/four_letter_words zookeeper/zoo_cfg"),
+    "node/": Coverage("node", "", SERVER_SUITES),
+    "backup/": Coverage("backup", "", SERVER_SUITES),
+    "monitor/": Coverage("monitor", "", SERVER_SUITES),
+    "sql/service/": Coverage("sql", "", "transactions/transactions transactions/recovery"),
+    "server/consul/": Coverage("server", "", "consul/checks consul/dns consul/operating"),
+    "server/zookeeper/": Coverage("server", "", "zookeeper/four_letter_words zookeeper/zoo_cfg"),
+    "server/routing/": Coverage("server", "", "spaces/routing spaces/lifecycle"),
+    "server/services/": Coverage("server", "", "spaces/routing spaces/lifecycle"),
+    "server/": Coverage("server", "", SERVER_SUITES),
+    "frontend/etcd/auth/": Coverage("frontend", "", SERVER_SUITES),
+    "frontend/zookeeper/": Coverage("zookeeper", "zookeeper", "zookeeper/znode zookeeper/watches zookeeper/extensions zookeeper/bad_input "
+                                    "zookeeper/auth zookeeper/quota zookeeper/pauses zookeeper/four_letter_words zookeeper/sessions"),
+    "frontend/consul/": Coverage("consul", "consul", "consul/back_to_back consul/operating consul/extensions consul/bad_input consul/login "
+                                 "consul/checks consul/agent_sync consul/liveness consul/members consul/large_requests"),
+    "spaces/txn/": Coverage("spaces", "transactions", "transactions/cross_space spaces/backup"),
+    "spaces/standby/": Coverage("spaces", "standby", "sites/standby"),
+    "spaces/placement/leader_placer": Coverage("spaces", "sites", "sites/layouts"),
+    "spaces/": Coverage("spaces", "spaces", SPACES_SUITES + " spaces/metrics spaces/overrides"),
+    "worker/": Coverage("worker frontend", "spaces", "process/reactors spaces/offload spaces/routing"),
+    "txn/cross_space/": Coverage("txn", "transactions", "transactions/cross_space"),
+    "txn/sql/": Coverage("txn", "", "transactions/transactions"),
 }
-PROGRAMS = {"store_rocksdb": "src/store/engine_rocksdb/store_rocksdb_test"}
+PROGRAMS = {"store_rocksdb": "src/store/engine_rocksdb/store_rocksdb_test", "zookeeper": "src/frontend/zookeeper/zookeeper_test",
+            "consul": "src/frontend/consul/consul_test"}
 PROTOCOLS = ("raft", "paxos", "zab")
-# The process suites below tests/ cover code that the simulator does not run. A fault is tried with the first row that matches its path.
-PROCESS_TESTS = {
-    ("server/consul/",): ("consul/checks", "consul/dns", "consul/operating"),
-    ("server/zookeeper/", "node/config/zookeeper/"): ("zookeeper/four_letter_words", "zookeeper/zoo_cfg"),
-    ("server/routing/", "server/services/"): ("spaces/routing", "spaces/lifecycle"),
-    ("",): ("process/metrics", "process/flags", "process/service", "process/tls", "process/auth", "process/membership", "process/snapshot",
-            "process/damage", "process/rolled_back", "process/restore_faults"),
-}
 QUICK_SECONDS = 0.5  # Tests that are faster than this share a process.
 BATCH_MAX = 30  # The maximum number of tests that share a process.
 MEMORY_BYTES_MAX = 8 << 30
@@ -42,10 +74,16 @@ MEMORY_BYTES_MAX = 8 << 30
 @dataclasses.dataclass(frozen=True)
 class Test:
     name: str
+    program: str  # The executable that holds the faults.
     command: tuple[str, ...]
-    program: str = ""  # The executable of a unit test or of the simulator. Empty for a process test.
+    unit: bool = False
+    real_time: bool = False  # A busy machine can make the test fail.
     seconds: float = 0
     reaches: frozenset[int] = frozenset()  # The numbers of the faults that the test reaches.
+
+
+def coverage_of(file: str) -> Coverage | None:
+    return next((coverage for path, coverage in COVERAGE.items() if file.startswith(path)), None)
 
 
 def run(command: tuple[str, ...], seconds: float, number: int = 0, reached: str = "") -> tuple[int | None, str]:
@@ -54,8 +92,10 @@ def run(command: tuple[str, ...], seconds: float, number: int = 0, reached: str 
     The CPU time limit is about five times `seconds`. Afterwards, the command's whole process group is killed.
     """
     scratch = tempfile.mkdtemp(prefix="try-", dir=WORK)
+    os.chmod(scratch, 0o755)  # PostgreSQL runs as another user.
     environment = {**os.environ, "TMPDIR": scratch, "TEST_TMPDIR": scratch + "/", "QUORATE_BINARY": str(BUILD / "quorate"),
-                   "QUORATE_FAIL_FAST": "1", "QUORATE_MUTANT": str(number), **({"QUORATE_MUTANTS_REACHED": reached} if reached else {})}
+                   "QUORATE_GROUP_THREAD": "1",  # The unit tests of etcd's frontend then reach src/worker.
+                   "QUORATE_MUTANT": str(number), **({"QUORATE_MUTANTS_REACHED": reached} if reached else {})}
     limits = ("prlimit", f"--cpu={5 + int(5 * seconds)}", "--core=0", f"--as={MEMORY_BYTES_MAX}")
     with subprocess.Popen(with_priority(limits + command), cwd=TREE, env=environment, start_new_session=True, text=True, errors="replace",
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
@@ -84,13 +124,13 @@ def measure(test: Test) -> Test | None:
 
     Results are cached per build of the test's program.
     """
-    key = f"{_build_of(test.program)} {test.name}" if test.program else ""
+    key = f"{_build_of(test.program)} {test.name}"
     known = WORK / "measured" / hashlib.sha256(key.encode()).hexdigest()[:24]
-    if key and known.exists():
+    if known.exists():
         seconds, *reaches = json.loads(known.read_text())
         return dataclasses.replace(test, seconds=seconds, reaches=frozenset(reaches))
     measured = _measure(test)
-    if key and measured:
+    if measured:
         known.parent.mkdir(exist_ok=True)
         known.write_text(json.dumps([measured.seconds, *measured.reaches]))
     return measured
@@ -121,18 +161,23 @@ def unit_tests(suite: str) -> list[Test]:
             names.append(group + word)
         elif word.endswith("."):
             group = word
-    return [Test(name, (program, f"--gtest_filter={name}"), program) for name in names if "DISABLED_" not in name]
+    return [Test(name, program, (program, f"--gtest_filter={name}"), unit=True) for name in names if "DISABLED_" not in name]
 
 
-def seeds_of(protocol: str, seeds: int) -> Test:
+def seeds_of(scenario: str, seeds: int) -> list[Test]:
     program = str(BUILD / "src/sim/main/quorate_sim")
-    return Test(f"simulator, {protocol}, {seeds} seeds", (program, "--protocol", protocol, "--seeds", f"1..{seeds}", "--scenario", "all", "--brief",
-                                                          "--shrink", "0", "--except", str(ROOT / "tests/sim/open_seeds.txt")), program)
+    return [Test(f"simulator, {protocol}, {seed}@{scenario}", program,
+                 (program, "--protocol", protocol, "--seeds", f"{seed}..{seed}", "--scenario", scenario, "--brief", "--shrink", "0",
+                  "--except", str(ROOT / "tests/sim/open_seeds.txt"))) for protocol in PROTOCOLS for seed in range(1, seeds + 1)]
 
 
-def process_test(name: str) -> Test:
-    """Returns the suite `name`. It runs with Debian's Python, which has the client libraries that some suites need."""
-    return Test(name.replace("/", "."), ("/usr/bin/python3", str(ROOT / f"tests/{name}_test.py")))
+def process_tests(suite: str) -> list[Test]:
+    """Lists the cases of a suite. They run with Debian's Python, which has the client libraries that some suites need."""
+    command = ("/usr/bin/python3", str(ROOT / f"tests/{suite}_test.py"))
+    cases = [line.split()[1] for line in run((*command, "--list"), 600)[1].splitlines() if line.startswith("case ")]
+    if not cases:  # The suite has a command line of its own, and runs as a whole.
+        return [Test(suite, str(BUILD / "quorate"), command, real_time=True)]
+    return [Test(f"{suite} {case}", str(BUILD / "quorate"), (*command, case), real_time=True) for case in cases]
 
 
 def _failed_test(test: Test, status: int | None, output: str) -> str:
@@ -145,13 +190,14 @@ def _failed_test(test: Test, status: int | None, output: str) -> str:
 def first_catching_test(number: int, tests: list[Test]) -> str:
     """Returns the name of the first test that catches fault `number`, or an empty string if none does.
 
-    The shortest tests run first, and quick tests of the same program share a process.
+    The shortest tests run first, and quick tests of the same program share a process. A test of real processes must also pass without
+    the fault, and then fail again.
     """
     reaching = sorted((test for test in tests if number in test.reaches), key=lambda test: test.seconds)
     batches: list[Test] = []
     together: dict[str, list[Test]] = {}
     for test in reaching:
-        if not test.program or test.seconds >= QUICK_SECONDS:
+        if not test.unit or test.seconds >= QUICK_SECONDS:
             batches.append(test)
             continue
         some = together.setdefault(test.program, [])
@@ -161,6 +207,10 @@ def first_catching_test(number: int, tests: list[Test]) -> str:
     batches += [_batch(some) for some in together.values()]
     for test in sorted(batches, key=lambda test: test.seconds):
         status, output = run(test.command, test.seconds, number)
+        if status != 0 and test.real_time:
+            if run(test.command, test.seconds)[0] != 0:
+                continue
+            status, output = run(test.command, test.seconds, number)
         if status != 0:
             return _failed_test(test, status, output)
     return ""
@@ -168,4 +218,4 @@ def first_catching_test(number: int, tests: list[Test]) -> str:
 
 def _batch(tests: list[Test]) -> Test:
     names, program = ":".join(test.name for test in tests), tests[0].program
-    return Test(tests[0].name, (program, f"--gtest_filter={names}", "--gtest_fail_fast"), program, sum(test.seconds for test in tests))
+    return Test(tests[0].name, program, (program, f"--gtest_filter={names}", "--gtest_fail_fast"), seconds=sum(test.seconds for test in tests))
