@@ -171,7 +171,7 @@ def main() -> None:
     parser.add_argument("--rows", default=",".join([*LOADS, *ONCE]), help="select rows, separated by commas (default: %(default)s)")
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=1, help="set the duration of each round")
+    parser.add_argument("--seconds", type=int, default=5, help="set the duration of each round")
     options = parser.parse_args()
     if unknown := set(options.rows.split(",")) - {*LOADS, *ONCE}:
         parser.error(f"no such row: {', '.join(unknown)}")

@@ -3,7 +3,7 @@
 
     bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
-The parts are growth, eight, watchers, three and alone. By default all run, in about eight minutes. Cores are emulated by CPU slices
+The parts are growth, eight, watchers, three and alone. By default all run. Cores are emulated by CPU slices
 (bench/slices.py), which do not limit the load generator. The comparison uses the newest etcd that tools/run-bench knows. The exit status is 0 if
 the benchmark passed or was skipped, and 1 if a server gave a wrong response.
 """
@@ -160,7 +160,7 @@ PARTS = {part.__name__: part for part in (growth, eight, watchers, three, alone)
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(PARTS))
-    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/")
     arguments = parser.parse_args()

@@ -82,7 +82,7 @@ def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/guide/transactions.md")
     arguments = parser.parse_args()

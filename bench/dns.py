@@ -66,7 +66,7 @@ def dnsperf(cluster: consul.Datacenter, kind: str, seconds: int) -> locks.Figure
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=1, help="set the duration of each round")
+    parser.add_argument("--seconds", type=int, default=5, help="set the duration of each round")
     options = parser.parse_args()
     if not consul.CONSUL.exists():
         parser.error(f"{consul.CONSUL} is not there: tools/install-packages consul")

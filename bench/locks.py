@@ -24,7 +24,7 @@ from harness.bench import servers  # noqa: E402
 
 JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
 LOADS = {"one client, free lock": (1, 1), "64 contenders, one lock": (64, 1), "1,000 locks, 64 clients": (64, 1000)}
-WARMUP_SECONDS, JIT_SECONDS = 0.3, 10
+WARMUP_SECONDS, JIT_SECONDS = 0.3, 60
 
 
 class Figure(typing.NamedTuple):
@@ -131,7 +131,7 @@ def cell(figure: Figure) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/reference/performance.md")

@@ -147,7 +147,7 @@ def table(names, rows, arguments, probe):
 
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=3, help="of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="of each round")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--conns", type=lambda text: [int(part) for part in text.split(",")], default=[1, 64, 256])
     parser.add_argument("--protocols", default="raft,paxos,zab")

@@ -207,7 +207,7 @@ def main() -> None:
     parts = {part.__name__: part for part in (reads, writes, leadership, fan_out, standby, tie_breaker)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(parts))
-    parser.add_argument("--seconds", type=float, default=4)
+    parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--protocol", default="raft")
     parser.add_argument("--no-write", action="store_true")

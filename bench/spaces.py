@@ -3,7 +3,7 @@
 
     bench/spaces.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
-The parts are idle, busy and etcds. By default all run, in about three minutes.
+The parts are idle, busy and etcds. By default all run.
 """
 import argparse
 import base64
@@ -167,7 +167,7 @@ def main() -> None:
     parts = {part.__name__: part for part in (idle, busy, etcds)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
-    parser.add_argument("--seconds", type=float, default=2, help="set the duration of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/")
     arguments = parser.parse_args()

@@ -53,7 +53,7 @@ def rows(store: typing.Any, orders: databases.Postgres, stock: databases.MariaDb
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--seconds", type=float, default=3, help="set the duration of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--clients", type=lambda text: [int(part) for part in text.split(",")], default=[1, 32])
     parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/reference/performance.md")

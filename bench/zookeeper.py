@@ -211,7 +211,7 @@ def main() -> None:
     parser.add_argument("--rows", default=",".join(ROWS), help="select rows, separated by commas: " + ", ".join(ROWS))
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=1, help="set the duration of each round")
+    parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--warmup", type=float, default=locks.JIT_SECONDS, help="warm up each JVM with the row's load for this many seconds")
     options = parser.parse_args()
     if unknown := set(options.rows.split(",")) - set(ROWS):

@@ -15,7 +15,7 @@ from drivers import Driver, command_of
 from harness.bench import servers
 
 NAMES = {"cpp": "C++", "go": "Go", "java": "Java", "python": "Python"}
-ROUNDS, SECONDS, WARMUP_SECONDS = 3, 1, {"java": 30}
+ROUNDS, SECONDS, WARMUP_SECONDS = 3, 5, {"java": 60}
 
 
 def rows(nodes, directory):
