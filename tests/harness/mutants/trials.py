@@ -96,7 +96,7 @@ def run(command: tuple[str, ...], seconds: float, number: int = 0, reached: str 
     environment = {**os.environ, "TMPDIR": scratch, "TEST_TMPDIR": scratch + "/", "QUORATE_BINARY": str(BUILD / "quorate"),
                    "QUORATE_GROUP_THREAD": "1",  # The unit tests of etcd's frontend then reach src/worker.
                    "QUORATE_MUTANT": str(number), **({"QUORATE_MUTANTS_REACHED": reached} if reached else {})}
-    limits = ("prlimit", f"--cpu={5 + int(5 * seconds)}", "--core=0", f"--as={MEMORY_BYTES_MAX}")
+    limits = ("prlimit", f"--cpu={5 + int(5 * seconds)}", "--core=0", f"--data={MEMORY_BYTES_MAX}")
     with subprocess.Popen(with_priority(limits + command), cwd=TREE, env=environment, start_new_session=True, text=True, errors="replace",
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
         status: int | None = None
