@@ -332,12 +332,10 @@ Status LogImpl::WriteIdentityNow(env::Disk& disk) {
 Status LogImpl::WriteNow(Write write) {
   for (;;) {
     const Result<Room> room = MakeRoom(write);
-    if (QUORATE_BUG(wal_full_disk_gets_another_segment) && room.status().code() == StatusCode::kResourceExhausted) {
-      RETURN_IF_ERROR(segments_.PrepareNextNow());
-    } else if (!room.ok()) {
+    if (!room.ok()) {
       // The current segment has to grow, so another segment would not help. The space of the reserve may.
       if (room.status().code() != StatusCode::kResourceExhausted || !segments_.has_reserve()) return room.status();
-      RETURN_IF_ERROR(segments_.GiveUpReserve());
+      RETURN_IF_ERROR(QUORATE_BUG(wal_full_disk_adds_segment) ? segments_.PrepareNextNow() : segments_.GiveUpReserve());
     } else if (*room == Room::kHere) {
       break;
     } else {

@@ -21,6 +21,7 @@ const std::vector<SeededBug>& SeededBugs() {
         bugs.push_back(std::move(bug));
       }
     }
+    for (SeededBug& bug : PastBugs()) bugs.push_back(std::move(bug));
 #endif
     return bugs;
   }();

@@ -32,6 +32,7 @@ std::vector<SeededBug> ZabBugs();
 std::vector<SeededBug> FleetBugs();
 std::vector<SeededBug> TransactionBugs();
 std::vector<SeededBug> SharedBugs();
+std::vector<SeededBug> PastBugs();  // Faults that the simulator has found in Quorate. Each names its own protocol.
 #endif
 
 // Empty but in the `bugs` preset.

@@ -69,18 +69,6 @@ std::vector<SeededBug> PaxosBugs() {
        "an acceptor that installs a snapshot forgets what it has accepted above it",
        "van Renesse and Altinbuken, Paxos Made Moderately Complex 4.4: only performed slots may be forgotten",
        {"log-agreement", "durability", "linearizability", "revision", "invariant"}},
-      {"paxos_phase1_interrupted",
-       "candidates interrupt each other's phase 1 if it takes longer than an election timeout",
-       "a past fault of Quorate",
-       {"liveness"}},
-      {"paxos_snapshot_lacks_change_slot",
-       "a snapshot that is taken during a membership change lacks the slot of the change",
-       "a past fault of Quorate",
-       {"liveness"}},
-      {"paxos_snapshot_reported_before_durable",
-       "a heartbeat reply counts a snapshot that is still being written",
-       "a past fault of Quorate",
-       {"promise"}},
   };
 }
 

@@ -72,10 +72,6 @@ std::vector<SeededBug> ElectionAndLogBugs() {
        "an old round's confirmations count for a new round of reads",
        "etcd issue 20418: stale reads after a reused request id",
        {"collections", "linearizability", "revision", "liveness"}},
-      {"raft_follower_awaits_append_to_quiesce",
-       "after a failed campaign, a follower needs an append before it quiesces",
-       "a past fault of Quorate",
-       {"sleep"}},
   };
 }
 
