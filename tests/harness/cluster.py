@@ -128,8 +128,11 @@ class Proxy:
                 continue
             with self.lock:
                 self.open |= {near, far}
-            for source, sink in ((near, far), (far, near)):
-                threading.Thread(target=self.carry, args=(source, sink), daemon=True).start()
+            threading.Thread(target=self.relay, args=(near, far), daemon=True).start()
+
+    def relay(self, near, far):
+        threading.Thread(target=self.carry, args=(far, near), daemon=True).start()
+        self.carry(near, far)
 
     def carry(self, source, sink):
         try:

@@ -16,24 +16,27 @@ class ZoneRelay(Proxy):
         self.cluster, self.member = cluster, member
         super().__init__(member.peer)
 
-    def carry(self, source, sink):
+    def relay(self, near, far):
         nodes = list(self.cluster.members)
         try:
-            near = source if source.getsockname() == self.listener.getsockname() else sink
             index = caller(near.getpeername()[1], [node.process for node in nodes])
         except OSError:
             index = None
         if index is None:  # Its process has ended, or has just been started. The node will dial again.
-            return self.end([source, sink])
+            return self.end([near, far])
         zones = {self.member.zone, nodes[index].zone}
         if len(zones) == 1:
-            return super().carry(source, sink)
+            return super().relay(near, far)
+        threading.Thread(target=self.delay, args=(far, near, zones), daemon=True).start()
+        return self.delay(near, far, zones)
+
+    def delay(self, source, sink, zones):
         pieces = queue.SimpleQueue()
         threading.Thread(target=self.deliver, args=(pieces, source, sink, zones), daemon=True).start()
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 18):
                 pieces.put((time.monotonic() + self.cluster.round_trip_seconds / 2, data))
-        return pieces.put((0, b""))
+        pieces.put((0, b""))
 
     def deliver(self, pieces, source, sink, zones):
         with contextlib.suppress(OSError):

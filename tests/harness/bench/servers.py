@@ -166,19 +166,16 @@ class Wire:
 
 
 def caller(port, processes):
-    """The number of the process whose connection comes from `port`."""
-    wanted = f"0100007F:{port:04X}"
-    for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]:
-        fields = line.split()
-        if fields[1] != wanted:
-            continue
-        for i, process in enumerate(processes):
-            try:
-                if any(os.readlink(fd) == f"socket:[{fields[9]}]" for fd in pathlib.Path(f"/proc/{process.pid}/fd").iterdir()):
-                    return i
-            except (OSError, AttributeError):
-                pass  # a descriptor that has gone, a process not yet begun
-    return None
+    """Returns the index of the process whose connection comes from `port`, or None.
+
+    Other programs do the searching. In Python, each of its thousand system calls would wait for the interpreter lock, and a busy relay
+    would take longer than a peer's handshake may.
+    """
+    def output(*command):
+        return subprocess.run(command, capture_output=True, text=True).stdout.strip()
+    inode = output("awk", f'$2 == "0100007F:{port:04X}" && $4 == "01" {{ print $10; exit }}', "/proc/net/tcp")  # 01 means established.
+    folders = {f"/proc/{process.pid}/fd": index for index, process in enumerate(processes) if process}
+    return folders.get(output("find", *folders, "-lname", f"socket:?{inode}?", "-printf", "%h", "-quit")) if folders else None
 
 
 def quorate_command(cluster, i):
