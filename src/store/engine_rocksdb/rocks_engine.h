@@ -7,7 +7,7 @@
 // the table's own key. One column family, no log of RocksDB's own, and nothing ever goes through its memtable: a batch
 // is written as sorted files, which are synced and taken in by one atomic edit of RocksDB's manifest. The files of a
 // batch are narrow (small tables, records, values), so that the records and values of a new batch lie beyond all older
-// ones, go straight to the bottom level, and only small ones are rewritten before compaction of revisions.
+// ones and go straight to the bottom level. Only SmallFileMerger and the compaction of revisions rewrite them there.
 //
 // Invariants: as Engine's. The pointer row of a group names its incarnation in use; rows of others are nobody's and go.
 #pragma once
