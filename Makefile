@@ -84,7 +84,7 @@ check: packages-build packages-check packages-npm
 format: packages-check
 	@git ls-files 'src/*.h' 'src/*.cc' 'tests/*.cc' 'bench/*.cc' | xargs clang-format-16 -i
 
-bench: build packages-peers packages-zookeeper
+bench: build packages-newest-peers
 	@ninja -C build/release echo_server conformance_driver
 	@tools/run-bench
 	@bench/protocols.py

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Compares Quorate's Consul port with Consul 1.8.7 under the same clients, and prints a table for each cluster size.
+"""Compares Quorate's Consul port with Consul 1.8.7 under the same clients, and writes the tables in docs/reference/performance.md.
 
     bench/consul.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S]
 
 Needs `tools/install-packages consul`. Both servers sync their logs. Rounds alternate between them, and the table shows medians. wrk sends its
 requests to the leader. CPU time is summed over all members. The rows `blocked` and `checks` are measured once, each on a new single server.
+With --rows, the tables are only printed.
 """
 import argparse
 import concurrent.futures
@@ -146,8 +147,12 @@ ONCE = {"blocked": (f"KB for each of {MANY:,} blocked queries", blocked),
 
 def table(nodes: int, directory: pathlib.Path, rows: list[str], options: argparse.Namespace) -> typing.Iterator[str]:
     def both(row: str) -> list[Datacenter]:
-        return [Datacenter(name, nodes, directory / row / name, how) for name, how in (("Quorate", quorate_command), ("Consul", consul_command))]
+        return [Datacenter(name, nodes, directory / f"{row}-{nodes}" / name, how)
+                for name, how in (("Quorate", quorate_command), ("Consul", consul_command))]
 
+    yield (f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/consul.py', *sys.argv[1:]])}`: "
+           f"{options.rounds} rounds of {options.seconds} s. {servers.machine()}; a 200-byte append with fdatasync took "
+           f"{servers.sync_microseconds(directory):.0f} us.")
     yield f"\n| nodes: {nodes} | Quorate | Consul 1.8.7 | times Consul's |\n|---|---|---|---|"
     with contextlib.ExitStack() as running:
         clusters = both("loads") if LOADS.keys() & rows else []
@@ -180,12 +185,9 @@ def main() -> None:
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     with tempfile.TemporaryDirectory(prefix="bench-consul-", dir=servers.ROOT / "build") as folder:
-        print(f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/consul.py', *sys.argv[1:]])}`: "
-              f"{options.rounds} rounds of {options.seconds} s. {servers.machine()}; a 200-byte append with fdatasync took "
-              f"{servers.sync_microseconds(pathlib.Path(folder)):.0f} us.")
         for nodes in options.nodes.split(","):
-            for text in table(int(nodes), pathlib.Path(folder) / nodes, options.rows.split(","), options):
-                print(text, flush=True)
+            servers.publish("bench/consul.py", f"consul on {nodes}", table(int(nodes), pathlib.Path(folder), options.rows.split(","), options),
+                            write=options.rows == parser.get_default("rows"))
 
 
 if __name__ == "__main__":

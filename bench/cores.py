@@ -4,7 +4,7 @@
     bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
 The parts are growth, eight, watchers, three and alone. By default all run. Cores are emulated by CPU slices
-(bench/slices.py), which do not limit the load generator. The comparison uses the newest etcd that tools/run-bench knows. The exit status is 0 if
+(bench/slices.py), which do not limit the load generator. It needs `tools/install-packages newest-peers`. The exit status is 0 if
 the benchmark passed or was skipped, and 1 if a server gave a wrong response.
 """
 import argparse
@@ -32,7 +32,6 @@ Table = list[list[str]]
 @dataclasses.dataclass
 class Bench:
     etcd_name: str
-    etcd: pathlib.Path
     directory: pathlib.Path
     rounds: int
     seconds: float
@@ -49,7 +48,7 @@ class Bench:
         """Returns a command builder for Quorate, or for etcd if `reactors` is None. The admin address is reused as a TLS client port."""
         def of(cluster: Any, i: int) -> list[str]:
             if reactors is None:
-                words, listen = ["env", f"GOMAXPROCS={cores}", *servers.etcd_command(self.etcd)(cluster, i)], "--listen-client-urls"
+                words, listen = ["env", f"GOMAXPROCS={cores}", *servers.etcd_command(cluster, i)], "--listen-client-urls"
             else:
                 words, listen = [*servers.quorate_command(cluster, i), "--reactors", str(reactors)], "--listen-etcd"
                 del words[words.index("--listen-admin"):words.index("--listen-admin") + 2]
@@ -170,8 +169,7 @@ def main() -> None:
         print("cores: skipped: it needs root and the cpu controller of cgroup v1 or v2", file=sys.stderr)
         return
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
-        name, etcd = servers.etcds()[-1]
-        bench = Bench(name, etcd, pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write)
+        bench = Bench(servers.etcd_name(), pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write)
         for part in arguments.parts or PARTS:
             head, *rows = PARTS[part](bench)
             text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/cores.py {part} --rounds {bench.rounds} --seconds "

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Compares the DNS ports of Quorate and Consul 1.8.7, using one server each and dnsperf over UDP, and prints a table.
+"""Compares the DNS ports of one Quorate and one Consul 1.8.7 with dnsperf over UDP, and writes the table in docs/reference/performance.md.
 
-    bench/dns.py [--rounds N] [--seconds S]
+    bench/dns.py [--rounds N] [--seconds S] [--no-write]
 
 Needs `tools/install-packages consul dns`. Queries use EDNS, so that both servers return all instances. Rounds alternate between the servers, and
 the table shows medians.
@@ -15,6 +15,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import typing
 
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
@@ -63,10 +64,21 @@ def dnsperf(cluster: consul.Datacenter, kind: str, seconds: int) -> locks.Figure
     return locks.Figure(float(found[2]), (cluster.cpu_seconds() - before) * 1e6 / int(found[1]))
 
 
+def table(ours: consul.Datacenter, theirs: consul.Datacenter, options: argparse.Namespace) -> typing.Iterator[str]:
+    yield (f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/dns.py', *sys.argv[1:]])}`: "
+           f"{options.rounds} rounds of {options.seconds} s, with a catalog that does not change. {servers.machine()}.\n\n"
+           f"| {CLIENTS} clients, {SERVICES:,} services of {INSTANCES} instances | Quorate | Consul 1.8.7 | times Consul's |\n|---|---|---|---|")
+    for kind in ("A", "SRV"):
+        q, c = locks.medians(options.rounds, *(functools.partial(dnsperf, one, kind, options.seconds) for one in (ours, theirs)))
+        cells = " | ".join(f"{one.rate:,.0f} ({one.cpu_us:,.1f} us)" for one in (q, c))
+        yield f"| {kind} answers per second (CPU per operation) | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=5, help="set the duration of each round")
+    parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/reference/performance.md")
     options = parser.parse_args()
     if not consul.CONSUL.exists():
         parser.error(f"{consul.CONSUL} is not there: tools/install-packages consul")
@@ -75,13 +87,7 @@ def main() -> None:
           consul.Datacenter("Consul", 1, pathlib.Path(folder, "consul"), consul_command) as theirs):
         fill(ours)
         fill(theirs)
-        print(f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/dns.py', *sys.argv[1:]])}`: "
-              f"{options.rounds} rounds of {options.seconds} s, the catalogue at rest. {servers.machine()}.\n\n"
-              f"| {CLIENTS} clients, {SERVICES:,} services of {INSTANCES} instances | Quorate | Consul 1.8.7 | times Consul's |\n|---|---|---|---|")
-        for kind in ("A", "SRV"):
-            q, c = locks.medians(options.rounds, *(functools.partial(dnsperf, one, kind, options.seconds) for one in (ours, theirs)))
-            cells = " | ".join(f"{one.rate:,.0f} ({one.cpu_us:,.1f} us)" for one in (q, c))
-            print(f"| {kind} answers per second (CPU per operation) | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |", flush=True)
+        servers.publish("bench/dns.py", "dns", table(ours, theirs, options), write=not options.no_write)
 
 
 if __name__ == "__main__":

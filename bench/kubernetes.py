@@ -7,7 +7,7 @@
 
 Each run of `quorate bench kubernetes` gets fresh servers. The search moves in steps of 25 %. It then confirms the result with a long run, and
 steps down until one passes. Each run prints one line of JSON, and appends it to build/kubernetes-runs.jsonl. --plot draws the search runs of that
-file into docs/reference/kubernetes.svg, so remove the file before a new series. For `etcd`, QUORATE_PEERS must name a directory that holds etcd/etcd.
+file into docs/reference/kubernetes.svg, so remove the file before a new series. For `etcd`, run `tools/install-packages newest-peers` first.
 Meanwhile, a probe syncs a file of its own on the same disk. If `longest_probe_sync_ms` is over 100, the disk alone can have failed a window.
 Exit status: 0 for a score, 1 for a wrong result or no score.
 """
@@ -36,7 +36,7 @@ PLOT = servers.ROOT / "docs/reference/kubernetes.svg"
 
 
 def name_of(server: str) -> str:
-    return str(servers.etcds()[-1][0]) if server == "etcd" else "Quorate"
+    return str(servers.etcd_name()) if server == "etcd" else "Quorate"
 
 
 @contextlib.contextmanager
@@ -61,7 +61,7 @@ def probing_disk(file: pathlib.Path) -> Iterator[list[tuple[float, float]]]:
 
 def meets_objectives(arguments: argparse.Namespace, nodes: int, seconds: float) -> bool:
     is_quorate = arguments.server == "quorate"
-    command = servers.quorate_command if is_quorate else servers.etcd_command(servers.etcds()[-1][1])
+    command = servers.quorate_command if is_quorate else servers.etcd_command
     flags = [*servers.NO_QUOTA, *(["--memory", arguments.memory] if is_quorate else [])]
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory, \
             servers.Cluster(arguments.server, arguments.members, pathlib.Path(directory) / "data",
@@ -136,8 +136,6 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.plot:
         return plot(arguments.seconds)
-    if arguments.server == "etcd" and not os.environ.get("QUORATE_PEERS"):
-        parser.error("QUORATE_PEERS is not set, and the benchmark needs etcd 3.5.13 or later for its progress notifications")
     if arguments.only:
         sys.exit(0 if meets_objectives(arguments, arguments.only, arguments.confirm_seconds) else 1)
     nodes = step_down(arguments, arguments.start, arguments.seconds)

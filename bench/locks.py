@@ -3,8 +3,8 @@
 
     bench/locks.py [--seconds S] [--rounds N] [--nodes 1,3] [--no-write]
 
-Needs `tools/install-packages peers zookeeper`. It uses the etcd in QUORATE_PEERS, or else Debian's. All servers run at the same time. Rounds
-alternate between them, and the tables show medians. A single client connects to the leader; several clients are spread over the members.
+Needs `tools/install-packages newest-peers`. All servers run at the same time. Rounds alternate between them, and the tables show medians.
+A single client connects to the leader; several clients are spread over the members.
 """
 import argparse
 import datetime
@@ -22,7 +22,8 @@ import typing
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
 
-JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
+JAR = servers.PEERS / "usr/share/java/zookeeper.jar"
+CLASS_PATH = f"{JAR.with_stem('zookeeper-jute')}:{JAR}"  # The manifest of JAR would find the system's older jute.
 LOADS = {"one client, free lock": (1, 1), "64 contenders, one lock": (64, 1), "1,000 locks, 64 clients": (64, 1000)}
 WARMUP_SECONDS, JIT_SECONDS = 0.3, 60
 
@@ -32,11 +33,18 @@ class Figure(typing.NamedTuple):
     cpu_us: float
 
 
+def zookeeper_name() -> str:
+    """Returns a name such as "ZooKeeper 3.9.6". Exits if ZooKeeper is missing."""
+    if not JAR.exists():
+        sys.exit(f"{JAR} is missing: run tools/install-packages newest-peers")
+    return str(JAR.resolve().stem).replace("zookeeper-", "ZooKeeper ")
+
+
 class ZooKeeper(servers.Cluster):  # type: ignore[misc]
     def __init__(self, nodes: int, directory: pathlib.Path) -> None:
         main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-        super().__init__(next(JAR.parent.glob("zookeeper-[0-9]*.jar")).stem.replace("zookeeper-", "ZooKeeper "), nodes, directory,
-                         lambda _, i: ["java", "-Xms1g", "-Xmx1g", "-cp", str(JAR), main, f"./n{i + 1}/zoo.cfg"])
+        super().__init__(zookeeper_name(), nodes, directory,
+                         lambda _, i: ["java", "-Xms1g", "-Xmx1g", "-cp", CLASS_PATH, main, f"./n{i + 1}/zoo.cfg"])
 
     def start(self, i: int) -> None:
         data = self.directory / f"n{i + 1}"
@@ -103,12 +111,12 @@ def medians(rounds: int, *loads: typing.Callable[[], Figure]) -> list[Figure]:
 
 
 def table(nodes: int, program: pathlib.Path, seconds: float, rounds: int) -> typing.Iterator[str]:
-    directory, (name, binary) = program.parent / str(nodes), servers.etcds()[-1]
+    directory, name = program.parent / str(nodes), servers.etcd_name()
     with (servers.Cluster("Quorate", nodes, directory / "quorate", servers.quorate_command) as quorate,
-          servers.Cluster(name, nodes, directory / "etcd", servers.etcd_command(binary)) as etcd,
+          servers.Cluster(name, nodes, directory / "etcd", servers.etcd_command) as etcd,
           ZooKeeper(nodes, directory / "zookeeper") as zookeeper):
         for load in LOADS.values():
-            recipe(program, zookeeper, JIT_SECONDS, *load)
+            recipe(program, zookeeper, JIT_SECONDS / len(LOADS), *load)
         yield f"| nodes: {nodes} | Quorate | {name} | {zookeeper.name} | times etcd's | times ZooKeeper's | CPU ratio to the lower |"
         yield "|---|---|---|---|---|---|---|"
         ours = functools.partial(bench, quorate, seconds)
@@ -136,9 +144,6 @@ def main() -> int:
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/reference/performance.md")
     arguments = parser.parse_args()
-    if not JAR.exists():
-        print(f"locks.py: {JAR} is not there: tools/install-packages zookeeper", file=sys.stderr)
-        return 2
     with tempfile.TemporaryDirectory(prefix="bench-locks-", dir=servers.ROOT / "build") as folder:
         program = pathlib.Path(folder) / "zookeeper_locks"
         subprocess.run(["g++", "-O2", "-o", program, servers.ROOT / "bench/zookeeper_locks.cc", "-lzookeeper_st"], check=True)

@@ -3,7 +3,7 @@
 
     bench/sites.py [PART...] [--seconds S] [--rounds N] [--protocol NAME] [--no-write]
 
-All peer traffic passes through relays in this process, which delay it between zones. QUORATE_ETCD names the etcd to compare with.
+All peer traffic passes through relays in this process, which delay it between zones. It needs `tools/install-packages newest-peers`.
 """
 import argparse
 import contextlib
@@ -20,7 +20,6 @@ import typing
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
 from harness.cluster import Member, free_ports, wait_for  # noqa: E402
-from harness.etcd.peer import ETCD  # noqa: E402
 from harness.sites import SitesCluster  # noqa: E402
 
 ROUND_TRIP_MS = 80
@@ -36,7 +35,7 @@ class EtcdSites(SitesCluster):  # type: ignore[misc]
         return self
 
     def start(self, member: typing.Any, state: str = "new") -> None:
-        command = [ETCD, "--name", member.name, "--data-dir", member.data_dir, "--log-level", "error", "--initial-cluster-state", state,
+        command = [servers.ETCD, "--name", member.name, "--data-dir", member.data_dir, "--log-level", "error", "--initial-cluster-state", state,
                    "--listen-client-urls", f"http://{member.etcd}", "--advertise-client-urls", f"http://{member.etcd}",
                    "--listen-peer-urls", f"http://{member.peer}", "--initial-advertise-peer-urls", f"http://{member.advertised}",
                    "--initial-cluster", ",".join(f"{one.name}=http://{one.advertised}" for one in self.members)]
@@ -213,7 +212,7 @@ def main() -> None:
     parser.add_argument("--no-write", action="store_true")
     arguments = parser.parse_args()
     tempfile.tempdir = str(pathlib.Path(servers.ROOT, "build"))  # /tmp may be in memory.
-    lines = [f"| | Quorate | {servers.version_of(ETCD)} | target | met |", "|---|---|---|---|---|"]
+    lines = [f"| | Quorate | {servers.etcd_name()} | target | met |", "|---|---|---|---|---|"]
     for name in arguments.parts or parts:
         for *cells, met in parts[name](Bench(arguments)):
             lines.append("| " + " | ".join([*cells, "yes" if met else "**no**"]) + " |")

@@ -152,11 +152,11 @@ def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float
 
 
 def etcds(_: argparse.Namespace) -> Rows:
-    name, etcd = servers.etcds()[-1]
+    name = servers.etcd_name()
     with started(1) as cluster:
         ours = footprint([cluster], [(cluster, space) for space in create(cluster, 10)])
     with contextlib.ExitStack() as stack:
-        ten = [stack.enter_context(started(1, servers.etcd_command(etcd))) for _ in range(10)]
+        ten = [stack.enter_context(started(1, servers.etcd_command)) for _ in range(10)]
         theirs = footprint(ten, [(one, "default") for one in ten])
     for what, mine, other in zip(("memory, MiB", "disk, MiB", "start, s"), ours, theirs):
         title = f"10 spaces and 10 servers of {name}, 10,000 keys each: {what}"

@@ -24,7 +24,7 @@ import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
-PEERS = ROOT / "build/peers/usr/bin"
+PEERS = ROOT / "build/newest-peers/usr/bin"
 PATIENCE_SECONDS = 600
 VALUE_BYTES = 1000
 COMPACTION_SECONDS = 20  # a million revisions take about twelve

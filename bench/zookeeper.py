@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Compares Quorate's ZooKeeper port with Debian's ZooKeeper under the same clients, and prints a table for each ensemble size.
+"""Compares Quorate's ZooKeeper port with ZooKeeper under the same clients, and writes the tables in docs/reference/performance.md.
 
     bench/zookeeper.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S] [--warmup S]
 
-Needs `tools/install-packages zookeeper`. Each row starts new servers, which sync their logs. Rounds alternate between the servers, and the table
-shows medians. The memory and session rows are measured once. Clients are spread over the members. CPU time and memory are summed over all members.
+Needs `tools/install-packages newest-peers`. Each row starts new servers, which sync their logs. Rounds alternate between the servers, and the
+table shows medians. The memory and session rows are measured once, on one node. Clients are spread over the members. CPU time is summed over all
+members. With --rows, the tables are only printed.
 """
 import argparse
 import contextlib
@@ -80,7 +81,7 @@ class Bench(typing.NamedTuple):
 
 def rates(bench: Bench, title: str, load: typing.Callable[[Ensemble, float], locks.Figure]) -> Lines:
     with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as zookeeper:
-        load(zookeeper, bench.options.warmup * bench.nodes)
+        load(zookeeper, bench.options.warmup)
         q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, zookeeper)))
     yield f"| {title}, per second (CPU per operation) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
 
@@ -120,6 +121,8 @@ def filled_mib(ensemble: Ensemble, znodes: int) -> float:
 
 
 def memory(znodes: int, bench: Bench) -> Lines:
+    if bench.nodes > 1:
+        return
     with bench.started(Quorate) as quorate:
         ours = filled_mib(quorate, znodes)
     for step in range(20):
@@ -159,6 +162,8 @@ def idle_and_expiring(ensemble: Ensemble) -> tuple[float, float]:
 
 
 def sessions(bench: Bench) -> Lines:
+    if bench.nodes > 1:
+        return
     with bench.started(Quorate) as quorate:
         ours = idle_and_expiring(quorate)
     with bench.started(locks.ZooKeeper, "-Xms32m -Xmx1g") as zookeeper:
@@ -206,6 +211,15 @@ ROWS: dict[str, typing.Callable[[Bench], Lines]] = {
     "sessions": sessions, "gap": gap}
 
 
+def table(bench: Bench) -> Lines:
+    yield (f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/zookeeper.py', *sys.argv[1:]])}`: "
+           f"{bench.options.rounds} rounds of {bench.options.seconds:g} s. {servers.machine()}; a 200-byte append with fdatasync took "
+           f"{servers.sync_microseconds(bench.directory):.0f} us.")
+    yield f"\n| nodes: {bench.nodes} | Quorate | {locks.zookeeper_name()} | times ZooKeeper's |\n|---|---|---|---|"
+    for row in bench.options.rows.split(","):
+        yield from ROWS[row](bench)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rows", default=",".join(ROWS), help="select rows, separated by commas: " + ", ".join(ROWS))
@@ -216,19 +230,12 @@ def main() -> None:
     options = parser.parse_args()
     if unknown := set(options.rows.split(",")) - set(ROWS):
         parser.error(f"no such row: {', '.join(unknown)}")
-    if not locks.JAR.exists():
-        parser.error(f"{locks.JAR} is not there: tools/install-packages zookeeper")
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     with tempfile.TemporaryDirectory(prefix="bench-zookeeper-", dir=servers.ROOT / "build") as folder:
-        print(f"Measured {datetime.date.today()} at commit {servers.commit()} with `{' '.join(['bench/zookeeper.py', *sys.argv[1:]])}`: "
-              f"{options.rounds} rounds of {options.seconds:g} s. {servers.machine()}; a 200-byte append with fdatasync took "
-              f"{servers.sync_microseconds(pathlib.Path(folder)):.0f} us.")
         for nodes in map(int, options.nodes.split(",")):
-            print(f"\n| nodes: {nodes} | Quorate | ZooKeeper | times ZooKeeper's |\n|---|---|---|---|")
-            for row in options.rows.split(","):
-                for text in ROWS[row](Bench(nodes, pathlib.Path(folder), options)):
-                    print(text, flush=True)
+            servers.publish("bench/zookeeper.py", f"zookeeper on {nodes}", table(Bench(nodes, pathlib.Path(folder), options)),
+                            write=options.rows == parser.get_default("rows"))
 
 
 if __name__ == "__main__":

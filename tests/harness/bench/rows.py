@@ -1,4 +1,4 @@
-"""The parts of docs/reference/performance.md's table: each measures Quorate and the etcds in turn and yields its rows. For tools/run-bench."""
+"""The parts of docs/reference/performance.md's table: each measures Quorate and etcd in turn and yields its rows. For tools/run-bench."""
 import contextlib
 import dataclasses
 import json
@@ -15,9 +15,9 @@ ECHO = ROOT / "build/release/echo_server"
 
 @dataclasses.dataclass
 class Goal:
-    """What a figure must be: against the better etcd's, or by itself."""
-    at_least: float = None  # times the best etcd's
-    at_most: float = None  # times the best etcd's
+    """What a figure must be: against etcd's, or by itself."""
+    at_least: float = None  # times etcd's
+    at_most: float = None  # times etcd's
     below: float = None
 
     def text(self):
@@ -34,14 +34,13 @@ class Goal:
 @dataclasses.dataclass
 class Figure:
     what: str
-    values: list  # Quorate's, then each etcd's; None: not measured
+    values: list  # Quorate's, then etcd's; None: not measured
     goal: Goal = None
     digits: int = 0
 
     def ratio(self):
-        """Divides Quorate's value by that of the better etcd. Higher is better for rates, and lower for everything else."""
-        theirs = [value for value in self.values[1:] if value]
-        return self.values[0] / (max(theirs) if self.what.endswith("/s") else min(theirs)) if theirs else None
+        ours, theirs = self.values
+        return ours / theirs if theirs else None
 
     def cells(self):
         ratio = self.ratio()
@@ -60,8 +59,8 @@ class Row:
 class Bench:
     """The servers to compare, and how often."""
 
-    def __init__(self, etcds, directory, rounds, seconds):
-        self.commands = [("quorate", quorate_command), *((name.replace(" ", "-"), etcd_command(binary)) for name, binary in etcds)]
+    def __init__(self, directory, rounds, seconds):
+        self.commands = [("quorate", quorate_command), ("etcd", etcd_command)]
         self.directory, self.rounds, self.seconds, self.wrong = directory, rounds, seconds, False
         self.made = 0
 
@@ -91,7 +90,8 @@ class Bench:
         return lines[-1] if lines else {}
 
     def ask_writes(self, cluster):
-        return self.run("availability", "--endpoints", ",".join(cluster.clients), "--seconds", 3, "--rate", 500, "--timeout", 5)[-1]["p99_ms"]
+        return self.run("availability", "--endpoints", ",".join(cluster.clients), "--seconds", self.seconds, "--rate", 500,
+                        "--timeout", 5)[-1]["p99_ms"]
 
     def in_turn(self, clusters, rounds, by, *arguments, may_fail=False):
         """Of each cluster the report of the round with the median `by`."""
@@ -174,11 +174,11 @@ def cas(bench):
     small = "Limited by CPU on the main thread: HTTP/2, decoding the transaction, and cache misses in the key index."
     for nodes, value_bytes, keys, depth, goal, limit in ((1, 10000, 50000, 8, 5, large), (3, 10000, 50000, 8, 6, large), (1, 500, 100000, 32, 7, small)):
         with bench.up(nodes, flags=NO_QUOTA) as clusters:
-            # Every round writes all keys first, which takes etcd long. So there are few rounds, and only the newest etcd takes part.
-            ours, theirs = bench.in_turn([clusters[0], clusters[-1]], min(3, bench.rounds), "ops_per_s", "cas", "--keys", keys, "--value-bytes",
-                                         value_bytes, "--conns", 8, "--inflight", depth, "--seconds", 2 * bench.seconds, "--timeout", 30)
+            # Every round writes all keys first, which takes etcd long. So there are few rounds.
+            reports = bench.in_turn(clusters, min(3, bench.rounds), "ops_per_s", "cas", "--keys", keys, "--value-bytes", value_bytes,
+                                    "--conns", 8, "--inflight", depth, "--seconds", bench.seconds, "--timeout", 30)
             yield load_row(f"{value_bytes:,} bytes, {keys:,} keys, {plural(nodes, 'node')}, {8 * depth} in flight", "write",
-                           [ours, *[{}] * (len(clusters) - 2), theirs], Goal(at_least=goal), None, limit)
+                           reports, Goal(at_least=goal), None, limit)
 
 
 def watch(bench):
@@ -189,7 +189,7 @@ def watch(bench):
               ("--watches", 100000, "--keys", 100000, "--conns", 100, "--writers", 8, "--inflight", 32),
               same_work, "memory MiB after 100,000 puts",
               "Limited by the puts, each of which sends one event. Memory is compared after an equal number of puts. After an equal time, "
-              "Quorate holds the history of four times as many puts, and uses up to 0.43 of etcd's memory.")]
+              "Quorate holds the history of several times as many.")]
     for title, arguments, same, memory, limit in cases:
         reports, resident = [], []
         for index in range(len(bench.commands)):  # one after the other: thousands of connections are held by both ends
@@ -215,7 +215,7 @@ def ranges(bench):
                 with open(f"/proc/{cluster.processes[0].pid}/clear_refs", "w") as peak:
                     peak.write("5")  # begins the high-water mark anew
                 how = ("--stream",) if paged and index == 0 else paged
-                reports += bench.in_turn([cluster], min(3, bench.rounds), "keys_per_s", "range", *how, "--seconds", 1)
+                reports += bench.in_turn([cluster], min(3, bench.rounds), "keys_per_s", "range", *how, "--seconds", bench.seconds)
                 grown.append(memory_mib(cluster.processes[0].pid, "VmHWM") - before)
             title = "a range of 100,000 keys" if not paged else "RangeStream of 1,000,000 keys; etcd: pages of 10,000"
             yield Row(title, [Figure("keys/s", column(reports, "keys_per_s"), Goal(at_least=2)),

@@ -14,7 +14,8 @@ import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 QUORATE = pathlib.Path(os.environ.get("QUORATE_BINARY", ROOT / "build/release/quorate"))
-ETCD = ROOT / "build/peers/usr/bin/etcd"
+PEERS = ROOT / "build/newest-peers"
+ETCD = pathlib.Path(os.environ.get("QUORATE_ETCD", PEERS / "usr/bin/etcd"))
 PAGE = ROOT / "docs/reference/performance.md"
 PATIENCE_SECONDS = 60
 NO_QUOTA = ["--quota-backend-bytes", str(1 << 40)]  # For Quorate and etcd alike.
@@ -185,31 +186,20 @@ def quorate_command(cluster, i):
     return command + (["--initial-cluster", initial, "--listen-peer", cluster.peers[i]] if len(cluster.peers) > 1 else [])
 
 
-def etcd_command(etcd):
-    def command(cluster, i):
-        initial = ",".join(f"n{n + 1}=http://{peer}" for n, peer in enumerate(cluster.advertised))
-        return [str(etcd), "--name", f"n{i + 1}", "--data-dir", f"n{i + 1}", "--log-level", "error",
-                "--listen-client-urls", f"http://{cluster.clients[i]}", "--advertise-client-urls", f"http://{cluster.clients[i]}",
-                "--listen-peer-urls", f"http://{cluster.peers[i]}", "--initial-advertise-peer-urls", f"http://{cluster.advertised[i]}",
-                "--initial-cluster", initial]
-    return command
+def etcd_command(cluster, i):
+    initial = ",".join(f"n{n + 1}=http://{peer}" for n, peer in enumerate(cluster.advertised))
+    return [str(ETCD), "--name", f"n{i + 1}", "--data-dir", f"n{i + 1}", "--log-level", "error",
+            "--listen-client-urls", f"http://{cluster.clients[i]}", "--advertise-client-urls", f"http://{cluster.clients[i]}",
+            "--listen-peer-urls", f"http://{cluster.peers[i]}", "--initial-advertise-peer-urls", f"http://{cluster.advertised[i]}",
+            "--initial-cluster", initial]
 
 
-def etcds():
-    """(name, binary) of Debian's etcd 3.4 and, where QUORATE_PEERS names a folder with one, of a newer one."""
-    found = [ETCD]
-    if os.environ.get("QUORATE_PEERS"):
-        found.append(pathlib.Path(os.environ["QUORATE_PEERS"]) / "etcd/etcd")
-    for binary in found:
-        if not os.access(binary, os.X_OK):
-            print(f"{binary} is not there; `make bench` unpacks etcd 3.4, QUORATE_PEERS must name a folder with etcd/etcd", file=sys.stderr)
-            sys.exit(2)
-    return [(version_of(binary), binary) for binary in found]
-
-
-def version_of(etcd):
-    done = subprocess.run([str(etcd), "--version"], capture_output=True, text=True)
-    return done.stdout.splitlines()[0].replace("etcd Version:", "etcd") if done.returncode == 0 and done.stdout else "etcd"
+def etcd_name():
+    """Returns a name such as "etcd 3.5.30". Exits if etcd is missing."""
+    if not os.access(ETCD, os.X_OK):
+        print(f"{ETCD} is missing: run tools/install-packages newest-peers", file=sys.stderr)
+        sys.exit(2)
+    return subprocess.check_output([ETCD, "--version"], text=True).splitlines()[0].replace("etcd Version:", "etcd")
 
 
 def commit():
@@ -251,3 +241,13 @@ def write_section(begin, end, text):
     """Puts `text` between two marks of docs/reference/performance.md."""
     before, rest = PAGE.read_text().split(begin, 1)
     PAGE.write_text(f"{before}{begin}\n\n{without_targets(text)}\n\n{end}{rest.split(end, 1)[1]}")
+
+
+def publish(script, name, lines, write):
+    """Prints each line as soon as it is measured. With `write`, the lines then replace the section `name` of the performance page."""
+    printed = []
+    for line in lines:
+        print(line, flush=True)
+        printed.append(line)
+    if write:
+        write_section(f"<!-- {name}: written by {script} -->", f"<!-- end of {name} -->", "\n".join(printed))
