@@ -2,8 +2,14 @@
 // outcomes.
 #include "coord/txn/participant.h"
 
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
 #include "base/time_units.h"
 #include "coord/command_testing.h"
+#include "coord/lock/fencing.h"
 #include "coord/lock/locks_testing.h"
 #include "coord/txn/precheck.h"
 
@@ -367,6 +373,121 @@ TEST_F(ParticipantTest, LeaseQueryWaitsForPreparedPartOnlyIfItListsKeysThatThePa
   EXPECT_THAT(blockers(2, true), testing::IsEmpty());
   ApplyAction(1);
   EXPECT_THAT(blockers(1, true), testing::IsEmpty());
+}
+
+TEST_F(ParticipantTest, ForgettingOlderAttemptKeepsNewerAttemptForgotten) {
+  for (const std::uint64_t number : {2, 3, 5}) ApplyAction(number, {Action::Type::kResolve});
+  for (const std::uint64_t number : {2, 5, 3}) ApplyAction(number, {Action::Type::kForget});
+  for (int incarnation = 0; incarnation < 2; ++incarnation, m_.Reopen()) {
+    EXPECT_EQ(m_->participant().intents().StateOf(MakeSpec(5).attempt).stage, Stage::kForgotten);
+    EXPECT_EQ(m_->participant().intents().StateOf(MakeSpec(6).attempt).stage, Stage::kUnknown);
+    EXPECT_THAT(Apply(MakePart(MakeSpec(5), {})).status.message(), HasSubstr("was aborted"));
+  }
+}
+
+TEST_F(ParticipantTest, ForcedPartOrPartWithInvalidSpecIsRefused) {
+  AttemptSpec largest = MakeSpec(1);
+  largest.groups.resize(32, GroupId(3));
+  largest.id.resize(64, 'x');
+  std::vector<AttemptSpec> invalid(7, largest);
+  invalid[0].attempt.node = {};
+  invalid[1].mode = static_cast<CommitMode>(0);
+  invalid[2].mode = static_cast<CommitMode>(5);
+  invalid[3].groups.clear();
+  invalid[4].groups.emplace_back(4);
+  invalid[5].id += 'x';
+  invalid[6].id_time_ms = std::uint64_t{1} << 63;
+  for (const AttemptSpec& spec : invalid)
+    EXPECT_EQ(Apply(MakePart(spec, {})).status.code(), StatusCode::kInvalidArgument) << &spec - invalid.data();
+  Envelope forced;
+  forced.force = Force{"who", "why"};
+  EXPECT_EQ(Apply(MakePart(largest, {}), forced).status.code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(VoteOn(MakePart(largest, {})).state.stage, Stage::kPrepared);
+}
+
+TEST_F(ParticipantTest, AcquireOfLockThatPartComparesIsRefusedUnlessItQueuesBehindExclusiveHolder) {
+  Acquire("exclusive", 1);
+  Acquire("shared", 1, LockMode::kShared);
+  TxnRequest request;
+  for (const char* lock : {"exclusive", "shared", "free"})
+    request.compares.emplace_back().key = std::string(kFenceKeyPrefix) + lock;
+  VoteOn(MakePart(MakeSpec(1), request));
+  EXPECT_EQ(Refusal(MakeAcquire("exclusive", 2)), Reason::kNone);
+  EXPECT_EQ(Refusal(MakeAcquire("shared", 2, LockMode::kShared)), Reason::kHeld);
+  EXPECT_EQ(Refusal(MakeAcquire("free", 2)), Reason::kHeld);
+  ApplyAction(1);
+  EXPECT_EQ(Refusal(MakeAcquire("free", 2)), Reason::kNone);
+}
+
+TEST_F(ParticipantTest, OutcomeLostFromPartlyForgottenSecondStopsNextForget) {
+  for (const std::uint64_t number : {1, 2, 3}) VoteOn(MakePart(MakeSpec(number, CommitMode::kSingleSpace), {}));
+  m_.Reopen();
+  Apply(ForgetOutcomes{2});
+  m_.Flush();
+  consensus::Entry entry;
+  entry.index = m_->applied().Next();
+  entry.kind = consensus::EntryKind::kCommand;
+  entry.payload = Bytes(EncodeCommand({{}, ForgetOutcomes{4}}));
+  store::EngineBatch loss{m_->applied(), {{store::Table::kDedup, Outcomes::KeyOf(3, "id3"), std::nullopt}}, {}};
+  m_.engine().Write([loss] { return loss; }, [](const Status&) {});
+  for (int attempt = 0; attempt < 2; ++attempt) {  // The first attempt only starts the scan.
+    m_.Settle();
+    EXPECT_FALSE(m_->Prepare(entry, [] {}));
+  }
+}
+
+TEST_F(ParticipantTest, LedgerPartIsRepeatedAndFinishedByItsTransactionId) {
+  AttemptSpec spec = MakeSpec(1, CommitMode::kByLedger);
+  spec.id = "ledger/1";
+  const TxnRequest request = MakeTxn({RangeRequest{"k", ""}, MakePut("k")});
+  const Vote first = VoteOn(MakePart(spec, request));
+  spec.attempt.node = NodeId(2);
+  const Vote retry = VoteOn(MakePart(spec, request));
+  EXPECT_EQ(retry.state, (ParticipantState{Stage::kPrepared, true, true, true}));
+  EXPECT_EQ(retry.success.responses, first.success.responses);
+  ++spec.digest;
+  EXPECT_EQ(Apply(MakePart(spec, request)).status.code(), StatusCode::kAlreadyExists);
+  EXPECT_THAT(Apply(MakePut("k")).status.message(), HasSubstr("held by transaction ledger ("));
+  const std::vector<PartAction> twice(2, {{}, {Action::Type::kFinish, Stage::kCommittedSuccess}, spec.id});
+  const CommandOutcome outcome = Apply(ApplyPartActions{Encode(twice)});
+  const auto results = Decode<std::vector<PartActionResult>>(std::get<PartReply>(outcome.body).bytes);
+  EXPECT_EQ(results->at(0).revision, m_->revision());
+  EXPECT_EQ(results->at(1).state.stage, Stage::kForgotten);
+  EXPECT_EQ(m_.Value("k"), "new");
+  EXPECT_FALSE(m_->participant().is_needed_for_recovery());
+}
+
+TEST_F(ParticipantTest, ListingShowsOldestPreparedPartFirstWithSixteenTruncatedKeysAtMost) {
+  std::vector<RequestOp> ops = {RangeRequest{"a", ""}, MakePut("a"), RangeRequest{"b", std::string(300, 'b')}};
+  for (int i = 0; i < 20; ++i) ops.emplace_back(MakePut(Numbered("k", i) + std::string(300, '-')));
+  Prepare(3, ops);
+  for (const std::uint64_t number : {2, 1}) Prepare(number, {});
+  ApplyAction(2);
+  const Result<PartReply> reply = m_->participant().AnswerQuery(ServerIdentity(), {Encode(PartReadRequest())}, nullptr);
+  const std::vector<PreparedPartInfo> parts = Decode<std::vector<PreparedPartInfo>>(reply->bytes).value();
+  ASSERT_EQ(parts.size(), 2U);
+  EXPECT_EQ(parts[0].spec.id + parts[1].spec.id, "id3id1");
+  EXPECT_THAT(parts[1].keys, testing::IsEmpty());
+  ASSERT_EQ(parts[0].keys.size(), 16U);
+  using testing::FieldsAre;
+  EXPECT_THAT(parts[0].keys[0], FieldsAre(IntentLock::Target::kKeys, true, "a", ""));
+  EXPECT_THAT(parts[0].keys[1], FieldsAre(IntentLock::Target::kKeys, false, "b", std::string(256, 'b')));
+  EXPECT_THAT(parts[0].keys[2], FieldsAre(IntentLock::Target::kKeys, true, "k0" + std::string(254, '-'), ""));
+}
+
+TEST_F(ParticipantTest, AbandonedReservationOrGateSurvivesRestartAndBlocksPreparesUntilItExpires) {
+  const auto expect_blocked_for = [this](std::uint64_t duration_ns, std::uint64_t number) {
+    m_.Reopen();
+    m_.time_ns += duration_ns - 1;
+    EXPECT_EQ(Refusal(MakePart(MakeSpec(number), MakeTxn({MakePut("hot")}))), Reason::kHeld);
+    ++m_.time_ns;
+    EXPECT_EQ(Prepare(number, {MakePut("hot")}).state.stage, Stage::kPrepared);
+  };
+  Apply(SetPrepareGate{7, 3'600'000});  // A gate closes for one minute at most.
+  expect_blocked_for(60 * kSecond, 1);
+  EXPECT_EQ(Refusal(MakePut("hot")), Reason::kHeld);
+  ApplyAction(1);
+  expect_blocked_for(500 * kMillisecond, 2);
 }
 
 }  // namespace

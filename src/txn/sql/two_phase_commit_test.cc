@@ -1,0 +1,59 @@
+// Tests the exact steps that TwoPhaseCommit requests after each kind of result. model_test.cc checks atomicity.
+#include "txn/sql/two_phase_commit.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <cstddef>
+#include <string>
+
+namespace quorate::txn {
+namespace {
+
+// Runs a transaction over databases "a" and "b", and returns its steps and its outcome. The first step named `special`
+// gets `result`, and all other steps succeed. The ledger answers a request to commit with `decision`.
+std::string TraceCommit(std::string special, StepResult result, Outcome decision = Outcome::kCommit) {
+  constexpr std::array kNames = {"begin", "work", "prepare", "decide", "abort", "commit", "rollback"};
+  TwoPhaseCommit client({"a", "b"});
+  std::string trace;
+  for (int round = 0; round < 10 && !client.done(); ++round) {
+    for (const StepRequest& request : client.TakeRequests()) {
+      std::string name = kNames.at(static_cast<std::size_t>(request.step));
+      if (!request.database.empty()) name.append(":").append(request.database);
+      trace.append(name).append(" ");
+      if (name == special) {
+        special.clear();
+        client.OnResult(request, result);
+      } else if (request.step == Step::kDecide || request.step == Step::kAbort) {
+        client.OnOutcome(request, request.step == Step::kDecide ? decision : Outcome::kAbort);
+      } else {
+        client.OnResult(request, StepResult::kOk);
+      }
+    }
+  }
+  return trace.append(client.done() ? "= " : "unfinished ").append(OutcomeName(client.outcome()));
+}
+
+const std::string kStepsToPrepare = "begin work:a work:b prepare:a prepare:b ";
+
+TEST(TwoPhase, FailedStepRollsBackUnpreparedBranchesAtOnceAndPreparedOnesAfterTheAbort) {
+  for (const StepResult result : {StepResult::kRefused, StepResult::kUnknown}) {
+    EXPECT_EQ(TraceCommit("begin", result), "begin = abort");
+    EXPECT_EQ(TraceCommit("work:a", result), "begin work:a work:b rollback:a rollback:b abort = abort");
+  }
+  EXPECT_EQ(TraceCommit("prepare:a", StepResult::kRefused), kStepsToPrepare + "rollback:a abort rollback:b = abort");
+  EXPECT_EQ(TraceCommit("prepare:a", StepResult::kUnknown), kStepsToPrepare + "abort rollback:a rollback:b = abort");
+}
+
+TEST(TwoPhase, ReadOnlyBranchLostDecisionOrFailedCommitStillCommits) {
+  EXPECT_EQ(TraceCommit("prepare:a", StepResult::kReadOnly), kStepsToPrepare + "decide commit:b = commit");
+  EXPECT_EQ(TraceCommit("decide", StepResult::kUnknown), kStepsToPrepare + "decide decide commit:a commit:b = commit");
+  EXPECT_EQ(TraceCommit("commit:a", StepResult::kRefused), kStepsToPrepare + "decide commit:a commit:b = commit");
+}
+
+TEST(TwoPhase, BranchesStayPreparedIfLedgerNoLongerHasTheTransaction) {
+  EXPECT_EQ(TraceCommit("", StepResult::kOk, Outcome::kExpired), kStepsToPrepare + "decide = expired");
+}
+
+}  // namespace
+}  // namespace quorate::txn
