@@ -2,8 +2,11 @@
 // one connection to it. Both are for tests and the fuzz target, and are not thread-safe.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "frontend/zookeeper/service.h"
@@ -12,8 +15,9 @@
 namespace quorate::frontend::zookeeper {
 
 struct TestPort : host::TestMember, private env::Random {
-  explicit TestPort(Options options = {})
-      : service(std::move(options), {}, {backend, machine->znodes(), executor, clock, *this}) {}
+  explicit TestPort(Options options = {}, Hooks port_hooks = {}, std::shared_ptr<RequestCounters> requests = nullptr)
+      : service(std::move(options), std::move(port_hooks),
+                {backend, machine->znodes(), executor, clock, *this, std::move(requests)}) {}
   std::uint64_t Next() override { return ++random_counter << 9; }
 
   std::uint64_t random_counter = 0;
@@ -41,6 +45,48 @@ inline std::string DeleteFrame(std::string_view path) {
 }
 inline std::string ReadFrame(Op op, std::string_view path, bool watch = false) {
   return Frame([&](JuteWriter& out) { out.Int(1).Int(op).Buffer(path).Bool(watch); });
+}
+
+// Encodes each field according to its C++ type. A string becomes a buffer, which has the same form as a frame.
+template <class... Fields>
+std::string JuteBytes(const Fields&... fields) {
+  std::string bytes;
+  JuteWriter out(&bytes);
+  const auto write = [&out]<class Field>(const Field& field) {
+    if constexpr (std::is_same_v<Field, bool>) {
+      out.Bool(field);
+    } else if constexpr (std::is_same_v<Field, std::int64_t>) {
+      out.Long(field);
+    } else if constexpr (std::is_convertible_v<Field, std::string_view>) {
+      out.Buffer(std::string_view(field));
+    } else {
+      out.Int(field);
+    }
+  };
+  (write(fields), ...);
+  return bytes;
+}
+template <class... Fields>
+std::string RequestFrame(Op op, const Fields&... fields) {
+  return JuteBytes(JuteBytes(1, op, fields...));
+}
+
+// Summarizes response frames by their codes, for example "0 event -101 ".
+inline std::string ResponseCodes(std::string_view responses) {
+  std::string codes;
+  for (JuteReader frames(responses); !frames.rest().empty();) {
+    JuteReader in(frames.String());
+    const std::int32_t xid = in.Int();
+    in.Long();
+    codes += xid == kEventXid ? "event " : std::to_string(in.Int()) + " ";
+  }
+  return codes;
+}
+
+inline std::string Repeat(int count, const std::string& text) {
+  std::string repeated;
+  while (count-- > 0) repeated += text;
+  return repeated;
 }
 
 struct TestClient {

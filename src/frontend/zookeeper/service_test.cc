@@ -1,31 +1,18 @@
 // Tests of situations that are hard to produce from outside the process. tests/zookeeper covers the rest.
 #include <gtest/gtest.h>
 
+#include <cstddef>
+#include <cstdint>
+#include <memory>
 #include <string>
+#include <tuple>
 
+#include "base/request_counters.h"
 #include "base/time_units.h"
 #include "frontend/zookeeper/port_testing.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
-
-// Summarizes response frames by their codes, for example "0 event -101 ".
-std::string ResponseCodes(std::string_view responses) {
-  std::string codes;
-  for (JuteReader frames(responses); !frames.rest().empty();) {
-    JuteReader in(frames.String());
-    const std::int32_t xid = in.Int();
-    in.Long();
-    codes += xid == kEventXid ? "event " : std::to_string(in.Int()) + " ";
-  }
-  return codes;
-}
-
-std::string Repeat(int count, const std::string& text) {
-  std::string repeated;
-  while (count-- > 0) repeated += text;
-  return repeated;
-}
 
 void ExpectNoLeaks(TestPort& port) {
   port.service.CloseAll();
@@ -141,6 +128,94 @@ TEST(ZooKeeperServiceTest, MemoryPressureDropsConnectionsThatUseTheMost) {
   EXPECT_TRUE(stalled_client.connection->dropped());
   EXPECT_TRUE(watcher.connection->dropped());
   EXPECT_EQ(ResponseCodes(light_client.Exchange(CreateFrame("/mine"))), "event 0 ");
+  ExpectNoLeaks(port);
+}
+
+TEST(ZooKeeperServiceTest, MemberWithoutLeaderClosesSessionsAfterGracePeriodAndServesAgainWithLeader) {
+  for (const Service::Mode leaderless_mode : {Service::Mode::kDown, Service::Mode::kReadOnly}) {
+    Options options;
+    options.read_only_mode = leaderless_mode == Service::Mode::kReadOnly;
+    TestPort port(options);
+    const TestClient client(port), before_handshake(port, "");
+    port.group.current_status.leadership.leader.reset();
+    port.AdvanceTime(options.leaderless_grace_ns);
+    EXPECT_FALSE(client.connection->closed());
+    port.AdvanceTime(100 * kMillisecond);
+    EXPECT_EQ(port.service.mode(), leaderless_mode);
+    EXPECT_TRUE(client.connection->closed());
+    EXPECT_FALSE(before_handshake.connection->closed()) << "it may still send a four-letter word";
+    EXPECT_TRUE(TestClient(port).connection->closed()) << "it did not request read-only mode";
+    port.group.current_status.leadership.leader = host::kSelf;
+    EXPECT_FALSE(TestClient(port).connection->closed());
+  }
+}
+
+TEST(ZooKeeperServiceTest, SessionLimitsCountHandshakesInFlightButNotFailedOrClosedSessions) {
+  for (const auto limit : {&Options::sessions_max, &Options::sessions_per_address_max}) {
+    Options options;
+    options.*limit = 1;
+    TestPort port(options);
+    port.group.fate = replica::Fate::kTimedOut;
+    EXPECT_TRUE(TestClient(port).connection->closed());
+    port.group.fate = replica::Fate::kApplied;
+    TestClient first(port, ""), second(port, "");
+    first.connection->Receive(ConnectFrame());
+    EXPECT_EQ(second.Exchange(ConnectFrame()), "");
+    EXPECT_TRUE(second.connection->closed());
+    EXPECT_NE(first.Exchange({}), "");
+    EXPECT_EQ(ResponseCodes(first.Exchange(RequestFrame(Op::kCloseSession))), "0 ");
+    EXPECT_FALSE(TestClient(port).connection->closed());
+  }
+}
+
+TEST(ZooKeeperServiceTest, AddressLimitIgnoresThePortAndTreatsMappedIpv4AsIpv4) {
+  Options options;
+  options.connections_per_address_max = 1;
+  TestPort port(options);
+  const auto mapped = port.service.Accept("[::ffff:10.0.0.1]:1", [] {});
+  EXPECT_EQ(port.service.Accept("[fd00::1]:1", [] {})->address(), "fd00::1");
+  EXPECT_EQ(port.service.Accept("10.0.0.1:2", [] {}), nullptr);
+  mapped->Drop();
+  EXPECT_NE(port.service.Accept("10.0.0.1:3", [] {}), nullptr);
+  EXPECT_EQ(port.service.traffic().connections, 4U);
+  EXPECT_EQ(port.service.traffic().connections_refused, 1U);
+}
+
+// Returns the number of successes, the number of failures, and their total duration in milliseconds.
+std::tuple<std::uint64_t, std::uint64_t, std::uint64_t> TakeOutcomes(RequestCounters& requests, std::size_t type) {
+  const RequestCounts counts = requests.Get(type).Take().value_or(RequestCounts());
+  return {counts.ended[static_cast<std::size_t>(StatusCode::kOk)],
+          counts.ended[static_cast<std::size_t>(StatusCode::kUnknown)], counts.durations.sum_ns / kMillisecond};
+}
+
+TEST(ZooKeeperServiceTest, RequestCountersSkipPingsAndCountErrorsAboutTheDataAsSuccesses) {
+  const auto requests = std::make_shared<RequestCounters>(2);
+  TestPort port({}, {}, requests);
+  TestClient client(port);
+  client.connection->Receive(CreateFrame("/a") + CreateFrame("/a") + CreateFrame("relative") + RequestFrame(Op::kPing) +
+                             ReadFrame(Op::kExists, "/none", true) + ReadFrame(Op::kGetChildren, "/a", true));
+  port.clock.now_ns += 2 * kMillisecond;
+  EXPECT_EQ(ResponseCodes(client.Exchange({})), "0 -110 -8 0 -101 0 ");
+  EXPECT_EQ(TakeOutcomes(*requests, RequestCounters::kWrite), std::tuple(2U, 1U, 6U));
+  EXPECT_EQ(TakeOutcomes(*requests, RequestCounters::kRead), std::tuple(2U, 0U, 4U));
+  port.AdvanceTime(100 * kMillisecond);
+  EXPECT_EQ(requests->watches.load(), 2);
+}
+
+TEST(ZooKeeperServiceTest, WriteBehindLostWriteClosesConnectionAndBothCountAsFailures) {
+  const auto requests = std::make_shared<RequestCounters>(2);
+  TestPort port({}, {}, requests);
+  TestClient client(port);
+  port.group.drop_proposals = true;
+  client.connection->Receive(CreateFrame("/lost"));
+  port.group.drop_proposals = false;
+  port.clock.now_ns += 2 * kMillisecond;
+  client.connection->Receive(CreateFrame("/next"));
+  port.clock.now_ns += 3 * kMillisecond;
+  EXPECT_EQ(client.Exchange({}), "");
+  EXPECT_TRUE(client.connection->closed());
+  EXPECT_EQ(TakeOutcomes(*requests, RequestCounters::kWrite), std::tuple(0U, 2U, 5U + 3U));
+  EXPECT_EQ(ResponseCodes(TestClient(port).Exchange(ReadFrame(Op::kExists, "/next"))), "-101 ");
   ExpectNoLeaks(port);
 }
 
