@@ -56,6 +56,10 @@ TEST_F(OffloadPolicyTest, OffloadedSpaceIsReclaimedOnlyFarPastThresholds) {
   EXPECT_EQ(AssignWithLoads({100}, 300), ReactorIds{0});
 }
 
+TEST_F(OffloadPolicyTest, BusiestSpacesAreAssignedFirstSoThatTheLoadsEvenOut) {
+  EXPECT_EQ(AssignWithLoads({100, 200, 300, 400}, 3'000), (ReactorIds{3, 3, 2, 1}));
+}
+
 TEST_F(OffloadPolicyTest, SpaceGoesToClientReactorWhileItHasCapacity) {
   assignments_.assign(6, {.client_reactor = 3});
   EXPECT_EQ(AssignWithLoads(std::vector<std::uint64_t>(6, 500)), (ReactorIds{3, 3, 1, 2, 1, 2}));

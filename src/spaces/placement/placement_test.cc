@@ -135,6 +135,29 @@ TEST(Balance, SeparatesTwoBusySpacesOnOneNode) {
   EXPECT_EQ(moves[1].from, NodeId(2));
 }
 
+TEST(Balance, MovesToTheLightestNodeAndSkipsSpacesWithoutAReport) {
+  std::map<GroupId, coord::Space> spaces;
+  Reports reports;
+  for (const char* node : {"1", "1", "1", "3"}) {
+    const GroupId group(spaces.size() + 2);
+    spaces[group] = SpaceOnNodes(node, group.value);
+    reports[group] = {{.group = group, .replica = spaces[group].desired[0], .is_leader = true}};
+  }
+  spaces[GroupId(9)] = SpaceOnNodes("2", 9);
+  const std::vector<PlannedMove> moves = PlanBalance(spaces, NodesInZones("aaa"), reports);
+  ASSERT_EQ(moves.size(), 1u);
+  EXPECT_EQ(moves[0].from, NodeId(1));
+  EXPECT_EQ(moves[0].to, NodeId(2));
+}
+
+TEST(Placement, ReadReplicaOfARemovedNodeIsDropped) {
+  Nodes nodes = NodesInZones("aaa");
+  coord::Space space = SpaceOnNodes("123");
+  space.readers = {coord::MakeReplicaId(NodeId(4), 1)};
+  ASSERT_TRUE(FixPlacement(space, nodes));
+  EXPECT_EQ(NodeTags(space.placed()), "123");
+}
+
 TEST(Placement, NodesThatNeverVoteGetOnlyReadReplicas) {
   Nodes nodes = NodesInZones("aaabb");
   nodes[3].role = coord::NodeRole::kReadReplica;

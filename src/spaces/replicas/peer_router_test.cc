@@ -62,6 +62,16 @@ TEST_F(PeerRouterTest, ActivePeerBecomesUnreachableAfterMissedHeartbeats) {
   EXPECT_FALSE(router_.IsReachable(kActivePeer));
 }
 
+TEST_F(PeerRouterTest, FrameOfAChannelWithoutAListenerGoesToTheSystemGroup) {
+  struct CountingGroup final : replica::IdleGroup {
+    void OnFrame(ReplicaId, LinkId, Bytes) override { ++frames; }
+    int frames = 0;
+  } counting_group;
+  router_.Start(counting_group);
+  router_.OnFrame(kActivePeer, LinkId(kActivePeer.value), Bytes(PeerRouter::NewFrame(Channel::kAudit).str()));
+  EXPECT_EQ(counting_group.frames, 1);
+}
+
 TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
   PeerRouter slow_router(*this, 5);
   slow_router.Start(system_group_);

@@ -1,0 +1,99 @@
+// Tests the operator's commands for spaces, and that the replicas follow them.
+#include "spaces/placement/space_admin.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/time_units.h"
+#include "spaces/cluster_testing.h"
+
+namespace quorate::spaces {
+namespace {
+
+class SpaceAdminTest : public ClusterTest {
+ protected:
+  void AllowAllNodes() {
+    const auto change = [](coord::Space& space) {
+      space.nodes.clear();
+      return Status();
+    };
+    EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", change)), "ok");
+  }
+  std::string Move(const char* from, const char* to) {
+    return TextOf(Call(admin(), &SpaceAdmin::MoveReplica, "a", from, to));
+  }
+  // Waits until space "a" has stopped moving, and returns the nodes that run a replica of it.
+  std::string SettledNodes() {
+    RunFor(200 * kMillisecond);
+    EXPECT_TRUE(RunUntil([this] { return !row(a_)->moving(); }));
+    RunFor(100 * kMillisecond);
+    std::string nodes;
+    for (std::uint64_t n = 1; n <= 5; ++n) nodes += replica(n, a_) == nullptr ? "" : std::to_string(n);
+    return nodes;
+  }
+};
+
+TEST_F(SpaceAdminTest, CreateRejectsInvalidSettingsAndSaysWhy) {
+  const auto with = [](std::uint32_t replicas, const std::vector<std::uint32_t>& ports) {
+    coord::Space space = SpaceOn("b", {});
+    space.replica_count = replicas;
+    for (const std::uint32_t port : ports) space.ports.push_back({coord::SpacePort::Wire::kEtcd, "", port});
+    return space;
+  };
+  const std::vector<std::pair<coord::Space, std::string>> cases = {
+      {SpaceOn("default", {}), "quorate: space default exists already"},
+      {SpaceOn("a", {}), "quorate: space a exists already"},
+      {SpaceOn("b", {"n1", "n9"}), "quorate: there is no node \"n9\": the nodes are n1, n2, n3, n4, n5"},
+      {SpaceOn("b", {"n1", "n1"}), "quorate: n1 is named twice"},
+      {with(10, {}), "quorate: a space has 1 to 9 copies"},
+      {with(9, {}), "quorate: space b wants 9 nodes for its copies, and 5 can take one (quorate space nodes)"},
+      {with(1, {1, 2, 3, 4, 5, 6, 7, 8, 9}), "quorate: a space has at most 8 ports"},
+      {with(1, {1, 2, 2}), "quorate: port 2 is named twice"},
+      {with(0, {1, 2, 3, 4, 5, 6, 7, 8}), "ok"}};
+  for (const auto& [space, expected] : cases)
+    EXPECT_EQ(TextOf(Call<Result<GroupId>>(admin(), &SpaceAdmin::Create, space).status()), expected);
+  EXPECT_EQ(admin().GetRow("b")->desired.size(), 3u);
+}
+
+TEST_F(SpaceAdminTest, ImpossibleMovesAreRejectedWithTheReason) {
+  EXPECT_EQ(Move("n4", "n5"), "quorate: node n4 has no copy of space a");
+  EXPECT_EQ(Move("n1", "n2"), "quorate: node n2 has a copy already");
+  EXPECT_EQ(Move("n1", "n4"), "quorate: node n4 is not among the space's nodes");
+  EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::MoveLeader, "a", "n4")), "quorate: node n4 has no copy of space a");
+  Disconnect(1, {2, 3});
+  EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::MoveLeader, "a", "n2")), "quorate: node n2 cannot be reached");
+  EXPECT_EQ(Move("n1", "n4"), "quorate: space a cannot move without the nodes that are away (quorate space describe)");
+  EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "a", false)),
+            "quorate: most copies of space a cannot be reached: only --force deletes it now");
+}
+
+TEST_F(SpaceAdminTest, ReplicaMovesAwayAndBackWithItsData) {
+  ASSERT_EQ(Put(1, a_, "k", "v"), "ok");
+  AllowAllNodes();
+  EXPECT_EQ(Move("n3", "n4"), "ok");
+  EXPECT_EQ(Move("n2", "n5"), "quorate: other copies are moving: try again when they have arrived");
+  EXPECT_EQ(SettledNodes(), "124");
+  EXPECT_EQ(Move("n1", "n3"), "ok");
+  EXPECT_EQ(SettledNodes(), "234");
+  EXPECT_EQ(Get(3, a_, "k"), "v");
+}
+
+TEST_F(SpaceAdminTest, NodeIsDrainedBeforeRemovalOnlyIfOthersCanTakeItsReplicas) {
+  EXPECT_EQ(TextOf(admin().DrainBeforeRemoval(NodeId(3))),
+            "quorate: no other node can take its copy of space a: add a node, or ask for other copies (quorate space "
+            "update)");
+  AllowAllNodes();
+  EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Drain, NodeId(4), true)), "ok");
+  EXPECT_EQ(TextOf(admin().DrainBeforeRemoval(NodeId(3))),
+            "quorate: the member is being emptied first (copies of spaces left: 1): ask again when `quorate space "
+            "nodes` shows none");
+  EXPECT_EQ(SettledNodes(), "125");
+  EXPECT_EQ(TextOf(admin().DrainBeforeRemoval(NodeId(3))), "ok");
+}
+
+}  // namespace
+}  // namespace quorate::spaces

@@ -1,0 +1,256 @@
+// Tests the requests and watches of a space's clients, on nodes with a replica (n1 to n3) and without one (n4).
+#include "spaces/space_backends.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/time_units.h"
+#include "coord/errors.h"
+#include "coord/space/errors.h"
+#include "spaces/cluster_testing.h"
+#include "spaces/forwarding/wire_codec.h"
+#include "worker/fast_path.h"
+
+namespace quorate::spaces {
+namespace {
+
+class SpaceBackendsTest : public ClusterTest, public coord::WatchSink {
+ protected:
+  using FastPath = worker::FastPath;
+
+  void OnEvents(std::int64_t, Revision, std::vector<coord::WatchEvent> events) override {
+    for (const coord::WatchEvent& event : events) seen_ += event.event.kv.value.view().front();
+  }
+  void OnCompacted(std::int64_t, Revision revision) override { seen_ += "compacted at " + std::to_string(revision); }
+  bool CanTake() const override { return can_take_; }
+
+  coord::WatchHandle Watch(std::uint64_t n, Revision start = 0) {
+    const Reply<Result<Revision>> created;
+    const coord::WatchHandle handle = backend(n, a_).Watch({}, {"k", "", start}, this, created);
+    EXPECT_EQ(TextOf(Wait(created).status()), "ok");
+    return handle;
+  }
+  void PutEach(const std::string& values, std::size_t bytes = 1) {
+    for (const char value : values) EXPECT_EQ(Put(2, a_, "k", std::string(bytes, value)), "ok");
+    RunFor(200 * kMillisecond);
+  }
+  void ExpectNothingHeld() {
+    RunFor(10 * kMillisecond);
+    for (TestNode& each : nodes_) EXPECT_THAT(each.backends->accounts(), testing::Each(testing::Pair(testing::_, 0u)));
+  }
+  FastPath& fast_path(std::uint64_t n) { return node(n).backends->OpenHandle(a_).fast_path; }
+  FastPath::SmallProposeResult ProposeIfSmall(std::uint64_t n, coord::CommandBody body) {
+    return Call<FastPath::SmallProposeResult>(fast_path(n), &FastPath::ProposeIfSmall, coord::RequestContext(),
+                                              coord::Command{{}, std::move(body)});
+  }
+
+  std::string seen_;  // The first byte of each event's value.
+  bool can_take_ = true;
+};
+
+TEST_F(SpaceBackendsTest, EveryNodeReadsAndWritesAndThenHoldsNothing) {
+  for (std::uint64_t n = 1; n <= 5; ++n) {
+    EXPECT_EQ(Put(n, a_, "k", std::to_string(n)), "ok");
+    EXPECT_EQ(Get(n % 5 + 1, a_, "k"), std::to_string(n));
+    EXPECT_EQ(TextOf(Call(backend(n, a_), &coord::Backend::Admit, Within(kSecond), coord::Privilege::kAdmin)), "ok");
+  }
+  RunFor(200 * kMillisecond);
+  for (std::uint64_t n = 1; n <= 5; ++n) {
+    const coord::ClusterView view = backend(n, a_).cluster();
+    EXPECT_THAT((std::vector{view.cluster.value, view.self.value, view.leader.value}),
+                testing::ElementsAre(a_.value, n, 1u));
+    EXPECT_EQ(view.revision, 6);
+    EXPECT_FALSE(view.auth_enabled);
+    EXPECT_EQ(node(n).backends->ServedBy(a_), NodeId(n <= 3 ? n : 1)) << "the local replica, or else the leader";
+  }
+  ExpectNothingHeld();
+}
+
+TEST_F(SpaceBackendsTest, UnknownGroupCountsAsDeleted) {
+  EXPECT_EQ(Put(4, GroupId(99), "k", "v"), coord::errors::SpaceDeleted().message());
+}
+
+TEST_F(SpaceBackendsTest, UnansweredWriteFailsWithAnErrorThatSaysWhetherItWasSent) {
+  const GroupId b = CreateSpace("b", {"n2"});
+  ASSERT_EQ(Put(4, b, "k", "v"), "ok");
+  const auto failure = [&](std::uint64_t timeout_ns) {
+    return coord::ReasonOf(Propose(4, b, PutOf("k", "w"), Within(timeout_ns)).status());
+  };
+  world_.stalled = {{4, 2}};
+  EXPECT_EQ(failure(100 * kMillisecond), coord::Reason::kTimedOut);
+  world_.stalled = {{2, 4}};
+  EXPECT_EQ(failure(5 * kSecond), coord::Reason::kLeaderLost);
+  const std::uint64_t start_ns = world_.now_ns;
+  EXPECT_EQ(failure(300 * kMillisecond), coord::Reason::kNoLeader);
+  EXPECT_NEAR(world_.now_ns - start_ns, 350 * kMillisecond, 50 * kMillisecond);
+}
+
+TEST_F(SpaceBackendsTest, WriteThatADrainingNodeRefusesIsAppliedOnceElsewhere) {
+  PutEach("1");
+  ASSERT_EQ(Get(4, a_, "k"), "1");
+  RunFor(200 * kMillisecond);
+  node(1).backends->Drain();
+  EXPECT_EQ(Propose(4, a_, PutOf("k", "2"))->revision, 3);
+  EXPECT_NE(node(4).backends->ServedBy(a_), NodeId(1));
+  EXPECT_EQ(Put(1, a_, "k", "3"), "ok") << "it still serves its own clients";
+  EXPECT_TRUE(node(1).backends->drained());
+}
+
+TEST_F(SpaceBackendsTest, LaggingReplicaAnswersOnlySerializableReadsFromItsOldState) {
+  ASSERT_EQ(Put(3, a_, "k", "old"), "ok");
+  world_.stalled = {{1, 3}};
+  ASSERT_EQ(Put(1, a_, "k", "new"), "ok");
+  const Reply<FastPath::SmallReadResult> serializable, linearizable;
+  fast_path(3).ReadIfSmall({}, true, RangeOf("k"), serializable);
+  fast_path(3).ReadIfSmall({}, false, RangeOf("k"), linearizable);
+  world_.stalled.clear();
+  EXPECT_EQ(ValueOf(std::get<0>(Wait(serializable))), "old");
+  EXPECT_EQ(ValueOf(std::get<0>(Wait(linearizable))), "new");
+}
+
+TEST_F(SpaceBackendsTest, FastPathExecutesOnlyRequestsWithSmallResponses) {
+  PutEach("x", 5'000);
+  coord::TxnRequest reads_too_much{{}, {PutOf("big", std::string(1 << 20, 'v'))}, {}};
+  reads_too_much.success.insert(reads_too_much.success.end(), 100, coord::RangeRequest{"big", ""});
+  for (const std::uint64_t n : {1, 4}) {
+    EXPECT_TRUE(std::get<0>(ProposeIfSmall(n, PutOf("small", "v")))->status.ok());
+    EXPECT_GE(std::get<1>(ProposeIfSmall(n, coord::DeleteRangeRequest{"k", "", true})).bytes, 5'000u);
+    EXPECT_EQ(coord::ReasonOf(std::get<0>(ProposeIfSmall(n, reads_too_much)).status()), coord::Reason::kReadsTooMuch);
+    const auto read = [&](const std::string& key) {
+      return Call<FastPath::SmallReadResult>(fast_path(n), &FastPath::ReadIfSmall, Within(kSecond), false,
+                                             RangeOf(key));
+    };
+    EXPECT_EQ(ValueOf(std::get<0>(read("small"))), "v");
+    EXPECT_GE(std::get<1>(read("k")).bytes, 5'000u);
+  }
+}
+
+TEST_F(SpaceBackendsTest, ForwardedLockWaitLastsUntilItIsGrantedOrCancelled) {
+  const auto acquire = [this](std::int64_t session) {
+    const coord::AcquireLock request{.lock = "l", .owner = "o", .session = session, .ttl_ms = 60'000};
+    return std::get<coord::TicketState>(Propose(4, a_, request)->body).ticket.id;
+  };
+  const coord::TicketId holder = acquire(1), waiter = acquire(2);
+  const Reply<Result<coord::Answer>> granted, cancelled;
+  backend(4, a_).Read(Within(kMillisecond), coord::AwaitTicket{"l", waiter, true, 1}, granted);
+  backend(4, a_).Read({}, coord::AwaitTicket{"l", waiter, true, 2}, cancelled);
+  RunFor(kSecond);
+  EXPECT_TRUE(Read(4, a_, coord::CancelAwaitTicket{waiter, 2}).ok());
+  EXPECT_EQ(Wait(cancelled).status().code(), StatusCode::kCancelled);
+  RunFor(10 * kMillisecond);
+  EXPECT_EQ(node(1).backends->accounts().at("held for other nodes"), 1u);
+  EXPECT_FALSE(granted.ready());
+  ASSERT_TRUE(Propose(1, a_, coord::ReleaseLock{{"l", 1, holder}})->status.ok());
+  EXPECT_NE(std::get<coord::TicketState>(Wait(granted)->body).ticket.token, 0);
+  ExpectNothingHeld();
+}
+
+TEST_F(SpaceBackendsTest, WatchSeesEachEventOnceAcrossAFullSinkAndALostReplica) {
+  const coord::WatchHandle watch = Watch(4);
+  PutEach("12345678", 64 << 10);  // Twice the window of a watch.
+  can_take_ = false;
+  PutEach("ab");
+  EXPECT_EQ(seen_, "12345678");
+  can_take_ = true;
+  PutEach("c");
+  Disconnect(4, {1});
+  PutEach("de");
+  EXPECT_EQ(seen_, "12345678abcde");
+  EXPECT_EQ(Call<std::optional<Revision>>(backend(4, a_), &coord::Backend::AskProgress, std::vector{watch}), 14);
+  backend(4, a_).CancelWatch(watch);
+  ExpectNothingHeld();
+}
+
+TEST_F(SpaceBackendsTest, WatchThatIsCancelledWhilePausedNeverResumes) {
+  const coord::WatchHandle watch = Watch(4);
+  can_take_ = false;
+  PutEach("1");
+  backend(4, a_).CancelWatch(watch);
+  can_take_ = true;
+  PutEach("2");
+  EXPECT_EQ(seen_, "");
+  ExpectNothingHeld();
+}
+
+TEST_F(SpaceBackendsTest, WatchRestartsAfterATruncatedEventMessage) {
+  ASSERT_EQ(Get(4, a_, "k"), "absent");
+  RunFor(200 * kMillisecond);
+  const std::uint64_t upstream_id = Watch(4) + 1;             // The node takes both ids from one counter.
+  Writer frame = PeerRouter::NewFrame(Channel::kForwarding);  // See forwarding/fair_mux.cc.
+  frame.PutVarint(0);
+  frame.PutId(a_);
+  frame.PutBool(true);
+  frame.PutBytes(forwarding::Encode(forwarding::MessageType::kEvents, upstream_id));
+  node(1).router().Send(NodeId(4), std::move(frame));
+  PutEach("12");
+  EXPECT_EQ(seen_, "12");
+}
+
+TEST_F(SpaceBackendsTest, CompactionEndsOnlyWatchesThatAreBehind) {
+  Watch(4);
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(Put(1, a_, "other", "v"), "ok");
+  RunFor(200 * kMillisecond);
+  ASSERT_TRUE(Propose(1, a_, coord::CompactRequest{4})->status.ok());
+  const int frames_before = FramesSent(Channel::kForwarding);
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(Put(1, a_, "other", "v"), "ok");
+  EXPECT_LT(FramesSent(Channel::kForwarding) - frames_before, 5) << "progress is not sent for each write";
+  Disconnect(4, {1});
+  PutEach("1");
+  Watch(4, 2);
+  RunFor(10 * kMillisecond);
+  EXPECT_EQ(seen_, "1compacted at 4");
+}
+
+TEST_F(SpaceBackendsTest, DivergedLeaderGivesUpItsClientsAndItsLeadership) {
+  Watch(1);
+  std::vector<NodeId> routes;
+  node(1).backends->SetViewListener([&](GroupId) { routes.push_back(node(1).backends->ServedBy(a_)); });
+  node(1).manager->replicas().Withdraw(a_, Replica::Withdrawal::kDiverged);
+  RunFor(2 * kSecond);
+  PutEach("12");
+  EXPECT_EQ(seen_, "12");
+  EXPECT_THAT(routes, testing::Each(testing::Ne(NodeId(1))));
+  EXPECT_FALSE(replica(1, a_)->is_leader());
+  EXPECT_EQ(replica(1, a_)->stats().problem, "its state has diverged; run quorate doctor");
+  node(1).backends->SetViewListener(nullptr);
+}
+
+// A space qualifies for the worker thread at 100 requests per second.
+class OffloadTest : public ClusterTest {
+ protected:
+  OffloadTest()
+      : ClusterTest([](SpaceManagerOptions& options) {
+          options.has_workers = true;
+          options.offload = {.node_load_min = 0, .space_load_min = 100, .share_percent_max = 100, .cooldown_ticks = 1};
+        }) {
+    node(1).backends->SetWorkers({&world_.worker});
+  }
+  // Writes through n4 for 1.5 s, and returns the number of spaces that n1 then has on its worker thread.
+  std::size_t OffloadedAfterWritingEvery(std::uint64_t interval_ms) {
+    for (std::uint64_t ms = 0; ms < 1'500; ms += interval_ms) {
+      backend(4, a_).Propose({}, {{}, PutOf("k", "v")}, [](const auto& outcome) { EXPECT_TRUE(outcome.ok()); });
+      RunFor(interval_ms * kMillisecond);
+    }
+    return node(1).backends->offload_counts().spaces_per_reactor.at(0);
+  }
+};
+
+TEST_F(OffloadTest, SpaceRunsOnTheWorkerFromItsThresholdUntilHalfOfIt) {
+  EXPECT_EQ(OffloadedAfterWritingEvery(15), 0u);
+  EXPECT_EQ(OffloadedAfterWritingEvery(6), 1u);
+  EXPECT_EQ(node(1).backends->ServedBy(a_), NodeId(1));
+  EXPECT_EQ(OffloadedAfterWritingEvery(15), 1u);
+  EXPECT_EQ(OffloadedAfterWritingEvery(50), 0u);
+  EXPECT_EQ(node(1).backends->offload_counts().offloads, 1u);
+}
+
+}  // namespace
+}  // namespace quorate::spaces
