@@ -59,7 +59,8 @@ CATALOGUE = [
     *bodies("catalog/register", NODE | {"Service": {"Service": "plain"}}),
     *(Step("GET", f"{path}/plain?filter={quoted(field + test)}") for path, field in (("health/service", "Service."), ("catalog/service", "Service"))
       for test in ("Connect.Native == true", "Connect.Native != true", "Connect.Native == false", 'Proxy.DestinationServiceName == ""',
-                   "Proxy.DestinationServiceName == web", "Proxy.LocalServicePort == 0", "Proxy.Upstreams is empty", "Proxy.Other == 1")),
+                   "Proxy.DestinationServiceName == web", "Proxy.LocalServicePort == 0", "Proxy.Upstreams is empty", "Proxy.Other == 1",
+                   'Kind matches "^$"', 'Kind not matches "^$"', 'Proxy.DestinationServiceName matches ".*"', 'Kind contains ""')),
 ]
 AGENT = [
     *bodies("agent/service/register", "", {}, {"Name": "a", "Address": "0.0.0.0"}, {"Name": "a", "Check": {"TTL": "x"}}, {"Name": "a", "Other": 1},

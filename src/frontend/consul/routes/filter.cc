@@ -22,6 +22,7 @@ struct Expression {
   // The result if the selector finds nothing. An omitted field counts as empty, zero or false. A missing map key is
   // empty, but equals no value.
   bool result_if_absent = false;
+  bool selects_string_field = false;  // If the field is omitted, every operator applies to the empty string instead.
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -157,6 +158,7 @@ class FilterParser {
     }
     if (!is_string && !is_collection && !Coerce(current.kind(), &expr->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(expr->value) + error_suffix);
+    expr->selects_string_field = is_string && is_field;
     expr->result_if_absent =
         expr->op == Operator::kEmpty || (expr->op == Operator::kEqual && is_field && Compare(*expr, current));
     if (expr->op != Operator::kMatch) return;
@@ -188,6 +190,7 @@ bool EvaluateAtPath(const Expression& expr, Value current, std::size_t depth, Ou
     return std::ranges::any_of(current.Items(), [&](Value item) { return EvaluateAtPath(expr, item, depth, out); });
   if (const std::optional<Value> inner = current.Member(expr.selector[depth]))
     return EvaluateAtPath(expr, *inner, depth + 1, out);
+  if (expr.selects_string_field) return EvaluateAtPath(expr, Input(R"("")").root(), expr.selector.size(), out);
   return expr.result_if_absent != expr.negated;
 }
 
