@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "coord/space/types.h"
 #include "env/disk_testing.h"
 #include "store/engine_memory/memory_engine.h"
 
