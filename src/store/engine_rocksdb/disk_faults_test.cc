@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <memory>
 #include <optional>
@@ -38,6 +39,7 @@ class DiskFaultsTest : public testing::Test {
     options.env = env_.get();
     options.log_begins = LogIndex(first_log_index);
     options.patience_ns = timeout_ns_;
+    options.manifest_bytes = manifest_bytes_;
     options.on_damage = [this](const Status& status) { damage_.push_back(status.message()); };
     options.on_failure = [this](const Status& status) { failures_.push_back(status.message()); };
     return RocksEngine::Open(std::move(options), executor_);
@@ -92,6 +94,7 @@ class DiskFaultsTest : public testing::Test {
   std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(std::make_shared<FailingFileSystem>(faults_));
   env::QueueExecutor executor_;
   std::uint64_t timeout_ns_ = kMinute;
+  std::uint64_t manifest_bytes_ = RocksOptions().manifest_bytes;
   std::vector<std::string> damage_;
   std::vector<std::string> failures_;
 };
@@ -234,6 +237,40 @@ TEST_F(DiskFaultsTest, FailedManifestWriteIsRetriedAndKeyspaceStillOpens) {
       ExpectIntact(directory, kBatches + 2, "as an engine leaves it that did not wait to the end");
     }
   }
+}
+
+TEST_F(DiskFaultsTest, SwitchToANewManifestSurvivesAnyTransientFault) {
+  constexpr int kAttemptsMax = 8;
+  manifest_bytes_ = 1;  // Every write starts a new manifest.
+  Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_);
+  ASSERT_TRUE(engine.ok()) << engine.status().message();
+  const auto current = [this] {
+    std::string manifest;
+    std::ifstream(keyspace_ + "/db/CURRENT") >> manifest;
+    return manifest;
+  };
+  std::uint64_t n = 0;
+  for (const auto& [call, name] : env::kDiskCalls) {
+    if (call == DiskCall::kRead) continue;  // A failed read of a new file trips an assertion in RocksDB 7.8.
+    for (std::uint64_t skip = 0;; ++skip) {
+      SCOPED_TRACE(std::string(name) + " " + std::to_string(skip));
+      const std::string before = current();
+      faults_.Fail(call, ENOSPC, 1, "/db", skip);
+      Status status;
+      int attempts = 0;
+      do {
+        status = Write(**engine, n + 1);
+      } while (!status.ok() && ++attempts < kAttemptsMax);
+      ASSERT_TRUE(status.ok()) << status.message();
+      ++n;
+      EXPECT_NE(current(), before);
+      if (faults_.hits() == 0) break;
+    }
+  }
+  engine->reset();
+  ExpectIntact(keyspace_, n, "after all switches");
+  EXPECT_THAT(damage_, testing::IsEmpty());
+  EXPECT_THAT(failures_, testing::IsEmpty());
 }
 
 TEST_F(DiskFaultsTest, UnreadableRowIsUnavailableNotMissingOrCorrupt) {

@@ -34,6 +34,10 @@ bool IsTextLog(std::string_view path) {
 bool IsCurrent(std::string_view path) {
   return NameOf(path) == "CURRENT";
 }
+// RocksDB switches to a new manifest by writing the manifest's name to a temporary file, and renaming that to CURRENT.
+bool IsPartOfManifestUpdate(std::string_view path) {
+  return IsManifest(path) || path.ends_with(".dbtmp") || IsCurrent(path);
+}
 
 // A missing file is a valid result, not a disk failure.
 bool IsFailure(const IOStatus& status) {
@@ -66,7 +70,9 @@ IOStatus GuardedFileSystem::RunOnce(const std::string& path, const Call& call) {
 template <class Call>
 IOStatus GuardedFileSystem::RunWithRetry(const std::string& path, const Call& call) {
   IOStatus status = RunOnce(path, call);
-  if (!is_rocksdb_thread || !IsFailure(status)) return status;
+  if (!IsFailure(status)) return status;
+  // In kReplaced, the call may be the sync of the directory that completes the switch.
+  if (!is_rocksdb_thread && !IsPartOfManifestUpdate(path) && manifest_state_ != ManifestState::kReplaced) return status;
   while (IsFailure(status) && WaitToRetry(status)) status = RunOnce(path, call);
   if (status.ok()) ReportAttempt(status);
   return status;
@@ -224,7 +230,7 @@ IOStatus GuardedFileSystem::NewWritableFile(const std::string& path, const rocks
   IOStatus status = RunWithRetry(path, [&] { return FileSystemWrapper::NewWritableFile(path, options, &file, debug); });
   if (!status.ok()) return status;
   *out = std::make_unique<GuardedWritable>(std::move(file), path, *this);
-  if (!IsManifest(path) && !(is_rocksdb_thread && IsTable(path))) return status;
+  if (!IsPartOfManifestUpdate(path) && !(is_rocksdb_thread && IsTable(path))) return status;
   RetryingFile::Hooks hooks;
   hooks.reopen = [this, path, options](auto* retry) { return ReopenWritableFile(path, options, retry, nullptr); };
   hooks.wait_to_retry = [this, is_manifest = IsManifest(path)](const IOStatus& failure) {

@@ -1,8 +1,8 @@
 // GuardedFileSystem wraps RocksDB's file system to work around the way RocksDB 7.8 handles disk errors. It may be
 // called from any thread. The workarounds are:
-// - Retries: After EnableRetries, failed calls on RocksDB's own threads, and manifest writes on any thread, are retried
-//   until the disk recovers (retrying_file.h explains why). Errors that still reach RocksDB are marked retryable, so a
-//   failed compaction restarts.
+// - Retries: After EnableRetries, failed calls on RocksDB's own threads are retried until the disk recovers
+//   (retrying_file.h explains why). So are the calls of any thread that write the manifest or switch to a new one.
+//   Errors that still reach RocksDB are marked retryable, so a failed compaction restarts.
 // - Deletions: Files that the on-disk manifest may reference are kept. After a failed manifest write or sync, RocksDB
 //   deletes the tables of that edit, although the edit may have reached the disk. If it cannot write a new manifest, it
 //   may treat the old one as obsolete.
@@ -24,7 +24,7 @@
 namespace quorate::store {
 
 // Returns and clears the last read error that a GuardedFileSystem saw on this thread. It also marks the thread as not
-// one of RocksDB's, so that its later calls return errors instead of retrying, except for manifest writes.
+// one of RocksDB's, so that its later calls return errors instead of retrying, except for manifest updates.
 rocksdb::IOStatus TakeFailedRead();
 
 class GuardedFileSystem final : public rocksdb::FileSystemWrapper {

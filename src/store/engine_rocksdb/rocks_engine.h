@@ -35,6 +35,7 @@ struct RocksOptions {
   std::size_t read_threads = 4;
   std::uint64_t compaction_bytes_per_second = 64 << 20;
   std::uint64_t file_bytes = 32 << 20;         // The size of the files that compaction writes.
+  std::uint64_t manifest_bytes = 64 << 20;     // Above this size, RocksDB starts a new manifest. Open reads all of it.
   rocksdb::Env* env = nullptr;                 // null = RocksDB's own; outlives the engine
   LogIndex log_begins{1};                      // entries from here on can be had again
   std::uint64_t patience_ns = 60'000'000'000;  // with a disk that fails, but is not full

@@ -32,6 +32,7 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env,
   options.max_background_jobs = 2;
   options.max_subcompactions = 1;
   options.target_file_size_base = wanted.file_bytes;
+  options.max_manifest_file_size = wanted.manifest_bytes;
   options.max_file_opening_threads = 2;
   options.skip_stats_update_on_db_open = true;
   options.skip_checking_sst_file_sizes_on_db_open = true;
