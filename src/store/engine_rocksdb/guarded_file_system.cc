@@ -70,9 +70,7 @@ IOStatus GuardedFileSystem::RunOnce(const std::string& path, const Call& call) {
 template <class Call>
 IOStatus GuardedFileSystem::RunWithRetry(const std::string& path, const Call& call) {
   IOStatus status = RunOnce(path, call);
-  if (!IsFailure(status)) return status;
-  // In kReplaced, the call may be the sync of the directory that completes the switch.
-  if (!is_rocksdb_thread && !IsPartOfManifestUpdate(path) && manifest_state_ != ManifestState::kReplaced) return status;
+  if (!IsFailure(status) || !(is_rocksdb_thread || IsPartOfManifestUpdate(path))) return status;
   while (IsFailure(status) && WaitToRetry(status)) status = RunOnce(path, call);
   if (status.ok()) ReportAttempt(status);
   return status;
@@ -184,18 +182,21 @@ class GuardedDirectory final : public rocksdb::FSDirectoryWrapper {
       : FSDirectoryWrapper(std::move(directory)), path_(std::move(path)), files_(files) {}
 
   IOStatus Fsync(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug) override {
-    return Sync([&] { return FSDirectoryWrapper::Fsync(options, debug); });
+    return Sync(path_, [&] { return FSDirectoryWrapper::Fsync(options, debug); });
   }
   IOStatus FsyncWithDirOptions(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug,
                                const rocksdb::DirFsyncOptions& what) override {
-    return Sync([&] { return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, what); });
+    // The sync that follows a rename counts as a call on the renamed file.
+    const bool after_rename = what.reason == rocksdb::DirFsyncOptions::kFileRenamed;
+    return Sync(after_rename ? what.renamed_new_name : path_,
+                [&] { return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, what); });
   }
 
  private:
   template <class Call>
-  IOStatus Sync(const Call& call) {
+  IOStatus Sync(const std::string& path, const Call& call) {
     GuardedFileSystem::ManifestState before = files_.manifest_state_;
-    IOStatus status = files_.RunWithRetry(path_, call);
+    IOStatus status = files_.RunWithRetry(path, call);
     if (status.ok() && before == GuardedFileSystem::ManifestState::kReplaced) {
       files_.manifest_state_.compare_exchange_strong(before, GuardedFileSystem::ManifestState::kKnown);
     }
