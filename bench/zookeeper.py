@@ -82,6 +82,8 @@ class Bench(typing.NamedTuple):
 def rates(bench: Bench, title: str, load: typing.Callable[[Ensemble, float], locks.Figure]) -> Lines:
     with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as zookeeper:
         load(zookeeper, bench.options.warmup)
+        if title.startswith("create"):  # The znodes of the warm-up stay, and Quorate should not start with a smaller tree.
+            load(quorate, bench.options.warmup)
         q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, zookeeper)))
     yield f"| {title}, per second (CPU per operation) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
 

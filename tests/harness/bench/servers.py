@@ -15,7 +15,7 @@ import urllib.request
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 QUORATE = pathlib.Path(os.environ.get("QUORATE_BINARY", ROOT / "build/release/quorate"))
 PEERS = ROOT / "build/newest-peers"
-ETCD = pathlib.Path(os.environ.get("QUORATE_ETCD", PEERS / "usr/bin/etcd"))
+ETCD = pathlib.Path(os.environ.get("QUORATE_ETCD", PEERS / "usr/bin/etcd")).resolve()
 PAGE = ROOT / "docs/reference/performance.md"
 PATIENCE_SECONDS = 60
 NO_QUOTA = ["--quota-backend-bytes", str(1 << 40)]  # For Quorate and etcd alike.
