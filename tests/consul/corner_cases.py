@@ -60,7 +60,9 @@ CATALOGUE = [
     *(Step("GET", f"{path}/plain?filter={quoted(field + test)}") for path, field in (("health/service", "Service."), ("catalog/service", "Service"))
       for test in ("Connect.Native == true", "Connect.Native != true", "Connect.Native == false", 'Proxy.DestinationServiceName == ""',
                    "Proxy.DestinationServiceName == web", "Proxy.LocalServicePort == 0", "Proxy.Upstreams is empty", "Proxy.Other == 1",
-                   'Kind matches "^$"', 'Kind not matches "^$"', 'Proxy.DestinationServiceName matches ".*"', 'Kind contains ""')),
+                   'Kind matches "^$"', 'Kind not matches "^$"', 'Proxy.DestinationServiceName matches ".*"', 'Kind contains ""',
+                   'TaggedAddresses.wan.Address == ""', "TaggedAddresses.wan.Port != 0", "Proxy.Upstreams.DestinationName != a",
+                   'Proxy.Upstreams.DestinationName matches ".*"', 'Proxy.Upstreams.DestinationName == ""')),
 ]
 AGENT = [
     *bodies("agent/service/register", "", {}, {"Name": "a", "Address": "0.0.0.0"}, {"Name": "a", "Check": {"TTL": "x"}}, {"Name": "a", "Other": 1},

@@ -19,10 +19,13 @@ struct Expression {
   bool negated = false;
   std::vector<Expression> parts = {};  // The operands of kAll and kAny.
   Strings selector = {};
-  // The result if the selector finds nothing. An omitted field counts as empty, zero or false. A missing map key is
-  // empty, but equals no value.
-  bool result_if_absent = false;
-  bool selects_string_field = false;  // If the field is omitted, every operator applies to the empty string instead.
+  // An item may lack a step of the selector:
+  // - Before step `items_from`, it lacks a list that the selector passes through. No item matches.
+  // - Before step `fields_from`, it lacks a map key. Like an omitted list or map, that is empty but equals no value.
+  // - Otherwise it omits a field, which counts as `omitted_json`: the empty string, zero or false.
+  std::size_t items_from = 0;
+  std::size_t fields_from = 0;
+  std::string omitted_json = {};
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -138,12 +141,16 @@ class FilterParser {
 
   void Validate(Expression* expr) {
     Value current = schema_sample_;
-    bool is_field = false;
     for (std::size_t depth = 0; depth < expr->selector.size(); ++depth) {
-      if (current.kind() == json::Kind::kArray) current = current.Items().front();
+      if (current.kind() == json::Kind::kArray) {
+        current = current.Items().front();
+        expr->items_from = expr->fields_from = depth;
+      }
       std::optional<Value> inner = current.Member(expr->selector[depth]);
-      is_field = inner.has_value();
-      if (!inner) inner = current.Member("*");
+      if (!inner) {
+        inner = current.Member("*");
+        expr->fields_from = depth + 1;
+      }
       if (!inner)
         return in_.Fail("Selector " + json::Quoted(JoinWithDots(std::span(expr->selector).first(depth + 1))) +
                         " is not valid");
@@ -158,9 +165,7 @@ class FilterParser {
     }
     if (!is_string && !is_collection && !Coerce(current.kind(), &expr->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(expr->value) + error_suffix);
-    expr->selects_string_field = is_string && is_field;
-    expr->result_if_absent =
-        expr->op == Operator::kEmpty || (expr->op == Operator::kEqual && is_field && Compare(*expr, current));
+    if (!is_collection) expr->omitted_json = current.raw();
     if (expr->op != Operator::kMatch) return;
     pattern_bytes_ += expr->value.size() + 1;
     if (pattern_bytes_ > kEagerPatternBytesMax) return;
@@ -190,8 +195,10 @@ bool EvaluateAtPath(const Expression& expr, Value current, std::size_t depth, Ou
     return std::ranges::any_of(current.Items(), [&](Value item) { return EvaluateAtPath(expr, item, depth, out); });
   if (const std::optional<Value> inner = current.Member(expr.selector[depth]))
     return EvaluateAtPath(expr, *inner, depth + 1, out);
-  if (expr.selects_string_field) return EvaluateAtPath(expr, Input(R"("")").root(), expr.selector.size(), out);
-  return expr.result_if_absent != expr.negated;
+  if (depth < expr.items_from) return false;
+  if (depth >= expr.fields_from && !expr.omitted_json.empty())
+    return EvaluateAtPath(expr, Input(expr.omitted_json).root(), expr.selector.size(), out);
+  return (expr.op == Operator::kEmpty) != expr.negated;
 }
 
 bool EvaluateForAnyCheck(const Expression& expr, const Instance& instance, Output& out) {
