@@ -75,10 +75,14 @@ def ports():
     return Ports()
 
 
-def free_ports(count):
-    """Ports that nobody has, all different."""
+def free_ports(count, block=None):
+    """Returns different ports that are free now, from `block` or else from the process's own block.
+
+    After a whole block, the same ports come again, even if a member that is down still needs one. A test that starts many clusters beside a
+    lasting one must therefore give them a block of their own.
+    """
     with Ports.lock:
-        return [ports().take() for _ in range(count)]
+        return [(block or ports()).take() for _ in range(count)]
 
 
 def wait_for(what, condition):
@@ -228,12 +232,12 @@ class Member:
 class Cluster:
     """`with Cluster(3) as cluster:` starts it and waits until it is healthy; everything is killed and removed at the end."""
 
-    def __init__(self, size, protocol=PROTOCOL, start=True, flags=(), proxies=False):
+    def __init__(self, size, protocol=PROTOCOL, start=True, flags=(), proxies=False, port_block=None):
         self.size, self.protocol, self.start_all, self.flags = size, protocol, start, flags
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-test-"))
         self.members = []
         for index in range(size):
-            self.members.append(Member(self, index, free_ports(3)))
+            self.members.append(Member(self, index, free_ports(3, port_block)))
             if proxies:
                 self.members[index].proxy = Proxy(self.members[index].peer)
 

@@ -16,7 +16,7 @@ import time
 
 from harness.bank import SPACES
 from harness.churn import Churn
-from harness.cluster import QUORATE, ROOT, run, wait_for
+from harness.cluster import QUORATE, ROOT, Ports, run, wait_for
 from harness.space_client import WITH_WORKERS
 from harness.spaces import SpacesCluster
 import clients
@@ -38,6 +38,7 @@ class Soak(Churn):
     def __init__(self, cluster):
         super().__init__(cluster, SECONDS, SEED)
         self.samples = []
+        self.restore_ports = Ports()
         registers = [client for kind in (clients.ZooKeeperClient, clients.ConsulClient) for space in SHARED_SPACES
                      for client in kind.pair(cluster, space)]
         self.histories += [client.history for client in registers[::2]]
@@ -77,7 +78,7 @@ class Soak(Churn):
         history, file = self.random_space(), self.cluster.directory / "cluster.snap"
         floor = history.newest
         self.command("snapshot", "save", file, "--all-spaces")
-        with SpacesCluster(1, start=False) as restored:
+        with SpacesCluster(1, start=False, port_block=self.restore_ports) as restored:
             node = restored.members[0]
             node.etcd = node.etcd.replace(node.host, "127.0.0.9")  # The ports of the spaces are taken at the other addresses.
             subprocess.run([QUORATE, "snapshot", "restore", file, "--name", node.name, "--data-dir", node.data_dir,
