@@ -216,7 +216,7 @@ def ranges(bench):
                     peak.write("5")  # begins the high-water mark anew
                 how = ("--stream",) if paged and index == 0 else paged
                 reports += bench.in_turn([cluster], min(3, bench.rounds), "keys_per_s", "range", *how, "--seconds", bench.seconds)
-                grown.append(memory_mib(cluster.processes[0].pid, "VmHWM") - before)
+                grown.append(max(0, memory_mib(cluster.processes[0].pid, "VmHWM") - before))
             title = "a range of 100,000 keys" if not paged else "RangeStream of 1,000,000 keys; etcd: pages of 10,000"
             yield Row(title, [Figure("keys/s", column(reports, "keys_per_s"), Goal(at_least=2)),
                               Figure("server CPU us per key", column(reports, "server_cpu_us_per_key"), None, 2),
