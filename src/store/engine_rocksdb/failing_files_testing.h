@@ -23,8 +23,9 @@ class FailingFileSystem final : public rocksdb::FileSystemWrapper {
   using Debug = rocksdb::IODebugContext;
   using Call = env::DiskCall;
 
-  explicit FailingFileSystem(env::DiskFaults& faults)
-      : FileSystemWrapper(rocksdb::FileSystem::Default()), faults_(faults) {}
+  explicit FailingFileSystem(env::DiskFaults& faults,
+                             const std::shared_ptr<rocksdb::FileSystem>& disk = rocksdb::FileSystem::Default())
+      : FileSystemWrapper(disk), faults_(faults) {}
   const char* Name() const override { return "FailingFiles"; }
 
   IOStatus NewSequentialFile(const std::string& path, const rocksdb::FileOptions& options,
@@ -164,6 +165,10 @@ class FailingFileSystem final : public rocksdb::FileSystemWrapper {
       IOStatus synced = FSWritableFileOwnerWrapper::Sync(options, debug);
       IOStatus injected = files_.MaybeFail(Call::kSync, path_);
       return injected.ok() ? synced : injected;
+    }
+    IOStatus RangeSync(std::uint64_t offset, std::uint64_t length, const Options& options, Debug* debug) override {
+      IOStatus injected = files_.MaybeFail(Call::kSync, path_);
+      return injected.ok() ? FSWritableFileOwnerWrapper::RangeSync(offset, length, options, debug) : injected;
     }
     IOStatus Fsync(const Options& options, Debug* debug) override {
       IOStatus synced = FSWritableFileOwnerWrapper::Fsync(options, debug);

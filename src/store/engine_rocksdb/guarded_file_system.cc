@@ -195,11 +195,8 @@ class GuardedDirectory final : public rocksdb::FSDirectoryWrapper {
  private:
   template <class Call>
   IOStatus Sync(const std::string& path, const Call& call) {
-    GuardedFileSystem::ManifestState before = files_.manifest_state_;
     IOStatus status = files_.RunWithRetry(path, call);
-    if (status.ok() && before == GuardedFileSystem::ManifestState::kReplaced) {
-      files_.manifest_state_.compare_exchange_strong(before, GuardedFileSystem::ManifestState::kKnown);
-    }
+    if (status.ok() && IsCurrent(path)) files_.manifest_uncertain_ = false;
     return status;
   }
 
@@ -236,7 +233,7 @@ IOStatus GuardedFileSystem::NewWritableFile(const std::string& path, const rocks
   hooks.reopen = [this, path, options](auto* retry) { return ReopenWritableFile(path, options, retry, nullptr); };
   hooks.wait_to_retry = [this, is_manifest = IsManifest(path)](const IOStatus& failure) {
     const bool retry = WaitToRetry(failure);
-    if (!retry && is_manifest) manifest_state_ = ManifestState::kUncertain;
+    if (!retry && is_manifest) manifest_uncertain_ = true;
     return retry;
   };
   hooks.on_recovered = [this] { ReportAttempt(IOStatus::OK()); };
@@ -315,7 +312,7 @@ IOStatus GuardedFileSystem::CreateDirIfMissing(const std::string& path, const Op
 }
 
 bool GuardedFileSystem::IsNeeded(const std::string& path) {
-  if (IsTable(path)) return manifest_state_ != ManifestState::kKnown;
+  if (IsTable(path)) return manifest_uncertain_;
   if (!IsManifest(path)) return false;
   std::string current;
   const std::string name(NameOf(path));
@@ -334,10 +331,8 @@ IOStatus GuardedFileSystem::DeleteFile(const std::string& path, const Options& o
 
 IOStatus GuardedFileSystem::RenameFile(const std::string& from, const std::string& to, const Options& options,
                                        Debug* debug) {
-  if (IsCurrent(to)) manifest_state_ = ManifestState::kUncertain;
-  IOStatus status = RunWithRetry(to, [&] { return FileSystemWrapper::RenameFile(from, to, options, debug); });
-  if (IsCurrent(to) && status.ok()) manifest_state_ = ManifestState::kReplaced;
-  return status;
+  if (IsCurrent(to)) manifest_uncertain_ = true;
+  return RunWithRetry(to, [&] { return FileSystemWrapper::RenameFile(from, to, options, debug); });
 }
 
 IOStatus GuardedFileSystem::LinkFile(const std::string& from, const std::string& to, const Options& options,

@@ -77,14 +77,6 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   friend class GuardedReader;
   friend class GuardedSequential;
 
-  // Whether it is known which manifest a restart would read, and which tables it references. Tables are deleted only in
-  // kKnown.
-  enum class ManifestState : unsigned char {
-    kKnown,
-    kUncertain,  // A manifest write failed, or CURRENT is being replaced.
-    kReplaced,   // CURRENT was replaced, but its directory is not yet synced.
-  };
-
   // These run `call`, an operation on `path`, and return the status that RocksDB should see.
   template <class Call>
   rocksdb::IOStatus RunWithRetry(const std::string& path, const Call& call);
@@ -95,7 +87,9 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
   bool WaitToRetry(const rocksdb::IOStatus& failure);
   void ReportAttempt(const rocksdb::IOStatus& status);
 
-  std::atomic<ManifestState> manifest_state_{ManifestState::kKnown};
+  // True from a failed manifest write, or a rename to CURRENT, until such a rename is durable. No table is deleted
+  // meanwhile, because it is unknown which tables a restart would need.
+  std::atomic<bool> manifest_uncertain_{false};
   std::mutex mutex_;
   std::condition_variable retries_disabled_;
   rocksdb::IOStatus failure_;                                 // Guarded by mutex_.

@@ -1,4 +1,4 @@
-// Tests which manifests GuardedFileSystem may delete, and how RetryingFile reports recovery.
+// Tests which files GuardedFileSystem may delete, and how RetryingFile reports recovery.
 #include "store/engine_rocksdb/guarded_file_system.h"
 
 #include <gtest/gtest.h>
@@ -46,6 +46,33 @@ TEST_F(GuardedFileSystemTest, ManifestThatMayBeCurrentIsNotDeleted) {
   EXPECT_TRUE(SurvivesDelete("MANIFEST-000005")) << "it may be the one";
   std::filesystem::remove(Path("CURRENT"));
   EXPECT_FALSE(SurvivesDelete("MANIFEST-000004")) << "no database was made here yet";
+}
+
+TEST_F(GuardedFileSystemTest, TablesAreKeptUntilTheRenameToCurrentIsDurable) {
+  for (const char* name : {"000007.sst", "000008.dbtmp"}) CreateFile(name, "");
+  std::unique_ptr<rocksdb::FSDirectory> directory;
+  ASSERT_TRUE(files_.NewDirectory(directory_, {}, &directory, nullptr).ok());
+  ASSERT_TRUE(files_.RenameFile(Path("000008.dbtmp"), Path("CURRENT"), {}, nullptr).ok());
+  const rocksdb::DirFsyncOptions after_rename(Path("CURRENT"));
+  const rocksdb::DirFsyncOptions after_compaction(rocksdb::DirFsyncOptions::kNewFileSynced);
+
+  faults_.Fail(DiskCall::kSyncDirectory, EIO, 1);
+  EXPECT_FALSE(directory->FsyncWithDirOptions({}, nullptr, after_rename).ok());
+  EXPECT_TRUE(directory->FsyncWithDirOptions({}, nullptr, after_compaction).ok());
+  EXPECT_TRUE(SurvivesDelete("000007.sst"));
+
+  EXPECT_TRUE(directory->FsyncWithDirOptions({}, nullptr, after_rename).ok());
+  EXPECT_FALSE(SurvivesDelete("000007.sst"));
+}
+
+TEST_F(GuardedFileSystemTest, FailedStartOfAManifestsWritebackIsHidden) {
+  std::unique_ptr<rocksdb::FSWritableFile> manifest;
+  ASSERT_TRUE(files_.NewWritableFile(Path("MANIFEST-000004"), {}, &manifest, nullptr).ok());
+  ASSERT_TRUE(manifest->Append(rocksdb::Slice("edit"), {}, nullptr).ok());
+  faults_.Fail(DiskCall::kSync, ENOSPC, 2);
+  EXPECT_TRUE(manifest->RangeSync(0, 4, {}, nullptr).ok());
+  EXPECT_EQ(faults_.hits(), 1u);
+  EXPECT_FALSE(manifest->Sync({}, nullptr).ok());
 }
 
 TEST_F(GuardedFileSystemTest, RetriedWriteAndSyncReportSuccess) {

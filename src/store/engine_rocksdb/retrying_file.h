@@ -40,8 +40,10 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   }
   IOStatus Sync(const Options& options, Debug* debug) override;
   IOStatus Flush(const Options&, Debug*) override { return IOStatus::OK(); }
+  // This only starts the writeback. If that fails, Sync reports it.
   IOStatus RangeSync(std::uint64_t offset, std::uint64_t length, const Options& options, Debug* debug) override {
-    return file_->RangeSync(offset, length, options, debug);
+    file_->RangeSync(offset, length, options, debug).PermitUncheckedError();
+    return IOStatus::OK();
   }
   IOStatus Truncate(std::uint64_t size, const Options& options, Debug* debug) override {
     return file_->Truncate(size, options, debug);
