@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "base/time_units.h"
@@ -271,6 +272,56 @@ TEST_F(DiskFaultsTest, SwitchToANewManifestSurvivesAnyTransientFault) {
   ExpectIntact(keyspace_, n, "after all switches");
   EXPECT_THAT(damage_, testing::IsEmpty());
   EXPECT_THAT(failures_, testing::IsEmpty());
+}
+
+// Returns the key of a value that no read has brought into the cache since the keyspace was opened.
+std::string UncachedKey() {
+  return EncodeRecordKey({2 * kRecordsPerBatch + kRecordsPerBatch / 2, 0});
+}
+
+// In the next two tests, a read fails only once. A wrong retry then makes the read succeed instead of hang.
+TEST_F(DiskFaultsTest, ReadDoesNotWaitWhileTheManifestSwitchWaitsForTheDisk) {
+  DiskFaults read_faults;  // faults_ holds only one fault at a time.
+  env_ = rocksdb::NewCompositeEnv(
+      std::make_shared<FailingFileSystem>(faults_, std::make_shared<FailingFileSystem>(read_faults)));
+  MakeKeyspace(keyspace_);
+  manifest_bytes_ = 1;  // Every write starts a new manifest.
+  std::optional<Status> written;
+  Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_);
+  ASSERT_TRUE(engine.ok()) << engine.status().message();
+
+  faults_.Fail(DiskCall::kSyncDirectory, EIO, DiskFaults::kForever, "/db");
+  (*engine)->Write([] { return NumberedBatch(kBatches + 1); }, [&](Status status) { written = std::move(status); });
+  ASSERT_TRUE(executor_.RunUntil([&] { return written.has_value() || faults_.hits() > 2; }));
+  ASSERT_FALSE(written.has_value()) << written->message();
+
+  read_faults.Fail(DiskCall::kRead, EIO, 1, ".sst");
+  EXPECT_EQ((*engine)->Pin()->Get(Table::kValue, UncachedKey()).status().code(), StatusCode::kUnavailable);
+  ExpectStateAfterBatch(*(*engine)->Pin(), kBatches);
+
+  faults_.Heal();
+  ASSERT_TRUE(executor_.RunUntil([&] { return written.has_value(); }));
+  EXPECT_TRUE(written->ok()) << written->message();
+  engine->reset();
+  ExpectIntact(keyspace_, kBatches + 1, "after the switch");
+  EXPECT_THAT(damage_, testing::IsEmpty());
+  EXPECT_THAT(failures_, testing::IsEmpty());
+}
+
+TEST_F(DiskFaultsTest, FirstReadOfANewThreadReturnsTheDiskError) {
+  MakeKeyspace(keyspace_);
+  const Result<std::unique_ptr<RocksEngine>> engine = Open(keyspace_);
+  ASSERT_TRUE(engine.ok()) << engine.status().message();
+  const std::shared_ptr<const EngineView> view = (*engine)->Pin();
+  for (const bool multi_get : {false, true}) {
+    faults_.Fail(DiskCall::kRead, EIO, 1, ".sst");
+    Status status;
+    std::thread([&] {
+      status = multi_get ? view->MultiGet(Table::kValue, {UncachedKey()}).status()
+                         : view->Get(Table::kValue, UncachedKey()).status();
+    }).join();
+    EXPECT_EQ(status.code(), StatusCode::kUnavailable) << multi_get;
+  }
 }
 
 TEST_F(DiskFaultsTest, UnreadableRowIsUnavailableNotMissingOrCorrupt) {

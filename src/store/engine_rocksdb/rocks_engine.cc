@@ -52,6 +52,7 @@ class RocksView final : public EngineView {
 
   Result<std::optional<Bytes>> Get(Table table, std::string_view key) const override {
     std::string value;
+    (void)TakeFailedRead();
     const rocksdb::Status status = db().Get(Options(), RowKey(prefix_, table, key), &value);
     RETURN_IF_ERROR(tenancy_->Check());
     if (status.IsNotFound()) return std::optional<Bytes>();
@@ -62,6 +63,7 @@ class RocksView final : public EngineView {
   Result<std::vector<std::optional<Bytes>>> MultiGet(Table table, const std::vector<std::string>& keys) const override {
     std::vector<std::optional<Bytes>> values;
     values.reserve(keys.size());
+    (void)TakeFailedRead();
     for (std::size_t at = 0; at < keys.size(); at += kMultiGetKeys) {
       const Status read =
           GetBatch(table, std::span(keys).subspan(at, std::min(kMultiGetKeys, keys.size() - at)), &values);
