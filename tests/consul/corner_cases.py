@@ -62,7 +62,7 @@ CATALOGUE = [
                    "Proxy.DestinationServiceName == web", "Proxy.LocalServicePort == 0", "Proxy.Upstreams is empty", "Proxy.Other == 1",
                    'Kind matches "^$"', 'Kind not matches "^$"', 'Proxy.DestinationServiceName matches ".*"', 'Kind contains ""',
                    'TaggedAddresses.wan.Address == ""', "TaggedAddresses.wan.Port != 0", "Proxy.Upstreams.DestinationName != a",
-                   'Proxy.Upstreams.DestinationName matches ".*"', 'Proxy.Upstreams.DestinationName == ""')),
+                   'Proxy.Upstreams.DestinationName matches ".*"', 'Proxy.Upstreams.DestinationName == ""', 'Meta["*"] == ""')),
 ]
 AGENT = [
     *bodies("agent/service/register", "", {}, {"Name": "a", "Address": "0.0.0.0"}, {"Name": "a", "Check": {"TTL": "x"}}, {"Name": "a", "Other": 1},

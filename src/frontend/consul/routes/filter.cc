@@ -147,7 +147,7 @@ class FilterParser {
         expr->items_from = expr->fields_from = depth;
       }
       std::optional<Value> inner = current.Member(expr->selector[depth]);
-      if (!inner) {
+      if (!inner || expr->selector[depth] == "*") {
         inner = current.Member("*");
         expr->fields_from = depth + 1;
       }

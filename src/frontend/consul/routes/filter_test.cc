@@ -38,6 +38,7 @@ TEST(ConsulFilterTest, ComparisonsHoldAndTheirNegationsDoNot) {
                            "not Proxy.Upstreams.DestinationName != a",
                            "Meta.absent != ``",
                            "Meta.absent is empty",
+                           "Meta[`*`] != ``",
                            "Meta[`env`] == prod",
                            "env in Meta",
                            "prod not in Meta",
