@@ -92,9 +92,9 @@ void BatchWriter::Run() {
   for (ActiveJob& active : TakeJobs()) {
     (void)TakeFailedRead();
     if (active.job.build) active.batch = active.job.build();
-    if (active.job.kind == JobKind::kAbortInstall || active.job.kind == JobKind::kSweep) {
-      const Status cleaned = Clean(active);  // After a failure, the next Load removes the rows.
-      Finish(std::move(active), cleaned);
+    const Status cleaned = active.job.kind == JobKind::kSweep ? Clean(active) : CleanAbortedInstall(active);
+    if (!cleaned.ok() || active.job.kind == JobKind::kAbortInstall || active.job.kind == JobKind::kSweep) {
+      Finish(std::move(active), cleaned);  // After a failure, the next Load removes the rows at the latest.
     } else if (active.job.group == GroupId(1) || active.batch.bytes >= kDedicatedFilesMinBytes) {
       std::vector<ActiveJob> single_job;
       single_job.push_back(std::move(active));
@@ -166,13 +166,24 @@ void BatchWriter::Ingest(std::vector<ActiveJob> jobs, bool narrow) {
 }
 
 Status BatchWriter::Clean(const ActiveJob& active) {
-  const auto clean = [&](std::uint64_t from, std::uint64_t to) {
-    return files_.Clean(RowPrefix(active.job.group, from), RowPrefix(active.job.group, to));
-  };
   const std::uint64_t in_use = active.state.incarnation;
-  if (active.job.kind == JobKind::kAbortInstall) return clean(in_use + 1, in_use + 2);
+  const std::uint64_t end = active.job.kind == JobKind::kSweep ? in_use : in_use + 1;
   // Start at incarnation 1. The file that records a drop starts at incarnation 0 and must be kept.
-  return clean(1, active.job.kind == JobKind::kSweep ? in_use : in_use + 1);
+  return files_.Clean(RowPrefix(active.job.group, 1), RowPrefix(active.job.group, end));
+}
+
+// Removes the rows of an install when it is aborted or, if that failed, before the next install writes its own.
+Status BatchWriter::CleanAbortedInstall(const ActiveJob& active) {
+  const GroupId group = active.job.group;
+  if (active.job.kind == JobKind::kAbortInstall) {
+    aborted_installs_.insert(group);
+  } else if (active.job.kind != JobKind::kInstallRows || !aborted_installs_.contains(group)) {
+    return {};
+  }
+  const std::uint64_t incarnation = active.state.incarnation + 1;
+  RETURN_IF_ERROR(files_.Clean(RowPrefix(group, incarnation), RowPrefix(group, incarnation + 1)));
+  aborted_installs_.erase(group);
+  return {};
 }
 
 void BatchWriter::UpdateGroupState(const ActiveJob& active) {

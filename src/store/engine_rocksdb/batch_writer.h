@@ -67,11 +67,15 @@ class BatchWriter {
   static void WriteRows(const ActiveJob& active, IncomingFiles& files);
   void Ingest(std::vector<ActiveJob> jobs, bool narrow);
   Status Clean(const ActiveJob& active);
+  Status CleanAbortedInstall(const ActiveJob& active);
   void UpdateGroupState(const ActiveJob& active);
   void UpdateGroupSize(GroupId group);
   void Finish(ActiveJob active, const Status& status);
 
   RocksFiles& files_;
+  // Groups that may still have rows of an aborted install. Their next install uses the same incarnation, so it must
+  // remove those rows first. Only the writer thread uses this.
+  std::set<GroupId> aborted_installs_;
   // Guards the members below. Only the writer thread modifies group_states_, so that thread may read it without the
   // lock.
   mutable std::mutex mutex_;

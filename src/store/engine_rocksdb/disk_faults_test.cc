@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 
 #include "base/time_units.h"
 #include "env/disk_testing.h"
+#include "store/engine_rocksdb/batch_writer.h"
 #include "store/engine_rocksdb/failing_files_testing.h"
 #include "store/engine_rocksdb/group_rows.h"
 #include "store/engine_rocksdb/guarded_file_system.h"
@@ -272,6 +274,45 @@ TEST_F(DiskFaultsTest, SwitchToANewManifestSurvivesAnyTransientFault) {
   ExpectIntact(keyspace_, n, "after all switches");
   EXPECT_THAT(damage_, testing::IsEmpty());
   EXPECT_THAT(failures_, testing::IsEmpty());
+}
+
+TEST_F(DiskFaultsTest, InstallDoesNotInheritRowsThatAnAbortedOneCouldNotRemove) {
+  using Kind = BatchWriter::Job::Kind;
+  RocksOptions options;
+  options.directory = keyspace_;
+  options.env = env_.get();
+  const Result<std::unique_ptr<RocksFiles>> files = RocksFiles::Open(options);
+  ASSERT_TRUE(files.ok()) << files.status().message();
+  BatchWriter writer(**files);
+  ASSERT_TRUE(writer.Load().ok());
+  const auto run = [&](Kind kind, std::vector<TableWrite> rows = {}) {
+    const auto result = std::make_shared<std::promise<StatusCode>>();
+    writer.Add({kind, options.group,
+                [&rows] {
+                  return EngineBatch{LogIndex(9), rows, {}};
+                },
+                [result](const Status& status) { result->set_value(status.code()); }});
+    return result->get_future().get();
+  };
+  const auto installed = [&](std::string_view key) {
+    std::string value;
+    return (*files)->db().Get({}, RowKey(RowPrefix(options.group, 2), Table::kKv, key), &value).ok();
+  };
+
+  ASSERT_EQ(run(Kind::kBatch), StatusCode::kOk);
+  ASSERT_EQ(run(Kind::kInstallRows, {{Table::kKv, "old", Bytes::Copy("row")}}), StatusCode::kOk);
+  // The row now shares its table with others, so its removal needs a new file.
+  rocksdb::CompactRangeOptions everything;
+  everything.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  ASSERT_TRUE((*files)->db().CompactRange(everything, nullptr, nullptr).ok());
+  faults_.Fail(DiskCall::kCreate, ENOSPC, DiskFaults::kForever, "/in/");
+  ASSERT_EQ(run(Kind::kAbortInstall), StatusCode::kResourceExhausted);
+
+  faults_.Heal();
+  EXPECT_EQ(run(Kind::kInstallRows, {{Table::kKv, "new", Bytes::Copy("row")}}), StatusCode::kOk);
+  EXPECT_EQ(run(Kind::kFinishInstall), StatusCode::kOk);
+  EXPECT_TRUE(installed("new"));
+  EXPECT_FALSE(installed("old"));
 }
 
 // Returns the key of a value that no read has brought into the cache since the keyspace was opened.
