@@ -9,10 +9,13 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "replica/snapshot_directory.h"
 
 namespace quorate::replica {
 namespace {
+
+constexpr std::uint64_t kLoadRetryNs = kSecond;
 
 class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, private SnapshotReceiverHost {
  public:
@@ -71,9 +74,10 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
       if (other && other->last == meta.last) id = other->id;
     }
     load_ = LoadSnapshot(disk_, executor_, id, {maker_.cluster, maker_.group}, machine_,
-                         [this, id, done = std::move(done)](const Result<SnapshotHeader>& header) {
+                         [this, id, meta, done = std::move(done)](const Result<SnapshotHeader>& header) {
                            // The handle must not go while it is calling.
                            executor_.Post([finished = std::shared_ptr<SnapshotLoad>(std::move(load_))] {});
+                           if (header.status().code() == StatusCode::kResourceExhausted) return LoadLater(meta, done);
                            OnLoaded(id, header.status());
                            done(header.status());
                          });
@@ -151,6 +155,12 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
     Later([this, from, meta = header.meta] { host_.OnArrived(from, meta); });
   }
 
+  // A full disk must not stop the member. The engine has logged the error.
+  void LoadLater(const consensus::SnapshotMeta& meta, const std::function<void(Status)>& done) {
+    executor_.After(kLoadRetryNs, [this, meta, done, alive = std::weak_ptr<const bool>(alive_)] {
+      if (!alive.expired()) Load(meta, done);
+    });
+  }
   void OnLoaded(std::uint64_t id, const Status& status) {
     if (status.code() != StatusCode::kDataLoss && status.code() != StatusCode::kNotFound) return;
     files_.erase(id);

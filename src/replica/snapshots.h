@@ -69,7 +69,7 @@ class Snapshots {
   // The oldest verified file with last >= `at_least`.
   virtual std::optional<consensus::SnapshotMeta> Find(LogIndex at_least) const = 0;
   // Loads that file into the machine: BeginInstall(meta.last), all rows, Finish. One at a time. DATA_LOSS or NOT_FOUND:
-  // the file is no good, and gone.
+  // the file is no good, and gone. While the disk is full, the load starts again every second.
   virtual void Load(const consensus::SnapshotMeta& meta, std::function<void(Status)> done) = 0;
   virtual void RemoveUpTo(LogIndex flushed) = 0;
   virtual SnapshotTraffic traffic() const = 0;

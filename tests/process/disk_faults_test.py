@@ -8,6 +8,7 @@ import errno
 import os
 import signal
 
+from harness.catch_up import FLAGS, leave_behind
 from harness.cluster import Cluster, run, wait_for
 from harness.failing_calls import Faults, put
 
@@ -112,6 +113,22 @@ def after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error():
     run_with_each_fault(lambda _: None, case)
 
 
+def a_member_whose_disk_fills_up_while_it_loads_a_snapshot_waits_for_space():
+    with Cluster(3, flags=FLAGS) as cluster:
+        faults, member = Faults(), cluster.members[2]
+        leave_behind(cluster, member, 12)
+        faults.fail("write", errno.ENOSPC, "/keyspace/in/")
+        faults.start(member)
+        wait_for("the load", lambda: "loading the snapshot" in member.log_text())
+        hits = faults.hits()
+        wait_for("several attempts", lambda: ended(member) or faults.hits() > hits + 3)
+        faults.heal()
+        wait_for("the load's end", lambda: ended(member) or " is loaded" in member.log_text())
+        assert not ended(member)
+        cluster.wait_equal_hashes()
+
+
 if __name__ == "__main__":
     run([a_disk_fault_at_startup_loses_no_data_and_any_exit_names_the_error,
-         after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error])
+         after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error,
+         a_member_whose_disk_fills_up_while_it_loads_a_snapshot_waits_for_space])
