@@ -78,7 +78,9 @@ class Network {
   void HealAll();
   bool cut(ReplicaId from, ReplicaId to) const { return cuts_.contains({from, to}); }
   void ResetLink(ReplicaId a, ReplicaId b);
-  void PlaceApart(ReplicaId a, ReplicaId b) { PairOf(a, b).distance_ns = options_.far_max_ns / 2; }  // Until CalmDown.
+  // Until CalmDown, gives the pair the distance of one site or of two. A forwarded read needs two round trips within an
+  // election timeout, so a round trip between sites takes a quarter of it.
+  void Place(ReplicaId a, ReplicaId b, bool apart) { PairOf(a, b).distance_ns = apart ? options_.far_max_ns / 4 : 0; }
   // Added to every frame's delay from now on.
   void set_extra_delay(std::uint64_t max_ns) { extra_delay_max_ns_ = max_ns; }
   // Sees every frame that a member hands to a link, before anything happens to it.

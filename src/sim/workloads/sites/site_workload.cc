@@ -26,17 +26,17 @@ void SiteWorkload::Start() {
   standby_ = &standby;
   read_replica.set_zone("d");
   standby.set_zone("d");
+  for (const auto& a : cluster_.members()) {
+    for (const auto& b : cluster_.members()) {
+      if (a->id() < b->id()) cluster_.network().Place(a->id(), b->id(), /*apart=*/a->zone() != b->zone());
+    }
+  }
   const bool joined = Await("liveness", [&] { return SetRole(*tie_breaker_, coord::NodeRole::kTieBreaker); }) &&
                       Await("liveness", [&] { return SetRole(read_replica, coord::NodeRole::kReadReplica); }) &&
                       Await("liveness", [&] { return SetRole(standby, coord::NodeRole::kStandby); }) &&
                       Await("liveness", [&] { return Join(read_replica); }) &&
                       Await("liveness", [&] { return Join(standby); });
   if (!joined) return;
-  for (const auto& a : cluster_.members()) {
-    for (const auto& b : cluster_.members()) {
-      if (a->zone() < b->zone()) cluster_.network().PlaceApart(a->id(), b->id());
-    }
-  }
   reads_.Start();
   drill_.Start(standby);
   ChangeLeaderZones();
