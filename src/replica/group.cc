@@ -663,10 +663,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (AwaitsFormerLeader() && dispatch_.grace_ends_ns <= now) proposals_.FailAllSent(Fate::kLeaderLost);
     proposals_.Expire(now);
     dispatch_.forwarded.Expire(now, options_.request_timeout_ns);
-    reads_.Expire(now, leadership_.leader.has_value());
+    reads_.Expire(now, leadership_.leader.has_value(), options_.core.election_ticks * options_.tick_ns);
     if (transfer_ && transfer_->deadline_ns <= now) EndTransfer(Fate::kTimedOut);
-    // A leader that can serve nothing until another member has given it a snapshot lets one that can lead.
-    if (driver_.installer().wanted() && !driver_.installer().has_source() && Leads()) {
+    // A leader serves nothing while it lacks a snapshot or the space to load one, so it lets another member lead.
+    const bool lacks_snapshot = driver_.installer().wanted() && !driver_.installer().has_source();
+    if ((lacks_snapshot || (installing() && snapshots_->waits_for_space())) && Leads()) {
       if (const std::optional<ReplicaId> to = Successor()) driver_.Step(consensus::TransferLeadership{*to});
     }
     if (quarantined_ && Leads()) TransferFromQuarantine();

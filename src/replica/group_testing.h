@@ -189,6 +189,7 @@ class FakeSnapshots final : public Snapshots {
       Later(std::move(finish));
     }
   }
+  bool waits_for_space() const override { return disk_full; }
   void RemoveUpTo(LogIndex flushed) override {
     std::erase_if(disk_.files, [&](const auto& file) { return file.first <= flushed.value; });
   }
@@ -200,6 +201,7 @@ class FakeSnapshots final : public Snapshots {
   bool wanted = false;
   Status load_failure;
   bool hold_loads = false;
+  bool disk_full = false;
   std::function<void()> held;
 
  private:

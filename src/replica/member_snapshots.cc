@@ -1,5 +1,6 @@
 #include "replica/member_snapshots.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
@@ -14,8 +15,6 @@
 
 namespace quorate::replica {
 namespace {
-
-constexpr std::uint64_t kLoadRetryNs = kSecond;
 
 class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, private SnapshotReceiverHost {
  public:
@@ -76,12 +75,15 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
     load_ = LoadSnapshot(disk_, executor_, id, {maker_.cluster, maker_.group}, machine_,
                          [this, id, meta, done = std::move(done)](const Result<SnapshotHeader>& header) {
                            // The handle must not go while it is calling.
-                           executor_.Post([finished = std::shared_ptr<SnapshotLoad>(std::move(load_))] {});
+                           finished_load_ = std::move(load_);
+                           Later([this] { finished_load_.reset(); });
                            if (header.status().code() == StatusCode::kResourceExhausted) return LoadLater(meta, done);
+                           retry_delay_ns_ = 0;
                            OnLoaded(id, header.status());
                            done(header.status());
                          });
   }
+  bool waits_for_space() const override { return retry_delay_ns_ != 0; }
   void RemoveUpTo(LogIndex flushed) override {
     for (auto at = files_.begin(); at != files_.end();) {
       at = at->second.last <= flushed && Remove(at->first) ? files_.erase(at) : std::next(at);
@@ -155,9 +157,11 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
     Later([this, from, meta = header.meta] { host_.OnArrived(from, meta); });
   }
 
-  // A full disk must not stop the member. The engine has logged the error.
+  // A full disk must not stop the member. The engine has logged the error. The delay grows, because each attempt may
+  // use up the space that the log and the other groups need.
   void LoadLater(const consensus::SnapshotMeta& meta, const std::function<void(Status)>& done) {
-    executor_.After(kLoadRetryNs, [this, meta, done, alive = std::weak_ptr<const bool>(alive_)] {
+    retry_delay_ns_ = std::clamp(2 * retry_delay_ns_, kSecond, kMinute);
+    executor_.After(retry_delay_ns_, [this, meta, done, alive = std::weak_ptr<const bool>(alive_)] {
       if (!alive.expired()) Load(meta, done);
     });
   }
@@ -185,6 +189,8 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   bool leads_ = false;
   std::uint64_t received_bytes_ = 0;
   std::unique_ptr<SnapshotLoad> load_;
+  std::unique_ptr<SnapshotLoad> finished_load_;  // It refers to the machine, so it must not outlive this object.
+  std::uint64_t retry_delay_ns_ = 0;
   std::shared_ptr<const bool> alive_;
   SnapshotSender sender_;
   SnapshotReceiver receiver_;

@@ -126,6 +126,16 @@ TEST_F(ReadsTest, ARoundWhoseMessagesWereLostIsAskedForAnew) {
   EXPECT_TRUE(reads_.BeginRound(Reads::kRoundTimeoutNs));
 }
 
+TEST_F(ReadsTest, RoundMayTakeAsLongAsTheElectionTimeout) {
+  constexpr std::uint64_t kElectionNs = 2 * Reads::kRoundTimeoutNs;
+  Add();
+  ASSERT_TRUE(reads_.BeginRound(0));
+  reads_.Expire(kElectionNs - 1, true, kElectionNs);
+  EXPECT_FALSE(reads_.BeginRound(kElectionNs - 1));
+  reads_.Expire(kElectionNs, true, kElectionNs);
+  EXPECT_TRUE(reads_.BeginRound(kElectionNs));
+}
+
 TEST_F(ReadsTest, MoreRoundsOverlapOnlyWhileTheLeaderIsDistant) {
   const auto begin_all_rounds = [this] {
     std::vector<ReadId> rounds;

@@ -1,5 +1,6 @@
 #include "replica/reads.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -69,10 +70,11 @@ std::size_t Reads::size() const {
   return size;
 }
 
-void Reads::Expire(std::uint64_t now_ns, bool leader_known) {
+void Reads::Expire(std::uint64_t now_ns, bool leader_known, std::uint64_t election_timeout_ns) {
+  const std::uint64_t round_timeout_ns = std::max(kRoundTimeoutNs, election_timeout_ns);
   std::vector<ReadId> given_up;
   for (const auto& [id, round] : rounds_) {
-    if (round.began_ns + kRoundTimeoutNs <= now_ns) given_up.push_back(id);
+    if (round.began_ns + round_timeout_ns <= now_ns) given_up.push_back(id);
   }
   for (const ReadId id : given_up) Failed(id);
   Barriers late;

@@ -39,7 +39,8 @@ class Reads {
   void ServeUpTo(LogIndex applied);
   void FailAll(Fate fate);
   // Answers what is past its deadline; a round without an answer for kRoundTimeoutNs is given up and asked for anew.
-  void Expire(std::uint64_t now_ns, bool leader_known);
+  // A longer election timeout replaces that limit, because it means that the members are far apart.
+  void Expire(std::uint64_t now_ns, bool leader_known, std::uint64_t election_timeout_ns = 0);
   std::size_t size() const;  // barriers that are not answered
 
  private:

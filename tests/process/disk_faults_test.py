@@ -121,7 +121,7 @@ def a_member_whose_disk_fills_up_while_it_loads_a_snapshot_waits_for_space():
         faults.start(member)
         wait_for("the load", lambda: "loading the snapshot" in member.log_text())
         hits = faults.hits()
-        wait_for("several attempts", lambda: ended(member) or faults.hits() > hits + 3)
+        wait_for("several attempts", lambda: ended(member) or faults.hits() > hits + 1)
         faults.heal()
         wait_for("the load's end", lambda: ended(member) or " is loaded" in member.log_text())
         assert not ended(member)
