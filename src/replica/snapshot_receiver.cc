@@ -192,9 +192,13 @@ void SnapshotReceiver::Complete() {
   Incoming& incoming = *incoming_;
   incoming.file = nullptr;
   const std::uint64_t id = incoming.offer.meta.id;
-  Status named = disk_.Rename(SnapshotPartPath(id, options_.group), SnapshotPath(id, options_.group));
-  if (named.ok()) named = disk_.SyncDirectory(kSnapshotDirectory);
-  if (!named.ok()) return Fail(named);
+  const std::string part = SnapshotPartPath(id, options_.group), whole = SnapshotPath(id, options_.group);
+  if (const Status renamed = disk_.Rename(part, whole); !renamed.ok()) return Fail(renamed);
+  if (const Status synced = disk_.SyncDirectory(kSnapshotDirectory); !synced.ok()) {
+    // The host does not know this file, so it would keep its space until the next start.
+    if (const Status removed = RemoveSnapshotFile(disk_, whole); !removed.ok()) LogWarn(removed.message());
+    return Fail(synced);
+  }
   incoming.complete = true;
   ++status_.received;
   LogInfo("received a snapshot of " + std::to_string(incoming.written) + " bytes, up to entry " +

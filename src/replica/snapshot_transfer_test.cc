@@ -382,6 +382,16 @@ TEST_F(SnapshotTransferTest, ARefusalOrAFullDiskFailsTheTransferAfterAWhile) {
   EXPECT_TRUE(leader.sent[ReplicaId(2)][2]);
 }
 
+TEST_F(SnapshotTransferTest, FileIsRemovedIfItsFinalNameCannotBeSynced) {
+  Leader& leader = MakeLeader();
+  leader.sender.Send(ReplicaId(2), kBallot);
+  ASSERT_TRUE(loop_.RunUntil([&] { return follower_.receiver.status().bytes > 0; }));
+  follower_.disk.FailOperation(env::DiskOp::kSyncDirectory, 1, Status::ResourceExhausted("no space left on device"));
+  ASSERT_TRUE(loop_.RunUntil([&] { return !leader.sent[ReplicaId(2)].empty(); }));
+  EXPECT_FALSE(leader.sent[ReplicaId(2)][0]);
+  EXPECT_THAT(*follower_.disk.List(kSnapshotDirectory), testing::IsEmpty());
+}
+
 TEST_F(SnapshotTransferTest, ASilentReceiverIsGivenUpAndTheSourceIsLetGoLater) {
   Leader& leader = MakeLeader();
   network_.down.insert({ReplicaId(2), ReplicaId(1)});
