@@ -69,5 +69,17 @@ TEST(PeerTableTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
   EXPECT_THAT(written, ElementsAre(kSelf, two, four)) << "its own last word of who it was";
 }
 
+TEST(PeerTableTest, FailedWriteOfTheFileIsRetriedUntilItSucceeds) {
+  TestMember member;
+  int attempts = 0;
+  members::PeerTable table(
+      kSelf, member.machine->members(), member.group, *member.machine, member.catch_up_state, member.executor,
+      {[](const members::MemberList&, const std::vector<ReplicaId>&) { return Status::Ok(); },
+       [&](const members::MemberList&) { return ++attempts < 3 ? Status::ResourceExhausted("full") : Status::Ok(); }});
+  table.OnApplied();
+  member.AdvanceTime(10 * kSecond);
+  EXPECT_EQ(attempts, 3);
+}
+
 }  // namespace
 }  // namespace quorate::host

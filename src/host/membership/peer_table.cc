@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/time_units.h"
 
 namespace quorate::members {
 namespace {
@@ -62,7 +63,14 @@ void PeerTable::Sync() {
   // A removed member keeps the last file that still lists it.
   if (std::none_of(table.begin(), table.end(), [this](const auto& member) { return member.id == self_; })) return;
   const Status written = sinks_.file(dialled);  // A leaving member's vote may be needed after a restart too.
-  if (!written.ok()) LogError("cannot write the members into the data directory: " + written.message());
+  if (written.ok() || std::exchange(retry_pending_, true)) return;
+  LogError("cannot write the members into the data directory: " + written.message());
+  // A restart with the old list may find none of the current members.
+  executor_.After(kSecond, lifetime_.Guard([this] {
+    retry_pending_ = false;
+    synced_changes_.reset();
+    OnApplied();
+  }));
 }
 
 }  // namespace quorate::members

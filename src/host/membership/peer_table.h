@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "base/lifetime_guard.h"
@@ -47,10 +48,11 @@ class PeerTable {
   const CatchUpState& catch_up_state_;
   env::Executor& executor_;
   const Sinks sinks_;
-  std::map<ReplicaId, coord::MemberInfo> known_;      // Every member seen in this incarnation.
-  std::uint64_t synced_changes_ = ~std::uint64_t{0};  // Machine::member_changes
+  std::map<ReplicaId, coord::MemberInfo> known_;  // Every member seen in this incarnation.
+  std::optional<std::uint64_t> synced_changes_;   // Machine::member_changes
   consensus::Membership synced_membership_;
   bool sync_posted_ = false;
+  bool retry_pending_ = false;
   LifetimeGuard lifetime_;
 };
 

@@ -349,9 +349,11 @@ Status DataDirectory::LogOpened(bool fresh) {
 }
 
 Status DataDirectory::SetMembers(const std::vector<Member>& members) {
-  if (members == cluster_.members) return Status::Ok();
+  if (members == cluster_.members && members_written_) return Status::Ok();
   cluster_.members = members;
-  return WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
+  Status written = WriteWhole(*disk_, kClusterName, EncodeClusterFile(cluster_));
+  members_written_ = written.ok();
+  return written;
 }
 
 void DataDirectory::KeepLives(const env::KnownPeers& peers) {

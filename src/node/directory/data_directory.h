@@ -98,6 +98,7 @@ class DataDirectory {
   env::Disk* disk_;
   std::string path_;  // for messages
   ClusterFile cluster_;
+  bool members_written_ = true;
   PeerDirectories peers_;
   env::KnownPeers lives_;
   std::optional<zookeeper::ServerListRecord> server_list_;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/codec.h"
 #include "base/crc32c.h"
@@ -61,6 +62,21 @@ TEST(LivesFile, DamageIsRefused) {
     bad[at] = static_cast<char>(bad[at] ^ 1);
     EXPECT_EQ(DecodeLivesFile(bad).status().code(), StatusCode::kDataLoss) << "byte " << at;
   }
+}
+
+TEST(DataDirectory, MembersAreWrittenAgainAfterAFailedWrite) {
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ServeConfig config = *Validate({});
+  Result<DataDirectory> directory = DataDirectory::Open(disk, random, &config, {});
+  ASSERT_TRUE(directory.ok()) << directory.status().message();
+  std::vector<Member> members = config.members;
+  members.front().name = "renamed";
+  disk.FailOperation(env::DiskOp::kRename, 1, Status::ResourceExhausted("no space left on device"));
+  EXPECT_FALSE(directory->SetMembers(members).ok());
+  EXPECT_TRUE(directory->SetMembers(members).ok());
+  EXPECT_NE(disk.Content("cluster").find("renamed"), std::string::npos);
 }
 
 TEST(DataDirectory, EmptyEtcdFoldersAreAcceptedButAnEtcdDatabaseIsRefused) {
