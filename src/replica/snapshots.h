@@ -69,7 +69,7 @@ class Snapshots {
   // The oldest verified file with last >= `at_least`.
   virtual std::optional<consensus::SnapshotMeta> Find(LogIndex at_least) const = 0;
   // Loads that file into the machine: BeginInstall(meta.last), all rows, Finish. One at a time. DATA_LOSS or NOT_FOUND:
-  // the file is no good, and gone. While the disk is full, the load starts again and again.
+  // the file is no good, and gone. A full disk is no failure: the load is retried until it fits.
   virtual void Load(const consensus::SnapshotMeta& meta, std::function<void(Status)> done) = 0;
   virtual bool waits_for_space() const = 0;  // Whether the running Load has met a full disk.
   virtual void RemoveUpTo(LogIndex flushed) = 0;

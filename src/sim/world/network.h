@@ -78,8 +78,8 @@ class Network {
   void HealAll();
   bool cut(ReplicaId from, ReplicaId to) const { return cuts_.contains({from, to}); }
   void ResetLink(ReplicaId a, ReplicaId b);
-  // Until CalmDown, gives the pair the distance of one site or of two. A forwarded read needs two round trips within an
-  // election timeout, so a round trip between sites takes a quarter of it.
+  // Until CalmDown, puts the two members in the same site or in different ones. A round trip between sites takes a
+  // quarter of the election timeout, because a forwarded read must complete two of them within that timeout.
   void Place(ReplicaId a, ReplicaId b, bool apart) { PairOf(a, b).distance_ns = apart ? options_.far_max_ns / 4 : 0; }
   // Added to every frame's delay from now on.
   void set_extra_delay(std::uint64_t max_ns) { extra_delay_max_ns_ = max_ns; }
