@@ -48,7 +48,7 @@ Status BatchWriter::Load() {
 void BatchWriter::Add(Job job) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    unfinished_.insert(job.group);
+    if (job.kind != JobKind::kSweep) unfinished_.insert(job.group);
     jobs_.push_back(std::move(job));
   }
   thread_.Post([this] { Run(); });
@@ -215,7 +215,7 @@ void BatchWriter::Finish(ActiveJob active, const Status& status) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (!status.ok()) ++stats_.failures;
-    unfinished_.erase(unfinished_.find(active.job.group));
+    if (active.job.kind != JobKind::kSweep) unfinished_.erase(unfinished_.find(active.job.group));
   }
   finished_.notify_all();
   if (active.job.done) active.job.done(status);

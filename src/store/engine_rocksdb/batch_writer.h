@@ -48,7 +48,7 @@ class BatchWriter {
   Status Load();
   void Add(Job job);
   // Blocks until the group has no unfinished jobs, and returns its state. Returns UNAVAILABLE if that takes more than
-  // ten seconds.
+  // ten seconds. A kSweep job does not count, because it changes neither the state nor the current rows.
   Result<GroupState> AwaitIdle(GroupId group);
 
   std::vector<GroupId> groups() const;

@@ -315,6 +315,24 @@ TEST_F(DiskFaultsTest, InstallDoesNotInheritRowsThatAnAbortedOneCouldNotRemove) 
   EXPECT_FALSE(installed("old"));
 }
 
+// The restore of a space opens its engine again just after an install, which queues a sweep.
+TEST_F(DiskFaultsTest, SweepBehindABlockedWriteDoesNotPreventOpeningItsGroup) {
+  RocksOptions options;
+  options.directory = keyspace_;
+  const Result<std::unique_ptr<RocksFiles>> files = RocksFiles::Open(options);
+  ASSERT_TRUE(files.ok()) << files.status().message();
+  std::promise<void> unblocked;
+  BatchWriter writer(**files);
+  ASSERT_TRUE(writer.Load().ok());
+  writer.Add({BatchWriter::Job::Kind::kBatch, GroupId(2), [ready = unblocked.get_future().share()] {
+                ready.wait();
+                return EngineBatch{LogIndex(9), {}, {}};
+              }});
+  writer.Add({BatchWriter::Job::Kind::kSweep, GroupId(3)});
+  EXPECT_TRUE(writer.AwaitIdle(GroupId(3)).ok());
+  unblocked.set_value();
+}
+
 // Returns the key of a value that no read has brought into the cache since the keyspace was opened.
 std::string UncachedKey() {
   return EncodeRecordKey({2 * kRecordsPerBatch + kRecordsPerBatch / 2, 0});

@@ -75,6 +75,24 @@ TEST_F(GuardedFileSystemTest, FailedStartOfAManifestsWritebackIsHidden) {
   EXPECT_FALSE(manifest->Sync({}, nullptr).ok());
 }
 
+TEST_F(GuardedFileSystemTest, FailedSyncOfALargeFileIsRetried) {
+  files_.EnableRetries([](const IOStatus&) {});
+  std::unique_ptr<rocksdb::FSWritableFile> manifest;
+  ASSERT_TRUE(files_.NewWritableFile(Path("MANIFEST-000004"), {}, &manifest, nullptr).ok());
+  std::string content;
+  for (char letter = 'a'; letter <= 'f'; ++letter) {
+    const std::string megabyte(1 << 20, letter);
+    ASSERT_TRUE(manifest->Append(rocksdb::Slice(megabyte), {}, nullptr).ok());
+    content += megabyte;
+  }
+  faults_.Fail(DiskCall::kSync, ENOSPC, 1);
+  EXPECT_TRUE(manifest->Sync({}, nullptr).ok());
+  EXPECT_EQ(faults_.hits(), 1u);
+  EXPECT_TRUE(manifest->Close({}, nullptr).ok());
+  std::ifstream written(Path("MANIFEST-000004"));
+  EXPECT_TRUE(std::string(std::istreambuf_iterator<char>(written), {}) == content);
+}
+
 TEST_F(GuardedFileSystemTest, RetriedWriteAndSyncReportSuccess) {
   const std::string path = Path("file");
   std::unique_ptr<rocksdb::FSWritableFile> file;

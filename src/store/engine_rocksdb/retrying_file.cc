@@ -11,14 +11,9 @@ IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options
     if (!status.ok()) return status;
     hooks_.on_recovered();
   }
-  const bool buffered = unsynced_.size() == size_ - synced_ && unsynced_.size() + data.size() <= kBufferedBytesMax;
   size_ += data.size();
-  if (buffered) {
-    unsynced_.append(data.data(), data.size());
-  } else {
-    unsynced_ = {};
-  }
-  return status;
+  unsynced_.append(data.data(), data.size());
+  return unsynced_.size() < kUnsyncedBytesMax ? status : Sync(options, debug);
 }
 
 // A failed sync may discard the dirty data, and a second sync would then succeed without it. So the data is rewritten
@@ -26,15 +21,13 @@ IOStatus RetryingFile::Append(const rocksdb::Slice& data, const Options& options
 IOStatus RetryingFile::Sync(const Options& options, Debug* debug) {
   IOStatus status = file_->Sync(options, debug);
   if (!status.ok()) {
-    const bool buffered = unsynced_.size() == size_ - synced_;
-    while (!status.ok() && buffered && hooks_.wait_to_retry(status)) {
-      status = Rewrite(synced_, unsynced_, options, debug);
+    while (!status.ok() && hooks_.wait_to_retry(status)) {
+      status = Rewrite(size_ - unsynced_.size(), unsynced_, options, debug);
       if (status.ok()) status = file_->Sync(options, debug);
     }
     if (!status.ok()) return status;
     hooks_.on_recovered();
   }
-  synced_ = size_;
   unsynced_.clear();
   return status;
 }

@@ -1,6 +1,6 @@
 // RetryingFile is a RocksDB writable file that hides transient disk errors from RocksDB. It retries a failed write
 // until the write succeeds or Hooks::wait_to_retry gives up. After a failed sync, it rewrites the unsynced data and
-// syncs again. If there was too much unsynced data to buffer, it returns the sync error.
+// syncs again. To limit the memory for that data, it also syncs after every few megabytes.
 //
 // It is used for the manifest and for compaction output. RocksDB 7.8 never recovers from a failed manifest write:
 // DB::Resume() does not clear ErrorHandler::is_db_stopped_, so later ingestions reserve no file numbers. A failed
@@ -56,7 +56,7 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   }
 
  private:
-  static constexpr std::size_t kBufferedBytesMax = 4 << 20;
+  static constexpr std::size_t kUnsyncedBytesMax = 4 << 20;
 
   // Reopens the file, truncates it to `size`, and appends `data`.
   IOStatus Rewrite(std::uint64_t size, const rocksdb::Slice& data, const Options& options, Debug* debug);
@@ -64,8 +64,7 @@ class RetryingFile final : public rocksdb::FSWritableFile {
   std::unique_ptr<rocksdb::FSWritableFile> file_;
   const Hooks hooks_;
   std::uint64_t size_ = 0;
-  std::uint64_t synced_ = 0;
-  std::string unsynced_;  // The data since the last sync. Empty if it exceeded kBufferedBytesMax.
+  std::string unsynced_;  // The data since the last sync.
 };
 
 }  // namespace quorate::store
