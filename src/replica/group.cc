@@ -210,6 +210,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     busy_peers_.SetLinked(peer, true);
     driver_.SetLink(peer, link);
     sleep_.OnLinkChanged(peer);
+    if (peer == leadership_.leader) reads_.OnLeaderReconnected();
     driver_.Step(consensus::LinkUp{peer, link, incarnation});
   }
   void OnLinkDown(ReplicaId peer, LinkId link) override {
@@ -564,8 +565,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (installing() || MayBeginInstalling() || quarantined_) return std::nullopt;
     return driver_.core().MetaAt(env_.machine.applied());
   }
+  bool WaitsForSpace() const { return installing() && snapshots_->waits_for_space(); }
   bool LogFollows(LogIndex last) const override { return last >= release_.start(); }
   std::string WhyNot(LogIndex last, bool wanted) const override {
+    if (WaitsForSpace()) return "the disk is full";
     const LogIndex need = driver_.installer().wanted();
     if (need) return last >= need ? "" : "the log begins later";
     if (installing()) return "another one is being installed";
@@ -667,15 +670,13 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (transfer_ && transfer_->deadline_ns <= now) EndTransfer(Fate::kTimedOut);
     // A leader serves nothing while it lacks a snapshot or the space to load one, so it lets another member lead.
     const bool lacks_snapshot = driver_.installer().wanted() && !driver_.installer().has_source();
-    if ((lacks_snapshot || (installing() && snapshots_->waits_for_space())) && Leads()) {
-      if (const std::optional<ReplicaId> to = Successor()) driver_.Step(consensus::TransferLeadership{*to});
-    }
-    if (quarantined_ && Leads()) TransferFromQuarantine();
+    if ((lacks_snapshot || WaitsForSpace() || quarantined_) && Leads()) TransferToNextVoter();
     ReleaseLog();
   }
 
-  // Each attempt picks another voter. A voter may be unable to take over, or may be quarantined and transfer back.
-  void TransferFromQuarantine() {
+  // Each attempt picks another voter. A voter may be unable to take over, or may have the same problem and transfer
+  // back.
+  void TransferToNextVoter() {
     std::vector<ReplicaId> voters = standing_.in_force.voters;
     std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });
     if (!voters.empty()) driver_.Step(consensus::TransferLeadership{voters[++transfer_attempts_ % voters.size()]});

@@ -398,6 +398,26 @@ TEST_F(GroupTest, LeaderWithoutSpaceToLoadASnapshotLetsAnotherMemberLead) {
   EXPECT_TRUE(victim.group().status().installing);
 }
 
+TEST_F(GroupTest, MembersWithoutSpaceDoNotPassTheLeadershipBetweenThemselves) {
+  Begin(5);
+  Leader()->group().TransferLeadership(ReplicaId(5), 0, [](Fate) {});
+  RunUntil([this] { return Of(5).leads(); });
+  for (const std::uint64_t id : {1, 2}) Of(id).Crash();
+  Fill(60);
+  Flush();
+  for (const std::uint64_t id : {1, 2}) {
+    ASSERT_TRUE(Of(id).Start().ok());
+    Of(id).snapshots().hold_loads = true;
+    RunUntil([&] { return Of(id).snapshots().held != nullptr; });
+  }
+  Fill(3);
+  Of(5).group().TransferLeadership(ReplicaId(1), 0, [](Fate) {});
+  RunUntil([this] { return Of(1).leads(); });
+  for (const std::uint64_t id : {1, 2}) Of(id).snapshots().disk_full = true;
+  RunUntil([this] { return Of(3).leads() || Of(4).leads() || Of(5).leads(); });
+  EXPECT_TRUE(Of(1).group().status().installing && Of(2).group().status().installing);
+}
+
 TEST_F(GroupTest, QuarantinedLeaderTriesAnotherVoterIfTheFirstDoesNotTakeOver) {
   Begin(3);
   for (const std::uint64_t offset : {0, 1}) {

@@ -122,7 +122,7 @@ TEST_F(ReadsTest, AskingAgainTakesAFreshIdAndTheOldAnswerCountsForNothing) {
 TEST_F(ReadsTest, ARoundWhoseMessagesWereLostIsAskedForAnew) {
   Add();
   ASSERT_TRUE(reads_.BeginRound(0));
-  reads_.Expire(Reads::kRoundTimeoutNs, true);
+  reads_.Expire(Reads::kRoundTimeoutNs, true, 0);
   EXPECT_TRUE(reads_.BeginRound(Reads::kRoundTimeoutNs));
 }
 
@@ -134,6 +134,17 @@ TEST_F(ReadsTest, RoundMayTakeAsLongAsTheElectionTimeout) {
   EXPECT_FALSE(reads_.BeginRound(kElectionNs - 1));
   reads_.Expire(kElectionNs, true, kElectionNs);
   EXPECT_TRUE(reads_.BeginRound(kElectionNs));
+}
+
+TEST_F(ReadsTest, RoundThatBeganBeforeTheLeaderReconnectedIsRetriedEarly) {
+  constexpr std::uint64_t kShortNs = Reads::kRoundTimeoutNs, kElectionNs = 10 * kShortNs;
+  Add();
+  ASSERT_TRUE(reads_.BeginRound(0));
+  reads_.OnLeaderReconnected();
+  reads_.Expire(kShortNs, true, kElectionNs);
+  EXPECT_TRUE(reads_.BeginRound(kShortNs));
+  reads_.Expire(2 * kShortNs, true, kElectionNs);
+  EXPECT_FALSE(reads_.BeginRound(2 * kShortNs)) << "the second round began on the new link";
 }
 
 TEST_F(ReadsTest, MoreRoundsOverlapOnlyWhileTheLeaderIsDistant) {

@@ -71,10 +71,10 @@ std::size_t Reads::size() const {
 }
 
 void Reads::Expire(std::uint64_t now_ns, bool leader_known, std::uint64_t election_timeout_ns) {
-  const std::uint64_t round_timeout_ns = std::max(kRoundTimeoutNs, election_timeout_ns);
   std::vector<ReadId> given_up;
   for (const auto& [id, round] : rounds_) {
-    if (round.began_ns + round_timeout_ns <= now_ns) given_up.push_back(id);
+    const std::uint64_t timeout_ns = std::max(kRoundTimeoutNs, id > last_id_before_link_ ? election_timeout_ns : 0);
+    if (round.began_ns + timeout_ns <= now_ns) given_up.push_back(id);
   }
   for (const ReadId id : given_up) Failed(id);
   Barriers late;

@@ -38,9 +38,11 @@ class Reads {
   void Failed(ReadId id);  // the round confirmed nothing: its barriers wait for another one
   void ServeUpTo(LogIndex applied);
   void FailAll(Fate fate);
-  // Answers what is past its deadline; a round without an answer for kRoundTimeoutNs is given up and asked for anew.
-  // A longer election timeout replaces that limit, because it means that the members are far apart.
-  void Expire(std::uint64_t now_ns, bool leader_known, std::uint64_t election_timeout_ns = 0);
+  // Fails the barriers that are past their deadline. Retries a round after kRoundTimeoutNs or the election timeout,
+  // whichever is longer, because a long election timeout means that the members are far apart.
+  void Expire(std::uint64_t now_ns, bool leader_known, std::uint64_t election_timeout_ns);
+  // The rounds in flight may have been sent without a link, so they get only kRoundTimeoutNs.
+  void OnLeaderReconnected() { last_id_before_link_ = last_id_; }
   std::size_t size() const;  // barriers that are not answered
 
  private:
@@ -57,6 +59,7 @@ class Reads {
   static void TakeLate(Barriers& from, std::uint64_t now_ns, Barriers* late);
 
   ReadId last_id_;
+  ReadId last_id_before_link_;  // The last round that began before the current link to the leader.
   std::size_t rounds_max_ = kRoundsMax;
   Barriers waiting_;                               // for a round
   absl::btree_map<ReadId, Round> rounds_;          // under way

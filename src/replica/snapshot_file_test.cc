@@ -14,6 +14,7 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "base/hex.h"
+#include "base/time_units.h"
 #include "env/memory_disk.h"
 #include "replica/member_snapshots.h"
 #include "replica/snapshot_directory.h"
@@ -258,20 +259,22 @@ TEST_F(SnapshotStreamTest, AnOffsetThatWasNeverReachedIsRefused) {
 // Takes rows as coord::Machine would.
 class RowsSink final : public SnapshotSink {
  public:
-  RowsSink(VirtualLoop& loop, Rows* rows, std::uint64_t* hash) : loop_(loop), rows_(rows), hash_(hash) {}
+  RowsSink(VirtualLoop& loop, Rows* rows, std::uint64_t* hash, Status result)
+      : loop_(loop), rows_(rows), hash_(hash), result_(std::move(result)) {}
   void Add(Rows rows, std::function<void(Status)> done) override {
     rows_->insert(rows_->end(), rows.begin(), rows.end());
     loop_.After(1000, [done = std::move(done)] { done(Status::Ok()); });
   }
   void Finish(std::uint64_t state_hash, std::function<void(Status)> done) override {
     *hash_ = state_hash;
-    loop_.After(1000, [done = std::move(done)] { done(Status::Ok()); });
+    loop_.After(1000, [result = result_, done = std::move(done)] { done(result); });
   }
 
  private:
   VirtualLoop& loop_;
   Rows* rows_;
   std::uint64_t* hash_;
+  const Status result_;
 };
 
 class InstallingMachine final : public StateMachine {
@@ -284,7 +287,8 @@ class InstallingMachine final : public StateMachine {
   std::shared_ptr<SnapshotSource> OpenSnapshot() override { return nullptr; }
   std::unique_ptr<SnapshotSink> BeginInstall(LogIndex index) override {
     last = index;
-    return std::make_unique<RowsSink>(loop_, &rows, &hash);
+    install_seconds.push_back(loop_.MonotonicNs() / kSecond);
+    return std::make_unique<RowsSink>(loop_, &rows, &hash, install_result);
   }
   void Stamp(std::string&, std::uint64_t, std::int64_t) override {}
   void OnLeadership(const consensus::Leadership&, std::uint64_t) override {}
@@ -293,6 +297,8 @@ class InstallingMachine final : public StateMachine {
   LogIndex last;
   Rows rows;
   std::uint64_t hash = 0;
+  Status install_result;
+  std::vector<std::uint64_t> install_seconds;  // When each install began.
 
  private:
   VirtualLoop& loop_;
@@ -416,6 +422,25 @@ TEST_F(SnapshotDirectoryTest, AFileGoesWhenTheStateOnTheDiskCoversIt) {
   EXPECT_TRUE(disk_.Exists(SnapshotPath(77)));
   snapshots->RemoveUpTo(MakeHeader().meta.last);
   EXPECT_FALSE(disk_.Exists(SnapshotPath(77)));
+}
+
+TEST_F(SnapshotDirectoryTest, LoadOnAFullDiskIsRetriedWithADelayThatDoublesUpToAMinute) {
+  disk_.Install(SnapshotPath(77), MakeFile(MakeRows(3, 10)));
+  MemberSnapshotsOptions options;
+  options.maker = {MakeHeader().cluster, MakeHeader().group, ReplicaId(1), Incarnation(1), {}};
+  NobodyElse host;
+  const auto snapshots = MakeMemberSnapshots(options, disk_, loop_, loop_, host, machine_);
+  std::optional<Status> status;
+  machine_.install_result = Status::ResourceExhausted("the disk is full");
+  snapshots->Load(MakeHeader().meta, [&status](const Status& result) { status = result; });
+  EXPECT_FALSE(snapshots->waits_for_space());
+  loop_.RunFor(150 * kSecond);
+  EXPECT_TRUE(snapshots->waits_for_space());
+  machine_.install_result = Status::Ok();
+  ASSERT_TRUE(loop_.RunUntil([&status] { return status.has_value(); }));
+  EXPECT_TRUE(status->ok());
+  EXPECT_FALSE(snapshots->waits_for_space());
+  EXPECT_THAT(machine_.install_seconds, testing::ElementsAre(1, 2, 4, 8, 16, 32, 64, 124, 184));
 }
 
 // The log may know what it installed by its last entry alone.

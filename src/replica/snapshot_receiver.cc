@@ -193,10 +193,12 @@ void SnapshotReceiver::Complete() {
   incoming.file = nullptr;
   const std::uint64_t id = incoming.offer.meta.id;
   const std::string part = SnapshotPartPath(id, options_.group), whole = SnapshotPath(id, options_.group);
+  const bool known = disk_.Exists(whole);  // The host has received this snapshot before, and still needs the file.
   if (const Status renamed = disk_.Rename(part, whole); !renamed.ok()) return Fail(renamed);
   if (const Status synced = disk_.SyncDirectory(kSnapshotDirectory); !synced.ok()) {
-    // The host does not know this file, so it would keep its space until the next start.
-    if (const Status removed = RemoveSnapshotFile(disk_, whole); !removed.ok()) LogWarn(removed.message());
+    // A file that the host does not know would keep its space until the next start.
+    const Status removed = known ? Status::Ok() : RemoveSnapshotFile(disk_, whole);
+    if (!removed.ok()) LogWarn(removed.message());
     return Fail(synced);
   }
   incoming.complete = true;

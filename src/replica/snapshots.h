@@ -71,7 +71,7 @@ class Snapshots {
   // Loads that file into the machine: BeginInstall(meta.last), all rows, Finish. One at a time. DATA_LOSS or NOT_FOUND:
   // the file is no good, and gone. A full disk is no failure: the load is retried until it fits.
   virtual void Load(const consensus::SnapshotMeta& meta, std::function<void(Status)> done) = 0;
-  virtual bool waits_for_space() const = 0;  // Whether the running Load has met a full disk.
+  virtual bool waits_for_space() const = 0;  // True from a Load's first full-disk error until that Load ends.
   virtual void RemoveUpTo(LogIndex flushed) = 0;
   virtual SnapshotTraffic traffic() const = 0;
   virtual std::optional<SnapshotsUnderWay> under_way() const = 0;

@@ -63,8 +63,11 @@ void PeerTable::Sync() {
   // A removed member keeps the last file that still lists it.
   if (std::none_of(table.begin(), table.end(), [this](const auto& member) { return member.id == self_; })) return;
   const Status written = sinks_.file(dialled);  // A leaving member's vote may be needed after a restart too.
+  const bool failed_before = std::exchange(write_failed_, !written.ok());
+  if (write_failed_ && !failed_before) {
+    LogError("cannot write the members into the data directory, and will retry: " + written.message());
+  }
   if (written.ok() || std::exchange(retry_pending_, true)) return;
-  LogError("cannot write the members into the data directory: " + written.message());
   // A restart with the old list may find none of the current members.
   executor_.After(kSecond, lifetime_.Guard([this] {
     retry_pending_ = false;

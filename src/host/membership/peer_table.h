@@ -53,6 +53,7 @@ class PeerTable {
   consensus::Membership synced_membership_;
   bool sync_posted_ = false;
   bool retry_pending_ = false;
+  bool write_failed_ = false;  // Whether the last write of the file failed. Repeated failures are not logged.
   LifetimeGuard lifetime_;
 };
 
