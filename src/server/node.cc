@@ -437,7 +437,8 @@ class Node {
     if (!host.ok()) return host.status();
     host_ = *std::move(host);
     spaces_.emplace(SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
-                                            std::bind_front(&Node::RestartInQuarantine, this), promotion_},
+                                            std::bind_front(&Node::RestartInQuarantine, this), promotion_,
+                                            std::bind_front(&env::TcpTransport::CloseLink, transport_.get())},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();

@@ -192,7 +192,12 @@ class ClusterTest : public testing::Test {
     (object.*method)(std::move(arguments)..., reply);
     return Wait(reply);
   }
-  void Disconnect(std::uint64_t n, const std::vector<std::uint64_t>& peers) {  // Permanent.
+  void Connect(std::uint64_t n, std::uint64_t peer) {
+    world_.links[{n, peer}] = world_.links[{peer, n}] = {};
+    node(n).router().OnLinkUp(ReplicaId(peer), LinkId(1), node(peer).log->incarnation());
+    node(peer).router().OnLinkUp(ReplicaId(n), LinkId(1), node(n).log->incarnation());
+  }
+  void Disconnect(std::uint64_t n, const std::vector<std::uint64_t>& peers) {
     for (const std::uint64_t peer : peers) {
       for (const TestWorld::Link& link : {TestWorld::Link(n, peer), TestWorld::Link(peer, n)}) {
         world_.links.erase(link);
@@ -251,13 +256,6 @@ class ClusterTest : public testing::Test {
   TestWorld world_;
   std::deque<TestNode> nodes_;
   GroupId a_;
-
- private:
-  void Connect(std::uint64_t n, std::uint64_t peer) {
-    world_.links[{n, peer}] = world_.links[{peer, n}] = {};
-    node(n).router().OnLinkUp(ReplicaId(peer), LinkId(1), node(peer).log->incarnation());
-    node(peer).router().OnLinkUp(ReplicaId(n), LinkId(1), node(n).log->incarnation());
-  }
 };
 
 }  // namespace quorate::spaces

@@ -132,6 +132,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   void AdmitUnknown(bool admit) { admit_unknown_ = admit; }
   std::map<ReplicaId, TcpPeerState> peers() const;
   void Condemn(ReplicaId id);
+  void CloseLink(ReplicaId id, std::string reason);
   void SetKnownProblem(ReplicaId id, std::string problem) {
     if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second.known_problem = std::move(problem);
   }
@@ -766,9 +767,13 @@ void TcpTransport::Impl::ShowLife(Session& session) {
 
 void TcpTransport::Impl::Condemn(ReplicaId id) {
   memory_.MarkRolledBack(id);
-  executor_.Post(Guarded([this, id] {
+  CloseLink(id, "it was set back");
+}
+
+void TcpTransport::Impl::CloseLink(ReplicaId id, std::string reason) {
+  executor_.Post(Guarded([this, id, reason = std::move(reason)] {
     const auto found = peers_.find(id);
-    if (found != peers_.end() && found->second.link != nullptr) Lose(*found->second.link, "it was set back");
+    if (found != peers_.end() && found->second.link != nullptr) Lose(*found->second.link, reason);
   }));
 }
 
@@ -898,6 +903,9 @@ void TcpTransport::AdmitUnknown(bool admit) {
 }
 void TcpTransport::Condemn(ReplicaId peer) {
   impl_->Condemn(peer);
+}
+void TcpTransport::CloseLink(ReplicaId peer, std::string reason) {
+  impl_->CloseLink(peer, std::move(reason));
 }
 void TcpTransport::SetKnownProblem(ReplicaId peer, std::string problem) {
   impl_->SetKnownProblem(peer, std::move(problem));

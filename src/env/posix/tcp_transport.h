@@ -140,6 +140,8 @@ class TcpTransport final : public Transport {
   void AdmitUnknown(bool admit);
   // It has shown otherwise that it was set back: it is refused from now on.
   void Condemn(ReplicaId peer);
+  // Closes the current link to `peer` after this call has returned, and logs `reason`. The nodes then reconnect.
+  void CloseLink(ReplicaId peer, std::string reason);
   // Sets the reason that peers() gives while `peer` has no link. An empty reason restores the transport's own.
   void SetKnownProblem(ReplicaId peer, std::string problem);
   // Makes every second attempt to reach `peer` go to `address`, until SetPeers changes the peer's own address.

@@ -720,6 +720,17 @@ TEST_F(TcpTransportTest, APeerThatDoesNotReadLosesItsLinkAtTheQueueCap) {
   EXPECT_EQ(a.transport->counters().links_open, 0u);
 }
 
+TEST_F(TcpTransportTest, ClosedLinkGoesDownOnBothNodesAndIsReplaced) {
+  Node a;
+  Node b;
+  ConnectPair(a, b);
+  a.transport->CloseLink(ReplicaId(2), "a test");
+  EXPECT_EQ(a.recorder.downs, 0) << "the link must stay until the call has returned";
+  ASSERT_TRUE(Until([&] { return a.recorder.ups >= 2 && b.recorder.ups >= 2; }));
+  EXPECT_GE(a.recorder.downs, 1);
+  EXPECT_GE(b.recorder.downs, 1);
+}
+
 TEST_F(TcpTransportTest, AMemberThatLeavesLosesItsLink) {
   Node a;
   Node b;

@@ -26,6 +26,9 @@ spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode:
   options.offload.node_load_min /= kSanitizerSlowdown;
   options.offload.space_load_min /= kSanitizerSlowdown / 2;
 #endif
+  options.close_link = [close = deps.close_link](NodeId peer) {
+    close(MemberIdOf(peer), "its messages were dropped while this node's log waited for the disk");
+  };
   options.open_etcd_file = std::move(open_etcd_file);
   options.save_final_snapshot = [node](spaces::Replica& replica, spaces::Done done) {
     node->backups().SaveFinalSnapshot(replica, std::move(done));

@@ -29,6 +29,7 @@ class SpaceNode {
     bool has_reactors = false;
     std::function<void(const Status&)> restart;  // Fails the node instead if it is given an error.
     PromotionState& promotion;
+    std::function<void(ReplicaId, std::string reason)> close_link;  // See env::TcpTransport::CloseLink.
   };
   // The options of the spaces are derived from `system_options`, the options of the system group.
   SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file);

@@ -248,12 +248,34 @@ void ReplicaSet::Stop(std::uint64_t timeout_ns, std::function<void()> done) {
 
 // ---- links. All spaces have been reclaimed before a link changes.
 
+// If the disk is full or hangs, the entries of many spaces together could exhaust the memory, so frames are dropped. A
+// link must deliver a prefix of its frames. After one dropped frame, all later ones are therefore dropped too, and the
+// link is replaced when the log has caught up. The leaders then send the entries again.
+void ReplicaSet::LimitLogQueue(NodeId sender) {
+  const std::uint64_t queued = context_.node.log.queued_bytes();
+  if (queued > context_.options.log_queue_bytes_max) {
+    if (lossy_links_.empty()) {
+      LogWarn(std::to_string(queued) + " bytes wait for the log's disk: messages to this node's spaces are dropped");
+    }
+    lossy_links_.insert(sender);
+  } else if (queued < context_.options.log_queue_bytes_max / 2) {
+    for (const NodeId peer : lossy_links_) context_.options.close_link(peer);
+  }
+}
+
 void ReplicaSet::OnFrame(NodeId node, Bytes body) {
+  LimitLogQueue(node);
+  if (lossy_links_.contains(node)) return;
   std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, context_.self, body);
   if (Replica* replica = frame ? Find(frame->group) : nullptr) replica->links().Deliver(*std::move(frame));
 }
 
 void ReplicaSet::OnLinkUp(NodeId node) {
+  lossy_links_.erase(node);
+  RefreshLinks(node);
+}
+
+void ReplicaSet::RefreshLinks(NodeId node) {
   needs_sync_ = needs_sync_ || !broken_.empty();
   for (const auto& [group, replica] : running_) replica->links().RefreshLink(node);
 }

@@ -80,8 +80,10 @@ class ReplicaSet final : private ChannelListener {
   void OnFrame(NodeId node, Bytes body) override;
   void OnLinkUp(NodeId node) override;
   void OnLinkDown(NodeId node) override { OnLinkUp(node); }
-  void OnLinkRefused(NodeId node) override { OnLinkUp(node); }
+  void OnLinkRefused(NodeId node) override { RefreshLinks(node); }
   void OnSilent(NodeId node) override;
+  void LimitLogQueue(NodeId sender);
+  void RefreshLinks(NodeId node);
 
   void ReconcileReplicas();
   bool IsPlaced(const ReplicaSpec& spec) const;
@@ -100,7 +102,8 @@ class ReplicaSet final : private ChannelListener {
   std::map<GroupId, std::unique_ptr<Replica>> running_;
   std::map<GroupId, std::unique_ptr<Replica>> stopping_;
   std::map<GroupId, BrokenReplica> broken_;
-  std::set<GroupId> busy_;  // Groups that are being created or removed.
+  std::set<GroupId> busy_;        // Groups that are being created or removed.
+  std::set<NodeId> lossy_links_;  // Peers whose frames are dropped until their link is replaced.
   std::vector<ReplicaSetObserver*> observers_;
   struct TableState {
     std::uint64_t changes = 0;

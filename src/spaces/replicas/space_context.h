@@ -35,6 +35,9 @@ struct SpaceManagerOptions {
   std::uint64_t backlog_bytes = 64 << 20;  // Applied but unflushed data of all replicas together.
   std::uint64_t linger_ns = 3 * kSecond;   // How long a stopped replica still answers its pending requests.
   bool has_workers = false;                // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
+  // While more than this waits for the log's disk, messages to replicas are dropped; see ReplicaSet::LimitLogQueue.
+  std::uint64_t log_queue_bytes_max = 512 << 20;
+  std::function<void(NodeId)> close_link = [](NodeId) {};  // Closes the link to a peer after the call has returned.
   OffloadOptions offload;
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The replica stays alive until `done` is called.
