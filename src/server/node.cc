@@ -76,8 +76,9 @@ constexpr const char* kAwaitsConvertedData =
 
 class Node {
  public:
-  Node(ServeConfig config, NodeParts parts, PromotionState& promotion)
-      : config_(std::move(config)),
+  Node(ServeConfig config, NodeParts parts, ServiceManager& manager, PromotionState& promotion)
+      : manager_(manager),
+        config_(std::move(config)),
         parts_(std::move(parts)),
         promotion_(promotion),
         edges_(config_.worker_threads.value_or(WorkerThreadsFor(UsableCores()))),
@@ -121,9 +122,10 @@ class Node {
       if (error) return;
       if (parts_.intercept_signal && parts_.intercept_signal(signal)) return signals.async_wait(on_signal);
       if (parts_.on_signal) parts_.on_signal(signal);
+      signalled_ = true;
       manager_.NotifyStopping();
       stopping.emplace(manager_);
-      if (!std::exchange(restarts_, false)) DrainAndStop();
+      if (!restarts_) DrainAndStop();
     };
     signals.async_wait(on_signal);
     serving_.LogServing();
@@ -133,6 +135,10 @@ class Node {
     serving_.reactors().MonitorStalls(config_.heartbeat_ns,
                                       [this] { transport_->BroadcastOutOfBand(spaces::PeerRouter::BusyNotice()); });
     executor_.Run();
+    if (!signalled_ && (restarts_ || returns_)) {  // No handler would run, so a signal must end the process at once.
+      signals.clear();
+      SetUpSignalsIfPid1();
+    }
     spaces_->backends().SetWorkers({});
     serving_.reactors().Stop();
     if (!failure_.ok()) return failure_;
@@ -146,6 +152,7 @@ class Node {
   bool returns() const { return returns_; }
   // It is to start again, because its state has diverged, it has met a second cluster, or it is being promoted.
   bool restarts() const { return restarts_; }
+  bool signalled() const { return signalled_; }  // SIGTERM or SIGINT has arrived, which cancels any restart.
   bool dismissed() const { return returns_ || leaving_; }
 
  private:
@@ -604,7 +611,7 @@ class Node {
             }};
   }
 
-  ServiceManager manager_;  // before there are threads
+  ServiceManager& manager_;
   ServeConfig config_;
   const NodeParts parts_;
   PromotionState& promotion_;
@@ -615,6 +622,7 @@ class Node {
   bool returns_ = false;
   bool stopping_ = false;
   bool restarts_ = false;
+  bool signalled_ = false;
   env::AsioExecutor executor_;
   env::PosixClock clock_;
   env::OsRandom random_;
@@ -654,16 +662,20 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
   if (!logs.ok()) return {logs.code(), "--log-outputs: " + logs.message()};
   LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + config.etcd_version +
           ", knows feature levels up to " + std::to_string(coord::kFeatureLevelMax));
+  // The manager takes its socket from the environment only once, so it must outlive the restarts of the node.
+  ServiceManager manager;
   PromotionState promotion;
+  ServeConfig next_config = config;
   for (;;) {
-    Node node(config, parts, promotion);
+    Node node(next_config, parts, manager, promotion);
     Status ended = node.Start();
     if (ended.ok()) ended = node.Run();
     if (node.dismissed() && parts.on_dismissed) {
       parts.on_dismissed();
       return ended;
     }
-    if (!node.returns() && !(node.restarts() && ended.ok())) return ended;
+    if (node.signalled() || !(node.returns() || (node.restarts() && ended.ok()))) return ended;
+    next_config.force_new_cluster = false;  // Only an operator's start may abandon the other members.
   }
 }
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, run, wait_for
+from service_test import MockServiceManager
 
 
 def roll_back(cluster, member, meanwhile):
@@ -40,8 +41,12 @@ def a_rolled_back_member_rejoins_automatically_as_a_new_voter():
         leader = cluster.leader()
         victim, other = (m for m in cluster.members if m is not leader)
         former_id = victim.status()["id"]
+        manager = MockServiceManager()
+        victim.own_variables = {"NOTIFY_SOCKET": manager.name, "WATCHDOG_USEC": "200000"}
         roll_back(cluster, victim, lambda: write(cluster, 30))
         wait_for("its return", lambda: has_rejoined(victim, former_id))
+        pings = manager.receive().count("WATCHDOG=1")
+        wait_for("a watchdog ping after the restart inside the process", lambda: manager.receive().count("WATCHDOG=1") > pings)
         assert (victim.data_dir / "set-back-1" / "wal").is_dir()
         assert "was set back" in victim.log_text(), victim.log_text()
         assert any("starts with less than it had said is durable" in m.log_text() for m in (leader, other))

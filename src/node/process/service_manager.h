@@ -35,7 +35,8 @@ class ServiceManager {
   void StartWatchdog(env::Executor& executor);
 
   // While a TimeoutExtender exists, its own thread keeps extending the supervisor's timeout. A startup or shutdown with
-  // a lot of data to read or write may take longer than the supervisor would otherwise wait.
+  // a lot of data to read or write may take longer than the supervisor would otherwise wait. systemd extends the
+  // watchdog's deadline too, which matters when the node starts again inside the process.
   class TimeoutExtender {
    public:
     explicit TimeoutExtender(const ServiceManager& manager);
