@@ -307,7 +307,8 @@ TlsSession::State PeerConnection::Drain() {
 TlsSession::Outcome PeerConnection::WriteSome() {
   if (tls_ != nullptr) {
     const TlsSession::Outcome put = tls_->session->Write(unsent_.front());
-    if (IsFailure(put.state)) write_error_ = tls_->session->failure();
+    if (put.state == TlsSession::State::kEnded) write_error_ = "End of file";
+    if (put.state == TlsSession::State::kFailed) write_error_ = tls_->session->failure();
     return put;
   }
   std::array<iovec, kWriteBuffersMax> buffers;
