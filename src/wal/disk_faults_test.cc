@@ -176,6 +176,22 @@ TEST(LogOnFailingDisk, WritesUseReserveWhenSegmentCannotBeCreated) {
   }
 }
 
+TEST(LogOnFailingDisk, CrashWhileFirstWriteOfSegmentWaitsForSpaceLosesNoEntries) {
+  for (const DiskCall call : {DiskCall::kAllocate, DiskCall::kWrite}) {
+    LogHarness harness;
+    harness.Reopen();
+    harness.Put(4);  // More than half of segment 1.
+    ASSERT_TRUE(harness.memory.Exists("wal/0000000002.segment"));
+    harness.faults.Fail(call, ENOSPC, env::DiskFaults::kForever, "0000000002.segment");
+    harness.log->Submit(kGroup, MakeBatch(++harness.seq, {PutEntry{MakeEntry(5, std::string(10'000, 'x'))}}), [] {});
+    harness.executor.RunFor(3 * kSecond);
+    ASSERT_GT(harness.faults.hits(), 1u);
+    EXPECT_FALSE(harness.memory.Exists("wal/0000000003.segment"));
+    ASSERT_NO_FATAL_FAILURE(harness.Reopen());
+    EXPECT_EQ(harness.recovered, 4u);
+  }
+}
+
 // Entries that pin the oldest segment are normally copied forward. If they cannot be read, they stay in place, and
 // later releases do not repeat the read on the failing disk.
 TEST(LogOnFailingDisk, UnreadableSegmentIsTriedOnceAndNotRewritten) {

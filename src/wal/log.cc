@@ -838,11 +838,14 @@ void LogImpl::Retry() {
   state_.retry = 0;
   if (state_.failed || state_.closed) return;
   if (const std::function<void()> again = std::exchange(again_, nullptr)) again();
-  if (!segments_.next_is_ready() && !segments_.preparing()) {
+  if (segments_.next_is_ready() || segments_.preparing()) {
+    MakeReserve();
+  } else if (segments_.at_start() || (state_.writing && write_offset_ == kSegmentHeaderBytes)) {
+    // The current segment has no durable write. If it had a successor, recovery would report its writes as lost.
+    TryLater();
+  } else {
     state_.prepare_failed = false;
     PrepareSegment();
-  } else {
-    MakeReserve();
   }
   MaybeStart();
 }
