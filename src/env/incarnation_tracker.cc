@@ -51,6 +51,9 @@ PeerVerdict CheckIncarnation(const KnownPeer& known, const IncarnationInfo& info
   bool has_older = false;
   for (const StartRecord& start : info.starts) {
     if (QUORATE_BUG(env_earlier_starts_ignored)) break;
+    // A start with the known incarnation but another position is a different start: the known one was lost.
+    if (start.incarnation == known.incarnation && known.start_position && start.log_position != *known.start_position)
+      return PeerVerdict::kRolledBack;
     has_known = has_known || start.incarnation == known.incarnation;
     has_older = has_older || start.incarnation < known.incarnation;
     if (start.incarnation > known.incarnation) start_position = std::min(start_position, start.log_position);

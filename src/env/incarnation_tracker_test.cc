@@ -57,6 +57,16 @@ TEST_F(IncarnationTrackerTest, IsolatedRestartsDoNotHideRollback) {
       << "older ones are gone";
 }
 
+TEST_F(IncarnationTrackerTest, EarlierStartWithKnownIncarnationAndOtherPositionIsRolledBack) {
+  tracker_.OnConnected(kPeer, MakeInfo(7, 149));
+  const auto with_seventh_at = [](std::uint64_t position) {
+    return IncarnationInfo{Incarnation(10), 153, 0, {{Incarnation(7), position}, {Incarnation(10), 153}}};
+  };
+  EXPECT_EQ(Verdict(with_seventh_at(150)), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(with_seventh_at(148)), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(with_seventh_at(149)), PeerVerdict::kAccepted);
+}
+
 TEST_F(IncarnationTrackerTest, LateCallFromOldIncarnationIsStaleNotRolledBack) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnConnected(kPeer, MakeInfo(5, 30));
