@@ -65,6 +65,21 @@ bool IsMisplaced(const coord::Space& space, ReplicaId replica, const Nodes& node
   return node == nullptr || node->dead || !RejectionReason(space, *node, replica, nodes).empty();
 }
 
+// If the node of `replica` is dead or removed, makes a leaving replica desired again in its place. A leaving replica
+// occupies its node until the move ends, and the move may be waiting for `replica`.
+bool KeepLeavingReplica(coord::Space& space, ReplicaId replica, const Nodes& nodes) {
+  if (const NodeInfo* node = FindNode(nodes, replica); node != nullptr && !node->dead) return false;
+  const auto kept = std::ranges::find_if(space.leaving, [&](ReplicaId leaving) {
+    const NodeInfo* node = FindNode(nodes, leaving);
+    return node != nullptr && node->reachable && !node->quarantined &&
+           RejectionReason(space, *node, replica, nodes).empty();
+  });
+  if (kept == space.leaving.end()) return false;
+  InsertSorted(space.desired, *kept);
+  space.leaving.erase(kept);
+  return true;
+}
+
 ReplicaId ChooseReplicaToRemove(const coord::Space& space, const Nodes& nodes) {
   return *std::ranges::max_element(space.desired, {}, [&](ReplicaId replica) {
     const NodeInfo* node = FindNode(nodes, replica);
@@ -181,7 +196,8 @@ bool FixPlacement(coord::Space& space, Nodes& nodes) {
   };
   while (space.desired.size() > space.replica_count) MarkLeaving(space, ChooseReplicaToRemove(space, nodes));
   for (const ReplicaId replica : std::vector(space.desired)) {
-    if (IsMisplaced(space, replica, nodes) && add(replica)) MarkLeaving(space, replica);
+    if (IsMisplaced(space, replica, nodes) && (add(replica) || KeepLeavingReplica(space, replica, nodes)))
+      MarkLeaving(space, replica);
   }
   while (space.desired.size() < space.replica_count && add({})) {
   }

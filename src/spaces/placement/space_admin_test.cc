@@ -59,6 +59,25 @@ TEST_F(SpaceAdminTest, CreateRejectsInvalidSettingsAndSaysWhy) {
   EXPECT_EQ(admin().GetRow("b")->desired.size(), 3u);
 }
 
+TEST_F(SpaceAdminTest, MoveIsUndoneIfItsTargetDiesAndNoNodeIsFree) {
+  const auto allow_n4 = [](coord::Space& space) {
+    space.nodes.emplace_back("n4");
+    return Status();
+  };
+  const auto replace_soon = [](coord::PlacementPolicy& policy, const Nodes&) {
+    policy.replace_after_ms = 1000;
+    return Status();
+  };
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", allow_n4)), "ok");
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::SetPolicy, replace_soon)), "ok");
+  const std::vector<ReplicaId> before = row(a_)->voters;
+  ASSERT_EQ(Move("n3", "n4"), "ok");
+  Disconnect(4, {1, 2, 3, 5});
+  ASSERT_TRUE(RunUntil([this] { return !row(a_)->moving(); }));
+  EXPECT_EQ(row(a_)->voters, before);
+  EXPECT_EQ(Put(3, a_, "k", "v"), "ok");
+}
+
 TEST_F(SpaceAdminTest, ImpossibleMovesAreRejectedWithTheReason) {
   EXPECT_EQ(Move("n4", "n5"), "quorate: node n4 has no copy of space a");
   EXPECT_EQ(Move("n1", "n2"), "quorate: node n2 has a copy already");
