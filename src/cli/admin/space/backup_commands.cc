@@ -253,7 +253,7 @@ class BackupCommand {
     if (!space.ok()) return space.status();
     // Wait until the replaced space is deleted. Until it closes, it still accepts writes through nodes whose space
     // table is stale.
-    if (existing.ok() && !existing->leader().empty()) {
+    if (existing.ok()) {
       const std::string replaced_name = spaces::ReplacedName(name, GroupId(existing->id()));
       if (!spaces.WaitForDeletion(replaced_name, existing->id()))
         std::fprintf(stderr, "The replaced space is still being deleted, under the name %s.\n", replaced_name.c_str());
