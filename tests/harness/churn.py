@@ -219,19 +219,23 @@ class Churn:
         self.command("space", "save", history.name, file)
         del self.live_spaces[history.name]
         self.command("space", "restore", history.name, file, "--replace", "--protocol", self.rng.choice(PROTOCOLS))
+        wait_for(f"the end of {history}, which isolated nodes may still serve", lambda: not any(
+            space["settings"]["name"].startswith(f"{history.name}.") for space in self.cluster.spaces()))
         self.ended.add(history.id)
         state = self.read_registers(history.name)
         assert state.header.revision > history.newest, history
         self.track_space(history.name, state.header.revision, state.kvs)
 
     def move(self, name=None):
+        """Moves a replica or the leader. Before a retry, the cluster may have moved the replica itself."""
         name = name or self.random_space().name
         self.wait_serving(name)
         have = [replica["node"] for replica in self.describe(name)["copies"]]
         if others := [node.name for node in self.cluster.members if node.name not in have]:
-            self.command("space", "move", name, "--from", self.rng.choice(have), "--to", self.rng.choice(others), done_if="has no copy")
+            self.command("space", "move", name, "--from", self.rng.choice(have), "--to", self.rng.choice(others),
+                         done_if="has no copy|has a copy already")
         else:
-            self.command("space", "move", name, "--leader", "--to", self.rng.choice(have))
+            self.command("space", "move", name, "--leader", "--to", self.rng.choice(have), done_if="has no copy")
 
     def update(self):
         self.command("space", "update", self.random_space().name, "--copies", self.rng.choice((1, 2, 3, 4)),
@@ -265,7 +269,7 @@ class Churn:
     def replace_a_disk(self):
         with self.node_lock:
             for space in wait_for("the list", self.cluster.spaces):
-                if space["settings"]["copies"] < 3:
+                if space["settings"]["name"] in self.live_spaces and space["settings"]["copies"] < 3:
                     self.command("space", "update", space["settings"]["name"], "--copies", 3)
             self.wait_serving()
             self.check_nodes_are_running()
@@ -282,7 +286,7 @@ class Churn:
             leaving = self.rng.choice(self.cluster.members[1:])
             self.cluster.add_node(self.spare, self.rng.choice(self.THREAD_FLAGS))
             self.command("space", "node", leaving.name, "--drain")
-            self.command("member", "remove", leaving.name, done_if="no member")
+            self.command("member", "remove", leaving.name, done_if="no member is called|member not found")
             assert (leaving.process.poll() or 0) >= 0, f"{leaving.name} has crashed while it was drained"
             self.cluster.drop_node(leaving)
             self.spare = leaving

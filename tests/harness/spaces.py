@@ -98,7 +98,15 @@ class SpacesCluster(Cluster):
         """Adds a node and starts it. If `former` is a dropped node, the new node reuses its name and addresses."""
         member = former or Member(self, len(self.members), free_ports(3))
         self.assign_address(member)
-        wait_for("the member to be added", lambda: self.etcdctl("member", "add", member.name, "--peer-urls", f"http://{member.advertised}"))
+        url = f"http://{member.advertised}"
+
+        def add():
+            """An earlier attempt may have taken effect although it timed out."""
+            done = self.etcdctl("member", "add", member.name, "--peer-urls", url, check=False)
+            if done.returncode != 0 and "Peer URLs already exists" not in done.stderr:
+                raise CommandFailed(done.stderr)
+            return True
+        wait_for("the member to be added", add)
         self.members.append(member)
         self.size += 1
         member.start("--initial-cluster-state", "existing", *flags)

@@ -204,8 +204,9 @@ class ConsulClient(RegisterClient):
 
     def finish(self):
         wait_for(f"the Consul sessions of {self.space} to expire", lambda: not self.call("GET", "session/list?consistent").json)
-        assert self.call("GET", "kv/held?recurse&consistent", None, 404).code == 404, f"{self.space}: keys have outlived their sessions"
-        self.checked_read()
+        held = wait_for("the held keys", lambda: self.call("GET", "kv/held?recurse&consistent", None, 404))
+        assert held.code == 404, f"{self.space}: keys have outlived their sessions"
+        wait_for("a last read", lambda: self.checked_read() is not None)
 
 
 class LockClient:
@@ -279,7 +280,7 @@ class TransferClient:
 
     def finish(self):
         self.cluster.wait_for_no_intent_locks()
-        self.check_last_transfer(self.cluster.members[0])
+        wait_for("the last transfer", lambda: self.check_last_transfer(self.cluster.members[0]) is None)
         assert self.committed, "no transfer has committed"
 
 
