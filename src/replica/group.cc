@@ -361,6 +361,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const bool other_term = leadership.ballot != leadership_.ballot || leadership.leader != leadership_.leader;
     const bool graceful = AwaitsFormerLeader() || IsLeaderWell();
     leadership_ = leadership;
+    was_established_ = leadership.established || (was_established_ && !other_term);
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;
     busy_peers_.OnNewLeadership();
@@ -670,7 +671,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (transfer_ && transfer_->deadline_ns <= now) EndTransfer(Fate::kTimedOut);
     // A leader serves nothing while it lacks a snapshot or the space to load one, so it lets another member lead.
     const bool lacks_snapshot = driver_.installer().wanted() && !driver_.installer().has_source();
-    if ((lacks_snapshot || WaitsForSpace() || quarantined_) && Leads()) TransferToNextVoter();
+    // Such a leader cannot send a snapshot either, which a Zab leader may have to do before it becomes established.
+    const bool synchronizing = leadership_.role == consensus::Role::kLeader && !was_established_;
+    if ((lacks_snapshot || WaitsForSpace() || quarantined_) && (Leads() || synchronizing)) TransferToNextVoter();
     ReleaseLog();
   }
 
@@ -698,6 +701,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   LogIndex applied_seen_;
   HashHistory hashes_;
   bool quarantined_ = false;
+  bool was_established_ = false;  // In this term. Unlike leadership_.established, it stays set during a transfer.
   std::uint64_t transfer_attempts_ = 0;
   std::uint64_t messages_dropped_ = 0;
   std::uint64_t read_barriers_ = 0;

@@ -83,6 +83,7 @@ class Network {
   std::set<ReplicaId> mute;              // All their frames are lost.
   std::map<ReplicaId, std::uint64_t> busy_notices;
   std::uint64_t pause_tolerance_ns = 0;
+  consensus::Protocol protocol = consensus::Protocol::kRaft;
 
  private:
   struct Attached {
@@ -129,11 +130,12 @@ class Member {
   Status Start() {
     life_ = std::make_unique<Life>(executor_, network_, id_);
     wal::LogOptions log;
-    log.identity = {ClusterId(1), id_, consensus::Protocol::kRaft};
+    log.identity = {ClusterId(1), id_, network_.protocol};
     log.segment_bytes = 16 << 10;
     log.on_failure = [](const Status&) {};
     life_->log = wal::Log::Open(disk, life_->executor, std::move(log)).value();
     GroupOptions options;
+    options.protocol = network_.protocol;
     options.core.self = id_;
     options.core.initial.voters = voters_;
     options.core.seed = id_.value * 1000 + ++lives_;

@@ -381,6 +381,33 @@ TEST_F(GroupTest, ALostKeyspaceIsFilledFromTheLeaderAlthoughTheLogIsGood) {
   EXPECT_EQ(victim.group().status().snapshots_installed, 1u);
 }
 
+// The quorum needs member 1, and member 1 needs a snapshot that only member 2 can make.
+TEST_F(GroupTest, ZabLeaderWithoutAKeyspaceTransfersLeadershipIfItsQuorumNeedsASnapshot) {
+  network_.protocol = consensus::Protocol::kZab;
+  Begin(4);
+  Fill(3);
+  Of(1).Crash();
+  RunUntil([this] { return Leader() != nullptr; });
+  Fill(60);
+  Flush();
+  RunUntil([this] { return Of(3).group().status().log_first > LogIndex(20); });
+  Fill(3);  // These writes make the release of the log durable.
+  RunFor(kSecond / 2);
+  for (const std::uint64_t id : {2, 3, 4}) Of(id).Crash();
+  Of(3).machine.Lose();
+  for (const std::uint64_t id : {1, 2, 3}) ASSERT_TRUE(Of(id).Start().ok());
+
+  // Members 2 and 3 have the same history, so the higher id wins.
+  RunUntil([this] { return Of(3).group().leadership().role == consensus::Role::kLeader; });
+  ASSERT_TRUE(Of(3).group().installing());
+  ASSERT_FALSE(Of(3).leads());
+
+  ASSERT_NO_FATAL_FAILURE(RunUntil([this] { return Of(2).leads(); }));
+  EXPECT_EQ(Put(Of(2), "after"), Fate::kApplied);
+  for (const std::uint64_t id : {1, 3}) RunUntil([&] { return Of(id).machine.state == Of(2).machine.state; });
+  EXPECT_GE(Of(2).machine.state.size(), answered_);
+}
+
 TEST_F(GroupTest, LeaderWithoutSpaceToLoadASnapshotLetsAnotherMemberLead) {
   Begin(3);
   Member& victim = Follower();

@@ -242,6 +242,7 @@ class Node final : public Core {
   void AppendChange(const Change& change);
   void Settle(Leading& leading);
   void LeaveOffice(Leading& leading, std::optional<ReplicaId> heir);
+  void TransferIfSyncIsBlocked(Leading& leading, ReplicaId to);
   bool TransferIsDue(const Leading& leading) const;
   std::optional<ReplicaId> BestHeir(const Leading& leading) const;
   LogIndex AgreedMatch(const Leading& leading) const;

@@ -195,6 +195,7 @@ void Node::TickLeading(Leading& leading) {
     if (!session.shipment || session.shipment->wait_ticks == 0 || --session.shipment->wait_ticks > 0) continue;
     session.shipment.reset();
     AskForSnapshot(id, session);
+    session.shipment->is_retry = true;
   }
   if (++leading.heartbeat_elapsed >= options_.heartbeat_ticks) SendPings(leading);
   CheckQuorum(leading);

@@ -96,10 +96,22 @@ void Node::Settle(Leading& leading) {
 
 void Node::On(const TransferLeadership& event) {
   auto* leading = std::get_if<Leading>(&role_);
-  if (leading == nullptr || !leading->established() || event.to == options_.self) return;
+  if (leading == nullptr || event.to == options_.self) return;
   if (!Contains(members().voters, event.to)) return;
+  if (!leading->established()) return TransferIfSyncIsBlocked(*leading, event.to);
   if (leading->transfer && leading->transfer->to == event.to) return;
   leading->transfer = Transfer{.to = event.to};
+}
+
+// If the quorum needs a voter to which this leader cannot send a snapshot, the leader never becomes established. It
+// would also win the next election, so it nominates a successor. A voter that has acknowledged NEWLEADER has this
+// leader's epoch and history, and discovery verifies the successor as after any election.
+void Node::TransferIfSyncIsBlocked(Leading& leading, ReplicaId to) {
+  const auto found = leading.sessions.find(to);
+  if (found == leading.sessions.end() || found->second.stage != Stage::kAcked) return;
+  for (const auto& [id, session] : leading.sessions) {
+    if (session.shipment && session.shipment->is_retry) return LeaveOffice(leading, to);
+  }
 }
 
 // Proposals are refused meanwhile; the successor has everything, and all of it is committed.

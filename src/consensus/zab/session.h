@@ -65,6 +65,7 @@ enum class Stage : std::uint8_t {
 
 struct Shipment {                // a snapshot on its way
   std::uint64_t wait_ticks = 0;  // it failed; asked for again then
+  bool is_retry = false;         // An earlier attempt in this session failed.
 };
 
 struct Session {

@@ -127,6 +127,7 @@ std::uint64_t Node::Fingerprint() const {
       h.Add(session.accepted_upto).Add(session.match).Add(session.commit_told).Add(session.confirmed);
       h.Add(session.window.messages()).Add(session.window.bytes()).Add(session.heard ? 1 : 0);
       h.Add(session.shipment ? session.shipment->wait_ticks + 1 : 0);
+      if (session.shipment && session.shipment->is_retry) h.Add(1);
       h.Add(session.history.staged.epoch).Add(session.history.staged.index);
       for (const Run& run : session.history.runs) h.Add(run.generation).Add(run.last);
     }
