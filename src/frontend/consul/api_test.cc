@@ -109,12 +109,38 @@ TEST_F(ConsulApiTest, CountersDistinguishDeniedFailedAndMalformedRequests) {
   EXPECT_EQ(std::tuple(counts.requests, counts.denied, counts.failed), std::tuple(7U, 1U, 2U));
 
   RequestCounts reads, writes;
-  const auto ended = [](RequestCounts& of, StatusCode code) -> auto& { return of.ended.at(static_cast<int>(code)); };
+  const auto ended = [](RequestCounts & of, StatusCode code) -> auto& {
+    return of.ended.at(static_cast<int>(code));
+  };
   ended(reads, StatusCode::kOk) = ended(reads, StatusCode::kInternal) = 2;
   ended(reads, StatusCode::kInvalidArgument) = 1;
   ended(writes, StatusCode::kOk) = ended(writes, StatusCode::kPermissionDenied) = 1;
   EXPECT_EQ(counters->Get(RequestCounters::kRead).Take().value().ended, reads.ended);
   EXPECT_EQ(counters->Get(RequestCounters::kWrite).Take().value().ended, writes.ended);
+}
+
+TEST_F(ConsulApiTest, WatchGaugeFollowsTheNumberOfBlockedQueries) {
+  const auto counters = server.api.group().requests = std::make_shared<RequestCounters>(2);
+  TestExchange blocked;
+  server.Open(&blocked, "GET kv/a?index=999");
+  AdvanceSeconds(2);
+  EXPECT_EQ(counters->watches.load(), 1);
+  blocked.handler.reset();
+  AdvanceSeconds(2);
+  EXPECT_EQ(counters->watches.load(), 0);
+}
+
+TEST_F(ConsulApiTest, TransactionWithAValueOverTheConfiguredLimitIsRefusedWithStatus413) {
+  Options options = server.api.options();
+  options.value_bytes_max = 2;
+  Api limited(options,
+              {server.backend, server.member.machine->consul(), server.member.executor, server.clock, server.random});
+  net::HttpRequest request{
+      "PUT", "/v1/txn", R"([{"KV":{"Verb":"set","Key":"a","Value":"YWJj"}}])", {{"x-consul-token", TestApi::kMaster}}};
+  TestExchange txn;
+  txn.handler = limited.OpenHttp(request, txn);
+  server.RunUntilIdle();
+  EXPECT_EQ(StatusAndBody(txn.result.value()), R"(413 Value for key "a" is too large (3 > 2 bytes))");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -129,6 +130,64 @@ TEST(ZooKeeperConnectionTest, ConnectionWithoutHandshakeIsDroppedAfterTenSeconds
   port.AdvanceTime(2 * kSecond);
   EXPECT_TRUE(silent.connection->dropped());
   EXPECT_FALSE(attached.connection->closed());
+}
+
+TEST(ZooKeeperConnectionTest, BoundedReadWaitsForBarrierIfNoHookReportsFreshness) {
+  Options options;
+  options.max_staleness_ns = kMillisecond;
+  TestPort port(options);
+  TestClient client(port);
+  EXPECT_EQ(client.Exchange(ReadFrame(Op::kExists, "/")), "");
+  EXPECT_EQ(ResponseCodes(client.Exchange({})), "0 ");
+}
+
+TEST(ZooKeeperConnectionTest, UnknownFourLetterWordGetsNoAnswerAndIsLogged) {
+  Hooks hooks;
+  hooks.handle_four_letter_word = [](std::string_view word) {
+    return word == "ruok" ? std::optional<std::string>("imok") : std::nullopt;
+  };
+  TestPort port({}, hooks);
+  for (const auto& [word, answer] : {std::pair("ruok", "imok"), std::pair("what", "")}) {
+    TestClient client(port, "");
+    testing::internal::CaptureStderr();
+    const std::string output = client.Exchange(word), log = testing::internal::GetCapturedStderr();
+    EXPECT_EQ(output, answer);
+    EXPECT_EQ(log.find("invalid ZooKeeper packet") != std::string::npos, output.empty()) << log;
+    EXPECT_TRUE(client.connection->closed());
+  }
+}
+
+TEST(ZooKeeperConnectionTest, RequestThatIsNotPipelinedIsAnsweredAfterTheWritesBeforeIt) {
+  for (const std::string& request : {RequestFrame(Op::kAuth, 0, "digest", "user:password"),
+                                     RequestFrame(Op::kSync, "/"), RequestFrame(Op::kCloseSession)}) {
+    TestPort port;
+    EXPECT_EQ(ResponseCodes(TestClient(port).Exchange(Repeat(2, CreateFrame("/a")) + request)), "0 -110 0 ");
+  }
+}
+
+TEST(ZooKeeperConnectionTest, ClientThatSlowlyReadsAFullOutputOutlivesItsSessionTimeout) {
+  TestPort port;
+  TestClient client(port);
+  client.connection->Receive(Repeat(4'000, ReadFrame(Op::kExists, "/")));
+  for (int second = 0; second < 15; ++second) {
+    port.AdvanceTime(kSecond);
+    client.connection->OnSent(1);
+  }
+  EXPECT_FALSE(client.connection->closed());
+  port.AdvanceTime(7 * kSecond);
+  EXPECT_TRUE(client.connection->closed()) << "the client has stopped reading";
+}
+
+TEST(ZooKeeperConnectionTest, IncompleteRequestCountsTowardTheMemoryLimit) {
+  Options options;
+  options.buffered_bytes_max = 50'000;
+  TestPort port(options);
+  TestClient small(port), large(port);
+  const std::string request = CreateFrame("/a", std::string(70'000, 'x'));
+  small.Exchange(request.substr(0, 10'000));
+  large.Exchange(request.substr(0, 45'000));
+  EXPECT_FALSE(small.connection->closed());
+  EXPECT_TRUE(large.connection->dropped());
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <cstddef>
 #include <map>
 #include <string>
 
@@ -39,6 +40,28 @@ TEST(ConsulAgentRoutesTest, InvalidCheckDefinitionIsRefused) {
                    refused(R"("TCP":"t","Interval":"1s","AliasNode":"n")", "Interval cannot be set for Alias checks"),
                    refused(R"("TTL":"1s","AliasService":"s")", "TTL must be not be set for Alias checks"),
                    refused(R"("TTL":"1s","OutputMaxSize":-1)", "MaxOutputMaxSize must be positive")});
+}
+
+TEST(ConsulAgentRoutesTest, RegistrationWithMoreThan1024ChecksIsRefused) {
+  TestApi server;
+  const auto service = [](std::size_t checks) {
+    return R"({"Name":"s","Checks":[)" + Repeated(checks, R"({"TTL":"1h"})") + "]}";
+  };
+  const std::string line = "PUT agent/service/register";
+  ExpectResponses(server,
+                  {{line, service(1'025), "400 Request decode failed: one request registers at most 1024 checks"},
+                   {line, service(1'024), "200 "}});
+  EXPECT_EQ(FieldOfEachItem(server.RoundTrip("GET health/checks/s"), "CheckID").size(), 1'024U);
+}
+
+TEST(ConsulAgentRoutesTest, ReportOnACheckWithoutTtlIsWrittenOnlyIfItChangesTheCheck) {
+  TestApi server;
+  server.Apply({Op(Verb::kSet, Check{.node = "n1", .id = "c", .status = kCritical, .run_by_agent = true})});
+  const int proposals = server.member.group.proposals;
+  for (const char* line : {"PUT agent/check/fail/c", "PUT agent/check/pass/c", "PUT agent/check/pass/c"})
+    ExpectResponses(server, {{line, "", "200 "}});
+  EXPECT_EQ(server.member.group.proposals, proposals + 1);
+  EXPECT_EQ(server.store().Find<Check>(NodeScopedKey("n1", "c"))->status, kPassing);
 }
 
 }  // namespace

@@ -63,5 +63,10 @@ TEST(ConsulFilterTest, ComparisonThatDoesNotFitTheTypeOfItsFieldIsRefused) {
   EXPECT_EQ(FilterVerdict("Connect.Native == 2"), R"(Failed to coerce value "2" for selector "Connect.Native")");
 }
 
+TEST(ConsulFilterTest, TextAfterACompleteExpressionIsRefused) {
+  EXPECT_EQ(FilterVerdict("Port == 80 Port == 1"), "1:12: expected and, or, or the end");
+  EXPECT_EQ(FilterVerdict("Port == 80)"), "1:11: expected and, or, or the end");
+}
+
 }  // namespace
 }  // namespace quorate::frontend::consul
