@@ -159,6 +159,21 @@ TEST(Damage, AFlippedBitInAWriteThatWasMarkedIsDataLossWithFileAndOffset) {
   }
 }
 
+// The mark's checksum depends on its offset, so some payload sizes make it end in a zero byte.
+TEST(Damage, MarkThatEndsInAZeroByteStillRevealsDamageBeforeIt) {
+  int marks_found = 0;
+  for (std::size_t size = 1; size <= 1500; ++size) {
+    const Left left = Leave({size}, /*marked=*/true);
+    const Left::Span& mark = left.writes.back();
+    Files files = left.files;
+    if (files[mark.path][mark.offset + mark.length - 1] != '\0') continue;
+    ++marks_found;
+    files[mark.path] = Flipped(files[mark.path], mark.offset - 1, 0);
+    EXPECT_EQ(OpenWith(files).status.code(), StatusCode::kDataLoss) << size;
+  }
+  EXPECT_GT(marks_found, 0);
+}
+
 TEST(Damage, AFlippedBitInTheLastWriteIsATornTailWhileNoMarkHasFollowed) {
   const Left left = Leave({40, 200}, /*marked=*/false);
   const Left::Span& write = left.writes.back();

@@ -90,7 +90,9 @@ bool Recovery::HasLaterWrite(const SegmentContent& segment, std::size_t from) co
   const std::string_view content = segment.content;
   for (std::size_t at = content.find(kWriteMagic, from); at != std::string_view::npos;
        at = content.find(kWriteMagic, at + 1)) {
-    const std::optional<WriteHeader> header = DecodeWriteHeader(content.substr(at), PlaceOf(segment, at));
+    std::string bytes(content.substr(at, kWriteHeaderBytes));
+    bytes.resize(kWriteHeaderBytes);  // The content lacks its trailing zeros, which may be part of a checksum.
+    const std::optional<WriteHeader> header = DecodeWriteHeader(bytes, PlaceOf(segment, at));
     if (header && header->number > out_.number) return true;
   }
   return false;
