@@ -42,6 +42,14 @@ class SpaceBackendsTest : public ClusterTest, public coord::WatchSink {
     for (const char value : values) EXPECT_EQ(Put(2, a_, "k", std::string(bytes, value)), "ok");
     RunFor(200 * kMillisecond);
   }
+  void SendMessage(std::uint64_t from, std::uint64_t to, const std::string& message) {
+    Writer frame = PeerRouter::NewFrame(Channel::kForwarding);  // See forwarding/fair_mux.cc.
+    frame.PutVarint(0);
+    frame.PutId(a_);
+    frame.PutBool(true);
+    frame.PutBytes(message);
+    node(from).router().Send(NodeId(to), std::move(frame));
+  }
   void ExpectNothingHeld() {
     RunFor(10 * kMillisecond);
     for (TestNode& each : nodes_) EXPECT_THAT(each.backends->accounts(), testing::Each(testing::Pair(testing::_, 0u)));
@@ -183,15 +191,91 @@ TEST_F(SpaceBackendsTest, WatchThatIsCancelledWhilePausedNeverResumes) {
 TEST_F(SpaceBackendsTest, WatchRestartsAfterATruncatedEventMessage) {
   ASSERT_EQ(Get(4, a_, "k"), "absent");
   RunFor(200 * kMillisecond);
-  const std::uint64_t upstream_id = Watch(4) + 1;             // The node takes both ids from one counter.
-  Writer frame = PeerRouter::NewFrame(Channel::kForwarding);  // See forwarding/fair_mux.cc.
-  frame.PutVarint(0);
-  frame.PutId(a_);
-  frame.PutBool(true);
-  frame.PutBytes(forwarding::Encode(forwarding::MessageType::kEvents, upstream_id));
-  node(1).router().Send(NodeId(4), std::move(frame));
+  const std::uint64_t upstream_id = Watch(4) + 1;  // The node takes both ids from one counter.
+  SendMessage(1, 4, forwarding::Encode(forwarding::MessageType::kEvents, upstream_id));
   PutEach("12");
   EXPECT_EQ(seen_, "12");
+}
+
+TEST_F(SpaceBackendsTest, NodeWithoutAReplicaRefusesCallsAndEndsSubscriptions) {
+  using Type = forwarding::MessageType;
+  const std::string not_here = forwarding::Encode(Type::kNotHere, std::uint64_t{7});
+  const std::vector<std::pair<Type, std::string>> cases = {
+      {Type::kSubscribe, not_here},
+      {Type::kPropose, not_here},
+      {Type::kSnapshotChunk, not_here},
+      {Type::kView, forwarding::Encode(Type::kUnsubscribe, forwarding::kNoId)}};
+  world_.stalled = {{5, 4}};
+  for (const auto& [type, reply] : cases) {
+    world_.links[{5, 4}].clear();
+    SendMessage(4, 5, forwarding::Encode(type, std::uint64_t{7}));
+    RunFor(5 * kMillisecond);
+    EXPECT_THAT((world_.links[{5, 4}]),
+                testing::Contains(testing::Property(&Bytes::ToString, testing::EndsWith(reply))));
+  }
+}
+
+TEST_F(SpaceBackendsTest, NodeWithoutAReplicaLearnsOfAuthAtOnceAndIsAuthorizedByTheReplica) {
+  const std::vector<coord::CommandBody> setup = {
+      coord::AddUser{"root", "", true},
+      coord::AddRole{"root"},
+      coord::GrantRole{"root", "root"},
+      coord::AddUser{"u", "", true},
+      coord::AddRole{"r"},
+      coord::GrantRole{"u", "r"},
+      coord::GrantPermission{"r", {coord::Permission::Type::kRead, "a", "c"}}};
+  for (const coord::CommandBody& body : setup) ASSERT_EQ(TextOf(Propose(4, a_, body)->status), "ok");
+  RunFor(200 * kMillisecond);
+  ASSERT_FALSE(backend(4, a_).cluster().auth_enabled);
+  ASSERT_EQ(TextOf(Propose(1, a_, coord::AuthEnable{})->status), "ok");
+  RunFor(2 * kMillisecond);
+  EXPECT_TRUE(backend(4, a_).cluster().auth_enabled);
+  const coord::RequestContext user{0, coord::UserCredential{"u"}};
+  const auto may_read = [&](const char* key, const char* end) {
+    const coord::Query query = coord::MayReadQuery{key, end};
+    return Call<Result<coord::Answer>>(backend(4, a_), &coord::Backend::Read, user, query).status().code();
+  };
+  EXPECT_THAT((std::vector{may_read("a", "c"), may_read("a", "d"), may_read("c", "")}),
+              testing::ElementsAre(StatusCode::kOk, StatusCode::kPermissionDenied, StatusCode::kPermissionDenied));
+  EXPECT_EQ(Call(backend(4, a_), &coord::Backend::Admit, user, coord::Privilege::kAdmin).code(),
+            StatusCode::kPermissionDenied);
+}
+
+TEST_F(SpaceBackendsTest, WritesBeyondTheProposalQuotaWaitAndAreAppliedInOrder) {
+  const GroupId b = CreateSpace("b", {"n4"});
+  const coord::PutRequest put = PutOf("k", std::string(1 << 20, 'v'));
+  const std::vector<Reply<Result<coord::CommandOutcome>>> replies(19);  // One space gets 16 MiB of the quota.
+  for (const auto& reply : replies) backend(4, b).Propose({}, {{}, put}, reply);
+  EXPECT_EQ(node(4).backends->accounts().at("held for other nodes"), 3u);
+  Revision revision = 1;
+  for (const auto& reply : replies) EXPECT_EQ(Wait(reply)->revision, ++revision);
+  ExpectNothingHeld();
+}
+
+TEST_F(SpaceBackendsTest, NodeIsNotDrainedWhileTheWriteOfALostSenderIsPending) {
+  const GroupId b = CreateSpace("b", {"n4"});
+  ASSERT_EQ(Get(5, b, "k"), "absent");
+  RunFor(200 * kMillisecond);
+  replica(4, b)->PauseProposals(true);
+  backend(5, b).Propose(Within(10 * kSecond), {{}, PutOf("k", "v")}, [](const auto&) {});
+  RunFor(10 * kMillisecond);
+  Disconnect(5, {4});
+  RunFor(4 * kSecond);  // An unused backend is closed after three seconds.
+  EXPECT_FALSE(node(4).backends->drained());
+  replica(4, b)->PauseProposals(false);
+  EXPECT_TRUE(RunUntil([this] { return node(4).backends->drained(); }));
+}
+
+TEST_F(SpaceBackendsTest, WatchThatACongestedLinkHasPausedResumesWhenTheLinkDrains) {
+  ASSERT_EQ(Put(4, a_, "big", std::string(1 << 20, 'v')), "ok");
+  RunFor(200 * kMillisecond);
+  Watch(4);
+  world_.stalled = {{1, 4}};
+  for (int i = 0; i < 5; ++i) backend(4, a_).Read({}, RangeOf("big"), [](const auto&) {});
+  PutEach("1");
+  world_.stalled.clear();
+  RunFor(20 * kMillisecond);
+  EXPECT_EQ(seen_, "1");
 }
 
 TEST_F(SpaceBackendsTest, CompactionEndsOnlyWatchesThatAreBehind) {

@@ -40,10 +40,19 @@ TEST(WireCodecTest, MessagesMatchPinnedBytesAndRejectTruncation) {
   ExpectOnWire(coord::WatchEvent{{store::Event::Type::kDelete, kv}, {}}, "01016b01760204060800");
   ExpectOnWire<coord::Query>(coord::RangeQuery{{"a", "b", 1, 2}, {3, 4}, true},
                              "00016101620204000000000000000003040100");
+  ExpectOnWire<coord::Query>(coord::UserQuery{"u"}, "090175");
+  ExpectOnWire<coord::Query>(coord::RoleQuery{"r"}, "0a0172");
+  ExpectOnWire<coord::Query>(coord::PasswordQuery{"u"}, "0c0175");
+  ExpectOnWire<coord::Query>(coord::MayReadQuery{"a", "b"}, "0d01610162");
+  ExpectOnWire<coord::Query>(coord::TokenQuery{"l", 3}, "0e016c06");
   ExpectOnWire<coord::Query>(coord::AwaitTicket{"l", 7, true}, "10016c0701");
   ExpectOnWire<coord::Query>(coord::PartQuery{"p"}, "130170");
   ExpectOnWire(coord::Answer{3, coord::RangeAnswer{{{kv}, true, 2}, "r"}}, "0601016b01760204060801040172",
                EmptyAnswerFor(0));
+  ExpectOnWire(coord::Answer{3, coord::AuthState{true, 2}}, "060102", EmptyAnswerFor(8));
+  ExpectOnWire(coord::Answer{3, coord::PasswordInfo{2, coord::UserRecord{"h", true, {"r"}}}}, "060201016801010172",
+               EmptyAnswerFor(12));
+  ExpectOnWire(coord::Answer{3, coord::TokenInfo{true, false, 2}}, "06010004", EmptyAnswerFor(14));
   coord::CommandOutcome blank;
   blank.kind = coord::CommandBody(coord::TxnRequest()).index();
   coord::CommandOutcome outcome = blank;

@@ -185,6 +185,22 @@ TEST(Placement, WithATieBreakerNoSiteKeepsAMajority) {
   EXPECT_EQ(zones, "abt");
 }
 
+TEST(Placement, ReachableNodeIsPreferredToAnEmptierUnreachableOne) {
+  Nodes nodes = NodesInZones("abcc");
+  nodes[2].reachable = false;
+  nodes[3].replica_count = 9;
+  coord::Space space = SpaceOnNodes("123");
+  ASSERT_TRUE(PlaceInitialReplicas(space, nodes).ok());
+  EXPECT_EQ(NodeTags(space.desired), "124");
+}
+
+TEST(Placement, CrowdedSiteKeepsItsReplicasIfNoNodeIsFree) {
+  Nodes nodes = NodesInZones("aat");
+  nodes[2].role = coord::NodeRole::kTieBreaker;
+  coord::Space space = SpaceOnNodes("123");
+  EXPECT_FALSE(FixPlacement(space, nodes));
+}
+
 TEST(Placement, TieBreakerRanksLastAsLeaderEvenInAPreferredZone) {
   Nodes nodes = NodesInZones("abcb");
   nodes[3].role = coord::NodeRole::kTieBreaker;

@@ -65,5 +65,11 @@ TEST(HashComparisonTest, NoReplicaIsOutvotedWithoutVoterMajorityOnSameBuild) {
   EXPECT_TRUE(only_reported(CompareWith(diverged, 0, {correct, correct}))) << "the voters are changing";
 }
 
+TEST(HashComparisonTest, AgreementBeforeAThreeWaySplitIsNoVoteAgainstTheLocalReplica) {
+  const HashComparison result = CompareWith(PointsOf(900, 900), 3, {PointsOf(900), PointsOf(900, 900, 2)});
+  EXPECT_FALSE(result.outvoted);
+  EXPECT_EQ(result.differing_index, LogIndex(900));
+}
+
 }  // namespace
 }  // namespace quorate::spaces

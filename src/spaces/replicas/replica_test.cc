@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -55,6 +56,50 @@ TEST_F(ReplicaTest, AuditorsFallSilentOnceAllReplicasAgree) {
   const int frames_before = FramesSent(Channel::kAudit);
   RunFor(2 * kSecond);
   EXPECT_EQ(FramesSent(Channel::kAudit), frames_before);
+}
+
+TEST_F(ReplicaTest, ReplicaIsWithdrawnIfAPeerKnowsThatItsSpaceWasDeleted) {
+  Disconnect(3, {1, 2, 4, 5});
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "a", true)), "ok");
+  RunFor(200 * kMillisecond);
+  ASSERT_TRUE(replica(3, a_)->is_serving());
+  Connect(3, 5);  // n5 is a follower, so the table of n3 stays old.
+  RunFor(10 * kMillisecond);
+  EXPECT_EQ(replica(3, a_)->withdrawal(), Replica::Withdrawal::kDeleted);
+  EXPECT_FALSE(replica(3, a_)->is_serving());
+}
+
+TEST_F(ReplicaTest, ReplicaKeepsServingIfAPeerHasNotHeardOfItsSpaceYet) {
+  Disconnect(5, {1, 2, 3, 4});
+  const GroupId b = CreateSpace("b", {"n2"});
+  Connect(5, 2);
+  RunFor(10 * kMillisecond);
+  ASSERT_EQ(node(5).manager->context().table().Find(b), nullptr);
+  EXPECT_TRUE(replica(2, b)->is_serving());
+}
+
+TEST_F(ReplicaTest, AllReplicasOfAGroupReportAndOnlyItsLeaderClaimsToLead) {
+  for (const auto& [group, replicas] : {std::pair<GroupId, unsigned>(coord::kSystemGroup, 5), {a_, 3}}) {
+    const auto reports = Call<Reports>(node(4).manager->status_collector(), &StatusCollector::Collect, group);
+    EXPECT_EQ(reports.at(group).size(), replicas);
+    for (const ReplicaReport& report : reports.at(group)) {
+      EXPECT_EQ(report.is_leader, coord::IsSameNode(report.replica, NodeId(1)));
+      EXPECT_TRUE(report.is_serving && !report.alarmed);
+    }
+  }
+}
+
+class BacklogLimitTest : public ClusterTest {
+ protected:
+  BacklogLimitTest() : ClusterTest([](SpaceManagerOptions& options) { options.backlog_bytes = 100'000; }) {}
+};
+
+TEST_F(BacklogLimitTest, BacklogIsFlushedOnlyAboveTheLimitOfTheNode) {
+  for (const bool above_limit : {false, true}) {
+    ASSERT_EQ(Put(1, a_, "k", std::string(70'000, 'v')), "ok");
+    RunFor(110 * kMillisecond);
+    EXPECT_EQ(replica(1, a_)->backlog_bytes() < 70'000, above_limit) << replica(1, a_)->backlog_bytes();
+  }
 }
 
 }  // namespace

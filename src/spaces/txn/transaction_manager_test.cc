@@ -11,7 +11,10 @@
 #include <vector>
 
 #include "base/time_units.h"
+#include "coord/errors.h"
 #include "spaces/cluster_testing.h"
+#include "spaces/txn/outbox.h"
+#include "spaces/txn/transaction_context.h"
 #include "txn/sql/names.h"
 
 namespace quorate::spaces {
@@ -37,6 +40,18 @@ class TransactionManagerTest : public ClusterTest {
                                     BackupGateLimits{100, 60'000});
   }
   std::string Values() { return Get(5, a_, "k").append(" ").append(Get(5, b_, "k")); }
+  // Starts a write in both spaces, and disconnects the coordinator after both have voted but before a vote arrives.
+  Reply<Answer> RunAndLoseVotes() {
+    EXPECT_EQ(Values(), "absent absent");
+    RunFor(200 * kMillisecond);
+    world_.stalled = {{1, 5}, {2, 5}, {3, 5}, {4, 5}};
+    Reply<Answer> answer;
+    manager().Run(Writing("v", {a_, b_}, id_), answer);
+    RunFor(20 * kMillisecond);
+    Disconnect(5, {1, 2, 3, 4});
+    world_.stalled.clear();
+    return answer;
+  }
   // Opens the ledger's entry for `id_`, and prepares a write in both spaces.
   void PrepareWithLedger() {
     const std::string begun = std::to_string(NsToMs(world_.WallNs()));
@@ -106,6 +121,63 @@ TEST_F(TransactionManagerTest, UnreachableSpaceIsNamedAndNothingIsWritten) {
             "quorate: a space does not answer, and this try has changed nothing: etcdserver: request timed out "
             "(space b)");
   EXPECT_EQ(Get(5, a_, "k"), "absent");
+}
+
+TEST_F(TransactionManagerTest, CoordinatorThatLosesAllVotesReportsAnUnknownOutcome) {
+  const Status error = Wait(RunAndLoseVotes()).status();
+  EXPECT_TRUE(coord::MayHaveHappened(error));
+  EXPECT_THAT(TextOf(error), testing::HasSubstr("what became of transaction " + id_ + " is not known yet"));
+  EXPECT_THAT((std::vector{manager().counts().unknown, manager().counts().refused}), testing::ElementsAre(1u, 0u));
+  EXPECT_EQ(Get(1, a_, "k") + Get(1, b_, "k"), "vv") << "the resolvers have committed it";
+}
+
+TEST_F(TransactionManagerTest, CommitThatTheCoordinatorLearnsLateIsAppliedOnceAndIsNoRepeat) {
+  const Reply<Answer> answer = RunAndLoseVotes();
+  RunFor(1'500 * kMillisecond);
+  for (std::uint64_t peer = 1; peer <= 4; ++peer) Connect(5, peer);
+  const Answer result = Wait(answer);
+  ASSERT_EQ(TextOf(result.status()), "ok");
+  EXPECT_THAT((std::vector{result->succeeded, result->repeated}), testing::ElementsAre(true, false));
+  for (const GroupId group : {a_, b_}) EXPECT_EQ(Propose(5, group, PutOf("next", "v"))->revision, 3);
+}
+
+TEST_F(TransactionManagerTest, OutcomeIsUnknownIfASpaceWhoseVoteWasLostIsForceDeleted) {
+  ASSERT_EQ(Values(), "absent absent");
+  world_.stalled = {{4, 5}};
+  const Reply<Answer> answer;
+  manager().Run(Writing("v", {a_, b_}), answer);
+  RunFor(20 * kMillisecond);
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "b", true)), "ok");
+  EXPECT_THAT(TextOf(Wait(answer).status()), testing::HasSubstr("is not known yet"));
+  EXPECT_EQ(Get(5, a_, "k"), "absent");
+}
+
+TEST_F(TransactionManagerTest, RepeatIsRefusedAndWritesNothingIfOneSpaceWasCreatedAgain) {
+  ASSERT_TRUE(Commit(Writing("v", {a_, b_}, id_))->succeeded);
+  RunFor(kSecond);
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "b", false)), "ok");
+  ASSERT_TRUE(RunUntil([this] { return row(b_) == nullptr; }));
+  const GroupId new_b = CreateSpace("b", {"n4"});
+  const Status error = Commit(Writing("v", {a_, new_b}, id_)).status();
+  EXPECT_EQ(error.code(), StatusCode::kFailedPrecondition);
+  EXPECT_THAT(TextOf(error), testing::HasSubstr(id_ + " has run before"));
+  EXPECT_GT(manager().counts().retries, 0u) << "the mismatch could be temporary";
+  EXPECT_EQ(Get(5, new_b, "k"), "absent");
+}
+
+TEST_F(TransactionManagerTest, PendingStepsForOneSpaceShareALogEntryAndEachGetsAReply) {
+  ASSERT_EQ(Put(5, b_, "k", "v"), "ok");
+  cross_space::TransactionContext context(node(5).manager->context(), *node(5).backends);
+  cross_space::Outbox outbox(context);
+  const LogIndex before = replica(4, b_)->stats().applied;
+  int replies = 0;
+  for (const bool urgent : {false, true, false}) {
+    outbox.Send(b_, {context.NewAttempt(), {cross_space::Action::Type::kResolve}}, urgent,
+                [&replies](const auto& result) { replies += result.ok() ? 1 : 0; });
+  }
+  RunFor(20 * kMillisecond);
+  EXPECT_EQ(replies, 3);
+  EXPECT_EQ(replica(4, b_)->stats().applied, before.Next());
 }
 
 TEST_F(TransactionManagerTest, PreparedPartsAreListedAndBlockBackupsUntilTheLedgerDecides) {

@@ -39,6 +39,16 @@ struct LedgerTest : testing::Test {
   ModelStore store;
 };
 
+TEST(LedgerEntries, UnknownKeyBelowAnEntryDoesNotChangeTheEntry) {
+  const std::string key = "quorate/dtx/t/" + kId + "/01";
+  const std::vector<Entry> entries = ParseEntries(
+      {{key, "begun=1 limit=2 databases=a", 3, 3}, {key + "/ended", "at=4", 5, 5}, {key + "/note", "at=6", 7, 7}});
+  ASSERT_EQ(entries.size(), 1U);
+  EXPECT_EQ(entries[0].outcome, Outcome::kOpen);
+  EXPECT_EQ(entries[0].ended_ms, 4U);
+  EXPECT_EQ(entries[0].ended_revision, 5);
+}
+
 TEST_F(LedgerTest, CommitWritesOutcomeAndClientKeysTogether) {
   EXPECT_EQ(Start(kId).result()->outcome, Outcome::kOpen);
   EXPECT_FALSE(store.Has(kClientKey));

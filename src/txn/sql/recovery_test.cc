@@ -76,6 +76,15 @@ TEST(RecoveryPolls, ExpiredBranchEndsAsLedgerAnswersAndStaysInDoubtIfDatabaseRef
   }
 }
 
+TEST(RecoveryPolls, EndTimeThatTheLedgerHasIsNotRecordedAgain) {
+  ScriptedRecovery run;
+  Entry entry = ScriptedRecovery::MakeEntry(Outcome::kCommit);
+  entry.ended_ms = ScriptedRecovery::kWallMs;
+  run.ListBranch(std::vector{entry});
+  EXPECT_TRUE(run.Answer<EndBranchRequest>(std::monostate()));
+  EXPECT_FALSE(run.Answer<RecordEndedRequest>(std::monostate()));
+}
+
 TEST(RecoveryPolls, BranchStaysInDoubtIfLedgerGivesNoDecision) {
   ScriptedRecovery unread, unanswered, expired;
   unread.ListBranch(Status::Unavailable("no leader"));
