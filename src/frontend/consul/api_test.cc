@@ -109,9 +109,7 @@ TEST_F(ConsulApiTest, CountersDistinguishDeniedFailedAndMalformedRequests) {
   EXPECT_EQ(std::tuple(counts.requests, counts.denied, counts.failed), std::tuple(7U, 1U, 2U));
 
   RequestCounts reads, writes;
-  const auto ended = [](RequestCounts & of, StatusCode code) -> auto& {
-    return of.ended.at(static_cast<int>(code));
-  };
+  const auto ended = [](RequestCounts& of, StatusCode code) -> auto& { return of.ended.at(static_cast<int>(code)); };
   ended(reads, StatusCode::kOk) = ended(reads, StatusCode::kInternal) = 2;
   ended(reads, StatusCode::kInvalidArgument) = 1;
   ended(writes, StatusCode::kOk) = ended(writes, StatusCode::kPermissionDenied) = 1;
