@@ -17,6 +17,7 @@
 #include "wal/rewriter.h"
 #include "wal/segment_pins.h"
 #include "wal/segments.h"
+#include "wal/write.h"
 
 namespace quorate::wal {
 namespace {
@@ -28,41 +29,6 @@ constexpr std::size_t kWriteReserveMax = 1 << 20;
 constexpr std::uint64_t kPieceBytesMin = 4 << 10;
 constexpr SegmentNumber kLagging = 2;              // segments behind; fewer than the rewriter waits for
 constexpr std::uint64_t kRetryNs = 1'000'000'000;  // after the disk was full
-
-using LoadDone = std::function<void(std::vector<consensus::Entry>)>;
-
-// What goes to disk together. Records are encoded when they are submitted, behind room for the write's header, so the
-// buffer is built once and handed to the disk as it is.
-struct Write {
-  struct Gone {};
-  struct Member {
-    GroupId group;
-    std::variant<consensus::WriteBatch, Release, Begins, Gone> what;
-    std::uint32_t offset = 0;  // of its record in `buffer`
-    std::function<void()> done;
-    std::uint64_t life = 0;  // of the group, in which alone `done` is called; 0 = in any
-  };
-  struct Moved {  // an entry that `head` has a copy of
-    GroupId group;
-    LogIndex index;
-    std::uint64_t bytes = 0;
-    std::uint32_t offset = 0;  // of its record in `head`
-  };
-  struct Load {
-    GroupId group;
-    consensus::LoadLog wanted;
-    LoadDone done;
-    std::uint64_t life = 0;
-  };
-  Writer head;  // goes before the members: entries rewritten forward
-  Writer buffer;
-  std::vector<Moved> moved;
-  std::vector<Member> members;
-  std::vector<Load> loads;  // to be answered when everything submitted before them is in the index
-  bool wants_sync = false;
-
-  std::size_t size() const { return head.size() + buffer.size(); }
-};
 
 Write EmptyWrite(std::size_t reserve) {
   Write write;
