@@ -65,9 +65,10 @@ bool IsMisplaced(const coord::Space& space, ReplicaId replica, const Nodes& node
   return node == nullptr || node->dead || !RejectionReason(space, *node, replica, nodes).empty();
 }
 
-// If the node of `replica` is dead or removed, makes a leaving replica desired again in its place. A leaving replica
-// occupies its node until the move ends, and the move may be waiting for `replica`.
+// If `replica` is the target of a move and its node is dead or removed, makes a leaving replica desired again in its
+// place. A leaving replica occupies its node until the move ends, and the move may be waiting for `replica`.
 bool KeepLeavingReplica(coord::Space& space, ReplicaId replica, const Nodes& nodes) {
+  if (std::ranges::binary_search(space.voters, replica)) return false;
   if (const NodeInfo* node = FindNode(nodes, replica); node != nullptr && !node->dead) return false;
   const auto kept = std::ranges::find_if(space.leaving, [&](ReplicaId leaving) {
     const NodeInfo* node = FindNode(nodes, leaving);

@@ -194,6 +194,18 @@ TEST(Placement, ReachableNodeIsPreferredToAnEmptierUnreachableOne) {
   EXPECT_EQ(NodeTags(space.desired), "124");
 }
 
+// The leaving replica may be corrupt, whereas the dead voter may return.
+TEST(Placement, LeavingReplicaDoesNotReplaceADeadVoter) {
+  Nodes nodes = NodesInZones("abc");
+  coord::Space space = SpaceOnNodes("123");
+  space.voters = space.desired;
+  space.leaving = {space.desired.front()};
+  space.desired.erase(space.desired.begin());
+  nodes[2].dead = true;
+  nodes[2].reachable = false;
+  EXPECT_FALSE(FixPlacement(space, nodes));
+}
+
 TEST(Placement, CrowdedSiteKeepsItsReplicasIfNoNodeIsFree) {
   Nodes nodes = NodesInZones("aat");
   nodes[2].role = coord::NodeRole::kTieBreaker;
