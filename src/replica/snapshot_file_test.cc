@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -412,24 +413,29 @@ class NobodyElse final : public SnapshotHost {
   void OnArrived(ReplicaId, const consensus::SnapshotMeta&) override {}
 };
 
-TEST_F(SnapshotDirectoryTest, AFileGoesWhenTheStateOnTheDiskCoversIt) {
+class MemberSnapshotsTest : public SnapshotDirectoryTest {
+ protected:
+  std::unique_ptr<Snapshots> OpenSnapshots() {
+    MemberSnapshotsOptions options;
+    options.maker = {MakeHeader().cluster, MakeHeader().group, ReplicaId(1), Incarnation(1), {}};
+    return MakeMemberSnapshots(options, disk_, loop_, loop_, host_, machine_);
+  }
+
+  NobodyElse host_;
+};
+
+TEST_F(MemberSnapshotsTest, AFileGoesWhenTheStateOnTheDiskCoversIt) {
   disk_.Install(SnapshotPath(77), MakeFile(MakeRows(1, 10)));
-  MemberSnapshotsOptions options;
-  options.maker = {MakeHeader().cluster, MakeHeader().group, ReplicaId(1), Incarnation(1), {}};
-  NobodyElse host;
-  const auto snapshots = MakeMemberSnapshots(options, disk_, loop_, loop_, host, machine_);
+  const auto snapshots = OpenSnapshots();
   snapshots->RemoveUpTo(MakeHeader().meta.last.Prev());
   EXPECT_TRUE(disk_.Exists(SnapshotPath(77)));
   snapshots->RemoveUpTo(MakeHeader().meta.last);
   EXPECT_FALSE(disk_.Exists(SnapshotPath(77)));
 }
 
-TEST_F(SnapshotDirectoryTest, LoadOnAFullDiskIsRetriedWithADelayThatDoublesUpToAMinute) {
+TEST_F(MemberSnapshotsTest, LoadOnAFullDiskIsRetriedWithADelayThatDoublesUpToAMinute) {
   disk_.Install(SnapshotPath(77), MakeFile(MakeRows(3, 10)));
-  MemberSnapshotsOptions options;
-  options.maker = {MakeHeader().cluster, MakeHeader().group, ReplicaId(1), Incarnation(1), {}};
-  NobodyElse host;
-  const auto snapshots = MakeMemberSnapshots(options, disk_, loop_, loop_, host, machine_);
+  const auto snapshots = OpenSnapshots();
   std::optional<Status> status;
   machine_.install_result = Status::ResourceExhausted("the disk is full");
   snapshots->Load(MakeHeader().meta, [&status](const Status& result) { status = result; });
@@ -444,12 +450,9 @@ TEST_F(SnapshotDirectoryTest, LoadOnAFullDiskIsRetriedWithADelayThatDoublesUpToA
 }
 
 // The log may know what it installed by its last entry alone.
-TEST_F(SnapshotDirectoryTest, AFileIsFoundByItsIdOrByWhatItReaches) {
+TEST_F(MemberSnapshotsTest, AFileIsFoundByItsIdOrByWhatItReaches) {
   disk_.Install(SnapshotPath(77), MakeFile(MakeRows(3, 10)));
-  MemberSnapshotsOptions options;
-  options.maker = {MakeHeader().cluster, MakeHeader().group, ReplicaId(1), Incarnation(1), {}};
-  NobodyElse host;
-  const auto snapshots = MakeMemberSnapshots(options, disk_, loop_, loop_, host, machine_);
+  const auto snapshots = OpenSnapshots();
   const auto load = [&](std::uint64_t id, LogIndex last) {
     std::optional<Status> status;
     snapshots->Load({id, last, {}, {}}, [&status](const Status& done) { status = done; });
