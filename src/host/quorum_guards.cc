@@ -19,9 +19,14 @@ Status CheckSpacesKeepQuorum(ReplicaId leaving, const std::vector<coord::MemberI
         members, [&](const auto& m) { return m.id != leaving && coord::ReplicaOnNode(m.id, replicas); });
     return coord::ReplicaOnNode(leaving, replicas) && 2 * remaining <= std::ssize(replicas);
   };
+  const auto needs_member = [&](const coord::Space& space) {
+    // The former target of a move may vote although the space's leader has not reported it.
+    const bool may_vote = coord::ReplicaOnNode(leaving, space.leaving) && !coord::ReplicaOnNode(leaving, space.voters);
+    if (may_vote && std::min(space.voters.size(), space.desired.size()) < 3) return true;
+    return loses_quorum(space.voters) || loses_quorum(space.desired);
+  };
   for (const auto& [group, space] : table.all()) {
-    if (space.phase != coord::Space::Phase::kServing || (!loses_quorum(space.voters) && !loses_quorum(space.desired)))
-      continue;
+    if (space.phase != coord::Space::Phase::kServing || !needs_member(space)) continue;
     return Status::FailedPrecondition(
         "quorate: space " + space.name +
         " has no majority without this member: let its moves end, or empty the member "

@@ -1,6 +1,7 @@
 // Tests the operator's commands for spaces, and that the replicas follow them.
 #include "spaces/placement/space_admin.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -22,6 +23,18 @@ class SpaceAdminTest : public ClusterTest {
       return Status();
     };
     EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", change)), "ok");
+  }
+  void AllowN4AndReplaceSoon(const char* name) {
+    const auto allow_n4 = [](coord::Space& space) {
+      space.nodes.emplace_back("n4");
+      return Status();
+    };
+    const auto replace_soon = [](coord::PlacementPolicy& policy, const Nodes&) {
+      policy.replace_after_ms = 1000;
+      return Status();
+    };
+    EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, name, allow_n4)), "ok");
+    EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::SetPolicy, replace_soon)), "ok");
   }
   std::string Move(const char* from, const char* to) {
     return TextOf(Call(admin(), &SpaceAdmin::MoveReplica, "a", from, to));
@@ -60,22 +73,32 @@ TEST_F(SpaceAdminTest, CreateRejectsInvalidSettingsAndSaysWhy) {
 }
 
 TEST_F(SpaceAdminTest, MoveIsUndoneIfItsTargetDiesAndNoNodeIsFree) {
-  const auto allow_n4 = [](coord::Space& space) {
-    space.nodes.emplace_back("n4");
-    return Status();
-  };
-  const auto replace_soon = [](coord::PlacementPolicy& policy, const Nodes&) {
-    policy.replace_after_ms = 1000;
-    return Status();
-  };
-  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", allow_n4)), "ok");
-  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::SetPolicy, replace_soon)), "ok");
+  AllowN4AndReplaceSoon("a");
   const std::vector<ReplicaId> before = row(a_)->voters;
   ASSERT_EQ(Move("n3", "n4"), "ok");
   Disconnect(4, {1, 2, 3, 5});
   ASSERT_TRUE(RunUntil([this] { return !row(a_)->moving(); }));
   EXPECT_EQ(row(a_)->voters, before);
   EXPECT_EQ(Put(3, a_, "k", "v"), "ok");
+}
+
+TEST_F(SpaceAdminTest, LostTargetOfAnUndoneMoveCannotBeRemovedWhileItMayVote) {
+  const GroupId b = CreateSpace("b", {"n3"});
+  AllowN4AndReplaceSoon("b");
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::MoveReplica, "b", "n3", "n4")), "ok");
+  ASSERT_TRUE(RunUntil([&] { return replica(3, b)->host().group().membership().voters.size() == 2; }));
+  Disconnect(4, {1, 2, 3, 5});
+  ASSERT_TRUE(RunUntil([&] { return row(b)->desired == row(b)->voters; }));
+  const auto remove_n4 = [this] {
+    const coord::Command command{{}, coord::RemoveMember{ReplicaId(4)}};
+    return TextOf(Call<Result<coord::CommandOutcome>>(node(1).system->backend(), &coord::Backend::Propose,
+                                                      coord::RequestContext(), command)
+                      .status());
+  };
+  EXPECT_THAT(remove_n4(), testing::HasSubstr("space b has no majority without this member"));
+  for (const std::uint64_t peer : {1U, 2U, 3U, 5U}) Connect(4, peer);
+  ASSERT_TRUE(RunUntil([&] { return !row(b)->moving(); }));
+  EXPECT_EQ(remove_n4(), "ok");
 }
 
 TEST_F(SpaceAdminTest, ImpossibleMovesAreRejectedWithTheReason) {
