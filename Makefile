@@ -105,7 +105,7 @@ fuzz: packages-build packages-fuzz
 sim-long: packages-build packages-test
 	@tools/sim-long
 
-soak: build packages-test packages-databases
+soak: build packages-test packages-databases packages-peers
 	@QUORATE_SECONDS=$(or $(SECONDS),7200) tests/soak/soak_test.py
 
 clean:

@@ -44,7 +44,7 @@ class Churn:
         self.live_spaces, self.histories = {}, []
         self.ended = set()  # The ids of spaces whose deletion or replacement was acknowledged.
         self.clients, self.numbers, self.counts = {}, itertools.count(), collections.Counter()
-        self.node_lock, self.stop_load, self.stop_watches = threading.Lock(), threading.Event(), threading.Event()
+        self.node_lock, self.stop_load, self.stop_watches = threading.RLock(), threading.Event(), threading.Event()
 
     def log(self, what):
         if what != self.last_logged:
@@ -162,6 +162,16 @@ class Churn:
 
     # ---- the operator
 
+    def wait_despite_faults(self, what, condition):
+        """Like wait_for. A run of faults can delay a step indefinitely, so after a timeout it suspends the faults and waits once more."""
+        try:
+            return wait_for(what, condition)
+        except AssertionError as error:
+            self.log(f"  {error}; suspending the faults")
+            self.counts["suspensions of faults"] += 1
+        with self.node_lock:
+            return wait_for(what, condition)
+
     def command(self, *words, done_if=None):
         """Retries a command until it succeeds. `done_if` matches the error that shows an earlier, unanswered attempt took effect."""
         def attempt():
@@ -171,7 +181,7 @@ class Churn:
                 self.log(f"  {done.stderr.strip()}")
                 raise CommandFailed(done.stderr)
             return done
-        return wait_for(" ".join(map(str, words)), attempt)
+        return self.wait_despite_faults(" ".join(map(str, words)), attempt)
 
     def describe(self, name):
         return wait_for(f"space {name}", lambda: self.cluster.describe(name))
@@ -194,7 +204,7 @@ class Churn:
 
     def remove(self, name):
         self.command("space", "delete", name, "--confirm", name, done_if="no space")
-        wait_for(f"the end of {name}", lambda: name not in [space["settings"]["name"] for space in self.cluster.spaces()])
+        self.wait_despite_faults(f"the end of {name}", lambda: name not in [space["settings"]["name"] for space in self.cluster.spaces()])
 
     def restore(self, history, floor, *source):
         """Restores into a temporary space, and checks that the result is a past state of `history` at revision `floor` or later."""
@@ -219,7 +229,7 @@ class Churn:
         self.command("space", "save", history.name, file)
         del self.live_spaces[history.name]
         self.command("space", "restore", history.name, file, "--replace", "--protocol", self.rng.choice(PROTOCOLS))
-        wait_for(f"the end of {history}, which isolated nodes may still serve", lambda: not any(
+        self.wait_despite_faults(f"the end of {history}, which isolated nodes may still serve", lambda: not any(
             space["settings"]["name"].startswith(f"{history.name}.") for space in self.cluster.spaces()))
         self.ended.add(history.id)
         state = self.read_registers(history.name)
@@ -263,7 +273,7 @@ class Churn:
         assert len({(one.hash, one.compact_revision) for one in hashes.values()}) == len({one.compact_revision for one in hashes.values()}), hashes
 
     def wait_serving(self, only=None):
-        wait_for("the spaces to have their replicas", lambda: all(
+        self.wait_despite_faults("the spaces to have their replicas", lambda: all(
             space["state"] == "serving" for space in self.cluster.spaces() if only in (None, space["settings"]["name"])))
 
     def replace_a_disk(self):

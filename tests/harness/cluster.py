@@ -341,7 +341,7 @@ def run(tests, slow=()):
         except Exception as error:  # noqa: BLE001: a test may fail in any way
             failed += 1
             print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
-            for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))][:3]:
+            for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))]:
                 print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
     print(f"{passed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
