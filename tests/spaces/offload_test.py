@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Tests that busy spaces are offloaded to worker threads, and behave there as on the main thread, even when nodes fail."""
 import contextlib
+import http.client
 import re
 import signal
 import subprocess
@@ -74,6 +75,16 @@ def busy_spaces_are_spread_over_the_worker_threads():
     loads.enter_context(load(cluster.members, puts + ("" if SANITIZER_FLAGS else " --inflight 4")))
     wait_offloaded(replica_nodes, len(SPACES))
     wait_for("each worker to have some", lambda: all(all(offloaded(node)) for node in replica_nodes))
+
+
+def the_console_answers_for_an_offloaded_space():
+    node = replica_nodes[0]
+    for route, status in (("traffic", 200), ("status", 200), ("znodes/list", 501), ("consul", 501)):  # s1 has only an etcd port.
+        wait_offloaded([node], len(SPACES))
+        with contextlib.closing(http.client.HTTPConnection(node.etcd, timeout=PATIENCE_SECONDS)) as connection:
+            connection.request("POST", f"/console/api/{route}", '{"space": "s1"}')
+            assert connection.getresponse().status == status, route
+    wait_offloaded([node], len(SPACES))
 
 
 def check_replicas_agree(name):
@@ -215,7 +226,8 @@ if __name__ == "__main__":
     with shared_cluster(SpacesCluster(4, flags=(*WITH_WORKERS, "--election-timeout", election_ms))) as cluster, contextlib.ExitStack() as loads:
         replica_nodes = cluster.members[:3]
         run([connections_follow_an_offloaded_space_and_return_when_it_is_reclaimed, queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space,
-             busy_spaces_are_spread_over_the_worker_threads, offloaded_spaces_serve_keys_watches_leases_and_locks,
-             large_responses_reach_a_node_without_a_replica, quotas_and_backups_work_on_offloaded_spaces,
-             every_write_of_a_flood_to_an_offloaded_space_succeeds, a_space_is_pinned_to_the_main_thread_while_it_has_a_zookeeper_client,
-             offloaded_spaces_survive_paused_killed_and_stopped_nodes, transactions_moves_and_deletions_reclaim_offloaded_spaces])
+             busy_spaces_are_spread_over_the_worker_threads, the_console_answers_for_an_offloaded_space,
+             offloaded_spaces_serve_keys_watches_leases_and_locks, large_responses_reach_a_node_without_a_replica,
+             quotas_and_backups_work_on_offloaded_spaces, every_write_of_a_flood_to_an_offloaded_space_succeeds,
+             a_space_is_pinned_to_the_main_thread_while_it_has_a_zookeeper_client, offloaded_spaces_survive_paused_killed_and_stopped_nodes,
+             transactions_moves_and_deletions_reclaim_offloaded_spaces])

@@ -126,7 +126,7 @@ void Console::ResolveSpace(const SharedCall& call) {
   deps_.spaces.registry().Resolve(call->space, lifetime_.Guard([this, call](const SpaceRegistry::ResolveResult& space) {
     if (!space.ok()) return call->done(space.status());
     call->group = (*space)->group;
-    call->backend = {*space, (*space)->access.backend.get()};
+    call->backend = deps_.spaces.registry().MainThreadBackend(call->group);
     Identify(call);
   }));
 }

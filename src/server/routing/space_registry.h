@@ -49,6 +49,8 @@ class SpaceRegistry {
   // Calls `done` with the space's Handle once a replica has been chosen to serve it, or the attempt to reach one has
   // failed. If the space is already being served, `done` runs before Resolve returns. `name` must not be `default`.
   void Resolve(const std::string& name, std::function<void(ResolveResult)> done);
+  // Returns a backend that the main thread may call directly, unlike Handle::access. Calls to it pin the space.
+  std::shared_ptr<coord::Backend> MainThreadBackend(GroupId group) { return backends_.Find(group); }
   // Marks the handles of deleted spaces, and drops unused handles that were last resolved more than 5 s ago.
   void Sweep();
   TrafficMeter& traffic() { return traffic_; }
