@@ -297,5 +297,11 @@ TEST(GroupBackendTest, ClosingASnapshotDownloadFreesItsSlot) {
   EXPECT_EQ(member.backend.OpenSnapshot(coord::SnapshotFormat::kEtcd).status().code(), StatusCode::kUnavailable);
 }
 
+TEST(GroupBackendTest, SnapshotDownloadIsRefusedWhileAnInstallIsAboutToBegin) {
+  TestMember member;  // Its group has no snapshot metadata.
+  ASSERT_FALSE(member.group.installing());
+  EXPECT_EQ(member.backend.OpenSnapshot(coord::SnapshotFormat::kOurs).status().code(), StatusCode::kUnavailable);
+}
+
 }  // namespace
 }  // namespace quorate::host

@@ -1,5 +1,6 @@
 #include "host/snapshot_downloads.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -33,6 +34,10 @@ class StreamDownload final : public coord::SnapshotDownload {
   LifetimeGuard lifetime_;
 };
 
+Status Installing() {
+  return Status::Unavailable("quorate: this member is loading a snapshot itself: ask another one");
+}
+
 }  // namespace
 
 SnapshotDownloads::SnapshotDownloads(replica::SnapshotMaker maker, const replica::Group& group, coord::Machine& machine,
@@ -47,9 +52,7 @@ SnapshotDownloads::SnapshotDownloads(replica::SnapshotMaker maker, const replica
       slot_(std::make_shared<const bool>(true)) {}
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::SnapshotFormat format) {
-  if (group_.status().installing) {
-    return Status::Unavailable("quorate: this member is loading a snapshot itself: ask another one");
-  }
+  if (group_.installing()) return Installing();
   if (group_.quarantined()) return Status::Unavailable("quorate: this member's state has diverged: ask another one");
   if (slot_.use_count() > kDownloadsMax) {
     return Status::ResourceExhausted("etcdserver: too many requests: " + std::to_string(kDownloadsMax) +
@@ -58,8 +61,11 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::
   if (format == coord::SnapshotFormat::kEtcd) {
     return open_etcd_file_(machine_.OpenSnapshot(), slot_);
   }
-  Result<std::shared_ptr<replica::SnapshotStream>> stream = replica::OpenSnapshotStream(
-      maker_, next_id_++, group_.core().MetaAt(machine_.applied()), machine_, executor_, clock_);
+  // The core discards its log for an incoming snapshot shortly before the group reports that it is installing.
+  const std::optional<consensus::SnapshotMeta> meta = group_.MetaNow();
+  if (!meta) return Installing();
+  Result<std::shared_ptr<replica::SnapshotStream>> stream =
+      replica::OpenSnapshotStream(maker_, next_id_++, *meta, machine_, executor_, clock_);
   if (!stream.ok()) return stream.status();
   return std::unique_ptr<coord::SnapshotDownload>(std::make_unique<StreamDownload>(*std::move(stream), slot_));
 }

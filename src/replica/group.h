@@ -170,6 +170,9 @@ class Group : public env::TransportListener {
   virtual std::map<ReplicaId, PeerProgress> progress() const = 0;  // of the others; empty unless this member leads
   // The voter that a leader had best hand over to: live, and the furthest. Empty unless this member leads.
   virtual std::optional<ReplicaId> Successor() const = 0;
+  // Returns the ballot and the members as of the applied index. Returns nullopt if the replica is quarantined, is
+  // installing a snapshot, or is about to install one. Unlike Core::MetaAt, it is safe to call at any time.
+  virtual std::optional<consensus::SnapshotMeta> MetaNow() const = 0;
   virtual const consensus::Core& core() const = 0;
   // Of linked members, since the start: of another version or group, malformed, in another member's name, or (as the
   // core says) of another configuration.

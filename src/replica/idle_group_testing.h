@@ -31,6 +31,7 @@ class IdleGroup : public Group {
   const consensus::Membership& membership() const override { return members; }
   std::map<ReplicaId, PeerProgress> progress() const override { return peers; }
   std::optional<ReplicaId> Successor() const override { return successor; }
+  std::optional<consensus::SnapshotMeta> MetaNow() const override { return std::nullopt; }
   const consensus::Core& core() const override { std::abort(); }
   std::uint64_t messages_dropped() const override { return 0; }
   Accounts accounts() const override { return {}; }
