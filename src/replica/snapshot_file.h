@@ -31,6 +31,8 @@ inline constexpr std::size_t kSnapshotChunkBytes = 256 << 10;  // a chunk is lar
 inline constexpr std::size_t kSnapshotDigestBytes = 32;
 // The length of a file is the digest's and a multiple of this, as of etcd's snapshots.
 inline constexpr std::size_t kSnapshotAlignment = 512;
+// The highest revision of a restored state. It leaves 2^61 revisions for later writes.
+inline constexpr Revision kRestoredRevisionMax = Revision{3} << 61;
 
 struct SnapshotHeader {
   ClusterId cluster;

@@ -142,7 +142,10 @@ Status TimelineImpl::LoadRecord(std::string_view table_key, std::string_view enc
   if (!row || row->revision != key.revision) return WhyUnread(key, encoded);
   const Point point{key.revision, row->tombstone, key.sub, static_cast<std::uint32_t>(row->record_size)};
   KeyspaceState& keyspace = keyspaces_[row->model]->state();
-  keyspace.Add(keyspace.index.Find(row->key), row->key, point, {row->create, row->version, row->lease});
+  KeyHistory* const history = keyspace.index.Find(row->key);
+  if (point.revision <= 0 || (history != nullptr && point.key() <= history->newest().key()))
+    return WhyUnread(key, encoded);
+  keyspace.Add(history, row->key, point, {row->create, row->version, row->lease});
   state_.revision = key.revision;
   loaded_hash_ += RecordHash(Table::kKv, table_key, encoded);
   return {};

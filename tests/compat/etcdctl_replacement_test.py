@@ -128,6 +128,8 @@ def snapshots_are_interchangeable_with_the_real_etcdctl(program, utility, target
     peer, client = free_ports(2)
     cluster = ("--name", "r1", "--initial-cluster", f"r1=http://127.0.0.1:{peer}", "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
                "--initial-cluster-token", "again", "--skip-hash-check")
+    too_high = run(utility, "snapshot", "restore", file, "--data-dir", str(data), *cluster, "--mark-compacted", "--bump-revision", str(7 << 60))
+    assert too_high[0] == 1 and "out of range" in too_high[2], too_high
     restored = run(utility, "snapshot", "restore", file, "--data-dir", str(data), *cluster)
     assert restored == (0, "", ""), restored
     again = run(program, "snapshot", "restore", file, "--data-dir", str(data), *cluster)

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <limits>
 #include <memory>
 #include <system_error>
 #include <utility>
@@ -534,7 +533,7 @@ Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part,
 Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader header, Revision bump,
                                     const std::vector<SnapshotRow>& spaces,
                                     const std::function<Status(std::string_view)>& write) {
-  if (bump < 0 || old.header.revision > std::numeric_limits<Revision>::max() - bump) {
+  if (bump < 0 || old.header.revision > replica::kRestoredRevisionMax - bump) {
     return Status::InvalidArgument("--bump-revision: the revision would be out of range");
   }
   header.revision += bump;

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "coord/txn/participant.h"
 #include "replica/snapshot_file.h"
 
 namespace quorate::spaces {
@@ -54,6 +55,10 @@ Status ValidateRestoredState(const coord::Machine& machine, std::uint32_t cluste
                                       std::to_string(machine.feature_level()) + ", and this cluster of " +
                                       std::to_string(cluster_level) + ": upgrade it first");
   }
+  if (machine.revision() > replica::kRestoredRevisionMax)
+    return Status::InvalidArgument("quorate: the snapshot's revision is too high");
+  if (!machine.participant().intents().all().empty())
+    return Status::InvalidArgument("quorate: the snapshot still has open transactions: use quorate space restore");
   if (machine.spaces().desired_config().generation == 0 && machine.spaces().all().empty() && machine.members().empty())
     return {};
   return Status::InvalidArgument("quorate: the snapshot still has its former members: use quorate space restore");
