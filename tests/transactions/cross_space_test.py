@@ -398,6 +398,8 @@ def bad_requests_change_nothing():
         refused(bank.transact(good, other, id=name), message)
     assert "code" in bank.retry("dtx/prepare", {"id": new_id(), "parts": [good]})
     refused(bank.retry("dtx/prepare", {"id": new_id(), "parts": [part("default", put("bad", 1))]}), "go with Decide")
+    for path, fields in (("dtx/decide", {}), ("dtx/abort", {}), ("dtx/resolve", {"outcome": "ABORT", "who": "operator", "why": "a test"})):
+        refused(bank.retry(path, {"id": new_id(), "attempt": 100, **fields}), "attempt must be at most 99")
     assert bank.read("bad") == [None] * 3
 
 

@@ -121,6 +121,10 @@ Status ValidateId(const std::string& id) {
       "a transaction's id is milliseconds since 1970, a dash and 1 to 22 letters or digits: "
       "1766327211123-4f2a9c");
 }
+Status ValidateIdAndAttempt(const std::string& id, std::uint32_t attempt) {
+  if (attempt <= txn::kAttemptsMax) return ValidateId(id);
+  return Status::InvalidArgument("attempt must be at most " + std::to_string(txn::kAttemptsMax));
+}
 std::uint32_t AttemptOf(std::uint32_t attempt) {
   return std::max(attempt, 1u);
 }
@@ -205,7 +209,7 @@ class DecideCall final : public DecidingCall<quorate::v1::DecideRequest> {
 
  private:
   Status Validate() override {
-    const Status status = ValidateId(request_.id());
+    const Status status = ValidateIdAndAttempt(request_.id(), request_.attempt());
     return status.ok() ? dtx::ValidateUserRequest(request_) : status;
   }
   void Run() override {
@@ -223,7 +227,7 @@ class AbortCall final : public DecidingCall<quorate::v1::AbortRequest> {
   using DecidingCall::DecidingCall;
 
  private:
-  Status Validate() override { return ValidateId(request_.id()); }
+  Status Validate() override { return ValidateIdAndAttempt(request_.id(), request_.attempt()); }
   void Run() override {
     RunDecision({.id = request_.id(),
                  .attempt = AttemptOf(request_.attempt()),
@@ -244,7 +248,7 @@ class ResolveCall final : public DecidingCall<quorate::v1::ResolveRequest> {
       return Status::InvalidArgument("outcome is COMMIT or ABORT");
     if (request_.who().empty() || request_.why().empty())
       return Status::InvalidArgument("who decides, and why, is recorded: both are wanted");
-    return ValidateId(request_.id());
+    return ValidateIdAndAttempt(request_.id(), request_.attempt());
   }
   void Run() override {
     if (!request_.accept_restored()) {
