@@ -86,6 +86,28 @@ def room_that_was_allocated_and_is_not_there_is_waited_for():
         assert not lost, lost
 
 
+def status_reports_a_login_on_a_full_disk_as_refused():
+    with Cluster(1, start=False) as cluster:
+        member, faults = cluster.members[0], Faults()
+        faults.start(member)
+        cluster.wait_healthy()
+
+        def quorate(*arguments):
+            return subprocess.run([QUORATE, *arguments, "--endpoints", member.etcd], text=True, capture_output=True, timeout=120)
+
+        def refused_status():
+            done = quorate("status", "--user", "root:pw")
+            return done if "the disk is full" in done.stderr else None
+        quorate("user", "add", "root:pw").check_returncode()
+        quorate("auth", "enable").check_returncode()
+        faults.fail("write", errno.ENOSPC, "/wal/")
+        done = wait_for("a refused login", refused_status)  # The first login finds the disk full, and times out.
+        assert done.returncode == 1 and "refusing the request" in done.stdout, done
+        assert "unreachable" not in done.stdout + done.stderr, done
+        faults.heal()
+        wait_for("a status", lambda: quorate("status", "--user", "root:pw").returncode == 0)
+
+
 if __name__ == "__main__":
-    run([a_full_disk_refuses_writes_loses_nothing_and_recovers,
+    run([a_full_disk_refuses_writes_loses_nothing_and_recovers, status_reports_a_login_on_a_full_disk_as_refused,
          room_that_was_allocated_and_is_not_there_is_waited_for])

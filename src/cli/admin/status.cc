@@ -49,11 +49,11 @@ constexpr ContentColumn kContentColumns[] = {{"KEYS", "keys", &v1::Contents::key
                                              {"SERVICES", "consul_services", &v1::Contents::consul_services},
                                              {"LOCKS", "locks", &v1::Contents::locks}};
 
-// A member that refuses the caller's credentials, or their absence, has answered.
+// A member that refuses the request has answered. A login is a write, so a full disk also causes a refusal.
 std::string FailureWord(const Report& report) {
   const StatusCode code = report.failure.code();
   const bool refused = code == StatusCode::kUnauthenticated || code == StatusCode::kPermissionDenied ||
-                       code == StatusCode::kInvalidArgument;
+                       code == StatusCode::kInvalidArgument || code == StatusCode::kResourceExhausted;
   return report.client != nullptr && refused ? "refusing the request" : "unreachable";
 }
 
