@@ -10,8 +10,9 @@ namespace quorate::coord::consul {
 namespace {
 
 // No client can send this tag, because it is not valid UTF-8. The marker is stored on disk, so it must not change.
+// It is never destroyed, because a background thread may still read it while the process exits.
 const PackedStrings& LinkMarker() {
-  static const PackedStrings marker{"\xff"};
+  static const PackedStrings& marker = *new PackedStrings{"\xff"};
   return marker;
 }
 

@@ -7,16 +7,21 @@
 namespace quorate::server::consul {
 namespace {
 
+// The result is never destroyed, because a thread that fetches keys may still read it while the process exits.
+const std::vector<net::IpNetwork>& PermanentNetworks(const char* text) {
+  return *new std::vector<net::IpNetwork>(*net::ParseNetworks(text));
+}
+
 // A connection to the unspecified address goes to loopback.
 const std::vector<net::IpNetwork>& LoopbackNetworks() {
-  static const auto networks = *net::ParseNetworks("127.0.0.0/8,::1,0.0.0.0/8,::");
+  static const auto& networks = PermanentNetworks("127.0.0.0/8,::1,0.0.0.0/8,::");
   return networks;
 }
 
 // The link-local ranges, and the metadata services of AWS, Google and Alibaba that lie outside them.
 const std::vector<net::IpNetwork>& MetadataNetworks() {
-  static const auto networks =
-      *net::ParseNetworks("169.254.0.0/16,fe80::/10,fd00:ec2::/64,fd20:ce::254,100.100.100.200");
+  static const auto& networks =
+      PermanentNetworks("169.254.0.0/16,fe80::/10,fd00:ec2::/64,fd20:ce::254,100.100.100.200");
   return networks;
 }
 
