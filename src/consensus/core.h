@@ -101,6 +101,11 @@ struct LinkDown {  // messages sent on `link` may be lost; none of it arrives an
 struct LinkRefused {  // nobody listens at the peer's address: the process is gone (not merely silent)
   ReplicaId peer;
 };
+// Replaces the list of peers whose links have no capacity for log entries. A leader sends those peers no entries and
+// loads none for them. Heartbeats, votes and reads continue.
+struct Congestion {
+  std::vector<ReplicaId> peers;
+};
 struct Persisted {  // every batch up to and including `upto` is durable
   PersistSeq upto;
 };
@@ -144,9 +149,9 @@ struct Quiesce {                     // the host sees no work for this group and
 };
 struct Wake {};  // Restarts the election timer and the quorum check: after Quiesce, or while a peer is busy.
 
-using Event =
-    std::variant<Receive, Tick, LinkUp, LinkDown, LinkRefused, Persisted, Applied, Propose, ReadBarrier, ChangeMembers,
-                 TransferLeadership, SnapshotTaken, SnapshotReceived, SnapshotSent, LogLoaded, Quiesce, Wake>;
+using Event = std::variant<Receive, Tick, LinkUp, LinkDown, LinkRefused, Congestion, Persisted, Applied, Propose,
+                           ReadBarrier, ChangeMembers, TransferLeadership, SnapshotTaken, SnapshotReceived,
+                           SnapshotSent, LogLoaded, Quiesce, Wake>;
 
 // ---- Everything a core may ask for
 

@@ -6,6 +6,8 @@
 // the owning executor's thread; the listener is called on it as well, never from inside Send.
 #pragma once
 
+#include <cstdint>
+
 #include "base/bytes.h"
 #include "base/ids.h"
 
@@ -27,6 +29,11 @@ class Transport {
   // Queues a frame on the current link; dropped without a word when there is none or the queue is over its byte cap
   // (the link is then closed: a LinkDown follows, so a protocol that counts on FIFO notices).
   virtual void Send(ReplicaId peer, Bytes frame) = 0;
+  // Returns the size of the frames that wait in this process for the link to `peer`.
+  virtual std::uint64_t QueuedBytes(ReplicaId /*peer*/) const { return 0; }
+  // Returns true if the sender should hold back log entries and snapshot data, because the link is shared with other
+  // groups and has a long queue. The end of congestion is not announced, so the sender must poll.
+  virtual bool IsCongested(ReplicaId /*peer*/) const { return false; }
 };
 
 }  // namespace quorate::env

@@ -44,8 +44,20 @@ void Driver::Pump() {
   pump_scheduled_ = false;
   listener_.BeforePump();
   Execute();  // what waited for its data, or for a snapshot
+  ReportCongestion();
   while (core_->HasReady()) Act(core_->TakeReady());
   listener_.AfterPump(env_.machine.applied());
+}
+
+// A leader does not quiesce while a linked peer lacks entries, so its ticks poll for the end of congestion.
+void Driver::ReportCongestion() {
+  std::vector<ReplicaId> congested;
+  for (const auto& [peer, link] : links_) {
+    if (env_.transport.IsCongested(peer)) congested.push_back(peer);
+  }
+  if (congested == congested_) return;
+  congested_ = congested;
+  core_->Step(consensus::Congestion{std::move(congested)});
 }
 
 void Driver::Act(consensus::Ready ready) {

@@ -84,6 +84,7 @@ class Driver {
   using Queue = std::deque<consensus::Outbound>;  // `after` never falls along a queue
 
   void Pump();
+  void ReportCongestion();
   void Act(consensus::Ready ready);
   void Submit(consensus::WriteBatch batch);
   void Send(std::vector<consensus::Outbound> outbound);
@@ -108,6 +109,7 @@ class Driver {
   Installer installer_;
   std::map<ReplicaId, Queue> held_;  // outbound that waits for its batch, per peer, in the core's order
   std::map<ReplicaId, LinkId> links_;
+  std::vector<ReplicaId> congested_;  // As last reported to the core.
   bool pump_scheduled_ = false;
   bool halted_ = false;                // the listener knows that the machine has
   std::shared_ptr<const bool> alive_;  // callbacks that outlive the driver see it gone

@@ -576,6 +576,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     return wanted || last <= driver_.decided() ? "it is not needed any more" : "";
   }
   void SendFrame(ReplicaId to, Bytes payload) override { Send(to, SnapshotFrame{std::move(payload)}); }
+  bool IsCongested(ReplicaId to) const override { return env_.transport.IsCongested(to); }
   void OnSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) override {
     if (peers_.TakeSnapshotAsked(to)) driver_.Step(consensus::SnapshotSent{to, meta, delivered});
   }

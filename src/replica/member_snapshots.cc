@@ -137,6 +137,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   void SendSnapshotMessage(ReplicaId to, const SnapshotMessage& message) override {
     host_.SendFrame(to, EncodeSnapshotMessage(message));
   }
+  bool IsCongested(ReplicaId to) const override { return host_.IsCongested(to); }
   void OnSnapshotSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) override {
     Later([this, to, meta, delivered] { host_.OnSent(to, meta, delivered); });
   }

@@ -64,6 +64,7 @@ class SnapshotSenderHost {
   // Whether the log still begins at or before the entry after meta.last: else the snapshot is of no use any more.
   virtual bool SnapshotIsUseful(const consensus::SnapshotMeta& meta) const = 0;
   virtual void SendSnapshotMessage(ReplicaId to, const SnapshotMessage& message) = 0;
+  virtual bool IsCongested(ReplicaId to) const = 0;  // See env::Transport::IsCongested.
   virtual void OnSnapshotSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) = 0;
 };
 

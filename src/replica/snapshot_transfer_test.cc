@@ -89,6 +89,7 @@ class Leader final : public SnapshotSenderHost {
   }
   bool SnapshotIsUseful(const consensus::SnapshotMeta&) const override { return useful; }
   void SendSnapshotMessage(ReplicaId to, const SnapshotMessage& message) override { network_.Send(self_, to, message); }
+  bool IsCongested(ReplicaId) const override { return congested; }
   void OnSnapshotSent(ReplicaId to, const consensus::SnapshotMeta&, bool delivered) override {
     sent[to].push_back(delivered);
   }
@@ -107,6 +108,7 @@ class Leader final : public SnapshotSenderHost {
  public:
   std::uint64_t opened = 0;
   bool useful = true;
+  bool congested = false;
   Status source_failure;
   std::vector<std::weak_ptr<RowsSource>> pinned;
   std::map<ReplicaId, std::vector<bool>> sent;
@@ -204,6 +206,17 @@ TEST_F(SnapshotTransferTest, ArrivesWholeDurableAndIsToldToBothCores) {
   follower_.disk.Crash(env::Survival::kNothing);
   EXPECT_TRUE(SameRows(follower_.Content(101), rows_));
   EXPECT_LE(network_.in_flight_max, SnapshotSenderOptions{}.window_bytes);
+}
+
+TEST_F(SnapshotTransferTest, TransferWaitsWithoutFailingWhileTheLinkIsCongested) {
+  Leader& leader = MakeLeader();
+  leader.congested = true;
+  leader.sender.Send(ReplicaId(2), kBallot);
+  loop_.RunFor(2 * SnapshotSenderOptions{}.stall_ns);
+  EXPECT_EQ(network_.data_bytes[ReplicaId(2)], 0u);
+  leader.congested = false;
+  ASSERT_TRUE(loop_.RunUntil([&] { return !leader.sent[ReplicaId(2)].empty(); }));
+  EXPECT_EQ(leader.sent[ReplicaId(2)], std::vector<bool>{true});
 }
 
 TEST_F(SnapshotTransferTest, LogIsKeptForAnInstallationForATimeThatGrowsWithTheSnapshot) {

@@ -38,6 +38,7 @@ class SnapshotHost {
   virtual std::string WhyNot(LogIndex last, bool wanted) const = 0;
   // A frame of snapshot_message.h, to the same class at `to`; lost without a word when there is no link.
   virtual void SendFrame(ReplicaId to, Bytes payload) = 0;
+  virtual bool IsCongested(ReplicaId /*to*/) const { return false; }  // See env::Transport::IsCongested.
   virtual void OnSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) = 0;
   virtual void OnArrived(ReplicaId from, const consensus::SnapshotMeta& meta) = 0;
   virtual void OnFailure(const Status&) {}  // the cluster's state is more than this build knows: the node must stop

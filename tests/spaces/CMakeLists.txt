@@ -2,6 +2,7 @@
 quorate_protocol_test(spaces.lifecycle raft lifecycle_test.py)
 quorate_protocol_test(spaces.moves raft moves_test.py)
 quorate_process_test(spaces.many many_test.py)
+quorate_labelled_test(spaces.congestion process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/congestion_test.py)
 quorate_labelled_test(spaces.thousand matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/many_test.py --thousand)
 quorate_protocol_command(spaces.routing raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/routing_test.py)
 quorate_labelled_test(spaces.isolation process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/isolation_test.py)

@@ -233,7 +233,7 @@ void Node::SendHeartbeats(Leader& leader) {
 
 bool Node::CanSend(ReplicaId to, const Progress& peer) const {
   const LogIndex next = peer.next();
-  if (next <= learner_.start() || !peer.MaySend(Limits())) return false;
+  if (next <= learner_.start() || !peer.MaySend(Limits()) || std::ranges::count(congested_, to) != 0) return false;
   if (next <= learner_.chosen()) return !learner_.IsCold(next) || !learner_.loading();
   return next < proposer_.next() && configurations_.Of(next).Contains(to);
 }

@@ -86,6 +86,7 @@ std::uint64_t Node::Fingerprint() const {
   h.Add(own_.options.jitter ? generator_.state() : 0).Add(delivery_.emitted).Add(delivery_.applied);
   h.Add(holding_.ballot == acceptor_.promised() ? holding_.upto : LogIndex()).Add(forwarded_.Hash());
   for (const ReplicaId peer : refused_) h.Add(peer);
+  for (const ReplicaId peer : congested_) h.Add(~peer.value);  // Inverted, to differ from a refused peer.
   HashRole(h);
   for (const Outbound& out : out_.outbound) h.Add(out.to).AddBytes(out.payload.view()).Add(out.after);
   h.Add(out_.reads.size()).Add(out_.failed_reads.size()).Add(out_.failed.size());

@@ -122,6 +122,7 @@ class Node final : public Core {
   void On(const LinkUp& event);
   void On(const LinkDown& event);
   void On(const LinkRefused& event);
+  void On(Congestion event) { congested_ = std::move(event.peers); }
   void On(const Persisted& event);
   void On(const Applied& event);
   void On(Propose event);
@@ -239,6 +240,7 @@ class Node final : public Core {
   std::set<ReplicaId> refused_;  // peers at whose address nobody listened when last tried
   Ready out_;                    // what events have queued for the next Ready
   std::vector<ReplicaId> away_;  // of the Quiesce that out_ answers
+  std::vector<ReplicaId> congested_;
   Reported reported_;
   Watermarks before_;
   Counters counters_;

@@ -190,7 +190,7 @@ bool Node::CanSendAppend(const Leader& leader, ReplicaId to, const Progress& pee
   // have the newest log. It cannot campaign, and would refuse its vote to a candidate whose log promotes it.
   if (!OwnTermCommitted(leader) && !IsVoter(members(), to)) return false;
   if (peer.next() <= log_.snapshot_last() || !peer.WantsAppend(log_.last(), Limits())) return false;
-  if (Gathers(leader, peer)) return false;
+  if (Gathers(leader, peer) || std::ranges::count(congested_, to) != 0) return false;
   return peer.probing() || !log_.IsCold(peer.next()) || !log_.loading();
 }
 

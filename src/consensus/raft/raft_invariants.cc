@@ -90,6 +90,7 @@ std::uint64_t Node::Fingerprint() const {
   h.Add(timer_.early ? *timer_.early + 1 : 0).Add(timer_.early_used == hard_.term ? 1 : 0);
   h.Add(generator_.state()).Add(delivery_.emitted).Add(delivery_.applied).Add(forwarded_.Hash());
   for (const ReplicaId peer : refused_) h.Add(peer);
+  for (const ReplicaId peer : congested_) h.Add(~peer.value);  // Inverted, to differ from a refused peer.
   h.Add(role_.index());
   if (const auto* follower = std::get_if<Follower>(&role_)) {
     h.Add(follower->leader.value_or(ReplicaId())).Add(follower->verified);

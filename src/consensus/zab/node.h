@@ -119,6 +119,7 @@ class Node final : public Core {
   void On(const LinkUp& event);
   void On(const LinkDown& event);
   void On(const LinkRefused& event);
+  void On(Congestion event) { congested_ = std::move(event.peers); }
   void On(const Persisted& event);
   void On(const Applied& event);
   void On(consensus::Propose event);
@@ -281,6 +282,7 @@ class Node final : public Core {
   Memory memory_;
   Ready out_;                    // what events have queued for the next Ready
   std::vector<ReplicaId> away_;  // of the Quiesce that out_ answers
+  std::vector<ReplicaId> congested_;
   Reported reported_;
   Watermarks before_;
 };

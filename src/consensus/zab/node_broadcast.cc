@@ -97,6 +97,7 @@ LogIndex Node::StreamEnd(const Leading& leading, ReplicaId to, const Session& se
 bool Node::WantsEntries(const Leading& leading, ReplicaId to, const Session& session) const {
   if (!session.streaming() || session.next > StreamEnd(leading, to, session)) return false;
   if (session.next <= log_.snapshot_last()) return true;  // it has to begin anew, with a snapshot
+  if (std::ranges::count(congested_, to) != 0) return false;
   return !session.window.Full(Limits()) && (!log_.IsCold(session.next) || !log_.loading());
 }
 

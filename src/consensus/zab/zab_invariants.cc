@@ -88,6 +88,7 @@ std::uint64_t Node::Fingerprint() const {
   h.Add(generator_.state()).Add(delivery_.emitted).Add(delivery_.applied).Add(forwarded_.Hash());
   for (const auto& [peer, link] : peers_.links) h.Add(peer).Add(link);
   for (const ReplicaId peer : peers_.refused) h.Add(peer);
+  for (const ReplicaId peer : congested_) h.Add(~peer.value);  // Inverted, to differ from a refused peer.
   h.Add(memory_.sessions).Add(memory_.early_used.value == hard_.accepted.number ? 1 : 0);
   h.Add(memory_.offered ? memory_.offered->last : LogIndex());
   h.Add(memory_.staged.end.epoch).Add(memory_.staged.end.index).Add(memory_.staged_for.number);

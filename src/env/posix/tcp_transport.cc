@@ -141,6 +141,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   }
   void Start(TransportListener* listener);
   void Send(ReplicaId to, Bytes frame);
+  std::uint64_t QueuedBytes(ReplicaId to) const;
   void BroadcastOutOfBand(std::string_view frame);
   void Stop();
   std::uint16_t port() const { return acceptors_.front().local_endpoint().port(); }
@@ -372,6 +373,11 @@ void TcpTransport::Impl::Send(ReplicaId to, Bytes frame) {
     if (again == peers_.end() || again->second.link == nullptr || again->second.link->link != link) return;
     Lose(*again->second.link, why);
   }));
+}
+
+std::uint64_t TcpTransport::Impl::QueuedBytes(ReplicaId to) const {
+  const auto found = peers_.find(to);
+  return found == peers_.end() || found->second.link == nullptr ? 0 : found->second.link->connection->queued_bytes();
 }
 
 // ---- Connections
@@ -927,6 +933,10 @@ void TcpTransport::Start(TransportListener* listener) {
 }
 void TcpTransport::Send(ReplicaId peer, Bytes frame) {
   impl_->Send(peer, std::move(frame));
+}
+
+std::uint64_t TcpTransport::QueuedBytes(ReplicaId peer) const {
+  return impl_->QueuedBytes(peer);
 }
 void TcpTransport::BroadcastOutOfBand(std::string_view frame) {
   impl_->BroadcastOutOfBand(frame);

@@ -720,6 +720,17 @@ TEST_F(TcpTransportTest, APeerThatDoesNotReadLosesItsLinkAtTheQueueCap) {
   EXPECT_EQ(a.transport->counters().links_open, 0u);
 }
 
+TEST_F(TcpTransportTest, QueuedBytesCountsFramesUntilTheyAreWritten) {
+  Node a;
+  OpenAlone(a, OptionsOf(1));
+  EXPECT_EQ(a.transport->QueuedBytes(ReplicaId(2)), 0u);
+  RawClient peer(a.transport->port());
+  LinkUp(a, peer, HelloOfNode2());
+  a.Send(2, std::string(1000, 'x'));
+  EXPECT_GE(a.transport->QueuedBytes(ReplicaId(2)), 1000u);
+  EXPECT_TRUE(Until([&] { return a.transport->QueuedBytes(ReplicaId(2)) == 0; }));
+}
+
 TEST_F(TcpTransportTest, ClosedLinkGoesDownOnBothNodesAndIsReplaced) {
   Node a;
   Node b;

@@ -109,6 +109,12 @@ std::string SpaceOverview::Metrics(bool by_name) const {
   out.Gauge("quorate_spaces_asleep", "replicas on this node that are quiesced because they are idle",
             count(&ReplicaStats::quiesced));
   out.Gauge("quorate_spaces_alarmed", "replicas on this node that have an active alarm", count(&ReplicaStats::alarmed));
+  out.Counter("quorate_spaces_link_congestions_total",
+              "times that spaces held back entries and snapshots because a peer link had a long queue",
+              static_cast<double>(manager_.context().router.congestions()));
+  out.Counter("quorate_spaces_messages_dropped_total",
+              "peer messages for spaces that were dropped because too many bytes waited for the log's disk",
+              static_cast<double>(manager_.replicas().dropped_frames()));
   out.Gauge("quorate_upgrade_spaces_behind", "spaces whose replica on this node has not caught up", behind);
   out.Gauge("quorate_upgrade_spaces_depending", "spaces that are unavailable while this node is down", dependent);
   AddQuotaSeries(manager_.replicas(), by_name, &out);

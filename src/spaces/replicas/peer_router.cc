@@ -32,6 +32,24 @@ Writer PeerRouter::NewFrame(Channel channel, std::size_t body_bytes) {
   return frame;
 }
 
+void PeerRouter::Send(NodeId node, Writer frame) {
+  transport_.Send(MemberIdOf(node), Bytes(std::move(frame).Take()));
+  if (const Peer* peer = Find(node)) UpdateCongestion(*peer);
+}
+
+// The result is cached, because offloaded spaces must not call the transport.
+void PeerRouter::UpdateCongestion(const Peer& peer) {
+  const bool congested = transport_.QueuedBytes(MemberIdOf(peer.node)) >= kCongestionBytes;
+  if (congested == peer.congested) return;
+  std::atomic_ref(peer.congested).store(congested, std::memory_order_relaxed);
+  if (congested) ++congestions_;
+}
+
+bool PeerRouter::IsCongested(coord::NodeTag node) const {
+  const Peer* peer = Find(node);
+  return peer != nullptr && std::atomic_ref(peer->congested).load(std::memory_order_relaxed);
+}
+
 // Silence is measured in ticks rather than time, so a node that was stalled itself does not suspect its peers. A peer
 // that exchanges system group traffic with this node needs no heartbeat. Each heartbeat wakes both nodes, so every
 // second one is skipped if the timeout is long enough.
@@ -39,6 +57,7 @@ void PeerRouter::TickHeartbeats() {
   const std::uint64_t interval = silent_after_ >= kHalfRateThreshold ? 2 : 1;
   for (auto& [node_tag, peer] : peers_) {
     if (!peer.link) continue;
+    UpdateCongestion(peer);
     if (std::exchange(peer.has_system_traffic, false)) {
       peer.ticks_since_traffic = 0;
     } else if (++peer.ticks_since_traffic % interval == 0) {
@@ -104,6 +123,7 @@ void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
   const NodeId node = NodeIdOf(peer);
   Peer& from = PeerOf(node);
   from.heartbeats_missed = 0;
+  if (from.congested) UpdateCongestion(from);
   if (from.silent) {
     before_change_();
     from.silent = false;

@@ -2,6 +2,11 @@
 // every other frame names a Channel. The router also exchanges one heartbeat per pair of nodes, which replaces the
 // heartbeats that quiesced groups do not send.
 //
+// Each group limits the bytes that it has in flight, but the limits of hundreds of groups add up to more than a link's
+// queue can hold. If the queue overflowed, the link would close, and all groups would send again on the next link. The
+// router therefore marks a link with a long queue as congested. Spaces then hold back their entries and snapshots until
+// the queue has shrunk. The system group ignores congestion.
+//
 // It is the only listener of the node's transport, and runs on the main thread. Offloaded spaces may call the const
 // methods to look up peers and their reachability.
 //
@@ -47,6 +52,9 @@ class ChannelListener {
 
 class PeerRouter final : public env::TransportListener {
  public:
+  // This exceeds the windows of the system group and the other channels together, which would otherwise starve spaces.
+  static constexpr std::uint64_t kCongestionBytes = 16 << 20;
+
   struct Peer {
     NodeId node;
     LinkId link = {};  // 0 if there is no link.
@@ -57,6 +65,7 @@ class PeerRouter final : public env::TransportListener {
     std::uint64_t ticks_since_traffic = 0;
     bool has_system_traffic = false;         // A system group frame has arrived since the last heartbeat tick.
     mutable std::uint64_t busy_notices = 0;  // Counted per link. Accessed atomically.
+    mutable bool congested = false;          // Worker threads read it atomically.
   };
 
   // A peer is considered silent after `silent_after` calls to TickHeartbeats without a frame from it.
@@ -68,7 +77,7 @@ class PeerRouter final : public env::TransportListener {
   void SetBeforeChangeHook(std::function<void()> hook) { before_change_ = std::move(hook); }
 
   static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // The caller appends the body.
-  void Send(NodeId node, Writer frame) { transport_.Send(MemberIdOf(node), Bytes(std::move(frame).Take())); }
+  void Send(NodeId node, Writer frame);
   void TickHeartbeats();
   // Returns the frame that a node sends when it is alive but too busy for heartbeats (server/reactors/stall_monitor.h).
   // Older builds treat it as a heartbeat.
@@ -79,6 +88,9 @@ class PeerRouter final : public env::TransportListener {
   bool IsReachable(coord::NodeTag node) const;  // True if the node is linked and not silent.
   // Counts the notices on the current link. Invariant 2 does not cover this number.
   std::uint64_t BusyNoticesOf(coord::NodeTag node) const;
+  // Returns true if the link's queue holds kCongestionBytes or more. Invariant 2 does not cover the result.
+  bool IsCongested(coord::NodeTag node) const;
+  std::uint64_t congestions() const { return congestions_; }  // How often a link became congested. Main thread only.
   const std::map<coord::NodeTag, Peer>& peers() const { return peers_; }
 
   void OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) override;
@@ -88,6 +100,7 @@ class PeerRouter final : public env::TransportListener {
 
  private:
   Peer& PeerOf(NodeId node) { return peers_.try_emplace(node, Peer{node}).first->second; }
+  void UpdateCongestion(const Peer& peer);
 
   env::Transport& transport_;
   const std::uint64_t silent_after_;
@@ -95,6 +108,7 @@ class PeerRouter final : public env::TransportListener {
   std::function<void()> before_change_ = [] {};
   std::map<Channel, ChannelListener*> listeners_;
   std::map<coord::NodeTag, Peer> peers_;
+  std::uint64_t congestions_ = 0;
 };
 
 }  // namespace quorate::spaces

@@ -21,6 +21,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
   }
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId peer, Bytes) override { heartbeat_targets_.push_back(peer); }
+  std::uint64_t QueuedBytes(ReplicaId peer) const override { return peer == kActivePeer ? queued_bytes_ : 0; }
 
   std::vector<ReplicaId> TickHeartbeats() {
     router_.TickHeartbeats();
@@ -33,6 +34,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
   replica::IdleGroup system_group_;
   PeerRouter router_{*this, 3};
   std::vector<ReplicaId> heartbeat_targets_;
+  std::uint64_t queued_bytes_ = 0;
 };
 
 TEST_F(PeerRouterTest, PeerWithSystemGroupTrafficGetsNoHeartbeat) {
@@ -78,6 +80,26 @@ TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
   slow_router.OnLinkUp(kIdlePeer, LinkId(1), Incarnation(1));
   for (int tick = 0; tick < 6; ++tick) slow_router.TickHeartbeats();
   EXPECT_EQ(heartbeat_targets_.size(), 3u);
+}
+
+TEST_F(PeerRouterTest, LinkIsCongestedUntilItsQueueShrinksOrItIsReplaced) {
+  const auto congest = [this] {
+    queued_bytes_ = PeerRouter::kCongestionBytes;
+    router_.Send(NodeIdOf(kActivePeer), PeerRouter::NewFrame(Channel::kReplicas));
+    EXPECT_TRUE(router_.IsCongested(kActivePeer));
+    EXPECT_FALSE(router_.IsCongested(kIdlePeer));
+    --queued_bytes_;
+  };
+  congest();
+  ReceiveFrame(kActivePeer, coord::kSystemGroup);
+  EXPECT_FALSE(router_.IsCongested(kActivePeer));
+  congest();
+  TickHeartbeats();
+  EXPECT_FALSE(router_.IsCongested(kActivePeer));
+  congest();
+  router_.OnLinkUp(kActivePeer, LinkId(9), Incarnation(1));
+  EXPECT_FALSE(router_.IsCongested(kActivePeer));
+  EXPECT_EQ(router_.congestions(), 3u);
 }
 
 // Offloaded spaces read the peer state without a lock.

@@ -35,6 +35,7 @@ class ReplicaLinks final : public env::Transport {
 
   void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes frame) override;
+  bool IsCongested(ReplicaId peer) const override { return router_.IsCongested(peer); }
 
   void AddPeer(ReplicaId replica);        // Starts to report the link to this replica to the group.
   void RefreshLink(coord::NodeTag node);  // Call this when the node's link has changed.

@@ -5,6 +5,8 @@
 // Runs on the space's strand.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <utility>
 #include <vector>
@@ -34,6 +36,9 @@ class ReplicaLog final : public wal::Journal {
   }
 
   void Load(GroupId group, consensus::LoadLog request, std::function<void(Entries)> done) override {
+    // After a peer's restart, every space may load entries at once, and keeps them while the link is congested.
+    constexpr std::uint64_t kLoadBytesMax = 512 << 10;
+    request.bytes_max = std::min(request.bytes_max, kLoadBytesMax);
     auto on_loaded = [weak = strand_.weak_from_this(), done = std::move(done)](Entries entries) {
       if (const auto strand = weak.lock())
         strand->RunOnStrand([done, entries = std::move(entries)]() mutable { done(std::move(entries)); });

@@ -265,7 +265,10 @@ void ReplicaSet::LimitLogQueue(NodeId sender) {
 
 void ReplicaSet::OnFrame(NodeId node, Bytes body) {
   LimitLogQueue(node);
-  if (lossy_links_.contains(node)) return;
+  if (lossy_links_.contains(node)) {
+    ++dropped_frames_;
+    return;
+  }
   std::optional<ReplicaFrame> frame = DecodeReplicaFrame(node, context_.self, body);
   if (Replica* replica = frame ? Find(frame->group) : nullptr) replica->links().Deliver(*std::move(frame));
 }

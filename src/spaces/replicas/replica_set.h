@@ -75,6 +75,7 @@ class ReplicaSet final : private ChannelListener {
     Status error;
   };
   const std::map<GroupId, BrokenReplica>& broken() const { return broken_; }
+  std::uint64_t dropped_frames() const { return dropped_frames_; }  // Because the log's queue was too long.
 
  private:
   void OnFrame(NodeId node, Bytes body) override;
@@ -104,6 +105,7 @@ class ReplicaSet final : private ChannelListener {
   std::map<GroupId, BrokenReplica> broken_;
   std::set<GroupId> busy_;        // Groups that are being created or removed.
   std::set<NodeId> lossy_links_;  // Peers whose frames are dropped until their link is replaced.
+  std::uint64_t dropped_frames_ = 0;
   std::vector<ReplicaSetObserver*> observers_;
   struct TableState {
     std::uint64_t changes = 0;

@@ -53,6 +53,7 @@ TEST_P(FullFollowerTest, LogQueueStaysBoundedAndReplicasCatchUpOverNewLinks) {
   RunFor(kSecond);
   EXPECT_GT(node(3).log->queued_bytes(), kQueueBytesMax);
   EXPECT_LT(node(3).log->queued_bytes(), kQueueBytesMax + 2 * kValueBytes);
+  EXPECT_GT(node(3).manager->replicas().dropped_frames(), 0u);
   EXPECT_TRUE(links_to_close_.empty()) << "a new link would not help yet";
 
   node(3).disk.SetCapacity(0);

@@ -1,4 +1,4 @@
-// Tests, for every protocol, that a leader sends a snapshot if it cannot read the log entries that a follower needs.
+// Tests, for every protocol, what a leader does if it cannot read or send the log entries that a follower needs.
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -15,14 +15,14 @@ namespace {
 constexpr ReplicaId kLaggingFollower(1);
 constexpr int kLoadsMax = 50;
 
-class DamagedLogTest : public testing::TestWithParam<Protocol> {
+class LaggingFollowerTest : public testing::TestWithParam<Protocol> {
  protected:
   struct Packet {
     ReplicaId from, to;
     Bytes payload;
   };
 
-  DamagedLogTest() {
+  LaggingFollowerTest() {
     Options options;
     options.log_cache_bytes = 0;  // Applied entries are then only on disk.
     for (std::uint64_t id = 1; id <= 3; ++id) options.initial.voters.emplace_back(id);
@@ -67,6 +67,9 @@ class DamagedLogTest : public testing::TestWithParam<Protocol> {
     }
     EXPECT_TRUE(condition());
   }
+  void RunTicks(int ticks) {
+    RunUntil([&ticks] { return --ticks < 0; });
+  }
 
   std::map<ReplicaId, std::unique_ptr<Core>> cores_;
   std::map<std::pair<ReplicaId, ReplicaId>, LinkId> links_;
@@ -77,7 +80,7 @@ class DamagedLogTest : public testing::TestWithParam<Protocol> {
   int loads_ = 0, snapshots_ = 0;
 };
 
-TEST_P(DamagedLogTest, FollowerThatNeedsUnreadableEntriesGetsSnapshot) {
+TEST_P(LaggingFollowerTest, FollowerThatNeedsUnreadableEntriesGetsSnapshot) {
   RunUntil([this] { return static_cast<bool>(leader_); });
   const ReplicaId leader = leader_;
   for (std::uint64_t i = 1; i <= 5; ++i) Step(leader, Propose{{leader, Incarnation(1), ProposalId(i)}, Bytes("x")});
@@ -89,7 +92,36 @@ TEST_P(DamagedLogTest, FollowerThatNeedsUnreadableEntriesGetsSnapshot) {
   EXPECT_LT(loads_, kLoadsMax) << "the same is read again and again";
 }
 
-INSTANTIATE_TEST_SUITE_P(Protocols, DamagedLogTest, testing::ValuesIn(kProtocols),
+TEST_P(LaggingFollowerTest, CongestedFollowerGetsHeartbeatsButNoEntries) {
+  RunUntil([this] { return static_cast<bool>(leader_); });
+  RunTicks(20);
+  const ReplicaId leader = leader_, follower(leader == ReplicaId(2) ? 3 : 2);
+  const LogIndex before = decided_[leader];
+  Step(leader, Congestion{{follower}});
+  Step(leader, Propose{{leader, Incarnation(1), ProposalId(1)}, Bytes("x")});
+  leader_ = {};
+  RunTicks(300);
+  EXPECT_EQ(decided_[leader], before);
+  EXPECT_FALSE(leader_) << "there was an election";
+  Step(leader, Congestion{});
+  RunUntil([&] { return decided_[follower] == before.Next(); });
+}
+
+TEST_P(LaggingFollowerTest, CongestionStopsLoadsForThatFollowerOnly) {
+  RunUntil([this] { return static_cast<bool>(leader_); });
+  const ReplicaId leader = leader_;
+  Step(leader, Congestion{{kLaggingFollower}});
+  for (std::uint64_t i = 1; i <= 5; ++i) Step(leader, Propose{{leader, Incarnation(1), ProposalId(i)}, Bytes("x")});
+  RunUntil([&] { return decided_[leader] >= LogIndex(5); });
+  Link(kLaggingFollower, ReplicaId(2));
+  Link(kLaggingFollower, ReplicaId(3));
+  RunTicks(300);
+  EXPECT_EQ(loads_, 0);
+  Step(leader, Congestion{});
+  RunUntil([this] { return loads_ > 0; });
+}
+
+INSTANTIATE_TEST_SUITE_P(Protocols, LaggingFollowerTest, testing::ValuesIn(kProtocols),
                          [](const auto& protocol) { return std::string(ProtocolName(protocol.param)); });
 
 }  // namespace

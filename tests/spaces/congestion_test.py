@@ -1,0 +1,51 @@
+#!/usr/bin/python3
+"""Tests that a node catches up in so many spaces at once that their data does not fit into the queues of its links."""
+import concurrent.futures
+import os
+import signal
+
+from harness.cluster import run, wait_for
+from harness.space_client import SpaceClient
+from harness.spaces import SpacesCluster
+
+# Each of two leaders has about 90 MB for the lagging node, and a link's queue holds 64 MiB.
+NAMES = [f"s{number}" for number in range(int(os.environ.get("QUORATE_SPACES", "180")))]
+VALUE = b"v" * 1_000_000
+
+
+def for_each(function):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        return list(pool.map(function, NAMES))
+
+
+def a_node_that_is_behind_in_many_spaces_catches_up_without_overflowing_a_link():
+    with SpacesCluster(3, flags=("--election-timeout", "1s")) as cluster:
+        *others, lagging = cluster.members
+
+        def write(name):
+            client = SpaceClient(others[0].etcd, name)
+            with client.channel:
+                wait_for(f"a put in {name}", lambda: client.call("KV/Put", key=b"k", value=VALUE))
+
+        def holds_the_value(name):
+            client = SpaceClient(lagging.etcd, name)
+            with client.channel:
+                return [kv.value for kv in client.call("KV/Range", key=b"k", serializable=True).kvs] == [VALUE]
+
+        def wait_until_quiesced(members):
+            """A leader quiesces only if every linked replica has all entries."""
+            wait_for("all to quiesce", lambda: all(member.metric("quorate_spaces_asleep") == len(NAMES) for member in members))
+
+        for_each(lambda name: cluster.call("spaces/create", {"name": name, "protocol": ("raft", "paxos", "zab")[int(name[1:]) % 3]}))
+        wait_until_quiesced(cluster.members)
+        lagging.process.send_signal(signal.SIGSTOP)  # Its links stay up for a while, so their queues fill.
+        for_each(write)
+        assert sum(member.metric("quorate_spaces_link_congestions_total") for member in others) > 0
+        lagging.kill()
+        lagging.start()
+        wait_until_quiesced(cluster.members)
+        assert lagging.metric("quorate_peer_links_lost_total") == 0
+        assert all(for_each(holds_the_value))
+
+
+run([a_node_that_is_behind_in_many_spaces_catches_up_without_overflowing_a_link])
