@@ -84,12 +84,15 @@ void FillSlice(std::uint64_t begin, std::uint64_t end, Shared* shared) {
 
 std::string FillValue(std::uint64_t key, std::uint64_t round, std::size_t bytes) {
   std::string value(bytes, '\0');
-  std::uint64_t state = key * 0x9e3779b97f4a7c15 + round;
+  const auto mix = [](std::uint64_t word) {  // SplitMix64
+    word = (word ^ word >> 30) * 0xbf58476d1ce4e5b9;
+    word = (word ^ word >> 27) * 0x94d049bb133111eb;
+    return word ^ word >> 31;
+  };
+  // The seed is mixed too. Otherwise the values of adjacent keys would overlap, and compress together.
+  std::uint64_t state = mix(mix(key) + round);
   for (std::size_t at = 0; at < bytes; at += 8) {
-    std::uint64_t mixed = state += 0x9e3779b97f4a7c15;
-    mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9;
-    mixed = (mixed ^ mixed >> 27) * 0x94d049bb133111eb;
-    mixed ^= mixed >> 31;
+    std::uint64_t mixed = mix(state += 0x9e3779b97f4a7c15);
     for (std::size_t i = at; i < std::min(bytes, at + 8); ++i, mixed >>= 8) value[i] = static_cast<char>(mixed & 0xff);
   }
   return value;

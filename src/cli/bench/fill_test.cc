@@ -18,6 +18,15 @@ TEST(FillTest, ValuesDifferByKeyAndRoundHaveTheirLengthAndDoNotRepeatThemselves)
   EXPECT_EQ(words.size(), 125u);
 }
 
+TEST(FillTest, ValuesOfAdjacentKeysAndRoundsShareNoWords) {
+  std::set<std::string> words;
+  for (std::uint64_t i = 0; i < 100; ++i) {
+    const std::string value = FillValue(i / 10, i % 10, 80);
+    for (std::size_t at = 0; at < value.size(); at += 8) words.insert(value.substr(at, 8));
+  }
+  EXPECT_EQ(words.size(), 1'000u);
+}
+
 TEST(FillTest, SaysWhenNobodyIsThere) {
   FillOptions options;
   options.endpoints = {{"127.0.0.1", 1}};
