@@ -18,6 +18,7 @@ struct Endpoint {
   std::uint16_t port = 0;
   std::shared_ptr<env::TlsContext> tls = nullptr;  // Null means plaintext.
   std::string space = {};  // Sent with each call. Empty selects the space that the address serves.
+  std::string token = {};  // An auth token that is sent with each call, unless it is empty.
   std::string ToString() const;
   std::string Url() const;  // Returns the endpoint in a form that ParseEndpoints accepts.
   friend bool operator==(const Endpoint&, const Endpoint&) = default;

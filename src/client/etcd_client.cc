@@ -160,7 +160,7 @@ class EtcdClient::Impl {
     channel_ = std::make_unique<net::GrpcChannel>(reactor_, options, [this](ChannelState state, const Status& why) {
       if (state == ChannelState::kClosed) closed_because_ = why;
     });
-    channel_->Connect(current().host, current().port, current().tls, current().space);
+    channel_->Connect(current().host, current().port, current().tls, current().space, current().token);
     const bool settled = RunUntil(limit_ns, [&] { return channel_->state() != ChannelState::kConnecting; });
     if (channel_->state() == ChannelState::kReady) return Status::Ok();
     return settled && !closed_because_.ok() ? closed_because_

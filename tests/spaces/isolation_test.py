@@ -36,6 +36,23 @@ def an_auth_token_is_valid_only_in_its_own_space():
     assert not SpaceClient(n1.etcd).call("Auth/AuthStatus").enabled
 
 
+def benchmarks_log_in_to_each_space():
+    create("load0", "load1")
+    for name in ("load0", "load1"):
+        SpaceClient(n1.etcd, name).enable_auth("secret")
+    brief = ("--seconds", 0.2, "--warmup", 0)
+    cluster.quorate("bench", "put", "--space", "load", "--spaces", 2, "--conns", 6, "--keys", 12, *brief, "--user", "root:secret")
+    for name in ("load0", "load1"):
+        client = SpaceClient(n1.etcd, name)
+        client.with_token(client.call("Auth/Authenticate", name="root", password="secret").token)
+        assert client.call("KV/Range", key=b"bench/", range_end=b"bench0", count_only=True).count > 0
+    for words in (("fill", "--keys", "10"), ("watch", "--seconds", "0.2")):
+        subprocess.run([QUORATE, "bench", *words, "--space", "load0", "--user", "root:secret", "--endpoints", n2.etcd], check=True,
+                       stdout=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+    wrong = cluster.quorate("bench", "availability", "--space", "load0", "--user", "root:wrong", check=False)
+    assert wrong.returncode == 2 and "authentication failed" in wrong.stderr, wrong
+
+
 def a_fencing_token_is_valid_only_in_its_own_space():
     create("locked", "unlocked")
     for name in ("locked", "unlocked"):
@@ -156,4 +173,4 @@ if __name__ == "__main__":
         run([an_auth_token_is_valid_only_in_its_own_space, a_fencing_token_is_valid_only_in_its_own_space,
              exceeding_a_quota_raises_the_alarm_only_in_that_space, a_write_flood_and_stalled_watchers_do_not_block_other_spaces,
              the_tls_server_name_selects_the_space_and_unknown_spaces_are_refused, signed_tokens_and_certificates_are_valid_in_only_one_space,
-             invalid_space_routing_flags_are_refused])
+             invalid_space_routing_flags_are_refused, benchmarks_log_in_to_each_space])

@@ -105,7 +105,7 @@ SimulatedApiServer::~SimulatedApiServer() {
 }
 
 void SimulatedApiServer::Connect(const client::Endpoint& endpoint) {
-  channel_.Connect(endpoint.host, endpoint.port, endpoint.tls, endpoint.space);
+  channel_.Connect(endpoint.host, endpoint.port, endpoint.tls, endpoint.space, endpoint.token);
 }
 
 void SimulatedApiServer::Fail(const Status& status) {

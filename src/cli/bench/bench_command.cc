@@ -122,6 +122,11 @@ std::vector<client::Endpoint> OverSpaces(const std::vector<client::Endpoint>& me
   return all;
 }
 
+// Always returns kExitCouldNotRun, because kExitRefused means that a response was wrong.
+int FailToLoad(const std::string& command, const Status& status) {
+  return IsNobodyThere(status) ? Fail(command, status) : FailToRun(command, status.message());
+}
+
 int RunOneLoad(const std::string& command, Load& arguments) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
   if (!endpoints.ok()) return FailToRun(command, endpoints.status().message());
@@ -129,11 +134,11 @@ int RunOneLoad(const std::string& command, Load& arguments) {
   if (!pids.ok()) return FailToRun(command, "--pids: " + pids.status().message());
   LoadOptions& load = arguments.load;
   load.endpoints = arguments.spaces == 0 ? *std::move(endpoints) : OverSpaces(*endpoints, arguments.spaces);
+  if (const Status status = LogIn(arguments.connection, &load.endpoints); !status.ok())
+    return FailToLoad(command, status);
   load.pids = *std::move(pids);
   const Result<LoadReport> report = RunLoad(load);
-  if (!report.ok())
-    return IsNobodyThere(report.status()) ? Fail(command, report.status())
-                                          : FailToRun(command, report.status().message());
+  if (!report.ok()) return FailToLoad(command, report.status());
   if (arguments.connection.json) {
     std::puts(ReportToJson(load.kind, load.conns, *report, !load.pids.empty()).Line().c_str());
   } else {
@@ -329,12 +334,12 @@ void PrintText(const AvailabilityReport& report, const AvailabilityOptions& opti
 int RunAvailabilityCheck(Availability& arguments) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
   if (!endpoints.ok()) return FailToRun("bench availability", endpoints.status().message());
+  if (const Status status = LogIn(arguments.connection, &*endpoints); !status.ok()) {
+    return FailToLoad("bench availability", status);
+  }
   arguments.options.endpoints = *std::move(endpoints);
   const Result<AvailabilityReport> report = RunAvailability(arguments.options);
-  if (!report.ok()) {
-    return IsNobodyThere(report.status()) ? Fail("bench availability", report.status())
-                                          : FailToRun("bench availability", report.status().message());
-  }
+  if (!report.ok()) return FailToLoad("bench availability", report.status());
   if (arguments.connection.json) {
     std::puts(ReportToJson(*report).Line().c_str());
   } else {
@@ -397,6 +402,7 @@ struct Fill {
 int RunFilling(Fill& arguments) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
   if (!endpoints.ok()) return FailToRun("bench fill", endpoints.status().message());
+  if (const Status status = LogIn(arguments.connection, &*endpoints); !status.ok()) return Fail("bench fill", status);
   FillOptions& options = arguments.options;
   options.endpoints = *std::move(endpoints);
   if (!arguments.connection.json) {
@@ -450,6 +456,7 @@ void AddFill(CLI::App& bench, Action* action) {
 void AddBench(CLI::App& app, Action* action) {
   CLI::App* bench = app.add_subcommand("bench", "Benchmark and check any server that speaks the etcd protocol.");
   bench->require_subcommand(1);
+  bench->footer("With --user, a benchmark logs in once. The token must be valid for the whole run.");
   bench->preparse_callback([](std::size_t) { KeepFreedMemory(); });
   AddLoad(*bench, LoadKind::kPut, "Write as fast as the server answers.", action);
   AddLoad(*bench, LoadKind::kGet, "Read as fast as the server answers (linearizably).", action);

@@ -62,7 +62,7 @@ class FanOutRun {
           channel(owner.reactor_, {}, [this](auto state, const Status& why) { OnState(state, why); }) {}
     void Open() {
       const client::Endpoint& to = run.options_.endpoints[number % run.options_.endpoints.size()];
-      channel.Connect(to.host, to.port, to.tls, to.space);
+      channel.Connect(to.host, to.port, to.tls, to.space, to.token);
     }
     void OnState(net::ChannelState state, const Status& why) {
       if (run.ending_) return;

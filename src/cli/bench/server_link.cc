@@ -63,7 +63,8 @@ void ServerLink::OnState(net::ChannelState state, const Status& why) {
 }
 
 void ServerLink::Connect() {
-  channel_.Connect(endpoints_[at_].host, endpoints_[at_].port, endpoints_[at_].tls, endpoints_[at_].space);
+  const client::Endpoint& endpoint = endpoints_[at_];
+  channel_.Connect(endpoint.host, endpoint.port, endpoint.tls, endpoint.space, endpoint.token);
 }
 
 }  // namespace quorate::cli

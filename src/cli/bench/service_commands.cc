@@ -210,6 +210,7 @@ int RunService(const std::string& name, ServiceLoad<Options>& arguments, const L
   if (!endpoints.ok()) return FailToRun(name, endpoints.status().message());
   Result<std::vector<int>> pids = ParsePids(arguments.pids);
   if (!pids.ok()) return FailToRun(name, "--pids: " + pids.status().message());
+  if (const Status status = LogIn(arguments.connection, &*endpoints); !status.ok()) return Fail(name, status);
   arguments.options.endpoints = *std::move(endpoints);
   arguments.options.pids = *std::move(pids);
   const auto report = load(arguments.options);

@@ -203,6 +203,27 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   return options;
 }
 
+Status LogIn(const ConnectionArguments& arguments, std::vector<client::Endpoint>* endpoints) {
+  if (arguments.user.empty()) return Status::Ok();
+  const Result<client::ClientOptions> options = OptionsOf(arguments);
+  if (!options.ok()) return options.status();
+  etcdserverpb::AuthenticateRequest request;
+  request.set_name(options->user);
+  request.set_password(options->password);
+  std::map<std::string, std::vector<client::Endpoint>> by_space;
+  for (const client::Endpoint& endpoint : *endpoints) by_space[endpoint.space].push_back(endpoint);
+  std::map<std::string, std::string> tokens;
+  for (const auto& [space, members] : by_space) {
+    etcdserverpb::AuthenticateResponse response;
+    const Status status =
+        client::EtcdClient(members, {.timeout_ns = options->timeout_ns}).Auth("Authenticate", request, &response, true);
+    if (!status.ok() && status.message() != "etcdserver: authentication is not enabled") return status;
+    tokens[space] = response.token();
+  }
+  for (client::Endpoint& endpoint : *endpoints) endpoint.token = tokens[endpoint.space];
+  return Status::Ok();
+}
+
 bool IsNobodyThere(const Status& status) {
   return status.code() == StatusCode::kUnavailable &&
          (status.message().starts_with("connect:") || status.message().starts_with("no time left to connect"));

@@ -68,6 +68,10 @@ inline constexpr char kRetentionType[] = "RETENTION";
 Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments);
 Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& arguments);
 Result<std::unique_ptr<client::EtcdClient>> MakeClient(const ConnectionArguments& arguments);
+// Logs in as the user of `arguments`, once per space, and stores the tokens in `endpoints`. This is for commands that
+// open their own connections. Does nothing if there is no user, or if authentication is off. The tokens are never
+// renewed.
+Status LogIn(const ConnectionArguments& arguments, std::vector<client::Endpoint>* endpoints);
 
 // Called as etcdctl, the program says what went wrong as that does. Set once, before anything is said.
 void SpeakAsEtcdctl();

@@ -63,6 +63,7 @@ class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>
   ChannelState state = ChannelState::kIdle;
   ChannelMetrics metrics;
   std::string space;
+  std::string token;
   std::shared_ptr<H2ClientSession> session;
 
  private:
@@ -108,6 +109,7 @@ class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>
                                                 metrics, std::move(events));
     const auto running = session;
     running->NameSpace(space);
+    running->SetToken(token);
     running->Start();
   }
 
@@ -152,8 +154,9 @@ GrpcChannel::~GrpcChannel() {
 }
 
 void GrpcChannel::Connect(const std::string& host, std::uint16_t port, std::shared_ptr<env::TlsContext> tls,
-                          std::string space) {
+                          std::string space, std::string token) {
   impl_->space = std::move(space);
+  impl_->token = std::move(token);
   impl_->Connect(host, port, std::move(tls));
 }
 

@@ -81,9 +81,9 @@ class GrpcChannel {
   ~GrpcChannel();  // ends open calls with UNAVAILABLE; not from inside a handler of this channel
 
   // REQUIRES kIdle or kClosed. With TLS if `tls` is not null. A `host` may be a socket file, "unix://PATH". Each call
-  // names `space` in its metadata, unless that is empty.
+  // carries `space` and the auth token `token` in its metadata, unless they are empty.
   void Connect(const std::string& host, std::uint16_t port, std::shared_ptr<env::TlsContext> tls = nullptr,
-               std::string space = {});
+               std::string space = {}, std::string token = {});
   void Close();  // at the end of this turn
   ChannelState state() const;
 

@@ -328,6 +328,7 @@ ClientCall* H2ClientSession::StartCall(std::string_view path, std::string messag
     fields_.push_back(CopiedField("grpc-timeout", timeout_text_));
   }
   if (!space_.empty()) fields_.push_back(CopiedField("quorate-space", space_));
+  if (!token_.empty()) fields_.push_back(CopiedField("token", token_));
   if (metadata != nullptr) {
     for (const auto& [name, value] : *metadata) fields_.push_back(AnyField(name, value));
   }

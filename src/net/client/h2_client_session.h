@@ -32,6 +32,7 @@ class H2ClientSession final : public H2Transport {
 
   void Start();
   void NameSpace(std::string space) { space_ = std::move(space); }
+  void SetToken(std::string token) { token_ = std::move(token); }
   ClientCall* StartCall(std::string_view path, std::string message, bool unary, ClientCallHandler* handler,
                         std::uint64_t timeout_ns, const CallMetadata* metadata);
   void CloseSoon();  // at the end of this turn
@@ -55,6 +56,7 @@ class H2ClientSession final : public H2Transport {
   const ChannelOptions options_;
   const std::string authority_;
   std::string space_;
+  std::string token_;
   const bool secure_;  // over TLS
   ChannelMetrics& metrics_;
   Events events_;
