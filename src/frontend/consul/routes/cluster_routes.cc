@@ -119,6 +119,21 @@ Status GetSelf(Call& call) {
   return call.SendJson(out.Map("Meta", node.meta, "{}"));
 }
 
+// Writes the name and the labels of a Prometheus series, such as `name{key="value"}`.
+void WriteSeries(Output& out, std::string_view series) {
+  const std::size_t brace = std::min(series.find('{'), series.size());
+  Pairs labels;
+  for (std::size_t at = brace + 1, equals = 0; (equals = series.find("=\"", at)) != series.npos; at += 2) {
+    std::string& value = labels.emplace_back(Pair{std::string(series.substr(at, equals - at)), {}}).value;
+    for (at = equals + 2; at + 1 < series.size() && series[at] != '"'; ++at) {
+      const bool escaped = series[at] == '\\';
+      if (escaped) ++at;
+      value += escaped && series[at] == 'n' ? '\n' : series[at];
+    }
+  }
+  out.Text("Name", series.substr(0, brace)).Map("Labels", labels, "{}");
+}
+
 Status GetMetrics(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAgent, call.node()));
   const std::string text = call.api.group().metrics();
@@ -127,12 +142,9 @@ Status GetMetrics(Call& call) {
   out.Object().Text("Timestamp", FormatTime(call.api.group().clock.WallNs())).Array("Gauges");
   for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != text.npos; at = end + 1) {
     const std::size_t space = text.rfind(' ', end);
-    if (text[at] != '#')
-      out.Object()
-          .Text("Name", text.substr(at, space - at))
-          .Raw("Value", text.substr(space + 1, end - space - 1))
-          .Raw("Labels", "{}")
-          .End();
+    if (text[at] == '#') continue;
+    WriteSeries(out.Object(), std::string_view(text).substr(at, space - at));
+    out.Raw("Value", text.substr(space + 1, end - space - 1)).End();
   }
   return call.SendJson(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
 }

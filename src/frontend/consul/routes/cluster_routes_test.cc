@@ -35,7 +35,15 @@ TEST(ConsulClusterRoutesTest, MetricsInJsonHaveOneGaugePerSampleAndNoComments) {
   server.api.group().metrics = [] { return std::string("# TYPE a gauge\na 1\nb 2.5\n"); };
   const net::HttpResponse response = server.RoundTrip("GET agent/metrics");
   EXPECT_EQ(Input(response.body)["Gauges"].raw(),
-            R"([{"Name":"a","Value":1,"Labels":{}},{"Name":"b","Value":2.5,"Labels":{}}])");
+            R"([{"Name":"a","Labels":{},"Value":1},{"Name":"b","Labels":{},"Value":2.5}])");
+}
+
+TEST(ConsulClusterRoutesTest, MetricsInJsonHaveTheirLabelsApartFromTheName) {
+  TestApi server;
+  server.api.group().metrics = [] { return std::string(R"(a{x="",y="b=\"c, d\"\\\n}"} 1)") + "\n"; };
+  const net::HttpResponse response = server.RoundTrip("GET agent/metrics");
+  const std::string expected = R"([{"Name":"a","Labels":{"x":"","y":"b=\"c, d\"\\\n}"},"Value":1}])";
+  EXPECT_EQ(Input(response.body)["Gauges"].raw(), expected);
 }
 
 }  // namespace
