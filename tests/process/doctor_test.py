@@ -229,6 +229,17 @@ def the_doctor_reports_clock_skew_and_a_slow_or_hung_disk():
         assert is_live(n3)
 
 
+def a_huge_recovery_report_does_not_make_members_look_silent():
+    with Cluster(3) as cluster:
+        report = "".join(f"database=db{number} prepared=0 oldest=0 for-people=0 why={'x' * 4000}\n" for number in range(200))
+        wait_for("the put", lambda: cluster.etcdctl("put", "quorate/dtx/recovering", stdin=report))
+
+        def all_reports_arrive():
+            _, vitals = get(cluster.members[0].admin, "/vitals")
+            return vitals.count("180 more problems") == 3
+        wait_for("the abridged reports of all members", all_reports_arrive)
+
+
 def frozen_members_are_reported_down_and_their_return_is_logged():
     with Cluster(3) as cluster:
         n1, *others = cluster.members
@@ -246,5 +257,6 @@ def frozen_members_are_reported_down_and_their_return_is_logged():
 if __name__ == "__main__":
     run([the_doctor_reports_quorum_loss_and_suggests_the_recover_command, a_full_disk_and_a_full_quota_are_told_apart,
          an_expired_certificate_is_reported_even_though_tls_fails, a_rolled_back_member_is_live_but_not_ready_until_it_rejoins,
-         an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports],
+         an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports,
+         a_huge_recovery_report_does_not_make_members_look_silent],
         slow=[the_doctor_reports_clock_skew_and_a_slow_or_hung_disk, frozen_members_are_reported_down_and_their_return_is_logged])

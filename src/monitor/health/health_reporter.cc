@@ -39,6 +39,18 @@ void FillStoreFields(coord::Machine& machine, HealthReport* report) {
   }
 }
 
+// Clients can write the reports of recovery. Peers would reject a health report above 64 KiB, and then consider this
+// member silent.
+std::vector<std::string> Abridge(std::vector<std::string> problems) {
+  constexpr std::size_t kProblemsMax = 20, kProblemBytesMax = 600;
+  if (const std::size_t count = problems.size(); count > kProblemsMax) {
+    problems.resize(kProblemsMax);
+    problems.push_back("other databases: " + std::to_string(count - kProblemsMax) + " more problems");
+  }
+  for (std::string& problem : problems) problem.resize(std::min(problem.size(), kProblemBytesMax));
+  return problems;
+}
+
 }  // namespace
 
 // Holds the fields of the report that are constant or that need disk access. While `busy` is set, a background thread
@@ -191,7 +203,7 @@ HealthReport HealthReporter::LocalReport() const {
   report.backup_ms = std::max(backup_ms_, NsToMs(sources_.backup_wall_ns));
   report.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestPreparedAgeSeconds());
   report.recovery_problem = sources_.recovery.RecoveryProblem();
-  report.database_problems = sources_.recovery.DatabaseProblems();
+  report.database_problems = Abridge(sources_.recovery.DatabaseProblems());
   report.disk_full = sources_.is_disk_full();
   report.syncs = syncs_.back().count - syncs_.front().count;
   if (report.syncs > 0) {
