@@ -218,7 +218,8 @@ def main() -> None:
             lines.append("| " + " | ".join([*cells, "yes" if met else "**no**"]) + " |")
             print(lines[-1], flush=True)
     if not arguments.no_write and not arguments.parts:
-        heading = f"{datetime.date.today()}, commit {servers.commit()}, {arguments.protocol}; {servers.machine()}."
+        heading = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/sites.py --protocol {arguments.protocol} "
+                   f"--rounds {arguments.rounds} --seconds {arguments.seconds:g}`. {servers.machine()}.")
         servers.write_section("<!-- sites: written by bench/sites.py -->", "<!-- end of sites -->", "\n".join([heading, "", *lines]))
 
 

@@ -175,7 +175,8 @@ def main() -> None:
         parser.error(f"no part {unknown.pop()}: {' '.join(parts)}")
     for part in arguments.parts or parts:
         rows = [f"| {what} | {measured} | {target} | {'yes' if met else '**no**'} |" for what, measured, target, met in parts[part](arguments)]
-        text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/spaces.py {part}`. {servers.machine()}.\n\n"
+        flags = f" --rounds {arguments.rounds} --seconds {arguments.seconds:g}" if part == "busy" else ""
+        text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/spaces.py {part}{flags}`. {servers.machine()}.\n\n"
                 + "\n".join(["| | measured | target | met |", "|---|---|---|---|", *rows]))
         print(text, flush=True)
         if not arguments.no_write:

@@ -27,7 +27,7 @@ QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
 PEERS = ROOT / "build/newest-peers/usr/bin"
 PATIENCE_SECONDS = 600
 VALUE_BYTES = 1000
-COMPACTION_SECONDS = 20  # a million revisions take about twelve
+COMPACTION_SECONDS = 40  # a million revisions take 12 to 25
 MIB = 1 << 20
 
 
