@@ -51,6 +51,9 @@ def benchmarks_log_in_to_each_space():
                        stdout=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
     wrong = cluster.quorate("bench", "availability", "--space", "load0", "--user", "root:wrong", check=False)
     assert wrong.returncode == 2 and "authentication failed" in wrong.stderr, wrong
+    for words, message in ((("put",), "user name is empty"), (("availability", "--seconds", 0.2), "no write was acknowledged")):
+        anonymous = cluster.quorate("bench", *words, "--space", "load0", check=False)
+        assert anonymous.returncode == 2 and anonymous.stderr.rstrip().endswith(message), anonymous
 
 
 def a_fencing_token_is_valid_only_in_its_own_space():

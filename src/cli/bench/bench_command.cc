@@ -351,6 +351,7 @@ int RunAvailabilityCheck(Availability& arguments) {
                                                " acknowledged writes could not be read back: no healthy cluster for " +
                                                Number(arguments.options.verify_seconds, 0) + " s");
   }
+  if (report->Count(WriteOutcome::kAcked) == 0) return FailToRun("bench availability", "no write was acknowledged");
   return kExitGood;
 }
 
@@ -387,7 +388,8 @@ void AddAvailability(CLI::App& bench, Action* action) {
       "linearizable reads never find it. If only a later read finds it, the earlier\n"
       "read was stale.\n"
       "Exit status is 1 for a lost write, a stale read, a changed value, or a duplicate\n"
-      "or out-of-order revision. It is 2 if the writes could not be read back.\n"
+      "or out-of-order revision. It is 2 if no write was acknowledged, or if the writes\n"
+      "could not be read back.\n"
       "Example:\n"
       "  quorate bench availability --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579 --seconds 10 \\\n"
       "    --fault-at 3 --fault-command \"kill -9 $PID\"");

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "cli/bench/load.h"
+#include "cli/bench/report.h"
 
 namespace quorate::cli {
 namespace {
@@ -50,7 +51,7 @@ bool Write(client::EtcdClient& client, const etcdserverpb::TxnRequest& txn, Shar
   while (!shared->failed) {
     const auto answer = client.Txn(txn);
     if (answer.ok()) return true;
-    if (Now() > given_up) {
+    if (Now() > given_up || IsPermanentError(answer.status())) {
       shared->Fail(answer.status());
       return false;
     }

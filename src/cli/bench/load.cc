@@ -13,6 +13,7 @@
 #include "base/time_units.h"
 #include "cli/bench/cas_keys.h"
 #include "cli/bench/latency_histogram.h"
+#include "cli/bench/report.h"
 #include "cli/bench/server_link.h"
 #include "net/reactor.h"
 
@@ -256,6 +257,7 @@ class LoadRun {
     if (cas_ != nullptr && (kind.empty() || phase_ != Phase::kFill)) cas_->Release(slot.key_);
     if (phase_ == Phase::kFill && kind.empty() && ++fill_.done == keys_.size()) BeginLoad();
     if (phase_ == Phase::kFill && !kind.empty()) fill_.again.push_back(slot.key_);
+    if (phase_ == Phase::kFill && IsPermanentError(end.status)) Fail(end.status);
     return kind.empty();
   }
 

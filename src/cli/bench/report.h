@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 
+#include "base/result.h"
 #include "cli/bench/process_usage.h"
 #include "cli/common/action.h"
 #include "cli/common/json.h"
@@ -19,6 +20,12 @@ inline double Milliseconds(std::uint64_t nanoseconds) {
 
 inline double Mebibytes(std::uint64_t bytes) {
   return static_cast<double>(bytes) / (1024.0 * 1024.0);
+}
+
+// Returns true if a retry of the request would fail in the same way, for example because it lacks a user.
+inline bool IsPermanentError(const Status& status) {
+  return status.code() == StatusCode::kInvalidArgument || status.code() == StatusCode::kPermissionDenied ||
+         status.code() == StatusCode::kUnauthenticated;
 }
 
 inline std::uint64_t CountErrors(const ErrorCounts& errors) {

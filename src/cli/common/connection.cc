@@ -215,7 +215,7 @@ Status LogIn(const ConnectionArguments& arguments, std::vector<client::Endpoint>
   std::map<std::string, std::string> tokens;
   for (const auto& [space, members] : by_space) {
     etcdserverpb::AuthenticateResponse response;
-    const Status status =
+    Status status =
         client::EtcdClient(members, {.timeout_ns = options->timeout_ns}).Auth("Authenticate", request, &response, true);
     if (!status.ok() && status.message() != "etcdserver: authentication is not enabled") return status;
     tokens[space] = response.token();
