@@ -10,10 +10,13 @@
 #include <cstdlib>
 #include <ctime>
 #include <fstream>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "base/check.h"
+#include "base/time_units.h"
 #include "env/disk_testing.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "store/timeline.h"
@@ -56,6 +59,20 @@ std::string Key(std::uint64_t number) {
   std::snprintf(text, sizeof text, "/registry/pods/%09lu", static_cast<unsigned long>(number));
   return text;
 }
+
+// Runs short timers without their delay, so that compaction does not pause between its steps.
+class BenchExecutor final : public env::Executor {
+ public:
+  void Post(std::function<void()> task) override { queue_.Post(std::move(task)); }
+  env::TimerId After(std::uint64_t delay_ns, std::function<void()> task) override {
+    return queue_.After(delay_ns < 5 * kMillisecond ? 0 : delay_ns, std::move(task));
+  }
+  void Cancel(env::TimerId timer) override { queue_.Cancel(timer); }
+  void RunUntil(const std::function<bool()>& ready) { CHECK(queue_.RunUntil(ready)) << "the step makes no progress"; }
+
+ private:
+  env::QueueExecutor queue_;
+};
 
 class Loaded {
  public:
@@ -128,7 +145,7 @@ class Loaded {
 
  private:
   const Scale scale_;
-  env::QueueExecutor executor_;
+  BenchExecutor executor_;
   std::unique_ptr<RocksEngine> engine_;
   std::unique_ptr<WriteBuffer> buffer_;
   std::unique_ptr<Timeline> timeline_;
