@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Tests that a node catches up in so many spaces at once that their data does not fit into the queues of its links."""
 import concurrent.futures
-import os
 import signal
 
 from harness.cluster import run, wait_for
@@ -9,7 +8,7 @@ from harness.space_client import SpaceClient
 from harness.spaces import SpacesCluster
 
 # Each of two leaders has about 90 MB for the lagging node, and a link's queue holds 64 MiB.
-NAMES = [f"s{number}" for number in range(int(os.environ.get("QUORATE_SPACES", "180")))]
+NAMES = [f"s{number}" for number in range(180)]
 VALUE = b"v" * 1_000_000
 
 
@@ -44,8 +43,9 @@ def a_node_that_is_behind_in_many_spaces_catches_up_without_overflowing_a_link()
         lagging.kill()
         lagging.start()
         wait_until_quiesced(cluster.members)
+        # Replicas without links quiesce too, so only the values prove that the catch-up has happened.
+        for_each(lambda name: wait_for(f"the value in {name}", lambda: holds_the_value(name)))
         assert lagging.metric("quorate_peer_links_lost_total") == 0
-        assert all(for_each(holds_the_value))
 
 
 run([a_node_that_is_behind_in_many_spaces_catches_up_without_overflowing_a_link])
