@@ -8,17 +8,20 @@ import os
 import pathlib
 import signal
 import subprocess
+import types
 
 from harness.catch_up import FLAGS, leave_behind
 from harness.cluster import QUORATE, Cluster, run, wait_for
-from harness.formats.etcd_state import case, fill, read_state, requests
+from harness.formats import consul_rows, spaces, znodes
+from harness.formats.etcd_state import TABLE_LOCAL, TABLE_TIME, case, fill, fill_locks, read_state, requests, rows
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 LOAD_SECONDS = 4
 # A cluster can also go back to these, when the new members stay at their feature level.
 RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
-            "992493277829": 10, "640942358ff7": 11}
+            "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11}
+LOCKS_LEVEL, ZNODES_LEVEL, CONSUL_AND_SPACES_LEVEL = 6, 7, 10  # The level of the first release that has each.
 
 
 def previous():
@@ -40,7 +43,8 @@ def binary_of(commit):
             (tree / "build/deps").symlink_to(ROOT / "build/deps")
         # The test checks formats and messages, not speed, and -Og compiles faster than -O2.
         subprocess.run(["cmake", "-S", str(tree), "-B", str(tree / "build/release"), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Previous",
-                        "-DCMAKE_CXX_FLAGS=-Og -DNDEBUG -w", "-DQUORATE_UNITS=ON"], check=True, stdout=subprocess.DEVNULL)
+                        "-DCMAKE_CXX_FLAGS=-Og -DNDEBUG -w", "-DQUORATE_UNITS=ON", "-DQUORATE_WITH_SIM=OFF", "--no-warn-unused-cli"],
+                       check=True, stdout=subprocess.DEVNULL)
         subprocess.run(["ninja", "-C", str(tree / "build/release"), "quorate"], check=True, stdout=subprocess.DEVNULL)
     return str(binary)
 
@@ -145,8 +149,72 @@ def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
         load(cluster)
 
 
+def writers_of(member, level):
+    """Opens the member's ZooKeeper and Consul ports. Returns a function for each kind of state that exists at the feature level."""
+    settings = types.SimpleNamespace(flags=[])
+    writers = [lambda label: fill_locks(requests(member), label)]
+    if level >= ZNODES_LEVEL:
+        zookeeper = znodes.open_port(settings)
+        writers.append(lambda label: znodes.fill(zookeeper, label))
+    if level >= CONSUL_AND_SPACES_LEVEL:
+        consul = consul_rows.open_port(settings)
+        writers += [lambda label: consul_rows.fill(consul, label), lambda label: spaces.fill(member, label)]
+    member.own_flags = settings.flags
+    return writers
+
+
+def replicated_rows(member, space):
+    """Returns the rows of the member's own replica. The cluster time is left out, because it advances between two snapshots."""
+    snapshot = member.cluster.directory / "rows.snap"
+    snapshot.unlink(missing_ok=True)
+    subprocess.run([QUORATE, "snapshot", "save", snapshot, "--endpoints", member.etcd, *(["--space", space] if space else [])], check=True,
+                   capture_output=True)
+    return {row: value for row, value in rows(snapshot.read_bytes()).items() if row[0] not in (TABLE_LOCAL, TABLE_TIME)}
+
+
+def wait_equal_rows(first, second, space):
+    differing = {}
+
+    def equal():
+        left, right = replicated_rows(first, space), replicated_rows(second, space)
+        differing.clear()
+        differing.update({row: (left.get(row), right.get(row)) for row in left.keys() | right.keys() if left.get(row) != right.get(row)})
+        return left and not differing
+
+    try:
+        wait_for(f"the same rows in {space or 'default'}", equal)
+    finally:
+        for row, values in sorted(differing.items())[:10]:
+            print("      differs:", row, *values)
+
+
+def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, protocol):
+    """Each build takes requests while each build leads. HashKV covers only etcd's keys, so the test compares the rows of snapshots."""
+    level = RELEASED[commit]
+    with Cluster(3, protocol=protocol, start=False) as cluster:
+        old, new, third = cluster.members
+        old.binary = third.binary = binary_of(commit)
+        writers = {member: writers_of(member, level) for member in cluster.members}
+        for member in cluster.members:
+            member.start()
+        cluster.wait_for_locks()
+        for leader in (old, new):
+            leader_id = int(requests(leader)("maintenance/status", {})["header"]["member_id"])
+            wait_for(f"{leader.name} to lead", lambda: cluster.leader() is leader or not cluster.etcdctl("move-leader", f"{leader_id:x}"))
+            for member in (old, new):
+                for write in writers[member]:
+                    write(f"{leader.name}-{member.name}")
+            for space in spaces.listed(new) if level >= CONSUL_AND_SPACES_LEVEL else [None]:
+                wait_equal_rows(old, new, space)
+
+
+def tests_for(commit):
+    yield from (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member)
+    if commit in RELEASED:
+        yield a_cluster_is_taken_over_in_any_order_and_back
+    if RELEASED.get(commit, 0) >= LOCKS_LEVEL:
+        yield both_builds_store_the_same_locks_znodes_consul_state_and_spaces
+
+
 if __name__ == "__main__":
-    run([case(test, commit, protocol) for commit, protocol in previous()
-         for test in (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member,
-                      a_cluster_is_taken_over_in_any_order_and_back)
-         if commit in RELEASED or test is not a_cluster_is_taken_over_in_any_order_and_back])
+    run([case(test, commit, protocol) for commit, protocol in previous() for test in tests_for(commit)])
