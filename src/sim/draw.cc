@@ -116,6 +116,7 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   Set(network.reset_per_million, scenario.reset_per_million);
   if (asked && fifo) network.reset_per_million += kLinkLostPerFrameLost * network.lost_permille;
   Set(network.far_permille, scenario.far_permille);
+  network.congested_permille = scenario.congested_permille;
   Set(network.delay_max_ns, scenario.delay_max_us, kMicrosecond);
   network.delay_max_ns = std::max(network.delay_max_ns, network.delay_min_ns);
   Set(cluster.storage.sync_max_ns, scenario.sync_max_us, kMicrosecond);

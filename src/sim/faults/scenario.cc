@@ -62,6 +62,7 @@ const std::vector<Field>& Fields() {
       {"network.duplication", 1, 1, 0, 0.5, 1'000, [](S s, N n) { s.doubled_permille = n[0]; }},
       {"network.reordering", 1, 1, 0, 0.5, 1'000, [](S s, N n) { s.stray_permille = n[0]; }},
       {"network.link_resets", 1, 1, 0, 0.01, kPerMillion, [](S s, N n) { s.reset_per_million = n[0]; }},
+      {"network.congestion", 1, 1, 0, 1, 1'000, [](S s, N n) { s.congested_permille = n[0]; }},
       {"network.far", 1, 1, 0, 1, 1'000, [](S s, N n) { s.far_permille = n[0]; }},
       {"network.delay_ms", 1, 1, 0.1, 100, 1'000, [](S s, N n) { s.delay_max_us = n[0]; }},
       {"disk.sync_ms", 1, 1, 0.1, 1'000, 1'000, [](S s, N n) { s.sync_max_us = n[0]; }},

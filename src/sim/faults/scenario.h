@@ -46,6 +46,7 @@ struct Scenario {
   std::optional<std::uint64_t> stray_permille;
   std::optional<std::uint64_t> reset_per_million;
   std::optional<std::uint64_t> far_permille;  // pairs
+  std::uint64_t congested_permille = 0;       // The share of the time for which a link has a long queue.
   std::optional<std::uint64_t> delay_max_us;
   std::optional<std::uint64_t> sync_max_us;
   std::optional<std::uint64_t> flush_max_us;

@@ -16,6 +16,8 @@ constexpr std::uint64_t kDialAgainMaxNs = 300 * kMillisecond;
 constexpr std::uint64_t kCutNoticeMinNs = 500 * kMillisecond;  // when a stalled link counts as lost
 constexpr std::uint64_t kCutNoticeMaxNs = 4 * kSecond;
 constexpr std::uint64_t kResetNoticeMaxNs = 10 * kMillisecond;
+constexpr std::uint64_t kCongestionPeriodNs = 700 * kMillisecond;
+constexpr std::uint64_t kCongestedQueueBytes = 1 << 30;
 
 }  // namespace
 
@@ -29,6 +31,7 @@ class Network::Port final : public env::Transport {
     }
   }
   void Send(ReplicaId peer, Bytes frame) override { network_.Send(self_, peer, std::move(frame)); }
+  std::uint64_t QueuedBytes(ReplicaId peer) const override { return network_.QueuedBytes(self_, peer); }
 
  private:
   Network& network_;
@@ -154,6 +157,16 @@ void Network::CalmDown() {
 
 void Network::ResetLink(ReplicaId a, ReplicaId b) {
   Break(a, b, kResetNoticeMaxNs);
+}
+
+// Simulated frames are too small to fill a queue, so each direction is drawn as congested or idle for a period at a
+// time. The result depends only on the direction and the time, so asking for it does not change the run.
+std::uint64_t Network::QueuedBytes(ReplicaId from, ReplicaId to) const {
+  std::uint64_t seed = congestion_seed_;
+  for (const std::uint64_t part : {from.value, to.value, scheduler_.now() / kCongestionPeriodNs}) {
+    seed = SeededRandom(seed ^ part).Next();
+  }
+  return SeededRandom(seed).Chance(options_.congested_permille) ? kCongestedQueueBytes : 0;
 }
 
 std::uint64_t Network::FrameDelay(const Pair& pair) {

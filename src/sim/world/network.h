@@ -40,6 +40,7 @@ struct NetworkOptions {
   std::uint64_t slow_permille = 5;  // of frames that take up to slow_max_ns
   std::uint64_t slow_max_ns = 60 * kMillisecond;
   std::uint64_t reset_per_million = 20;  // of frames that break their link
+  std::uint64_t congested_permille = 0;  // The share of the time for which each direction reports a long queue.
   bool unordered = false;
   std::uint64_t lost_permille = 0;  // the rest with `unordered` only
   std::uint64_t doubled_permille = 0;
@@ -142,6 +143,7 @@ class Network {
   bool MayMeet(ReplicaId a, ReplicaId b) const { return Reaches(a, b) || Reaches(b, a); }
 
   void Send(ReplicaId from, ReplicaId to, Bytes frame);
+  std::uint64_t QueuedBytes(ReplicaId from, ReplicaId to) const;
   std::uint64_t FrameDelay(const Pair& pair);
   void SendUnordered(Direction direction, Frame frame);
   void ScheduleDelivery(Direction direction);
@@ -160,6 +162,7 @@ class Network {
 
   Scheduler& scheduler_;
   SeededRandom random_;
+  const std::uint64_t congestion_seed_ = random_.state();
   NetworkOptions options_;
   TraceHash& trace_;
   std::uint64_t extra_delay_max_ns_ = 0;

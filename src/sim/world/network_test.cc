@@ -73,6 +73,21 @@ class NetworkTest : public testing::Test {
 
 constexpr NetworkOptions kCalm{.reset_per_million = 0};
 
+TEST_F(NetworkTest, LinkReportsALongQueueForItsShareOfTheTimeUntilTheNetworkCalmsDown) {
+  Make({.reset_per_million = 0, .congested_permille = 250});
+  const auto count_congested_seconds = [&] {
+    int congested = 0;
+    for (int i = 0; i < 1000; ++i) {
+      Run(kSecond);
+      if (one_->transport->QueuedBytes(kTwo) > 0) ++congested;
+    }
+    return congested;
+  };
+  EXPECT_NEAR(count_congested_seconds(), 250, 50);
+  network_->CalmDown();
+  EXPECT_EQ(count_congested_seconds(), 0);
+}
+
 TEST_F(NetworkTest, FramesArriveOnceAndInOrder) {
   Make(kCalm);
   SendMany(500);
