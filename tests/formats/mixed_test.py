@@ -13,7 +13,7 @@ import types
 from harness.catch_up import FLAGS, leave_behind
 from harness.cluster import QUORATE, Cluster, run, wait_for
 from harness.formats import consul_rows, spaces, znodes
-from harness.formats.etcd_state import TABLE_LOCAL, TABLE_TIME, case, fill, fill_locks, read_state, requests, rows
+from harness.formats.etcd_state import TABLE_LOCAL, TABLE_TIME, case, feature_level, fill, fill_locks, read_state, requests, rows
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -22,6 +22,7 @@ LOAD_SECONDS = 4
 RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
             "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11}
 LOCKS_LEVEL, ZNODES_LEVEL, CONSUL_AND_SPACES_LEVEL = 6, 7, 10  # The level of the first release that has each.
+FIRST_LEVEL_OF_TABLE = {7: LOCKS_LEVEL, 3: ZNODES_LEVEL, 4: CONSUL_AND_SPACES_LEVEL}  # The tables of locks, znodes and Consul's state.
 
 
 def previous():
@@ -150,7 +151,7 @@ def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
 
 
 def writers_of(member, level):
-    """Opens the member's ZooKeeper and Consul ports. Returns a function for each kind of state that exists at the feature level."""
+    """Returns a function that writes each kind of state that exists at the feature level. Sets the flags for the ports that they use."""
     settings = types.SimpleNamespace(flags=[])
     writers = [lambda label: fill_locks(requests(member), label)]
     if level >= ZNODES_LEVEL:
@@ -172,24 +173,31 @@ def replicated_rows(member, space):
     return {row: value for row, value in rows(snapshot.read_bytes()).items() if row[0] not in (TABLE_LOCAL, TABLE_TIME)}
 
 
+def all_replicas_serve(member):
+    """Until then, a node may forward the request for a snapshot to another node."""
+    listed = requests(member)("spaces/list", {})["spaces"]
+    return all(len(space["copies"]) == 3 and all(copy["role"] in ("leader", "follower") for copy in space["copies"]) for space in listed)
+
+
 def wait_equal_rows(first, second, space):
+    """Returns the rows."""
     differing = {}
 
     def equal():
         left, right = replicated_rows(first, space), replicated_rows(second, space)
         differing.clear()
         differing.update({row: (left.get(row), right.get(row)) for row in left.keys() | right.keys() if left.get(row) != right.get(row)})
-        return left and not differing
+        return not differing and left
 
     try:
-        wait_for(f"the same rows in {space or 'default'}", equal)
+        return wait_for(f"the same rows in {space or 'default'}", equal)
     finally:
         for row, values in sorted(differing.items())[:10]:
             print("      differs:", row, *values)
 
 
 def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, protocol):
-    """Each build takes requests while each build leads. HashKV covers only etcd's keys, so the test compares the rows of snapshots."""
+    """Each build takes requests while each build leads `default`. HashKV covers only etcd's keys, so the test compares snapshots."""
     level = RELEASED[commit]
     with Cluster(3, protocol=protocol, start=False) as cluster:
         old, new, third = cluster.members
@@ -198,14 +206,20 @@ def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, prot
         for member in cluster.members:
             member.start()
         cluster.wait_for_locks()
+        for member in cluster.members:
+            wait_for(f"feature level {level} on {member.name}", lambda: feature_level(replicated_rows(member, None)) == level)
         for leader in (old, new):
             leader_id = int(requests(leader)("maintenance/status", {})["header"]["member_id"])
             wait_for(f"{leader.name} to lead", lambda: cluster.leader() is leader or not cluster.etcdctl("move-leader", f"{leader_id:x}"))
             for member in (old, new):
                 for write in writers[member]:
                     write(f"{leader.name}-{member.name}")
-            for space in spaces.listed(new) if level >= CONSUL_AND_SPACES_LEVEL else [None]:
-                wait_equal_rows(old, new, space)
+            compared = {table for table, _ in wait_equal_rows(old, new, None)}
+            assert compared >= {table for table, first in FIRST_LEVEL_OF_TABLE.items() if first <= level}, compared
+            if level >= CONSUL_AND_SPACES_LEVEL:
+                wait_for("all replicas to serve", lambda: all_replicas_serve(new))
+                for space in spaces.listed(new):
+                    wait_equal_rows(old, new, space)
 
 
 def tests_for(commit):
