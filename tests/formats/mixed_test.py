@@ -11,7 +11,7 @@ import subprocess
 import types
 
 from harness.catch_up import FLAGS, leave_behind
-from harness.cluster import QUORATE, Cluster, run, wait_for
+from harness.cluster import QUORATE, Cluster, CommandFailed, run, wait_for
 from harness.formats import consul_rows, spaces, znodes
 from harness.formats.etcd_state import TABLE_LOCAL, TABLE_TIME, case, feature_level, fill, fill_locks, read_state, requests, rows
 
@@ -168,8 +168,10 @@ def replicated_rows(member, space):
     """Returns the rows of the member's own replica. The cluster time is left out, because it advances between two snapshots."""
     snapshot = member.cluster.directory / "rows.snap"
     snapshot.unlink(missing_ok=True)
-    subprocess.run([QUORATE, "snapshot", "save", snapshot, "--endpoints", member.etcd, *(["--space", space] if space else [])], check=True,
-                   capture_output=True)
+    done = subprocess.run([QUORATE, "snapshot", "save", snapshot, "--endpoints", member.etcd, *(["--space", space] if space else [])],
+                          capture_output=True, text=True)
+    if done.returncode != 0:
+        raise CommandFailed(f"snapshot save from {member.name}: {done.stderr.strip()}")
     return {row: value for row, value in rows(snapshot.read_bytes()).items() if row[0] not in (TABLE_LOCAL, TABLE_TIME)}
 
 
@@ -205,7 +207,10 @@ def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, prot
         writers = {member: writers_of(member, level) for member in cluster.members}
         for member in cluster.members:
             member.start()
-        cluster.wait_for_locks()
+        # Before 0.5.1, a snapshot between a member's first two flushes can lose the flushed rows. A clean stop after a write flushes.
+        for member in (old, third) * 2:
+            cluster.wait_for_locks()
+            restart(cluster, member, signal.SIGTERM)
         for member in cluster.members:
             wait_for(f"feature level {level} on {member.name}", lambda: feature_level(replicated_rows(member, None)) == level)
         for leader in (old, new):
