@@ -22,7 +22,8 @@ LOAD_SECONDS = 4
 RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
             "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11}
 LOCKS_LEVEL, ZNODES_LEVEL, CONSUL_AND_SPACES_LEVEL = 6, 7, 10  # The level of the first release that has each.
-FIRST_LEVEL_OF_TABLE = {7: LOCKS_LEVEL, 3: ZNODES_LEVEL, 4: CONSUL_AND_SPACES_LEVEL}  # The tables of locks, znodes and Consul's state.
+TABLE_CONSUL, TABLE_LOCK = 4, 7
+FIRST_LEVEL_OF_TABLE = {TABLE_LOCK: LOCKS_LEVEL, znodes.TABLE_ZNODE: ZNODES_LEVEL, TABLE_CONSUL: CONSUL_AND_SPACES_LEVEL}
 
 
 def previous():
@@ -151,7 +152,7 @@ def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
 
 
 def writers_of(member, level):
-    """Returns a function that writes each kind of state that exists at the feature level. Sets the flags for the ports that they use."""
+    """Returns one function for each kind of state that the feature level has, and gives the member the ports that they write to."""
     settings = types.SimpleNamespace(flags=[])
     writers = [lambda label: fill_locks(requests(member), label)]
     if level >= ZNODES_LEVEL:
@@ -176,13 +177,13 @@ def replicated_rows(member, space):
 
 
 def all_replicas_serve(member):
-    """Until then, a node may forward the request for a snapshot to another node."""
+    """A node whose replica does not serve yet may forward the request for a snapshot to another node."""
     listed = requests(member)("spaces/list", {})["spaces"]
     return all(len(space["copies"]) == 3 and all(copy["role"] in ("leader", "follower") for copy in space["copies"]) for space in listed)
 
 
 def wait_equal_rows(first, second, space):
-    """Returns the rows."""
+    """Waits until two members have the same rows in the space, and returns them. On failure, prints the rows that differ."""
     differing = {}
 
     def equal():
@@ -196,6 +197,17 @@ def wait_equal_rows(first, second, space):
     finally:
         for row, values in sorted(differing.items())[:10]:
             print("      differs:", row, *values)
+
+
+def transfer_leadership(cluster, member):
+    member_id = int(requests(member)("maintenance/status", {})["header"]["member_id"])
+
+    def leads():
+        if cluster.leader() is not member:
+            cluster.etcdctl("move-leader", f"{member_id:x}")
+        return cluster.leader() is member
+
+    wait_for(f"{member.name} to lead", leads)
 
 
 def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, protocol):
@@ -214,8 +226,7 @@ def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, prot
         for member in cluster.members:
             wait_for(f"feature level {level} on {member.name}", lambda: feature_level(replicated_rows(member, None)) == level)
         for leader in (old, new):
-            leader_id = int(requests(leader)("maintenance/status", {})["header"]["member_id"])
-            wait_for(f"{leader.name} to lead", lambda: cluster.leader() is leader or not cluster.etcdctl("move-leader", f"{leader_id:x}"))
+            transfer_leadership(cluster, leader)
             for member in (old, new):
                 for write in writers[member]:
                     write(f"{leader.name}-{member.name}")
