@@ -59,6 +59,7 @@ fuzz_rest_of(dns frontend/dns)
 fuzz_rest_of(host host host/membership)
 fuzz_rest_of(zookeeper frontend/zookeeper)
 fuzz_rest_of(consul frontend/consul frontend/consul/routes)
+fuzz_rest_of(login frontend/consul/login)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc version.cc)
@@ -73,7 +74,7 @@ set(parsers
     node/directory/data_directory.cc node/directory/sealed_file.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc
     monitor/health/access.cc monitor/health/integrity_checks.cc monitor/health/quorum_checks.cc monitor/health/health_report.cc
-    monitor/health/quota_advice.cc
+    monitor/health/quota_advice.cc monitor/health/round_trip_checks.cc
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/x509_subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc node/directory/lineage.cc
