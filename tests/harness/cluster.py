@@ -222,9 +222,9 @@ class Member:
     def log_text(self):
         return self.log.read_text(errors="replace")
 
-    def resident_bytes(self):
+    def resident_bytes(self, peak=False):
         for line in pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines():
-            if line.startswith("VmRSS:"):
+            if line.startswith("VmHWM:" if peak else "VmRSS:"):
                 return int(line.split()[1]) * 1024
         raise ValueError("no VmRSS")
 

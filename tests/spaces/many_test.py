@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Runs 100 spaces (1,000 with --thousand) on three nodes, through heavy writes to one space, a node replacement and full restarts."""
+"""Runs 100 spaces (1,000 with --thousand) on three nodes, through a backup, heavy writes to one space, a node replacement and full restarts."""
 import concurrent.futures
 import re
 import shutil
 import signal
 import sys
 
-from harness.cluster import run, wait_for
+from harness.cluster import assert_growth_below, run, wait_for
 from harness.spaces import SpacesCluster
 
 NAMES = [f"s{number}" for number in range(1000 if "--thousand" in sys.argv else 100)]
@@ -32,6 +32,11 @@ def many_spaces_keep_their_data_through_node_replacement_and_restarts():
         wait_for("all to quiesce", lambda: all(member.metric("quorate_spaces_asleep") == len(NAMES) for member in cluster.members))
         replicas = re.findall(r"^quorate_space_copies\S+ (\d+)", cluster.metrics(cluster.members[0]), re.MULTILINE)
         assert len(replicas) == 21 and sum(map(int, replicas)) == len(NAMES)
+
+        first = cluster.members[0]
+        peak = first.resident_bytes(peak=True)
+        cluster.quorate("snapshot", "save", cluster.directory / "all.snap", "--all-spaces", at=first)
+        assert_growth_below(128 << 20, peak, first.resident_bytes(peak=True))
 
         oldest = min((cluster.members[0].data_dir / "wal").glob("*.segment"))
         wait_for("quiesced spaces to release the log", lambda: cluster.put("s0", "much", "v" * 1_000_000) and not oldest.exists())

@@ -29,11 +29,16 @@ Status MalformedCall() {
 }
 
 // Returns a callback that must be called `count` times. The last call runs `done` with the first failure, if any.
+// Copies of the callback share `done`, which may hold a list of all spaces.
 spaces::Done AfterAll(std::size_t count, spaces::Done done) {
-  return [state = std::make_shared<std::pair<std::size_t, Status>>(count, Status()),
-          done = std::move(done)](const Status& status) {
-    if (state->second.ok()) state->second = status;
-    if (--state->first == 0) done(state->second);
+  struct State {
+    std::size_t remaining;
+    spaces::Done done;
+    Status first_failure;
+  };
+  return [state = std::make_shared<State>(State{count, std::move(done), {}})](const Status& status) {
+    if (state->first_failure.ok()) state->first_failure = status;
+    if (--state->remaining == 0) state->done(state->first_failure);
   };
 }
 

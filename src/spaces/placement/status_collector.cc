@@ -71,8 +71,10 @@ StatusCollector::~StatusCollector() {
 std::vector<ReplicaReport> StatusCollector::LocalReports(GroupId group_filter) const {
   if (group_filter == coord::kSystemGroup) return {SystemGroupReport(context_)};
   std::vector<ReplicaReport> reports;
-  for (const auto& [group, replica] : replicas_.all()) {
-    if (!group_filter || group == group_filter) reports.push_back(replica->stats());
+  if (!group_filter) {
+    for (const auto& [group, replica] : replicas_.all()) reports.push_back(replica->stats());
+  } else if (Replica* replica = replicas_.Find(group_filter)) {
+    reports.push_back(replica->stats());
   }
   for (const auto& [group, broken] : replicas_.broken()) {
     if (group_filter && group != group_filter) continue;
