@@ -350,11 +350,12 @@ void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
   });
 }
 
-// If the port has no capacity for the large response to a read, the response is discarded and rebuilt later.
+// If the port has no capacity for the response to a read, the response is discarded and rebuilt later.
 Status Call::Send(int status, const char* type, std::string body) {
-  if (!proposed_ && !capacity_checked_ && body.size() > net::kLargeAnswerBytes &&
-      !exchange_.HasRoom(net::AnswerSize::kLarge)) {
-    exchange_.WhenRoom(net::AnswerSize::kLarge, [retry = BindCallback(&Call::Run)] { retry({}); });
+  constexpr std::size_t kAlwaysSentBytes = 4096;
+  const auto size = body.size() > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
+  if (!proposed_ && !capacity_checked_ && body.size() > kAlwaysSentBytes && !exchange_.HasRoom(size)) {
+    exchange_.WhenRoom(size, [retry = BindCallback(&Call::Run)] { retry({}); });
   } else {
     CountRequest(StatusCode::kOk);
     exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});

@@ -173,6 +173,25 @@ TEST_F(GrpcClientTest, LostConnectionLeavesTheOutcomeUnknown) {
   EXPECT_EQ(channel_->Unary("/t.T/Echo", "x", &late, 0), nullptr);
 }
 
+TEST_F(GrpcClientTest, CloseEndsTheCallsAlthoughTheServerDoesNotRead) {
+  boost::asio::ip::tcp::acceptor acceptor(context_, {boost::asio::ip::address_v4::loopback(), 0});
+  Begin(acceptor.local_endpoint().port());
+  boost::asio::ip::tcp::socket server(context_);
+  acceptor.async_accept(server, [](const boost::system::error_code&) {});
+  ASSERT_TRUE(RunUntil([&] { return server.is_open(); }));
+  // SETTINGS and WINDOW_UPDATE frames that open both windows to 1 GiB, so that only the socket limits the client.
+  using std::string_literals::operator""s;
+  server.send(boost::asio::buffer("\0\0\6\4\0\0\0\0\0\0\4\x40\0\0\0"s + "\0\0\4\x08\0\0\0\0\0\x40\0\0\0"s));
+  ASSERT_TRUE(RunUntil([&] { return channel_->state() == ChannelState::kReady; }));
+  Call call;
+  constexpr std::size_t kRequestBytes = 32'000'000;  // More than the sockets hold.
+  channel_->Unary("/t.T/Echo", std::string(kRequestBytes, 'x'), &call, 0);
+  ASSERT_TRUE(RunUntil([&] { return channel_->metrics().bytes.unsent > 0; }));
+  channel_->Close();
+  ASSERT_TRUE(RunUntil([&] { return call.done > 0; }));
+  EXPECT_EQ(call.end.status.code(), StatusCode::kUnavailable);
+}
+
 TEST_F(GrpcClientTest, GoawayLetsOpenCallsEnd) {
   ASSERT_TRUE(Connect(server_.port()));
   Call call;

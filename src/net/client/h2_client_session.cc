@@ -369,6 +369,7 @@ void H2ClientSession::Detach(ClientCallImpl& call, std::uint32_t error_code) {
 }
 
 void H2ClientSession::AfterFlush() {
+  if (closing_ && unsent_bytes() > 0) return Close("closed while the server was not reading");
   if (want_writable_.empty()) return;
   const std::vector<std::int32_t> candidates = std::exchange(want_writable_, {});
   for (const std::int32_t id : candidates) {

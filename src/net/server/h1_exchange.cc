@@ -98,6 +98,7 @@ bool H1Exchange::HasRoom(AnswerSize size) const {
 
 void H1Exchange::WhenRoom(AnswerSize size, std::function<void()> start) {
   if (ended_) return;
+  Release();  // Otherwise the request could wait forever for the room that it has reserved itself.
   if (HasRoom(size)) return start();
   start_ = std::move(start);
   start_size_ = size;
@@ -137,6 +138,7 @@ void H1Exchange::PopInto(std::string& out, std::size_t count) {
 }
 
 void H1Exchange::AfterWrite() {
+  if (ended_) start_ = nullptr;  // The request was answered while it waited, for example at its deadline.
   if (start_ && HasRoom(start_size_)) {
     std::exchange(start_, nullptr)();
   } else if (start_) {

@@ -47,10 +47,12 @@ struct H2ServerSession::Callbacks {
   static int OnBeginHeaders(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
     H2ServerSession& self = Self(user);
+    self.head_->Clear();
+    // The GOAWAY tells the client that this request was not started, but nghttp2 accepts streams until it is sent.
+    if (self.last_goaway_submitted_) return 0;
     auto call = std::make_unique<ServerCallImpl>(self, frame->hd.stream_id);
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, call.get());
     self.Attach(std::move(call));
-    self.head_->Clear();
     return 0;
   }
 
@@ -102,13 +104,13 @@ struct H2ServerSession::Callbacks {
 
   static int SendData(nghttp2_session* session, nghttp2_frame* frame, const std::uint8_t* frame_header,
                       std::size_t length, nghttp2_data_source*, void* user) {
-    if (Self(user).write_buffer_full()) return NGHTTP2_ERR_WOULDBLOCK;
     std::string& out = Self(user).reactor().write_buffer();
     out.append(reinterpret_cast<const char*>(frame_header), 9);
     ServerCallImpl* call = CallOf(session, frame->hd.stream_id);
     CHECK(call != nullptr);
     call->WriteData(out, length);
-    return 0;
+    // Pause after a frame, never before one. nghttp2 would retry a refused frame even after its call was reset.
+    return Self(user).write_buffer_full() ? NGHTTP2_ERR_PAUSE : 0;
   }
 
   static int OnFrameSent(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
@@ -254,6 +256,14 @@ void H2ServerSession::AddUnfinished(std::size_t before, std::size_t now) {
   if (now != before) context_.OverTotalUnfinished();
 }
 
+bool H2ServerSession::AdmitUnreserved(std::size_t bytes) {
+  constexpr std::size_t kAlwaysAdmittedBytes = 4096;  // So that the responses to ordinary writes are never lost.
+  if (bytes <= kAlwaysAdmittedBytes || !over_output_cap()) return true;
+  if (excess_bytes_ > context_.limits.connection_output_bytes && over_total_cap()) return false;
+  excess_bytes_ += bytes;
+  return true;
+}
+
 void H2ServerSession::AddOutput(std::size_t bytes) {
   if (output_bytes_ == 0) {
     taken_at_ns_ = Reactor::NowNs();
@@ -273,6 +283,7 @@ void H2ServerSession::TakeOutput(std::size_t bytes) {
   }
   const bool over = over_total_cap();
   output_bytes_ -= bytes;
+  excess_bytes_ = std::min(excess_bytes_, output_bytes_);
   context_.metrics.output_bytes -= bytes;
   if (!over_total_cap() && over) context_.feed();
 }
@@ -282,7 +293,7 @@ void H2ServerSession::Starve() {
 }
 
 void H2ServerSession::AbortIfStuck(std::uint64_t since_ns) {
-  if (output_bytes_ <= kLargeAnswerBytes || taken_at_ns_ > since_ns) return;
+  if (output_bytes_ + unsent_bytes() <= kLargeAnswerBytes || taken_at_ns_ > since_ns) return;
   ++context_.metrics.stuck_closed;
   Close("takes nothing of what it asked for");
 }
@@ -304,7 +315,7 @@ void H2ServerSession::OnPing() {
   static constexpr std::string_view kWhy = "too_many_pings";
   nghttp2_submit_goaway(session(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session()),
                         NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const std::uint8_t*>(kWhy.data()), kWhy.size());
-  refusing_ = true;
+  last_goaway_submitted_ = refusing_ = true;
 }
 
 // Two steps, so that calls on their way when the first GOAWAY is sent are still served: the ping's answer shows that
@@ -328,6 +339,7 @@ void H2ServerSession::OnPingAck() {
 void H2ServerSession::OnTimer() {
   nghttp2_submit_goaway(session(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session()),
                         NGHTTP2_NO_ERROR, nullptr, 0);
+  last_goaway_submitted_ = true;
   Touch();
 }
 

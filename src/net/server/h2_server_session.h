@@ -6,7 +6,7 @@
 //  1. A call's handler hears OnMessage*, OnHalfClose?, OnDone, and nothing after.
 //  2. output_bytes_ is the sum of the calls' queues and of what they have reserved; over the cap, requests wait in the
 //  receive window (which is then not given back), and answers to those that were taken in before are not made, so a
-//  peer that does not read cannot make the server hold more.
+//  peer that does not read cannot make the server hold more. AdmitUnreserved bounds the answers made regardless.
 //  3. While the socket itself is full and output is over the cap, nothing is read.
 #pragma once
 
@@ -62,6 +62,9 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   bool over_unfinished_cap() const {
     return unfinished_bytes_ > context_.limits.max_unfinished_message_bytes && context_.OverTotalUnfinished();
   }
+  // Call before adding output that was not reserved. Returns false if the output must be dropped. This bounds the
+  // memory of methods that build their responses later, without a reservation and without waiting for capacity.
+  bool AdmitUnreserved(std::size_t bytes);
   void AddOutput(std::size_t bytes);
   void TakeOutput(std::size_t bytes);
   void ResumeWaiting();
@@ -77,6 +80,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   std::vector<std::int32_t> waiting_;        // streams whose requests wait for output to drain
   std::vector<std::int32_t> want_writable_;  // streams over their queue's cap
   std::size_t output_bytes_ = 0;
+  std::size_t excess_bytes_ = 0;      // Unreserved output that was added over the cap, less what was sent since.
   std::uint64_t taken_at_ns_ = 0;     // when kTakenBytesLeast more of it had left, or there was none
   std::size_t taken_bytes_ = 0;       // since then
   std::size_t unfinished_bytes_ = 0;  // of messages that have begun to arrive
@@ -88,6 +92,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   Whereabouts whereabouts_;
   bool draining_ = false;
   bool ends_waits_ = false;
+  bool last_goaway_submitted_ = false;
   bool refusing_ = false;  // a last GOAWAY is on its way; close after it
 };
 

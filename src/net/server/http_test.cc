@@ -214,5 +214,28 @@ TEST_F(HttpTest, AnAnswerWithoutRoomIsMadeWhenThereIs) {
   EXPECT_TRUE(client.ReadAll().ends_with("\r\n\r\nnow"));
 }
 
+TEST_F(HttpTest, ARequestThatIsAnsweredWhileItWaitsForRoomIsNotStarted) {
+  ServerLimits limits;
+  limits.total_output_bytes = 1000;
+  Pieces pieces;
+  TestServer server(nullptr, &pieces, limits);
+  Client client(server.port()), other(server.port());
+  client.Write("POST /wait HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+  ASSERT_TRUE(server.Eventually([&] { return pieces.waiting != nullptr; }));
+  HttpExchange* const exchange = server.Run([&] { return std::exchange(pieces.waiting, nullptr); });
+  other.Write("POST /wait HTTP/1.1\r\nHost: a\r\n\r\n");
+  ASSERT_TRUE(server.Eventually([&] { return pieces.waiting != nullptr; }));
+  bool started = false, other_started = false;
+  server.Run([&] {
+    pieces.waiting->Reserve(1001);
+    exchange->WhenRoom(AnswerSize::kLarge, [&started] { started = true; });
+    exchange->Respond({.body = "too late"});
+    pieces.waiting->WhenRoom(AnswerSize::kLarge, [&other_started] { other_started = true; });  // Ends its reservation.
+    EXPECT_TRUE(other_started);
+  });
+  EXPECT_TRUE(client.ReadAll().ends_with("\r\n\r\ntoo late"));
+  EXPECT_FALSE(server.Run([&] { return started; }));
+}
+
 }  // namespace
 }  // namespace quorate::net

@@ -241,7 +241,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
       const auto session = std::make_shared<H2ServerSession>(taker.context, std::move(moving->stream));
       taker.connections.emplace(session.get(), session);
       session->Continue(std::exchange(moving->session, nullptr), whereabouts);
-      if (taker.draining) DrainFully(*session);
+      taker.draining ? DrainFully(*session) : DrainIfRemoved(*session);
     });
   }
 

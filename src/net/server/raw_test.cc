@@ -35,7 +35,9 @@ enum FrameType : std::uint8_t {
   kContinuation = 9
 };
 constexpr std::uint8_t kEndStream = 1;
+constexpr std::uint8_t kAck = 1;
 constexpr std::uint8_t kEndHeaders = 4;
+constexpr std::size_t kMoreThanSocketsHold = 32'000'000;
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 std::string Number(std::uint32_t value, int bytes) {
@@ -77,6 +79,7 @@ struct Echo : GrpcService {
       ++service.messages;
       if (path == "/t.T/Echo") call.Send(std::string(message));
       if (path == "/t.T/Big") call.Send(std::string(1'000'000, 'x'));
+      if (path == "/t.T/Huge") call.Send(std::string(kMoreThanSocketsHold, 'x'));
       if (path == "/t.T/Late") service.late.insert(&call);
     }
     void OnHalfClose() override {
@@ -564,6 +567,78 @@ TEST(RawTotalTest, AllConnectionsTogetherHoldABoundedAmountAndWhoTakesNothingMak
   int attempts = 1;  // on a busy machine it may stand still for as long as one who takes nothing
   while (!is_served()) ASSERT_LT(++attempts, 20) << "who takes its answers is closed";
   EXPECT_GT(server.metrics().stuck_closed, 0u);
+}
+
+TEST(RawTotalTest, ResponsesThatIgnoreTheLimitsAreResetOnceThePortIsOverItsTotal) {
+  constexpr int kCalls = 100;
+  Echo echo;
+  ServerLimits limits;
+  limits.connection_output_bytes = 2'000'000;
+  limits.total_output_bytes = 9'500'000;
+  TestServer server(&echo, nullptr, limits);
+  Peer peer(server.port());
+  peer.Preface();
+  peer.Write(LateCalls(kCalls));
+  ASSERT_TRUE(server.Eventually([&] { return echo.late.size() == kCalls; }));
+  server.Run([&] {
+    for (ServerCall* call : std::exchange(echo.late, {})) {
+      call->Send(std::string(1'000'000, 'x'));
+      call->Finish(Status::Ok());
+    }
+  });
+  EXPECT_LT(server.metrics().output_bytes, 11'000'000u);
+
+  peer.Write(Frame(kSettings, 0, 0, Number(4, 2) + Number(0x7fffffff, 4)) +
+             Frame(kWindow, 0, 0, Number(0x7fff0000, 4)));
+  int completed = 0, reset = 0;
+  while (completed + reset < kCalls) {
+    const auto got = peer.ReadFrame();
+    ASSERT_NE(got.type, -1);
+    if (got.type == kHeaders && (got.flags & kEndStream) != 0) ++completed;
+    if (got.type == kReset) ++reset;
+  }
+  EXPECT_EQ(completed, 10);
+  EXPECT_TRUE(server.Eventually([&] { return echo.done == kCalls; }));
+  EXPECT_EQ(server.metrics().output_bytes, 0u);
+}
+
+TEST_F(RawTest, ACallIsResetIfItsDeadlinePassesWhileTheSocketIsFull) {
+  Peer peer(server_.port());
+  peer.Preface(Number(4, 2) + Number(0x7fffffff, 4));
+  peer.Write(Frame(kWindow, 0, 0, Number(0x7fff0000, 4)) +
+             Frame(kHeaders, kEndHeaders, 1, Request("/t.T/Huge") + Field("grpc-timeout", "300m")) +
+             Frame(kData, kEndStream, 1, Message("x")));
+  ASSERT_TRUE(server_.Eventually([&] { return server_.listener().metrics().deadlines_exceeded == 1; }));
+  EXPECT_EQ(peer.ReadUntil(kReset).payload, Number(NGHTTP2_CANCEL, 4));
+  ExpectServing();
+}
+
+TEST_F(RawTest, ACallDoesNotWaitForItsOwnReservation) {
+  Peer peer(server_.port());
+  peer.Preface();
+  peer.Write(LateCalls(1));
+  ASSERT_TRUE(server_.Eventually([&] { return echo_.late.size() == 1; }));
+  server_.Run([&] {
+    (*echo_.late.begin())->Reserve(100'000'000);
+    echo_.Answer();
+    EXPECT_EQ(echo_.answered, 1);
+  });
+}
+
+// A client repeats the requests that a GOAWAY leaves out, so they must not run.
+TEST_F(RawTest, ARequestBehindTheLastGoawayIsNotStarted) {
+  Peer peer(server_.port());
+  peer.Preface();
+  peer.Write(Frame(kHeaders, kEndHeaders, 1, Request("/t.T/Hang")));
+  ASSERT_TRUE(server_.Eventually([&] { return echo_.opened == 1; }));
+  server_.Run([&] { server_.listener().Drain([] {}); });
+  const auto ping = peer.ReadUntil(kPing);
+  peer.Write(Frame(kPing, kAck, 0, ping.payload) + Frame(kHeaders, kEndHeaders, 3, Request()) +
+             Frame(kData, kEndStream, 3, Message("write")));
+  auto goaway = peer.ReadUntil(kGoaway);
+  if (goaway.payload.starts_with(Number(0x7fffffff, 4))) goaway = peer.ReadUntil(kGoaway);
+  EXPECT_EQ(goaway.payload.substr(0, 4), Number(1, 4));
+  EXPECT_EQ(server_.Run([&] { return echo_.opened; }), 1);
 }
 
 TEST_F(RawTest, CallsAreCountedByMethodAndCode) {

@@ -222,6 +222,7 @@ bool ServerCallImpl::HasRoom(AnswerSize size) const {
 
 void ServerCallImpl::WhenRoom(AnswerSize size, std::function<void()> start) {
   if (state_.finished || session_.closed()) return;
+  Release();  // Otherwise the call could wait forever for the room that it has reserved itself.
   if (HasRoom(size)) return start();
   start_ = std::move(start);
   start_size_ = size;
@@ -330,14 +331,18 @@ void ServerCallImpl::OnTimer() {
   Release();
   start_ = nullptr;
   if (state_.finished || unfinished_output) {
-    nghttp2_submit_rst_stream(session_.session(), NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
-    state_.finished = true;
-    CountEnd(StatusCode::kDeadlineExceeded);
+    Reset(NGHTTP2_CANCEL, StatusCode::kDeadlineExceeded);
   } else {
     Finish({StatusCode::kDeadlineExceeded, "context deadline exceeded"});
   }
-  session_.Touch();
   HandlerDone();
+}
+
+void ServerCallImpl::Reset(std::uint32_t http2_error, StatusCode counted_as) {
+  nghttp2_submit_rst_stream(session_.session(), NGHTTP2_FLAG_NONE, id_, http2_error);
+  state_.finished = state_.reset = true;
+  CountEnd(counted_as);
+  session_.Touch();
 }
 
 void ServerCallImpl::Send(std::string message) {
@@ -359,8 +364,15 @@ void ServerCallImpl::SendPieces(std::vector<std::string> pieces) {
 }
 
 void ServerCallImpl::Submit(std::size_t bytes) {
+  const std::size_t unreserved_bytes = bytes - std::min(bytes, reserved_);
   Release();
+  const bool admitted = session_.AdmitUnreserved(unreserved_bytes);
   session_.AddOutput(bytes);
+  if (!admitted) {
+    // The request may have taken effect, so the call gets no status that would say otherwise.
+    DropOutput();
+    return Reset(NGHTTP2_INTERNAL_ERROR, StatusCode::kResourceExhausted);
+  }
   if (output_.size() > kCallQueueCapBytes && !state_.over_cap) {
     state_.over_cap = true;
     session_.want_writable_.push_back(id_);
@@ -467,6 +479,7 @@ ssize_t ServerCallImpl::FillData(std::size_t max_bytes, std::uint32_t* flags) {
 void ServerCallImpl::WriteData(std::string& out, std::size_t length) {
   output_.PopInto(out, length);
   session_.TakeOutput(length);
+  session_.excess_bytes_ -= std::min(length, session_.excess_bytes_);
 }
 
 void ServerCallImpl::DropOutput() {

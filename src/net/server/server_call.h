@@ -52,7 +52,8 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void Send(std::string message) override;
   void SendPieces(std::vector<std::string> pieces) override;
   void Finish(const Status& status) override;
-  std::size_t queued_bytes() const override { return output_.size(); }
+  // After a reset the queue counts as full, so that a streaming handler stops producing.
+  std::size_t queued_bytes() const override { return state_.reset ? kCallQueueCapBytes + 1 : output_.size(); }
   bool HasRoom(AnswerSize size) const override;
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
@@ -88,6 +89,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void OpenPlain(RequestHead& head);
   void Dispatch(std::string_view data);
   void End(int http_status, const Status& status);  // the first only counts while nothing was answered
+  void Reset(std::uint32_t http2_error, StatusCode counted_as);
   void SubmitTrailersOnly(int http_status);
   void SubmitTrailers();
   void Wait();
@@ -127,6 +129,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
     bool responded : 1 = false;  // response headers are submitted
     bool deferred : 1 = false;   // nghttp2 waits for nghttp2_session_resume_data
     bool finished : 1 = false;
+    bool reset : 1 = false;
     bool remote_ended : 1 = false;
     bool over_cap : 1 = false;  // OnWritable is owed
   } state_;

@@ -259,6 +259,7 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
     std::string next = frame.SerializeAsString().append(encoded, before);
     encoded.resize(before);
     more.AppendToString(&encoded);
+    call_->Reserve(encoded.size());  // CanTake admitted the whole batch.
     call_->Send(std::exchange(encoded, std::move(next)));
     held = 1;
   }
