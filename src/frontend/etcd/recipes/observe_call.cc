@@ -94,6 +94,7 @@ void ObserveCall::Tell(const etcdserverpb::ResponseHeader& header, const mvccpb:
   if (call_->queued_bytes() > net::kCallQueueCapBytes) {
     untold_ = std::move(response);
   } else {
+    untold_.reset();
     call_->Send(response.SerializeAsString());
   }
 }

@@ -325,6 +325,17 @@ TEST_F(LockServiceTest, AnObserverThatReadsSlowlyIsToldTheLastOnly) {
   v3electionpb::LeaderResponse last;
   last.ParseFromString(observer->call.sent.back());
   EXPECT_EQ(last.kv().value(), "9");
+
+  // An update that finds room before OnWritable replaces the one that was held back.
+  observer->call.queued = net::kCallQueueCapBytes + 1;
+  EXPECT_TRUE(Proclaim(leader, "held back").ok());
+  executor_.RunReady();
+  observer->call.queued = net::kCallQueueCapBytes;
+  EXPECT_TRUE(Proclaim(leader, "newest").ok());
+  executor_.RunReady();
+  observer->handler->OnWritable();
+  last.ParseFromString(observer->call.sent.back());
+  EXPECT_EQ(last.kv().value(), "newest");
   observer->Go();
 }
 
