@@ -8,6 +8,7 @@ import signal
 import subprocess
 from unittest import mock
 
+from harness.changing_names import Names
 from harness.cluster import PATIENCE_SECONDS, Cluster, Member, free_ports, run, wait_for
 from commands import enable_auth, member_field, quorate, quorate_ok, wait_for_log, wait_healthy
 
@@ -37,12 +38,11 @@ def lose_disk(member):
 
 def peer_host_names_are_resolved_again_after_an_address_change():
     with Cluster(3, start=False) as cluster:
-        library = cluster.directory / "names.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).parent / "changing_names.c", "-ldl"], check=True)
+        names = Names(cluster.directory)
 
         def start(member, address, resolves_to):
-            (cluster.directory / f"{member.name}.test").write_text(resolves_to)
-            with mock.patch.dict(os.environ, LD_PRELOAD=str(library), CHANGING_NAMES=str(cluster.directory)):
+            names.set(f"{member.name}.test", resolves_to)
+            with mock.patch.dict(os.environ, names.environment):
                 member.start("--listen-peer", f"{address}:{member.peer.partition(':')[2]}")
         for member in cluster.members:
             member.peer = member.peer.replace("127.0.0.1", f"{member.name}.test")
@@ -57,7 +57,7 @@ def peer_host_names_are_resolved_again_after_an_address_change():
         for member in cluster.members:
             wait_for_log(member, "cannot connect")
         for member in cluster.members:
-            (cluster.directory / f"{member.name}.test").write_text("127.0.0.2")
+            names.set(f"{member.name}.test", "127.0.0.2")
         assert all(map(has_key, cluster.members)) and member_field(cluster.members, "id") == ids
 
 

@@ -37,10 +37,11 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   void Tick() override {
     relay_.Poll();
+    if (ports_.TakeOpened()) OnPortsChanged();
     if (++ticks_ % kTicksPerSecond != 0) return;
     registry_.Sweep();
     services_.Sweep();
-    if (ports_.RetryFailedPorts()) OnPortsChanged();
+    ports_.RetryFailedPorts();
     StartConsulServices();
   }
 
@@ -106,7 +107,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
                           deps_.reactor, deps_.traffic, deps_.listener.limits().max_connections};
   ConnectionRelay relay_{
       {context_, deps_.backends, deps_.reactor, registry_, services_, advertised_urls_, deps_.config.require_auth}};
-  SpacePorts ports_{deps_.config, deps_.reactor, deps_.listener, deps_.tls, deps_.cas, relay_};
+  SpacePorts ports_{deps_.config, deps_.reactor, context_.node.executor, deps_.listener, deps_.tls, deps_.cas, relay_};
   std::vector<GroupId> consul_spaces_;
   std::uint64_t ticks_ = 0;
   bool opened_ = false;

@@ -21,12 +21,17 @@ std::string DescribePort(const SpaceAddress& target) {
          target.address.host_port.ToString();
 }
 
+// The system resolves localhost without a name server. An IPv6 address may end in a scope, such as %eth0.
+bool NeedsLookup(const std::string& host) {
+  return host != "localhost" && !IsWildcard(host) && !net::IpAddress::Parse(host.substr(0, host.find('%')));
+}
+
 }  // namespace
 
 Status SpacePorts::OpenConfiguredPorts() {
   for (const SpaceAddress& target : config_.listen_spaces) {
     const auto [port, inserted] = ports_.try_emplace(DescribePort(target), Port{target});
-    if (inserted) RETURN_IF_ERROR(Open(port->second));
+    if (inserted) RETURN_IF_ERROR(Open(port->second, target.address.host_port.host));
   }
   return Status::Ok();
 }
@@ -67,7 +72,7 @@ void SpacePorts::Reconcile(const coord::SpaceTable& table) {
   }
 }
 
-Status SpacePorts::Open(Port& port) {
+Status SpacePorts::Open(Port& port, const std::string& host) {
   const auto& [space, protocol, address] = port.target;
   const auto failed = [&port](const Status& error) {
     port.datagrams.reset();
@@ -78,7 +83,7 @@ Status SpacePorts::Open(Port& port) {
   if (protocol == PortProtocol::kDns) {
     port.datagrams = std::make_unique<consul::DnsUdpServer>(
         reactor_, std::bind_front(&ConnectionRelay::ForwardDnsQuery, &relay_, space));
-    if (const Status bound = port.datagrams->Listen(address.host_port); !bound.ok()) return failed(bound);
+    if (const Status bound = port.datagrams->Listen({host, address.host_port.port}); !bound.ok()) return failed(bound);
   }
   net::Listener::Take on_accept;
   if (protocol != PortProtocol::kEtcd) on_accept = std::bind_front(&ConnectionRelay::Accept, &relay_, space, protocol);
@@ -86,24 +91,41 @@ Status SpacePorts::Open(Port& port) {
   if (address.tls)
     tls = cas_.ForPortOf(space, protocol == PortProtocol::kZooKeeper ? config_.zookeeper->auth.tls : tls_);
   Result<std::shared_ptr<net::ListenAddress>> added =
-      listener_.Add(address.host_port.host, address.host_port.port, std::move(tls), space, std::move(on_accept));
+      listener_.Add(host, address.host_port.port, std::move(tls), space, std::move(on_accept));
   if (!added.ok()) return failed(added.status());
   port.address = *std::move(added);
   LogInfo(DescribePort(port.target));
   return Status::Ok();
 }
 
-bool SpacePorts::TryOpen(Port& port) {
-  const Status opened = Open(port);
-  if (!opened.ok() && port.problem.empty()) LogWarn(opened.message() + "; trying again every second");
-  port.problem = opened.message();
-  return opened.ok();
+void SpacePorts::TryOpen(Port& port) {
+  const std::string& host = port.target.address.host_port.host;
+  if (!NeedsLookup(host)) {
+    RecordAttempt(port, Open(port, host));
+  } else if (port.lookup == nullptr) {
+    port.retries_during_lookup = 0;
+    port.lookup = resolver_.Resolve(host, std::bind_front(&SpacePorts::OnResolved, this, std::ref(port)));
+  } else if (++port.retries_during_lookup == 2) {  // The first retry may come right after the lookup has started.
+    RecordAttempt(port, Status::Unavailable(DescribePort(port.target) + ": the name server has not answered"));
+  }
 }
 
-bool SpacePorts::RetryFailedPorts() {
-  bool opened_any = false;
-  for (auto& [title, port] : ports_) opened_any = (port.address == nullptr && TryOpen(port)) || opened_any;
-  return opened_any;
+void SpacePorts::OnResolved(Port& port, const Result<consul::Resolver::Addresses>& addresses) {
+  port.lookup = nullptr;
+  if (addresses.ok()) return RecordAttempt(port, Open(port, addresses->front().ToString()));
+  RecordAttempt(port, Status::Unavailable(DescribePort(port.target) + ": " + addresses.status().message()));
+}
+
+void SpacePorts::RecordAttempt(Port& port, const Status& opened) {
+  if (!opened.ok() && port.problem.empty()) LogWarn(opened.message() + "; trying again every second");
+  port.problem = opened.message();
+  opened_any_ = opened_any_ || opened.ok();
+}
+
+void SpacePorts::RetryFailedPorts() {
+  for (auto& [title, port] : ports_) {
+    if (port.address == nullptr) TryOpen(port);
+  }
 }
 
 std::vector<SpaceAddress> SpacePorts::open_addresses() const {
@@ -117,7 +139,7 @@ std::vector<SpaceAddress> SpacePorts::open_addresses() const {
 std::vector<std::string> SpacePorts::Problems() const {
   std::vector<std::string> all;
   for (const auto& [title, port] : ports_) {
-    if (port.address == nullptr) all.push_back(port.problem);
+    if (!port.problem.empty()) all.push_back(port.problem);
   }
   return all;
 }

@@ -1,6 +1,7 @@
 // SpacePorts opens and closes the ports of this node that are dedicated to one space each. Ports from the flags stay
 // open. Ports from the space table follow the changes of that table. If a port from the table cannot be opened, it is
-// reported in Problems and retried.
+// reported in Problems and retried. The host name of such a port is looked up on another thread, because a name server
+// may be slow.
 //
 // Runs on the main thread.
 #pragma once
@@ -8,9 +9,11 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "net/server/listener.h"
+#include "server/consul/checks/resolver.h"
 #include "server/consul/dns/udp_server.h"
 #include "server/routing/connection_relay.h"
 #include "server/routing/space_cas.h"
@@ -21,15 +24,23 @@ class SpacePorts {
  public:
   // The ports are added to `listener`, which must be closed before this object is destroyed. `tls` is the listener's
   // TLS context.
-  SpacePorts(const ServeConfig& config, net::Reactor& reactor, net::Listener& listener,
+  SpacePorts(const ServeConfig& config, net::Reactor& reactor, env::Executor& executor, net::Listener& listener,
              std::shared_ptr<env::TlsContext> tls, const SpaceCas& cas, ConnectionRelay& relay)
-      : config_(config), reactor_(reactor), listener_(listener), tls_(std::move(tls)), cas_(cas), relay_(relay) {}
+      : config_(config),
+        reactor_(reactor),
+        listener_(listener),
+        tls_(std::move(tls)),
+        cas_(cas),
+        relay_(relay),
+        resolver_(executor) {}
 
   // Opens the ports from the flags, and returns the first error.
   Status OpenConfiguredPorts();
   // Opens and closes ports to match the serving spaces in `table`.
   void Reconcile(const coord::SpaceTable& table);
-  bool RetryFailedPorts();  // Returns true if it opened a port.
+  void RetryFailedPorts();  // Call every second.
+  // Returns true if a port from the table has opened since the last call.
+  bool TakeOpened() { return std::exchange(opened_any_, false); }
   std::vector<SpaceAddress> open_addresses() const;
   std::vector<std::string> Problems() const;
 
@@ -40,11 +51,15 @@ class SpacePorts {
     std::shared_ptr<net::ListenAddress> address = nullptr;  // Null while the port is not open.
     std::unique_ptr<consul::DnsUdpServer> datagrams = nullptr;
     std::string problem = {};
+    std::shared_ptr<consul::Resolver::Done> lookup = nullptr;  // Set while the host name is being looked up.
+    int retries_during_lookup = 0;
   };
 
   std::vector<ClientAddress> AddressesOf(const coord::SpacePort& port) const;
-  Status Open(Port& port);
-  bool TryOpen(Port& port);
+  Status Open(Port& port, const std::string& host);  // `host` is the port's host, or the address that it resolves to.
+  void TryOpen(Port& port);
+  void OnResolved(Port& port, const Result<consul::Resolver::Addresses>& addresses);
+  void RecordAttempt(Port& port, const Status& opened);
 
   const ServeConfig& config_;
   net::Reactor& reactor_;
@@ -52,7 +67,9 @@ class SpacePorts {
   const std::shared_ptr<env::TlsContext> tls_;
   const SpaceCas& cas_;
   ConnectionRelay& relay_;
+  consul::Resolver resolver_;
   std::map<std::string, Port> ports_;  // Keyed by the description that the log uses.
+  bool opened_any_ = false;
 };
 
 }  // namespace quorate::server

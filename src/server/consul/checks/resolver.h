@@ -1,4 +1,4 @@
-// Resolver looks up the host names of health checks with the system's resolver. Call it on the executor's thread.
+// Resolver looks up host names that users chose, with the system's resolver. Call it on the executor's thread.
 //
 // It has its own threads, because Asio's single resolver thread also resolves the addresses of peers, which must not
 // wait behind a slow name that a user chose. The destructor does not wait for pending lookups.
