@@ -6,7 +6,8 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(QUORATE_OTHER_PROTOCOLS paxos zab)
 
 # These suites serve all clients on worker threads, on any machine. `make test-full` also runs the other suites that way.
-set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_back.paxos process.snapshot compat.grpc.zab compat.kube.zab)
+set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_back.paxos process.snapshot compat.grpc.zab compat.kube.zab
+                       spaces.limits)
 
 function(quorate_labelled_test name label protocol)
   quorate_claim_test_name(${name})

@@ -8,6 +8,8 @@
     churn           an operator, faults and etcd clients that run at the same time
     history         checks that one order of writes explains all responses
     failing_calls   makes a server's file system calls fail
+    changing_names  controls what a server's host names resolve to
+    http2           encodes HTTP/2 requests by hand
     catch_up        makes a member fall behind the log
     certificates    a certificate authority
     checksums       CRC-32C, for tests that forge files and frames

@@ -9,10 +9,10 @@ import struct
 
 from harness.cluster import OTHER_PROTOCOLS, Cluster, run, wait_for
 from harness.checksums import crc32c
+from harness.http2 import PREFACE, post
 
 GROWTH_BYTES_MAX = 64 << 20
 IDLE_BYTES_MAX = 20 << 10
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 
 def connect(address):
@@ -126,18 +126,9 @@ def clients_leave_the_server_the_files_it_needs():
         assert cluster.etcdctl("get", "before", "--print-value-only").stdout == "the crowd\n"
 
 
-def literal(name, value):
-    """A header field, as HPACK has it without tables; both under 127 bytes."""
-    return bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode()
-
-
 def call(stream, path, message):
     """A gRPC call as HTTP/2 frames."""
-    head = b"".join(literal(name, value) for name, value in (
-        (":method", "POST"), (":scheme", "http"), (":path", path), (":authority", "t"), ("te", "trailers"), ("content-type", "application/grpc")))
-    body = struct.pack(">BI", 0, len(message)) + message
-    return b"".join(struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
-                    for kind, flags, payload in ((1, 4, head), (0, 1, body)))
+    return post(stream, path, "application/grpc", struct.pack(">BI", 0, len(message)) + message, "t")
 
 
 def answers_that_nobody_takes_are_bounded():

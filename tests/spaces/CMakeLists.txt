@@ -9,6 +9,7 @@ quorate_labelled_test(spaces.isolation process raft /usr/bin/python3 ${CMAKE_CUR
 quorate_labelled_test(spaces.metrics process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/metrics_test.py)
 quorate_labelled_test(spaces.offload process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/offload_test.py)
 quorate_labelled_test(spaces.idle_frontend matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/idle_frontend_test.py)
+quorate_process_test(spaces.limits limits_test.py)
 quorate_process_test(spaces.overrides overrides_test.py)
 quorate_process_test(spaces.backup backup_test.py)
 quorate_process_test(spaces.recovery recovery_test.py)

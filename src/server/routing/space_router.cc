@@ -20,6 +20,12 @@ constexpr std::uint64_t kSweepIntervalNs = 500 * kMillisecond;
 // An idle frontend stays for this many sweeps, so that it can clean up the locks of clients that have disconnected.
 constexpr int kIdleSweepsMax = 20;
 constexpr std::size_t kSpaceNameMax = 63;
+constexpr std::size_t kConsoleDataResponseBytes = 2 << 20;  // Holds a znode of 1 MiB in base64, or a page of paths.
+
+bool IsConsoleDataPath(std::string_view target) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  return path == "/console/api/znodes/get" || path == "/console/api/znodes/list" || path == "/console/api/consul";
+}
 
 // Metrics count each call that gets a handler under its path, so an unknown path must not get a handler.
 bool IsKnownMethod(std::string_view path) {
@@ -112,12 +118,22 @@ std::unique_ptr<net::HttpHandler> SpaceRouter::OpenConsole(net::HttpRequest& req
   const Result<std::optional<std::string>> bound = BoundSpace(exchange.entrance(), std::nullopt);
   if (!bound.ok()) {
     exchange.Respond(frontend::etcd::ErrorResponse(bound.status()));
-  } else if (ConsoleRequest call{request, exchange.peer(), *bound}; console_calls_) {
+    return handler;
+  }
+  auto start = [this, call = ConsoleRequest{request, exchange.peer(), *bound}, respond = std::move(respond)]() mutable {
+    if (!console_calls_) return registry_.console(std::move(call), std::move(respond));
     console_calls_->Start(std::move(call), std::move(respond), [this](auto& pending) {
       registry_.console(std::move(pending.request), pending.ReplyCallback());
     });
+  };
+  if (IsConsoleDataPath(request.target)) {
+    // The response is built later, so it must count against the output limits before it exists.
+    exchange.WhenRoom(net::AnswerSize::kLarge, [&exchange, start = std::move(start)]() mutable {
+      exchange.Reserve(kConsoleDataResponseBytes);
+      start();
+    });
   } else {
-    registry_.console(std::move(call), std::move(respond));
+    start();
   }
   return handler;
 }
