@@ -2,16 +2,10 @@
 """Tests valid but expensive requests with real threads, sockets and restarts. src/frontend/consul/cost_test.cc measures their cost."""
 import concurrent.futures
 import contextlib
-import pathlib
 import urllib.parse
 
 from harness import cluster
 from harness.consul.servers import datacenter, quorate_only, run, same
-
-
-def peak_bytes(member):
-    status = pathlib.Path(f"/proc/{member.process.pid}/status").read_text()
-    return int(status.split("VmHWM:")[1].split()[0]) * 1024
 
 
 @quorate_only
@@ -26,7 +20,7 @@ def service_with_many_tags_and_checks_stores_its_tags_once():
             check = member.retry("PUT", "txn", [{"Check": {"Verb": "get", "Check": {"Node": member.name, "CheckID": "service:fat:400"}}}])
             same(len(check.good["Results"][0]["Check"]["ServiceTags"]), 100_000)
             assert member.metric("quorate_consul_state_bytes") < 1 << 20
-            cluster.assert_growth_below(1 << 30, 0, peak_bytes(member))  # A copy of the tags for each check would take 1.3 GB.
+            cluster.assert_growth_below(1 << 30, 0, member.resident_bytes(peak=True))  # A copy of the tags per check would take 1.3 GB.
 
 
 @quorate_only

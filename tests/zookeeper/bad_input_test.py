@@ -231,12 +231,9 @@ def watches_are_limited_for_each_connection():
 
 @contextlib.contextmanager
 def growing_less_than(mib, server):
-    def peak_bytes():
-        with open(f"/proc/{server.process.pid}/status") as status:
-            return next(int(line.split()[1]) for line in status if line.startswith("VmHWM:")) * 1024
-    before = peak_bytes()
+    before = server.resident_bytes(peak=True)
     yield
-    cluster.assert_growth_below(mib << 20, before, peak_bytes())
+    cluster.assert_growth_below(mib << 20, before, server.resident_bytes(peak=True))
 
 
 @quorate_only
