@@ -190,6 +190,7 @@ TEST_F(GrpcClientTest, CloseEndsTheCallsAlthoughTheServerDoesNotRead) {
   channel_->Close();
   ASSERT_TRUE(RunUntil([&] { return call.done > 0; }));
   EXPECT_EQ(call.end.status.code(), StatusCode::kUnavailable);
+  EXPECT_TRUE(call.end.may_have_run);
 }
 
 TEST_F(GrpcClientTest, GoawayLetsOpenCallsEnd) {

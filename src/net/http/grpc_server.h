@@ -39,7 +39,7 @@ inline constexpr std::size_t kCallQueueCapBytes = 256 * 1024;
 class ServerCall {
  public:
   virtual ~ServerCall() = default;
-  // Queues one message (length prefix added here). Many calls in one loop turn leave in one write.
+  // Queues one message (length prefix added here). Resets the call if it is far past the output limits.
   virtual void Send(std::string message) = 0;
   // The same of a message in pieces, which need not become one string.
   virtual void SendPieces(std::vector<std::string> pieces) {
@@ -55,7 +55,7 @@ class ServerCall {
   // Whether an answer of the size may be added to what the connection, and all together, hold for their clients.
   virtual bool HasRoom(AnswerSize size) const = 0;
   // Runs `start` once HasRoom; from inside if it has, never if the call ends before. For an answer that is made long
-  // after its request was taken in.
+  // after its request was taken in. Ends the call's reservation.
   virtual void WhenRoom(AnswerSize size, std::function<void()> start) = 0;
   // An answer of about so many bytes is being made: they count as queued until Send or the end of the call.
   virtual void Reserve(std::size_t bytes) = 0;

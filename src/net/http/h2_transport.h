@@ -72,7 +72,7 @@ class H2Transport : public StreamEvents, public Flushable, public std::enable_sh
   void Wake();
 
   Reactor& reactor() const { return reactor_; }
-  // The send-data callback must not append more then: one call of nghttp2 would fill it with a whole window.
+  // The send-data callback must stop nghttp2 then: one call of nghttp2 would fill it with a whole window.
   bool write_buffer_full() const { return reactor_.write_buffer().size() >= kWriteBytesAtOnce; }
   nghttp2_session* session() const { return session_; }
   bool closed() const { return closed_; }

@@ -98,7 +98,7 @@ bool H1Exchange::HasRoom(AnswerSize size) const {
 
 void H1Exchange::WhenRoom(AnswerSize size, std::function<void()> start) {
   if (ended_) return;
-  Release();  // Otherwise the request could wait forever for the room that it has reserved itself.
+  Release();  // Otherwise the request could wait forever for capacity that it has reserved itself.
   if (HasRoom(size)) return start();
   start_ = std::move(start);
   start_size_ = size;

@@ -33,7 +33,9 @@ const nghttp2_option* SessionOptions() {
     // nghttp2's own checks of the messages refuse an :authority of "http://host:port", which etcd's Go client sends for
     // an endpoint that was given as a URL. OnHeader and CheckHead check what matters here.
     nghttp2_option_set_no_http_messaging(made, 1);
-    nghttp2_option_set_stream_reset_rate_limit(made, kResetBurst, kResetsPerSecond);
+    // nghttp2 does not report the GOAWAY that it queues at this limit, so OnReset must reach its own limit first.
+    // This one remains for a connection that escapes OnReset's count by moving between threads.
+    nghttp2_option_set_stream_reset_rate_limit(made, 4 * kResetBurst, kResetsPerSecond);
     return made;
   }();
   return options;
@@ -77,6 +79,7 @@ struct H2ServerSession::Callbacks {
       (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 ? self.OnPingAck() : self.OnPing();
       return 0;
     }
+    if (frame->hd.type == NGHTTP2_RST_STREAM) self.OnReset();
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     ServerCallImpl* call = CallOf(session, frame->hd.stream_id);
     if (call == nullptr) return 0;
@@ -219,7 +222,7 @@ void H2ServerSession::AfterFlush() {
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
-  if (!context_.better_elsewhere || !calls_.empty() || draining_ || refusing_) return;
+  if (!context_.better_elsewhere || !calls_.empty() || draining_ || last_goaway_submitted_) return;
   Whereabouts after = whereabouts_;
   const std::optional<std::size_t> to = context_.better_elsewhere(after);
   if (!to) {
@@ -312,10 +315,23 @@ void H2ServerSession::OnPing() {
   if (last != 0 && last + least > now) ++pings_.strikes;
   if (pings_.strikes <= kMaxPingStrikes) return;
   ++context_.metrics.pings_refused;
-  static constexpr std::string_view kWhy = "too_many_pings";
-  nghttp2_submit_goaway(session(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session()),
-                        NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const std::uint8_t*>(kWhy.data()), kWhy.size());
-  last_goaway_submitted_ = refusing_ = true;
+  SubmitLastGoaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
+  refusing_ = true;
+}
+
+// Each reset takes a fixed time to be forgotten, and at most kResetBurst of them may be remembered.
+void H2ServerSession::OnReset() {
+  constexpr std::uint64_t kNsPerReset = 1'000'000'000 / kResetsPerSecond;
+  const std::uint64_t now = Reactor::NowNs();
+  resets_forgotten_at_ns_ = std::max(resets_forgotten_at_ns_, now) + kNsPerReset;
+  if (resets_forgotten_at_ns_ - now > kResetBurst * kNsPerReset)
+    SubmitLastGoaway(NGHTTP2_INTERNAL_ERROR, "too_many_resets");
+}
+
+void H2ServerSession::SubmitLastGoaway(std::uint32_t error_code, std::string_view reason) {
+  if (std::exchange(last_goaway_submitted_, true)) return;
+  nghttp2_submit_goaway(session(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session()), error_code,
+                        reinterpret_cast<const std::uint8_t*>(reason.data()), reason.size());
 }
 
 // Two steps, so that calls on their way when the first GOAWAY is sent are still served: the ping's answer shows that
@@ -337,9 +353,7 @@ void H2ServerSession::OnPingAck() {
 }
 
 void H2ServerSession::OnTimer() {
-  nghttp2_submit_goaway(session(), NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session()),
-                        NGHTTP2_NO_ERROR, nullptr, 0);
-  last_goaway_submitted_ = true;
+  SubmitLastGoaway(NGHTTP2_NO_ERROR, "");
   Touch();
 }
 

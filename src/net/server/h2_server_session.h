@@ -6,7 +6,7 @@
 //  1. A call's handler hears OnMessage*, OnHalfClose?, OnDone, and nothing after.
 //  2. output_bytes_ is the sum of the calls' queues and of what they have reserved; over the cap, requests wait in the
 //  receive window (which is then not given back), and answers to those that were taken in before are not made, so a
-//  peer that does not read cannot make the server hold more. AdmitUnreserved bounds the answers made regardless.
+//  peer that does not read cannot make the server hold more. AdmitUnreserved limits methods that ignore the cap.
 //  3. While the socket itself is full and output is over the cap, nothing is read.
 #pragma once
 
@@ -72,7 +72,9 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   void Starve();
   void OnPing();
   void OnPingAck();
-  void OnTimer() override;  // Sends the last GOAWAY of a drain.
+  void OnReset();
+  void SubmitLastGoaway(std::uint32_t error_code, std::string_view reason);  // No later request is started.
+  void OnTimer() override;                                                   // Sends the last GOAWAY of a drain.
 
   ServerContext& context_;
   std::unique_ptr<RequestHead> head_;  // of the header block being received
@@ -89,6 +91,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
     int strikes = 0;
     bool reset = false;  // headers or data were sent since the last ping
   } pings_;
+  std::uint64_t resets_forgotten_at_ns_ = 0;
   Whereabouts whereabouts_;
   bool draining_ = false;
   bool ends_waits_ = false;

@@ -214,7 +214,7 @@ TEST_F(HttpTest, AnAnswerWithoutRoomIsMadeWhenThereIs) {
   EXPECT_TRUE(client.ReadAll().ends_with("\r\n\r\nnow"));
 }
 
-TEST_F(HttpTest, ARequestThatIsAnsweredWhileItWaitsForRoomIsNotStarted) {
+TEST_F(HttpTest, ARequestThatIsAnsweredWhileItWaitsForCapacityIsNotStarted) {
   ServerLimits limits;
   limits.total_output_bytes = 1000;
   Pieces pieces;

@@ -641,6 +641,19 @@ TEST_F(RawTest, ARequestBehindTheLastGoawayIsNotStarted) {
   EXPECT_EQ(server_.Run([&] { return echo_.opened; }), 1);
 }
 
+TEST_F(RawTest, ARequestBehindTooManyResetsIsNotStarted) {
+  Peer peer(server_.port());
+  peer.Preface();
+  // The call of stream 1 keeps the connection open.
+  std::string frames = Frame(kHeaders, kEndHeaders, 1, Request("/t.T/Hang"));
+  for (std::uint32_t id = 3; id < 40'000; id += 2)
+    frames += Frame(kHeaders, kEndHeaders, id, Request("/t.T/Hang")) + Frame(kReset, 0, id, Number(8, 4));
+  peer.Write(frames);
+  const std::string goaway = peer.ReadUntil(kGoaway).payload;
+  const auto opened = static_cast<std::uint32_t>(server_.Run([&] { return echo_.opened; }));
+  EXPECT_EQ(goaway.substr(0, 4), Number(2 * opened - 1, 4));
+}
+
 TEST_F(RawTest, CallsAreCountedByMethodAndCode) {
   Peer peer(server_.port());
   peer.Preface();

@@ -222,7 +222,8 @@ bool ServerCallImpl::HasRoom(AnswerSize size) const {
 
 void ServerCallImpl::WhenRoom(AnswerSize size, std::function<void()> start) {
   if (state_.finished || session_.closed()) return;
-  Release();  // Otherwise the call could wait forever for the room that it has reserved itself.
+  if (reserved_ > 0) session_.Touch();  // Other calls may be waiting for what is released.
+  Release();  // Otherwise the call could wait forever for capacity that it has reserved itself.
   if (HasRoom(size)) return start();
   start_ = std::move(start);
   start_size_ = size;
@@ -369,7 +370,7 @@ void ServerCallImpl::Submit(std::size_t bytes) {
   const bool admitted = session_.AdmitUnreserved(unreserved_bytes);
   session_.AddOutput(bytes);
   if (!admitted) {
-    // The request may have taken effect, so the call gets no status that would say otherwise.
+    // The request may have taken effect, and an error status could make the client repeat it.
     DropOutput();
     return Reset(NGHTTP2_INTERNAL_ERROR, StatusCode::kResourceExhausted);
   }
@@ -441,6 +442,7 @@ void ServerCallImpl::End(int http_status, const Status& status) {
 }
 
 void ServerCallImpl::SubmitTrailersOnly(int http_status) {
+  session_.AddOutput(0);  // Starts the time after which the connection counts as stuck.
   state_.responded = true;
   const std::string http = std::to_string(http_status);
   const StatusFields status(status_, session_.context_.grpc);
