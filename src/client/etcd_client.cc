@@ -62,6 +62,14 @@ Status Unknown(const Status& status) {
   return {status.code(), status.message() + kEffectUnknown};
 }
 
+// A reset stream or a proxy's error has no trailer. etcd's errors have none either, but callers compare their texts.
+bool IsOutcomeUnknown(const net::CallEnd& end) {
+  const bool failed_in_transit =
+      (end.status.code() == StatusCode::kUnavailable || end.status.code() == StatusCode::kInternal) &&
+      !end.status.message().starts_with("etcdserver:");
+  return end.may_have_run && (end.told || failed_in_transit);
+}
+
 }  // namespace
 
 class EtcdClient::Impl {
@@ -222,8 +230,7 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
       const bool not_run = effect == Effect::kRead || call.end.status.message().starts_with("etcdserver: not ready");
       if (impl_->options().patient && unavailable && not_run && impl_->Pause(limit)) continue;
-      return effect == Effect::kWrite && call.end.told && call.end.may_have_run ? Unknown(call.end.status)
-                                                                                : call.end.status;
+      return effect == Effect::kWrite && IsOutcomeUnknown(call.end) ? Unknown(call.end.status) : call.end.status;
     }
     impl_->NextEndpoint();
     if (!call.end.may_have_run || effect == Effect::kRead) continue;

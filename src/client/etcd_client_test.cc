@@ -21,7 +21,7 @@ using etcdserverpb::WatchResponse;
 
 // A member that answers every put with a revision and hands out one watch event per request; `fault` says otherwise.
 struct Member : net::GrpcService {
-  enum class Fault { kNone, kHang, kFail };
+  enum class Fault { kNone, kHang, kFail, kFailLikeAProxy };
 
   class Handler : public net::CallHandler {
    public:
@@ -32,6 +32,7 @@ struct Member : net::GrpcService {
       if (member_.fault == Fault::kFail) {
         return call_.Finish(Status::Unavailable("etcdserver: no leader"));
       }
+      if (member_.fault == Fault::kFailLikeAProxy) return call_.Finish(Status::Unavailable("upstream reset"));
       if (path_ == path::kWatch) return Watch(message);
       if (path_ == path::kPut) {
         PutResponse response;
@@ -145,6 +146,15 @@ TEST(EtcdClientTest, WriteOfUnknownOutcomeIsNotSentAgain) {
   EXPECT_NE(put.status().message().find("unknown whether"), std::string::npos);
   EXPECT_EQ(second.Run([&] { return other.requests; }), 0);
   EXPECT_TRUE(client.Put(PutRequest()).ok());  // a new call goes to the other member
+}
+
+TEST(EtcdClientTest, WriteThatAProxyFailsHasAnUnknownOutcome) {
+  Member proxy;
+  proxy.fault = Member::Fault::kFailLikeAProxy;
+  net::TestServer server(&proxy);
+  EtcdClient client({At(server.port())}, {.timeout_ns = 60'000'000'000});
+  EXPECT_EQ(client.Put(PutRequest()).status().message(), std::string("upstream reset") + kEffectUnknown);
+  EXPECT_EQ(server.Run([&] { return proxy.requests; }), 1);
 }
 
 TEST(EtcdClientTest, ReadOfUnknownOutcomeGoesToTheNextMember) {
