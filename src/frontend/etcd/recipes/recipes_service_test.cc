@@ -326,7 +326,7 @@ TEST_F(LockServiceTest, AnObserverThatReadsSlowlyIsToldTheLastOnly) {
   last.ParseFromString(observer->call.sent.back());
   EXPECT_EQ(last.kv().value(), "9");
 
-  // An update that finds room before OnWritable replaces the one that was held back.
+  // An update that fits before OnWritable replaces the one that was held back.
   observer->call.queued = net::kCallQueueCapBytes + 1;
   EXPECT_TRUE(Proclaim(leader, "held back").ok());
   executor_.RunReady();

@@ -263,6 +263,7 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
     call_->Send(std::exchange(encoded, std::move(next)));
     held = 1;
   }
+  if (watch.fragment) call_->Reserve(encoded.size());
   call_->Send(std::move(encoded));
 }
 
