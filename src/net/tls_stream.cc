@@ -37,14 +37,6 @@ class Wire final : public TlsWire {
   Stream& stream_;
 };
 
-// Tells a reader when the stream below has become writable: TLS had to say something before it could read on.
-struct ReadAfterWrite final : StreamEvents {
-  explicit ReadAfterWrite(std::shared_ptr<StreamEvents> events) : reader(std::move(events)) {}
-  void OnReadable() override {}
-  void OnWritable() override { reader->OnReadable(); }
-  const std::shared_ptr<StreamEvents> reader;
-};
-
 }  // namespace
 
 class TlsStream::Impl final : public StreamEvents, public std::enable_shared_from_this<Impl> {
@@ -68,9 +60,11 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
     if (over()) return {IoResult::State::kClosed, 0};
     if (!session_->established()) return {IoResult::State::kWouldBlock, 0};
     const TlsSession::Outcome got = session_->Read(into);
-    may_hold_more_ = got.state == TlsSession::State::kOk;
+    // If the end came with data, the next read reports it. The stream below may have no further event for it.
+    const bool ended = got.state == TlsSession::State::kEnded || got.state == TlsSession::State::kFailed;
+    may_hold_more_ = got.state == TlsSession::State::kOk || (ended && got.bytes > 0);
     read_wants_write_ = got.state == TlsSession::State::kWantWrite;
-    if (got.bytes > 0) return {IoResult::State::kOk, got.bytes};  // an end is met again by the next read
+    if (got.bytes > 0) return {IoResult::State::kOk, got.bytes};
     return Translate(got);
   }
 
@@ -94,7 +88,9 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
         if (!self->closed_) events->OnReadable();
       });
     } else if (read_wants_write_) {
-      below_->WaitWritable(std::make_shared<ReadAfterWrite>(std::move(events)));
+      // The stream below holds one writer only, so the reader and the writer share this object's wait.
+      reader_ = std::move(events);
+      below_->WaitWritable(shared_from_this());
     } else {
       below_->WaitReadable(std::move(events));
     }
@@ -102,8 +98,8 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
 
   void WaitWritable(std::shared_ptr<StreamEvents> events) {
     if (closed_) return;
-    if (session_->established()) return below_->WaitWritable(std::move(events));
     writer_ = std::move(events);
+    if (session_->established()) return below_->WaitWritable(shared_from_this());
     StartHandshake();
   }
 
@@ -117,7 +113,12 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
   }
 
   // While it may hold more, the loop is about to tell its reader.
-  bool Detach() { return session_->established() && !over() && !may_hold_more_ && below_->Detach(); }
+  bool Detach() {
+    if (!session_->established() || over() || may_hold_more_ || !below_->Detach()) return false;
+    reader_ = nullptr;
+    writer_ = nullptr;
+    return true;
+  }
 
   void Attach(Reactor& reactor) {
     context_ = &reactor.context();
@@ -131,7 +132,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
   }
 
   void OnReadable() override { Shake(); }
-  void OnWritable() override { Shake(); }
+  void OnWritable() override { session_->established() ? NotifyWaiters() : Shake(); }
 
  private:
   bool over() const { return closed_ || !session_->failure().empty(); }
@@ -174,23 +175,25 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
   }
 
   void Tell() {
-    boost::asio::post(*context_, [self = shared_from_this()] {
-      const auto reader = std::exchange(self->reader_, nullptr);
-      const auto writer = std::exchange(self->writer_, nullptr);
-      if (reader != nullptr && !self->closed_) reader->OnReadable();
-      if (writer != nullptr && !self->closed_) writer->OnWritable();
-    });
+    boost::asio::post(*context_, [self = shared_from_this()] { self->NotifyWaiters(); });
+  }
+
+  void NotifyWaiters() {
+    const auto reader = std::exchange(reader_, nullptr);
+    const auto writer = std::exchange(writer_, nullptr);
+    if (reader != nullptr && !closed_) reader->OnReadable();
+    if (writer != nullptr && !closed_) writer->OnWritable();
   }
 
   boost::asio::io_context* context_;
   std::unique_ptr<Stream> below_;
   Wire wire_;
   std::unique_ptr<TlsSession> session_;
-  std::shared_ptr<StreamEvents> reader_;  // these wait for the end of the handshake
+  std::shared_ptr<StreamEvents> reader_;  // These wait for the handshake to end, or for below_ to be writable.
   std::shared_ptr<StreamEvents> writer_;
   bool names_ = false;
   bool shaking_ = false;
-  bool may_hold_more_ = false;     // the session may have bytes that the wire no longer has
+  bool may_hold_more_ = false;     // the session may have bytes, or an end, that the wire no longer has
   bool read_wants_write_ = false;  //
   bool closed_ = false;
 };

@@ -4,7 +4,11 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <openssl/ssl.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read.hpp>
@@ -17,6 +21,7 @@
 #include "net/client/grpc_client.h"
 #include "net/client/recorded_call.h"
 #include "net/server/test_server.h"
+#include "net/tcp_stream.h"
 
 namespace quorate::net {
 namespace {
@@ -242,6 +247,66 @@ TEST_F(TlsStreamTest, AClientThatVanishesInTheMiddleLeavesNothingBehind) {
   EXPECT_EQ(call.done, 1);
   EXPECT_TRUE(server.Eventually([&] { return server.listener().metrics().connections_open == 0; }));
   EXPECT_EQ(server.metrics().calls_open, 0u);
+}
+
+// Connects a TlsStream to a bare TLS client over a socket pair.
+class TlsStreamPairTest : public TlsStreamTest {
+ protected:
+  struct Events final : StreamEvents {
+    void OnReadable() override { readable = true; }
+    void OnWritable() override { writable = true; }
+    bool readable = false;
+    bool writable = false;
+  };
+
+  void SetUp() override {
+    ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds_.data()), 0);
+    boost::asio::generic::stream_protocol::socket socket(context_);
+    socket.assign(boost::asio::generic::stream_protocol(AF_UNIX, 0), fds_[1]);
+    stream_ = TlsStream::Accept(reactor_, std::make_unique<TcpStream>(reactor_, std::move(socket)), *tls_);
+    SSL_CTX* const client_context = SSL_CTX_new(TLS_client_method());
+    client_ssl_ = SSL_new(client_context);
+    SSL_CTX_free(client_context);
+    client_wire_ = std::make_unique<env::SocketWire>(fds_[0]);
+    client_ = std::make_unique<env::TlsSession>(client_ssl_, *client_wire_, /*accepts=*/false);
+    stream_->WaitReadable(events_);
+    ASSERT_TRUE(
+        RunUntil([&] { return client_->Handshake().state == env::TlsSession::State::kOk && events_->readable; }));
+    events_->readable = false;
+  }
+  void TearDown() override { ::close(fds_[0]); }
+
+  const std::shared_ptr<env::TlsContext> tls_ = ServerTls(false);
+  const std::shared_ptr<Events> events_ = std::make_shared<Events>();
+  std::array<int, 2> fds_ = {-1, -1};  // The client's and the stream's.
+  std::array<char, 4096> buffer_ = {};
+  std::unique_ptr<TlsStream> stream_;
+  std::unique_ptr<env::SocketWire> client_wire_;
+  std::unique_ptr<env::TlsSession> client_;
+  SSL* client_ssl_ = nullptr;  // Owned by client_.
+};
+
+TEST_F(TlsStreamPairTest, CloseNotifyThatArrivesWithDataWakesTheReader) {
+  client_->Write("last");
+  client_->SendEnd();  // The socket stays open.
+  ASSERT_EQ(stream_->Read(buffer_).bytes, 4u);
+  stream_->WaitReadable(events_);
+  ASSERT_TRUE(RunUntil([&] { return events_->readable; }));
+  EXPECT_EQ(stream_->Read(buffer_).state, IoResult::State::kClosed);
+}
+
+TEST_F(TlsStreamPairTest, KeyUpdateOnAFullSocketWakesBothTheReaderAndTheWriter) {
+  ASSERT_EQ(SSL_key_update(client_ssl_, SSL_KEY_UPDATE_REQUESTED), 1);
+  client_->Write("a");
+  ASSERT_EQ(stream_->Read(buffer_).bytes, 1u);
+  while (::send(fds_[1], buffer_.data(), buffer_.size(), 0) > 0) continue;
+  // The write starts the reply to the key update. TLS cannot read until that reply is sent.
+  ASSERT_EQ(stream_->Write("b").state, IoResult::State::kWouldBlock);
+  stream_->WaitWritable(events_);
+  ASSERT_EQ(stream_->Read(buffer_).state, IoResult::State::kWouldBlock);
+  stream_->WaitReadable(events_);
+  while (::recv(fds_[0], buffer_.data(), buffer_.size(), 0) > 0) continue;
+  EXPECT_TRUE(RunUntil([&] { return events_->readable && events_->writable; }));
 }
 
 }  // namespace
