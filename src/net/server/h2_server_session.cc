@@ -34,7 +34,7 @@ const nghttp2_option* SessionOptions() {
     // an endpoint that was given as a URL. OnHeader and CheckHead check what matters here.
     nghttp2_option_set_no_http_messaging(made, 1);
     // nghttp2 does not report the GOAWAY that it queues at this limit, so OnReset must reach its own limit first.
-    // This one remains for a connection that escapes OnReset's count by moving between threads.
+    // This one is higher because nghttp2 forgets resets only once a second.
     nghttp2_option_set_stream_reset_rate_limit(made, 4 * kResetBurst, kResetsPerSecond);
     return made;
   }();
@@ -223,6 +223,8 @@ void H2ServerSession::AfterFlush() {
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
   if (!context_.better_elsewhere || !calls_.empty() || draining_ || last_goaway_submitted_) return;
+  // A move would lose OnReset's count.
+  if (resets_forgotten_at_ns_ != 0 && resets_forgotten_at_ns_ > Reactor::NowNs()) return;
   Whereabouts after = whereabouts_;
   const std::optional<std::size_t> to = context_.better_elsewhere(after);
   if (!to) {
@@ -268,7 +270,7 @@ bool H2ServerSession::AdmitUnreserved(std::size_t bytes) {
 }
 
 void H2ServerSession::AddOutput(std::size_t bytes) {
-  if (output_bytes_ == 0) {
+  if (output_bytes_ + unsent_bytes() == 0) {
     taken_at_ns_ = Reactor::NowNs();
     taken_bytes_ = 0;
   }

@@ -91,7 +91,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
     int strikes = 0;
     bool reset = false;  // headers or data were sent since the last ping
   } pings_;
-  std::uint64_t resets_forgotten_at_ns_ = 0;
+  std::uint64_t resets_forgotten_at_ns_ = 0;  // When OnReset's count is back at zero.
   Whereabouts whereabouts_;
   bool draining_ = false;
   bool ends_waits_ = false;
