@@ -62,12 +62,19 @@ Status Unknown(const Status& status) {
   return {status.code(), status.message() + kEffectUnknown};
 }
 
-// A reset stream or a proxy's error has no trailer. etcd's errors have none either, but callers compare their texts.
+// Returns whether the failed request may have taken effect. Without the trailer, a server's status code decides.
 bool IsOutcomeUnknown(const net::CallEnd& end) {
-  const bool failed_in_transit =
-      (end.status.code() == StatusCode::kUnavailable || end.status.code() == StatusCode::kInternal) &&
-      !end.status.message().starts_with("etcdserver:");
-  return end.may_have_run && (end.told || failed_in_transit);
+  if (end.told || !end.has_grpc_status) return end.may_have_run;
+  const StatusCode code = end.status.code();
+  return code == StatusCode::kUnavailable || code == StatusCode::kInternal || code == StatusCode::kDeadlineExceeded ||
+         code == StatusCode::kCancelled;
+}
+
+// Callers compare the texts of deadlines and of etcd's refusals, so these get no suffix while the connection works.
+bool KeepsItsText(const net::CallEnd& end) {
+  const std::string& text = end.status.message();
+  const bool refusal = text.starts_with("etcdserver:") && !text.starts_with("etcdserver: request timed out");
+  return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 
 }  // namespace
@@ -230,11 +237,12 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
       const bool not_run = effect == Effect::kRead || call.end.status.message().starts_with("etcdserver: not ready");
       if (impl_->options().patient && unavailable && not_run && impl_->Pause(limit)) continue;
-      return effect == Effect::kWrite && IsOutcomeUnknown(call.end) ? Unknown(call.end.status) : call.end.status;
+      const bool warn = effect == Effect::kWrite && IsOutcomeUnknown(call.end) && !KeepsItsText(call.end);
+      return warn ? Unknown(call.end.status) : call.end.status;
     }
     impl_->NextEndpoint();
     if (!call.end.may_have_run || effect == Effect::kRead) continue;
-    return Unknown(call.end.status);
+    return IsOutcomeUnknown(call.end) ? Unknown(call.end.status) : call.end.status;
   }
 }
 

@@ -19,6 +19,8 @@ using etcdserverpb::RangeResponse;
 using etcdserverpb::WatchRequest;
 using etcdserverpb::WatchResponse;
 
+constexpr char kTimedOut[] = "etcdserver: request timed out";  // etcd's proxy passes it on without the trailer.
+
 // A member that answers every put with a revision and hands out one watch event per request; `fault` says otherwise.
 struct Member : net::GrpcService {
   enum class Fault { kNone, kHang, kFail, kFailLikeAProxy };
@@ -32,7 +34,7 @@ struct Member : net::GrpcService {
       if (member_.fault == Fault::kFail) {
         return call_.Finish(Status::Unavailable("etcdserver: no leader"));
       }
-      if (member_.fault == Fault::kFailLikeAProxy) return call_.Finish(Status::Unavailable("upstream reset"));
+      if (member_.fault == Fault::kFailLikeAProxy) return call_.Finish(Status::Unavailable(kTimedOut));
       if (path_ == path::kWatch) return Watch(message);
       if (path_ == path::kPut) {
         PutResponse response;
@@ -153,8 +155,17 @@ TEST(EtcdClientTest, WriteThatAProxyFailsHasAnUnknownOutcome) {
   proxy.fault = Member::Fault::kFailLikeAProxy;
   net::TestServer server(&proxy);
   EtcdClient client({At(server.port())}, {.timeout_ns = 60'000'000'000});
-  EXPECT_EQ(client.Put(PutRequest()).status().message(), std::string("upstream reset") + kEffectUnknown);
+  EXPECT_EQ(client.Put(PutRequest()).status().message(), std::string(kTimedOut) + kEffectUnknown);
   EXPECT_EQ(server.Run([&] { return proxy.requests; }), 1);
+}
+
+TEST(EtcdClientTest, WriteWithAnOversizedResponseHasAnUnknownOutcome) {
+  Member member;
+  net::TestServer server(&member);
+  EtcdClient client({At(server.port())}, {.timeout_ns = 60'000'000'000, .max_response_bytes = 1});
+  const Status status = client.Put(PutRequest()).status();
+  EXPECT_EQ(status.code(), StatusCode::kResourceExhausted);
+  EXPECT_TRUE(status.message().ends_with(kEffectUnknown)) << status.message();
 }
 
 TEST(EtcdClientTest, ReadOfUnknownOutcomeGoesToTheNextMember) {

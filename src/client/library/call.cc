@@ -63,7 +63,8 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       cluster.ResetBackoff();
       return Finish();
     }
-    outcome_unknown_ = outcome_unknown_ || (end.may_have_run && IsOutcomeUnknown(status.code()));
+    const bool unknown = end.may_have_run && (!end.has_grpc_status || IsOutcomeUnknown(status.code()));
+    outcome_unknown_ = outcome_unknown_ || unknown;
     if (!reauthenticated_ && cluster.ReauthenticateIfExpired(status)) {
       reauthenticated_ = true;
       return cluster.AddWaiter(this);
@@ -73,7 +74,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       cluster.FailOver(connection_id_);
       return cluster.AddWaiter(this);
     }
-    Fail(status, !method_.idempotent && IsOutcomeUnknown(status.code()));
+    Fail(status, !method_.idempotent && unknown);
   }
 
   void Fail(const Status& status, bool may_have_happened) {

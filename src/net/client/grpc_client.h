@@ -27,7 +27,8 @@ namespace quorate::net {
 struct CallEnd {
   Status status;
   bool may_have_run = false;
-  bool told = false;  // the server has said so itself
+  bool told = false;             // the server has said so itself
+  bool has_grpc_status = false;  // The status came in a trailer, not from a reset, an HTTP error or a local failure.
 };
 
 class ClientCallHandler {

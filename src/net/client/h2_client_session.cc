@@ -144,7 +144,7 @@ class ClientCallImpl final : public ClientCall, private Timer {
     }
     if (grpc_status_) {
       return {Status(*grpc_status_, *grpc_status_ == StatusCode::kOk ? "" : grpc_message_),
-              may_have_run_.value_or(true), may_have_run_.has_value()};
+              may_have_run_.value_or(true), may_have_run_.has_value(), true};
     }
     if (error_code == NGHTTP2_REFUSED_STREAM) {
       return {Status::Unavailable(session_.goaway_.empty() ? "the server refused the stream" : session_.goaway_),
