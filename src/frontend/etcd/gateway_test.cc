@@ -109,6 +109,12 @@ TEST_F(GatewayTest, AnErrorThatLeavesItOpenSaysWhetherTheRequestMayHaveHappened)
   EXPECT_EQ(frontend_.MayHaveRun(coord::errors::NoSpace()), std::nullopt) << "the code says it";
 }
 
+TEST_F(GatewayTest, TimedOutLeadershipTransferMayHaveHappened) {
+  backend_.refuse_with = coord::errors::TransferTimedOut();
+  const std::string body = Ask("/v3/maintenance/transfer-leadership", R"({"targetID":"11"})").body;
+  EXPECT_NE(body.find(R"("may_have_happened":true)"), std::string::npos) << body;
+}
+
 TEST_F(GatewayTest, UnknownPathsAndOtherMethodsAreRefused) {
   for (const char* path : {"/v3/", "/v3/nothing", "/v3/kv/range/", "/v3/kv/range:x", "/v3beta/"}) {
     const net::HttpResponse response = Ask(path, "{}");

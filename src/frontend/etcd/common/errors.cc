@@ -62,7 +62,8 @@ Status NotAvailable(std::string_view what) {
 std::optional<bool> MayHaveRun(const Status& failed) {
   const bool leaves_open = failed.code() == StatusCode::kUnavailable || failed.code() == StatusCode::kInternal;
   if (!leaves_open || coord::ReasonOf(failed) == coord::Reason::kNone) return std::nullopt;
-  return coord::MayHaveHappened(failed);
+  // A leadership transfer is not a command, so MayHaveHappened does not cover it. The target may still become leader.
+  return coord::MayHaveHappened(failed) || coord::ReasonOf(failed) == coord::Reason::kTransferTimedOut;
 }
 
 }  // namespace quorate::frontend::etcd

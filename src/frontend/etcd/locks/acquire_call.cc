@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/time_units.h"
+#include "coord/errors.h"
 #include "coord/lock/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/locks/messages.h"
@@ -67,6 +68,13 @@ void AcquireCall::OnTicketUpdate(const coord::TicketState& state, Revision revis
   if (!open()) return;
   SetRequireLeader(!grant_sent_ || tick_ns_ == 0);
   AwaitUpdate(ServerContext(), NameOfTicket(state.ticket), /*or_grant=*/!granted);
+}
+
+// The ticket exists by now, but an error such as RESOURCE_EXHAUSTED tells the client that its request had no effect.
+// UNAVAILABLE without a reason leaves the outcome open. If the space was deleted, the ticket is gone too.
+void AcquireCall::OnAwaitFailed(const Status& status) {
+  if (grant_sent_) ticket_.reset();  // Not released, because the holder relies on its TTL or lease.
+  Finish(coord::ReasonOf(status) == coord::Reason::kSpaceDeleted ? status : Status::Unavailable(status.message()));
 }
 
 void AcquireCall::SendState(Revision revision, bool in_doubt) {

@@ -30,6 +30,7 @@ class AcquireCall final : public TicketCall {
   void OnRequest(std::string_view message) override;
   void OnAcquired(const Result<coord::CommandOutcome>& outcome);
   void OnTicketUpdate(const coord::TicketState& state, Revision revision) override;
+  void OnAwaitFailed(const Status& status) override;
   void OnClosed() override;
   void OnServerStopping() override;
   void SendState(Revision revision, bool in_doubt = false);

@@ -57,6 +57,12 @@ class LocksServiceTest : public FrontendTest {
       executor_.RunReady();
     }
   }
+  // `client` must be the latest call, because a wait's listener id is the last random number that the frontend drew.
+  void FailWait(const ClientCall& client) {
+    const coord::CancelAwaitTicket wait{client.last_ticket().ticket(), random_.Next() - 1};
+    backend_.Post([this, wait] { backend_.machine().locks().CancelAwait(wait); });
+    executor_.RunReady();
+  }
   std::size_t TicketCount() {
     executor_.RunReady();
     return backend_.machine().locks().holders() + backend_.machine().locks().waiters();
@@ -122,6 +128,24 @@ TEST_F(LocksServiceTest, LeaderLossFailsWaitersAndWithdrawsTheirTicketsLater) {
   backend_.refuse_with = {};
   AdvanceSeconds(1);
   EXPECT_EQ(TicketCount(), 1u);
+}
+
+TEST_F(LocksServiceTest, FailedWaitOfQueuedTicketReportsUnknownOutcome) {
+  StartCall("Acquire", WithLease(1));
+  const auto waiter = StartCall("Hold", WithLease(2));
+  FailWait(*waiter);
+  ASSERT_TRUE(waiter->call.finished.has_value());
+  EXPECT_EQ(waiter->call.finished->code(), StatusCode::kUnavailable);
+  EXPECT_FALSE(MayHaveRun(*waiter->call.finished).has_value());
+}
+
+TEST_F(LocksServiceTest, FailedWaitOfHolderKeepsTheLockUntilItsTtlExpires) {
+  const auto holder = StartCall("Hold", WithTtl());
+  FailWait(*holder);
+  ASSERT_TRUE(holder->call.finished.has_value());
+  EXPECT_EQ(TicketCount(), 1u);
+  AdvanceSeconds(5);
+  EXPECT_EQ(TicketCount(), 0u);
 }
 
 TEST_F(LocksServiceTest, BreakNotifiesHolderAndAwaitEndCallers) {

@@ -51,7 +51,7 @@ void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::
                         Bind([this](const Result<coord::Answer>& update) {
                           awaiting_.reset();
                           if (!open()) return;
-                          if (!update.ok()) return Finish(update.status());
+                          if (!update.ok()) return OnAwaitFailed(update.status());
                           OnTicketUpdate(std::get<coord::TicketState>(update->body), update->revision);
                         }));
 }

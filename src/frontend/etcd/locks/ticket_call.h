@@ -25,6 +25,8 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   virtual void OnRequest(std::string_view message) = 0;
   // Receives the result of AwaitUpdate, but only while the call is open.
   virtual void OnTicketUpdate(const coord::TicketState& state, Revision revision) = 0;
+  // Called instead of OnTicketUpdate if the wait fails. Must end the call.
+  virtual void OnAwaitFailed(const Status& status) { Finish(status); }
   virtual void OnClosed() {}          // Called once when the call ends, unless the service is gone.
   virtual void OnServerStopping() {}  // Called before a member that stops ends the call.
 
