@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::int64_t kNoWatchId = -1;  // of a refused watch, and of a reply that speaks for all watches
 constexpr std::uint64_t kProgressIntervalMinNs = 100'000'000;
+constexpr std::uint64_t kCapacityPollIntervalNs = 100'000'000;
 constexpr std::size_t kFragmentOverhead = 512 << 10;  // etcd fragments at its request limit plus this
 constexpr std::size_t kManyWatches = 256;      // With more, a stream gets one progress reply per turn of the loop.
 constexpr std::size_t kHeldRequestBytes = 64;  // besides its own
@@ -278,8 +279,20 @@ void WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
 }
 
 bool WatchStream::CanTake() const {
-  return call_ != nullptr && call_->queued_bytes() <= net::kCallQueueCapBytes &&
-         call_->HasRoom(net::AnswerSize::kSmall);
+  if (call_ == nullptr || call_->queued_bytes() > net::kCallQueueCapBytes) return false;
+  if (call_->HasRoom(net::AnswerSize::kSmall)) return true;
+  ScheduleCapacityPoll();
+  return false;
+}
+
+// OnWritable is not called when other calls on the connection release their buffers, and a quiesced space retries its
+// blocked watches only once a minute. So the stream polls while its connection is full.
+void WatchStream::ScheduleCapacityPoll() const {
+  if (poll_timer_ != 0) return;
+  poll_timer_ = wiring_.executor.After(kCapacityPollIntervalNs, [this] {
+    poll_timer_ = 0;
+    if (CanTake()) wiring_.backend.ResumeWatches();
+  });
 }
 
 void WatchStream::OnNoLeader() {
@@ -305,6 +318,7 @@ void WatchStream::Close() {
   call_ = nullptr;
   leader_monitor_.Remove(this);
   if (progress_timer_ != 0) wiring_.executor.Cancel(std::exchange(progress_timer_, 0));
+  if (poll_timer_ != 0) wiring_.executor.Cancel(std::exchange(poll_timer_, 0));
   for (const auto& [id, watch] : watches_) wiring_.backend.CancelWatch(watch.handle);
   watches_.clear();
   CountWatches();

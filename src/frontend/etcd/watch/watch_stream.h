@@ -71,6 +71,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   void ReportProgress();  // on request: for all watches at once, or not at all
   void ReportIdleWatches();
   void ArmProgressTimer();
+  void ScheduleCapacityPoll() const;
   void Send(const etcdserverpb::WatchResponse& response);
   void FillResponse(std::int64_t id, Revision revision, etcdserverpb::WatchResponse* response) const;
   void End(const Status& status);
@@ -89,7 +90,8 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   std::size_t asked_ = 0;  // of the backend, and not yet answered
   std::list<std::string> held_;
   std::size_t held_bytes_ = 0;
-  env::TimerId progress_timer_ = 0;  // 0 = not running
+  env::TimerId progress_timer_ = 0;      // 0 = not running
+  mutable env::TimerId poll_timer_ = 0;  // 0 = not running
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

@@ -393,6 +393,20 @@ TEST_F(WatchStreamTest, AFullConnectionIsFedAgainFromHistory) {
   EXPECT_TRUE(std::is_sorted(values.begin(), values.end()));
 }
 
+TEST_F(WatchStreamTest, WatchBlockedByOtherCallsResumesWithoutOnWritable) {
+  Stream stream(frontend_, executor_);
+  stream.Create(Default);
+  stream.Next();
+  stream.call().room = false;
+  Put("a", "1");
+  executor_.Advance(kSecond);
+  EXPECT_TRUE(stream.Quiet());
+  stream.call().room = true;
+  executor_.Advance(kSecond);
+  executor_.RunReady();
+  EXPECT_EQ(stream.Next().events_size(), 1);
+}
+
 TEST_F(WatchStreamTest, AStreamThatRequiresALeaderEndsAfterThreeElectionTimeoutsWithoutOne) {
   const std::uint64_t timeout = Options().election_timeout_ns;
   Stream stream(frontend_, executor_, true);
