@@ -62,6 +62,9 @@ def a_space_can_be_restored_under_a_new_name_in_place_or_after_deletion():
         later = int(cluster.put("a", "later", "x")["header"]["revision"])
 
         refused("--replace", cluster.quorate("space", "restore", "a", file, check=False))
+        n1 = cluster.node("n1")
+        for flags in ((), ("--replace",)):
+            refused("for itself (--listen-etcd)", cluster.quorate("space", "restore", "b", file, "--listen", n1.etcd, *flags, at=n1, check=False))
         cluster.quorate("space", "restore", "b", file, "--on", "n1,n2,n3", "--protocol", "paxos")
         assert cluster.wait_serving("b", ["n1", "n2", "n3"])["settings"]["quota_bytes"] == str(50 << 20)
         assert all(keys(cluster, "b", at) == saved for at in cluster.members)

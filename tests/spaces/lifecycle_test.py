@@ -138,6 +138,14 @@ def invalid_space_commands_are_refused_with_an_explanation():
         assert len(cluster.spaces()) == 1
 
 
+def a_refused_drain_does_not_change_the_zone():
+    with SpacesCluster(1) as cluster:
+        cluster.create("a")
+        refused(cluster, "no other node", "space", "node", "n1", "--zone", "east", "--drain")
+        node = cluster.call("spaces/set-policy")["nodes"][0]
+        assert (node.get("zone", ""), node["state"]) == ("", "up"), node
+
+
 def a_mixed_cluster_refuses_spaces_until_all_members_support_them():
     with SpacesCluster(3, start=False) as cluster:
         old = cluster.members[2]
@@ -154,4 +162,4 @@ def a_mixed_cluster_refuses_spaces_until_all_members_support_them():
 run([quiesced_spaces_of_each_protocol_fail_over_catch_up_and_survive_restarts, a_lease_expires_while_its_space_is_quiesced,
      a_space_recreated_under_a_deleted_name_has_a_new_id_and_no_data, without_its_quorum_a_space_is_deleted_by_force_only,
      a_space_serves_while_the_cluster_has_no_majority, invalid_space_commands_are_refused_with_an_explanation,
-     a_mixed_cluster_refuses_spaces_until_all_members_support_them])
+     a_refused_drain_does_not_change_the_zone, a_mixed_cluster_refuses_spaces_until_all_members_support_them])

@@ -271,6 +271,10 @@ class BackupServiceImpl final : public BackupService {
       return restorer_.AddChunk(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
     Result<coord::Space> space = space_service_.NewSpace(request.settings());
     if (!space.ok()) return reply(space.status());
+    // A replacement takes over the ports of the existing space, so it adds none.
+    if (!request.replace() || space_context_.table().FindByName(space->name) == nullptr) {
+      if (const Status ports_free = space_service_.CheckPorts(*space); !ports_free.ok()) return reply(ports_free);
+    }
     restorer_.Begin(*std::move(space), request.replace(), [reply](const Result<GroupId>& group) {
       if (!group.ok()) return reply(group.status());
       v1::PlantResponse response;

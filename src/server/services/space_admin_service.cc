@@ -100,6 +100,10 @@ Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request
   return space;
 }
 
+Status SpaceAdminService::CheckPorts(const coord::Space& space) const {
+  return CheckPortsNotReserved(config_, space.ports);
+}
+
 spaces::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn reply) {
   return [this, name = std::move(name), reply = std::move(reply)](const Status& status) {
     if (!status.ok()) return reply(status);
@@ -117,8 +121,7 @@ void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& r
   Result<coord::Space> space = NewSpace(request);
   if (!space.ok()) return reply(space.status());
   if (const Status known = CheckLeaderZonesExist(request, table().policy()); !known.ok()) return reply(known);
-  if (const Status ports_free = CheckPortsNotReserved(config_, space->ports); !ports_free.ok())
-    return reply(ports_free);
+  if (const Status ports_free = CheckPorts(*space); !ports_free.ok()) return reply(ports_free);
   manager_.admin().Create(
       *std::move(space), [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {
         reply_with_info(created.status());
@@ -132,8 +135,7 @@ void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& r
   if (const coord::Space* current = table().FindByName(request.name())) requested.overrides = current->overrides;
   if (const Status separate = CheckSpaceCa(config_, request); !separate.ok()) return reply(separate);
   if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
-  if (const Status ports_free = CheckPortsNotReserved(config_, requested.ports); !ports_free.ok())
-    return reply(ports_free);
+  if (const Status ports_free = CheckPorts(requested); !ports_free.ok()) return reply(ports_free);
   const auto change = [this, request](coord::Space& space) {
     RETURN_IF_ERROR(CheckLeaderZonesExist(request, table().policy()));
     if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
@@ -174,12 +176,14 @@ void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const R
     local.set_serializable(true);
     status.ok() ? List(local, reply) : reply(status);
   };
-  const spaces::Done drain = [this, request, list](const Status& status) {
-    if (!status.ok() || !request.has_drain()) return list(status);
-    const Result<spaces::NodeInfo> node = spaces::FindNodeByName(manager_.repairer().nodes(), request.node());
-    node.ok() ? manager_.admin().Drain(node->id, request.drain(), list) : list(node.status());
+  // All changes go into one write, so that a refused drain leaves the other settings unchanged too.
+  const auto change = [this, request](coord::PlacementPolicy& policy, const spaces::Nodes& nodes) -> Status {
+    RETURN_IF_ERROR(ChangePolicy(request, policy, nodes));
+    if (!request.has_drain()) return Status::Ok();
+    const Result<spaces::NodeInfo> node = spaces::FindNodeByName(nodes, request.node());
+    return node.ok() ? manager_.admin().SetDraining(node->id, request.drain(), policy) : node.status();
   };
-  manager_.admin().SetPolicy(std::bind_front(ChangePolicy, request), drain);
+  manager_.admin().SetPolicy(change, list);
 }
 
 void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {

@@ -26,6 +26,8 @@ class SpaceAdminService {
 
   // Builds the table row for a new space. The protocol and the quota default to this node's settings.
   Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
+  // Returns INVALID_ARGUMENT if a port of `space` collides with a port of this node, or if --require-auth forbids it.
+  Status CheckPorts(const coord::Space& space) const;
 
  private:
   using ReplyFn = std::function<void(Result<std::string>)>;

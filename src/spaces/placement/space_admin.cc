@@ -230,12 +230,16 @@ Status SpaceAdmin::CheckCapacityWithout(NodeId node) const {
   return Status::Ok();
 }
 
+Status SpaceAdmin::SetDraining(NodeId node, bool drain, coord::PlacementPolicy& policy) const {
+  std::erase(policy.draining, node);
+  if (!drain) return Status::Ok();
+  policy.draining.push_back(node);
+  return CheckCapacityWithout(node);
+}
+
 void SpaceAdmin::Drain(NodeId node, bool drain, Done done) {
   const auto change = [this, node, drain](coord::PlacementPolicy& policy, const Nodes&) {
-    std::erase(policy.draining, node);
-    if (!drain) return Status::Ok();
-    policy.draining.push_back(node);
-    return CheckCapacityWithout(node);
+    return SetDraining(node, drain, policy);
   };
   SetPolicy(change, std::move(done));
 }

@@ -32,6 +32,8 @@ class SpaceAdmin {
   // Requests a leadership transfer. `done` runs when the request has been sent, not when the transfer is complete.
   void MoveLeader(const std::string& name, const std::string& to, Done done);
   void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
+  // Starts or ends a drain in `policy`, for use in SetPolicy. Fails if the other nodes cannot take the node's replicas.
+  Status SetDraining(NodeId node, bool drain, coord::PlacementPolicy& policy) const;
   void Drain(NodeId node, bool drain, Done done);
   // Returns ok if the node has no voting replicas or is unreachable. Otherwise it returns an error, and starts to drain
   // the node if the other nodes can take its replicas.
