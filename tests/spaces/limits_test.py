@@ -69,7 +69,9 @@ def a_node_serves_while_it_looks_up_the_host_of_a_port():
         cluster.put("shop", "key", "value")
         wait_for("three failing ports", lambda: member.metric("quorate_spaces_ports_failing") == 3)
         assert f"slow.test:{slow}: the name server has not answered" in member.log.read_text()
-        wait_for("the doctor", lambda: f"missing.test:{missing}: the name does not resolve" in cluster.quorate("doctor", check=False).stdout)
+        for problem in (f"missing.test:{missing}: the name does not resolve", f"removed.test:{removed}: the name server has not answered",
+                        f"slow.test:{slow}: the name server has not answered"):
+            wait_for(f"the doctor to report {problem}", lambda: problem in cluster.quorate("doctor", check=False).stdout)
 
         names.set("slow.test", "127.0.0.2")
         names.set("missing.test", "127.0.0.3")
@@ -79,7 +81,12 @@ def a_node_serves_while_it_looks_up_the_host_of_a_port():
         wait_for("its URL", lambda: f"http://slow.test:{slow}" in cluster.call("cluster/member/list", space="shop")["members"][0]["clientURLs"])
 
         cluster.quorate("space", "update", "shop", "--listen", f"slow.test:{slow}")
+        wait_for("the port to be removed", lambda: member.metric("quorate_spaces_ports_failing") == 0)
+        tasks = f"/proc/{member.process.pid}/task"
+        threads = set(os.listdir(tasks))
         names.set("removed.test", "127.0.0.4")  # The lookup ends after its port was removed.
+        # The lookup's thread posts its result to the main thread before it exits, so the next request runs after that result.
+        wait_for("the lookup's thread to exit", lambda: threads - set(os.listdir(tasks)))
         assert cluster.get("shop", "key") == "value"
         with socket.socket() as probe:
             assert probe.connect_ex(("127.0.0.4", removed)) != 0

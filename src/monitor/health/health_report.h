@@ -132,7 +132,7 @@ struct HealthReport {
   std::int64_t connections_max = 0;
   std::int64_t spaces = 0;         // The number of spaces in the cluster.
   std::int64_t ports_failing = 0;  // Ports of spaces that could not be opened.
-  std::string port_problem;        // The error of the first such port.
+  std::string port_problem;        // The errors of the first few such ports.
   std::vector<Certificate> certificates;
   Integrity integrity;
   AccessReport access;

@@ -51,6 +51,16 @@ std::vector<std::string> Abridge(std::vector<std::string> problems) {
   return problems;
 }
 
+// Lists only the first few problems, because the size of a health report is limited.
+std::string JoinPortProblems(const std::vector<std::string>& problems) {
+  constexpr std::size_t kProblemsMax = 5, kProblemBytesMax = 600;
+  std::string text;
+  for (std::size_t i = 0; i < std::min(problems.size(), kProblemsMax); ++i)
+    text.append(i == 0 ? "" : "; ").append(problems[i].substr(0, kProblemBytesMax));
+  if (problems.size() > kProblemsMax) text += "; and " + std::to_string(problems.size() - kProblemsMax) + " more";
+  return text;
+}
+
 }  // namespace
 
 // Holds the fields of the report that are constant or that need disk access. While `busy` is set, a background thread
@@ -218,7 +228,7 @@ HealthReport HealthReporter::LocalReport() const {
   report.spaces = std::ssize(sources_.backend.machine().spaces().all());
   const std::vector<std::string> ports = sources_.port_problems();
   report.ports_failing = std::ssize(ports);
-  if (!ports.empty()) report.port_problem = ports.front();
+  report.port_problem = JoinPortProblems(ports);
   report.integrity = sources_.integrity();
   report.blocked_checks = sources_.blocked_checks();
   return report;
