@@ -638,8 +638,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   void OnSleep(bool asleep) override {
     if (asleep) {
-      // A quiet group never writes enough for its next release, which would take the file of a snapshot along.
-      if (standing_.arrived && MayRelease()) snapshots_->RemoveUpTo(env_.machine.flushed());
+      // A quiet group never writes enough for its next release, which would remove a received or restored snapshot.
+      if (MayRelease()) snapshots_->RemoveUpTo(env_.machine.flushed());
       return ticker_.Stop();
     }
     ticker_.Start();

@@ -134,6 +134,7 @@ def a_backup_of_all_spaces_contains_no_partial_transaction():
         assert before <= held[0] and held == [held[0]] * 4
         assert new.wait_serving("b", ["n2"])["id"] != cluster.describe("b")["id"]
         wait_for("a transaction there", lambda: write_in(new, spaces, "new"))
+        wait_for("the quiet spaces to remove their snapshot files", lambda: not list(new.directory.glob("*/snapshots/*-*.snap")))
 
         assert "NOT restored: a, b, c" in restore_cluster(partial, plain).stderr
         assert names(partial) == []
