@@ -39,26 +39,16 @@ void FillStoreFields(coord::Machine& machine, HealthReport* report) {
   }
 }
 
-// Clients can write the reports of recovery. Peers would reject a health report above 64 KiB, and then consider this
-// member silent.
-std::vector<std::string> Abridge(std::vector<std::string> problems) {
-  constexpr std::size_t kProblemsMax = 20, kProblemBytesMax = 600;
-  if (const std::size_t count = problems.size(); count > kProblemsMax) {
-    problems.resize(kProblemsMax);
-    problems.push_back("other databases: " + std::to_string(count - kProblemsMax) + " more problems");
+// Keeps the first `most` problems, and counts the rest. Clients can cause any number of problems. Peers would reject a
+// health report above 64 KiB, and then consider this member silent.
+std::vector<std::string> Abridge(std::vector<std::string> problems, std::size_t most, const std::string& subjects) {
+  constexpr std::size_t kProblemBytesMax = 600;
+  if (const std::size_t count = problems.size(); count > most) {
+    problems.resize(most);
+    problems.push_back("other " + subjects + ": " + std::to_string(count - most) + " more problems");
   }
   for (std::string& problem : problems) problem.resize(std::min(problem.size(), kProblemBytesMax));
   return problems;
-}
-
-// Lists only the first few problems, because the size of a health report is limited.
-std::string JoinPortProblems(const std::vector<std::string>& problems) {
-  constexpr std::size_t kProblemsMax = 5, kProblemBytesMax = 600;
-  std::string text;
-  for (std::size_t i = 0; i < std::min(problems.size(), kProblemsMax); ++i)
-    text.append(i == 0 ? "" : "; ").append(problems[i].substr(0, kProblemBytesMax));
-  if (problems.size() > kProblemsMax) text += "; and " + std::to_string(problems.size() - kProblemsMax) + " more";
-  return text;
 }
 
 }  // namespace
@@ -213,7 +203,7 @@ HealthReport HealthReporter::LocalReport() const {
   report.backup_ms = std::max(backup_ms_, NsToMs(sources_.backup_wall_ns));
   report.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestPreparedAgeSeconds());
   report.recovery_problem = sources_.recovery.RecoveryProblem();
-  report.database_problems = Abridge(sources_.recovery.DatabaseProblems());
+  report.database_problems = Abridge(sources_.recovery.DatabaseProblems(), 20, "databases");
   report.disk_full = sources_.is_disk_full();
   report.syncs = syncs_.back().count - syncs_.front().count;
   if (report.syncs > 0) {
@@ -228,7 +218,8 @@ HealthReport HealthReporter::LocalReport() const {
   report.spaces = std::ssize(sources_.backend.machine().spaces().all());
   const std::vector<std::string> ports = sources_.port_problems();
   report.ports_failing = std::ssize(ports);
-  report.port_problem = JoinPortProblems(ports);
+  for (const std::string& problem : Abridge(ports, 5, "ports"))
+    report.port_problem += (report.port_problem.empty() ? "" : "; ") + problem;
   report.integrity = sources_.integrity();
   report.blocked_checks = sources_.blocked_checks();
   return report;
