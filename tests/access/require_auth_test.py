@@ -265,8 +265,9 @@ def spaces_without_users_admit_only_the_administrator():
         wait_for("named series", lambda: 'space="restored"' in cluster.request("etcd", "GET", "/metrics", certificate="app")[1])
         assert "quorate_is_leader" in cluster.request("admin", "GET", "/metrics")[1]
         assert cluster.members[1].metric('quorate_space_quota_used_ratio{space="_others"}') > 0, "the alert works without names"
-        refused = cluster.quorate("space", "update", "tenant", "--listen-dns", ":" + cluster.port("dns"), check=False)
-        assert "--allow-anonymous-dns" in refused.stderr, refused
+        for command in (("update", "tenant"), ("restore", "again", cluster.directory / "tenant.snap")):
+            refused = cluster.quorate("space", *command, "--listen-dns", ":" + cluster.port("dns"), check=False)
+            assert "--allow-anonymous-dns" in refused.stderr, refused
 
 
 def token_from_login(cluster, space, management_token):
