@@ -152,15 +152,19 @@ func (s *stream) refusal(line []byte) *Error {
 	if s.status == http.StatusOK { // The error ends a stream.
 		target = &struct{ Error any }{&found}
 	}
-	if json.Unmarshal(line, target) != nil || found.Code+found.StreamCode == 0 {
+	parsed := json.Unmarshal(line, target) == nil
+	code := found.Code + found.StreamCode
+	if !parsed || code < CodeCanceled || code > CodeUnauthenticated { // A proxy's JSON may have an HTTP status as its code.
 		message := fmt.Sprintf("%s: HTTP %d %.200q", s.member.url, s.status, line)
 		if s.status/100 == 4 {
-			return newError(CodeInvalidArgument, message)
+			// A proxy may have forwarded the request before it failed, unless the request was too large.
+			tooLarge := s.status == http.StatusRequestEntityTooLarge
+			return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: !tooLarge}
 		}
 		return &Error{Code: CodeUnavailable, Message: message, MayHaveHappened: true}
 	}
 	s.member.responses.Add(1)
-	err := newError(found.Code+found.StreamCode, found.Message)
+	err := newError(code, found.Message)
 	switch err.Code {
 	case CodeCanceled, CodeUnknown, CodeDeadlineExceeded, CodeInternal, CodeUnavailable:
 		err.MayHaveHappened = found.MayHaveHappened == nil || *found.MayHaveHappened

@@ -318,6 +318,35 @@ def a_lost_reply_never_applies_a_write_twice(library):
 
 
 @scenario
+def an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown(library):
+    if library.language == "cpp":  # The proxy responds in HTTP/1.1, which the C++ library does not use.
+        return
+    network, name = library.proxy(), library.name
+    client = library.start(network.address)
+
+    def replace_reply(status, body, text, applied, *command):
+        network.lose("reply", text)
+        client.send(*command)
+        network.wait()
+        wait_for("the request to be applied", applied)
+        network.respond(status, body)
+    for status, body in ((408, "stream timeout"), (403, "<html>Forbidden</html>"), (502, ""), (504, '{"code":504,"message":"timeout"}')):
+        key = f"{name}/{status}"
+        replace_reply(status, body, key, lambda: library.value(key), "put", key, "once", "-")
+        assert client.error() == "unknown", status
+        assert library.cluster.call("kv/range", {"key": b64(key)})["kvs"][0]["version"] == "1"
+
+    replace_reply(408, "stream timeout", name + "key", lambda: library.value(name + "key", "eu") is not None, "claim", name, "key")
+    assert client.error() == "unknown"
+
+    network.lose("request", name)
+    client.send("put", name, "too-large", "-")
+    network.wait()
+    network.respond(413, "the body is too long")
+    assert client.error() == "other"
+
+
+@scenario
 def a_write_that_no_member_received_did_not_happen(library):
     nobody = f"127.0.0.1:{free_ports(1)[0]}"
     assert library.start(nobody, timeout_ms=300).error("put", library.name, "never", "-") == "unavailable"
@@ -475,6 +504,7 @@ if __name__ == "__main__":
     run([keys_are_written_compared_and_watched, each_mode_admits_its_number_of_holders_and_tokens_fence_writes, observers_follow_an_election,
          the_youngest_waiter_in_a_deadlock_fails, a_holder_that_is_stopped_past_its_ttl_is_fenced_out,
          a_broken_lock_is_reported_without_a_renewal, a_lost_reply_never_applies_a_write_twice, a_write_that_no_member_received_did_not_happen,
+         an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown,
          transactions_run_again_after_a_conflict_or_a_phantom, databases_and_keys_change_together_or_not_at_all,
          a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt, locks_queues_and_watches_survive_a_killed_leader,
          tls_users_and_spaces_work_together],

@@ -12,6 +12,7 @@ class FaultyProxy(Proxy):
         self.patterns, self.deliver, self.triggered = [], False, threading.Event()
         self.silent = False  # If true, all data is discarded, as by a network that has failed.
         self.muted = set()  # Sockets whose data is discarded.
+        self.client = None  # The client's side of the connection that was silenced last.
         super().__init__(target)
 
     @property
@@ -26,12 +27,16 @@ class FaultyProxy(Proxy):
     def wait(self):
         assert self.triggered.wait(PATIENCE_SECONDS), "the request never came"
 
+    def respond(self, status, body):
+        """Sends an HTTP proxy's own response on the silenced connection."""
+        self.client.sendall(f"HTTP/1.1 {status} Error\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+
     def carry(self, source, sink):
         with contextlib.suppress(OSError):
             from_client = source.getsockname()[1] == self.port
             while data := source.recv(65536):
                 if from_client and any(pattern in data for pattern in self.patterns):
-                    self.patterns = []
+                    self.patterns, self.client = [], source
                     self.muted |= {source, sink}
                     if self.deliver:
                         sink.sendall(data)

@@ -110,8 +110,9 @@ class Connection:
             result: Json = message.get("result", message)
         except (ValueError, KeyError, TypeError, AttributeError):
             text = f"{self.member.address}: HTTP {self._response.status} {line[:200]!r}" if line else f"{self.member.address} ended the response"
-            refused = 400 <= self._response.status < 500
-            raise AttemptFailed(Code.INVALID_ARGUMENT if refused else Code.UNAVAILABLE, text, not refused) from None
+            code = Code.INVALID_ARGUMENT if 400 <= self._response.status < 500 else Code.UNAVAILABLE
+            # A proxy may have forwarded the request before it failed, unless the request was too large.
+            raise AttemptFailed(code, text, self._response.status != 413) from None
         return result
 
     def close(self) -> None:

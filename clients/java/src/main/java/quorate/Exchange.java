@@ -119,9 +119,9 @@ final class Exchange implements AutoCloseable {
       error = status == 200 ? message.getAsJsonObject("error") : message;
       code = Code.values()[error.get(status == 200 ? "grpc_code" : "code").getAsInt()];
     } catch (RuntimeException notOfTheGateway) {
-      boolean refused = status / 100 == 4;
-      throw QuorateException.of(refused ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
-          String.format("%s: HTTP %d %.200s", member.url, status, line), !refused);
+      // A proxy may have forwarded the request before it failed, unless the request was too large.
+      throw QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
+          String.format("%s: HTTP %d %.200s", member.url, status, line), status != 413);
     }
     boolean uncertain = switch (code) {
       case CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE ->
