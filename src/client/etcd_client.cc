@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "client/outcome.h"
 #include "net/client/grpc_client.h"
 #include "net/reactor.h"
 
@@ -62,18 +63,12 @@ Status Unknown(const Status& status) {
   return {status.code(), status.message() + kEffectUnknown};
 }
 
-// Returns whether the failed request may have taken effect. Without the trailer, a server's status code decides.
-bool IsOutcomeUnknown(const net::CallEnd& end) {
-  if (end.told || !end.has_grpc_status) return end.may_have_run;
-  const StatusCode code = end.status.code();
-  return code == StatusCode::kUnavailable || code == StatusCode::kInternal || code == StatusCode::kDeadlineExceeded ||
-         code == StatusCode::kCancelled;
-}
-
 // Callers compare the texts of deadlines and of etcd's refusals, so these get no suffix while the connection works.
 bool KeepsItsText(const net::CallEnd& end) {
   const std::string& text = end.status.message();
-  const bool refusal = text.starts_with("etcdserver:") && !text.starts_with("etcdserver: request timed out");
+  const bool from_etcd =
+      text.starts_with("etcdserver:") || (end.has_grpc_status && end.status.code() == StatusCode::kUnknown);
+  const bool refusal = from_etcd && !text.starts_with("etcdserver: request timed out");
   return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 

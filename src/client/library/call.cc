@@ -3,23 +3,10 @@
 #include <utility>
 
 #include "client/fence_metadata.h"
+#include "client/outcome.h"
 
 namespace quorate::client {
 namespace {
-
-// Returns whether a write that failed with `code` may still have taken effect.
-bool IsOutcomeUnknown(StatusCode code) {
-  switch (code) {
-    case StatusCode::kUnavailable:
-    case StatusCode::kDeadlineExceeded:
-    case StatusCode::kCancelled:
-    case StatusCode::kUnknown:
-    case StatusCode::kInternal:
-      return true;
-    default:
-      return false;
-  }
-}
 
 net::CallMetadata WithFences(const std::vector<FencingToken>& fences, net::CallMetadata metadata) {
   if (fences.empty()) return metadata;
@@ -63,7 +50,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       cluster.ResetBackoff();
       return Finish();
     }
-    const bool unknown = end.may_have_run && (!end.has_grpc_status || IsOutcomeUnknown(status.code()));
+    const bool unknown = IsOutcomeUnknown(end);
     outcome_unknown_ = outcome_unknown_ || unknown;
     if (!reauthenticated_ && cluster.ReauthenticateIfExpired(status)) {
       reauthenticated_ = true;
