@@ -269,11 +269,14 @@ bool H2ServerSession::AdmitUnreserved(std::size_t bytes) {
   return true;
 }
 
+void H2ServerSession::StartStuckTimerIfIdle() {
+  if (output_bytes_ + unsent_bytes() > 0) return;
+  taken_at_ns_ = Reactor::NowNs();
+  taken_bytes_ = 0;
+}
+
 void H2ServerSession::AddOutput(std::size_t bytes) {
-  if (output_bytes_ + unsent_bytes() == 0) {
-    taken_at_ns_ = Reactor::NowNs();
-    taken_bytes_ = 0;
-  }
+  StartStuckTimerIfIdle();
   output_bytes_ += bytes;
   context_.metrics.output_bytes += bytes;
   context_.OverTotalOutput();

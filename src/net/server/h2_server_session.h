@@ -65,6 +65,8 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   // Call before adding output that was not reserved. Returns false if the output must be dropped. This bounds the
   // memory of methods that build their responses later, without a reservation and without waiting for capacity.
   bool AdmitUnreserved(std::size_t bytes);
+  // Call before queueing a response, so that AbortIfStuck does not count the time in which no output was pending.
+  void StartStuckTimerIfIdle();
   void AddOutput(std::size_t bytes);
   void TakeOutput(std::size_t bytes);
   void ResumeWaiting();

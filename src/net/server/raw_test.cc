@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "net/http/grpc.h"
+#include "net/server/h2_server_session.h"
 #include "net/server/test_server.h"
 
 namespace quorate::net {
@@ -600,6 +601,38 @@ TEST(RawTotalTest, ResponsesThatIgnoreTheLimitsAreResetOnceThePortIsOverItsTotal
   EXPECT_EQ(completed, 10);
   EXPECT_TRUE(server.Eventually([&] { return echo.done == kCalls; }));
   EXPECT_EQ(server.metrics().output_bytes, 0u);
+}
+
+struct FullStream : Stream {
+  IoResult Read(std::span<char>) override { return {IoResult::State::kWouldBlock}; }
+  IoResult Write(std::string_view) override { return {IoResult::State::kWouldBlock}; }
+  void WaitReadable(std::shared_ptr<StreamEvents>) override {}
+  void WaitWritable(std::shared_ptr<StreamEvents>) override {}
+  void Close() override {}
+  std::string peer() const override { return "test"; }
+};
+
+TEST(StuckConnectionTest, TrailersOnlyResponsesStartTheTimer) {
+  boost::asio::io_context io;
+  Reactor reactor(io);
+  const ServerLimits limits;
+  ServerMetrics metrics;
+  const auto ignore = [](auto&&...) {};
+  ServerContext context{reactor, limits, metrics, nullptr, nullptr, ignore, ignore, ignore, ignore, ignore};
+  // Each error message repeats the name of the unknown service.
+  const std::string request = Request("/" + std::string(15'000, 'x') + "/Method");
+  std::string frames = std::string(kPreface) + Frame(kSettings, 0, 0, "");
+  for (std::uint32_t id = 1; id < 16; id += 2) frames += Frame(kHeaders, kEndHeaders | kEndStream, id, request);
+
+  const auto session = std::make_shared<H2ServerSession>(context, std::make_unique<FullStream>());
+  const std::uint64_t before_requests_ns = Reactor::NowNs() - 1;
+  session->Start(frames);
+  io.poll();
+  EXPECT_GT(metrics.bytes.unsent, kLargeAnswerBytes);
+  session->AbortIfStuck(before_requests_ns);
+  EXPECT_EQ(metrics.stuck_closed, 0u);
+  session->AbortIfStuck(Reactor::NowNs());
+  EXPECT_EQ(metrics.stuck_closed, 1u);
 }
 
 TEST_F(RawTest, ACallIsResetIfItsDeadlinePassesWhileTheSocketIsFull) {

@@ -442,7 +442,7 @@ void ServerCallImpl::End(int http_status, const Status& status) {
 }
 
 void ServerCallImpl::SubmitTrailersOnly(int http_status) {
-  session_.AddOutput(0);  // Starts the time after which the connection counts as stuck.
+  session_.StartStuckTimerIfIdle();  // Headers can fill the socket too, and AddOutput does not see them.
   state_.responded = true;
   const std::string http = std::to_string(http_status);
   const StatusFields status(status_, session_.context_.grpc);
