@@ -21,11 +21,6 @@ std::string DescribePort(const SpaceAddress& target) {
          target.address.host_port.ToString();
 }
 
-// The system resolves localhost without a name server. An IPv6 address may end in a scope, such as %eth0.
-bool NeedsLookup(const std::string& host) {
-  return host != "localhost" && !IsWildcard(host) && !net::IpAddress::Parse(host.substr(0, host.find('%')));
-}
-
 }  // namespace
 
 Status SpacePorts::OpenConfiguredPorts() {
@@ -100,7 +95,7 @@ Status SpacePorts::Open(Port& port, const std::string& host) {
 
 void SpacePorts::TryOpen(Port& port) {
   const std::string& host = port.target.address.host_port.host;
-  if (!NeedsLookup(host)) {
+  if (!net::NeedsLookup(host)) {
     RecordAttempt(port, Open(port, host));
   } else if (port.lookup == nullptr) {
     port.retries_during_lookup = 0;
@@ -110,7 +105,7 @@ void SpacePorts::TryOpen(Port& port) {
   }
 }
 
-void SpacePorts::OnResolved(Port& port, const Result<consul::Resolver::Addresses>& addresses) {
+void SpacePorts::OnResolved(Port& port, const Result<net::Resolver::Addresses>& addresses) {
   port.lookup = nullptr;
   if (addresses.ok()) return RecordAttempt(port, Open(port, addresses->front().ToString()));
   RecordAttempt(port, Status::Unavailable(DescribePort(port.target) + ": " + addresses.status().message()));

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "net/resolver.h"
 #include "net/server/listener.h"
-#include "server/consul/checks/resolver.h"
 #include "server/consul/dns/udp_server.h"
 #include "server/routing/connection_relay.h"
 #include "server/routing/space_cas.h"
@@ -51,14 +51,14 @@ class SpacePorts {
     std::shared_ptr<net::ListenAddress> address = nullptr;  // Null while the port is not open.
     std::unique_ptr<consul::DnsUdpServer> datagrams = nullptr;
     std::string problem = {};
-    std::shared_ptr<consul::Resolver::Done> lookup = nullptr;  // Set while the host name is being looked up.
+    std::shared_ptr<net::Resolver::Done> lookup = nullptr;  // Set while the host name is being looked up.
     int retries_during_lookup = 0;
   };
 
   std::vector<ClientAddress> AddressesOf(const coord::SpacePort& port) const;
   Status Open(Port& port, const std::string& host);  // `host` is the port's host, or the address that it resolves to.
   void TryOpen(Port& port);
-  void OnResolved(Port& port, const Result<consul::Resolver::Addresses>& addresses);
+  void OnResolved(Port& port, const Result<net::Resolver::Addresses>& addresses);
   void RecordAttempt(Port& port, const Status& opened);
 
   const ServeConfig& config_;
@@ -67,7 +67,7 @@ class SpacePorts {
   const std::shared_ptr<env::TlsContext> tls_;
   const SpaceCas& cas_;
   ConnectionRelay& relay_;
-  consul::Resolver resolver_;
+  net::Resolver resolver_;
   std::map<std::string, Port> ports_;  // Keyed by the description that the log uses.
   bool opened_any_ = false;
 };

@@ -20,8 +20,8 @@
 #include "env/posix/asio_executor.h"
 #include "env/scoped_timer.h"
 #include "net/client/http_client.h"
+#include "net/resolver.h"
 #include "optional"
-#include "server/consul/checks/resolver.h"
 
 namespace quorate::cli::consul {
 
@@ -68,10 +68,10 @@ class ServerFinder {
   void Publish();
 
   const Context context_;
-  server::consul::Resolver resolver_;
+  net::Resolver resolver_;
   env::ScopedTimer timer_;
   std::map<std::string, Target> targets_;
-  std::map<std::string, std::shared_ptr<server::consul::Resolver::Done>> lookups_;  // By seed. Null between lookups.
+  std::map<std::string, std::shared_ptr<net::Resolver::Done>> lookups_;  // By seed. Null between lookups.
   std::set<std::string> first_lookups_, seed_addresses_, reported_clusters_;
   std::uint64_t round_ = 0;
   bool in_round_ = false;

@@ -92,9 +92,9 @@ class Prober::ProbeImpl final : public Probe {
     timer_.Set(remaining_ns(), [this] { FinishWithTitle(kCritical, "no answer in time"); });
   }
 
-  void OnResolved(const Result<Resolver::Addresses>& resolved) {
+  void OnResolved(const Result<net::Resolver::Addresses>& resolved) {
     Status refusal = resolved.status();
-    for (const net::IpAddress& address : resolved.ok() ? *resolved : Resolver::Addresses()) {
+    for (const net::IpAddress& address : resolved.ok() ? *resolved : net::Resolver::Addresses()) {
       refusal = CheckAddressAllowed(prober_.allowed_networks_, address);
       if (refusal.ok()) addresses_.push_back(address);
     }
@@ -171,11 +171,11 @@ class Prober::ProbeImpl final : public Probe {
   std::shared_ptr<env::TlsContext> tls_;
   std::size_t body_bytes_ = kProbeOutputBytes;
   std::uint64_t deadline_ns_ = 0;
-  Resolver::Addresses addresses_;  // Only those that the network policy allows.
+  net::Resolver::Addresses addresses_;  // Only those that the network policy allows.
   std::size_t next_address_ = 0;
   // The operations in flight.
   env::ScopedTimer timer_;
-  std::shared_ptr<Resolver::Done> resolve_handle_;
+  std::shared_ptr<net::Resolver::Done> resolve_handle_;
   std::shared_ptr<env::TcpDial> dial_;
   std::unique_ptr<net::HttpClient::Call> http_;
   std::optional<GrpcHealthCheck> grpc_;

@@ -14,7 +14,7 @@
 #include "coord/consul/records.h"
 #include "env/posix/tls_context.h"
 #include "net/reactor.h"
-#include "server/consul/checks/resolver.h"
+#include "net/resolver.h"
 
 namespace quorate::server::consul {
 
@@ -45,7 +45,7 @@ class Prober {
   net::Reactor& reactor_;
   env::Executor& executor_;
   const std::vector<net::IpNetwork> allowed_networks_;
-  Resolver resolver_;
+  net::Resolver resolver_;
   std::shared_ptr<env::TlsContext> tls_[2][2];  // Cached by [skip_verify][http2]. Loading system CAs is slow.
 };
 

@@ -8,8 +8,8 @@
 #include "env/posix/tls_context.h"
 #include "frontend/consul/input.h"
 #include "net/client/http_client.h"
+#include "net/resolver.h"
 #include "server/consul/checks/network_policy.h"
-#include "server/consul/checks/resolver.h"
 #include "server/consul/checks/target.h"
 
 namespace quorate::server::consul {
@@ -65,8 +65,8 @@ class DocumentFetcher {
     Result<std::shared_ptr<env::TlsContext>> tls = std::shared_ptr<env::TlsContext>();
     if (target.tls) tls = env::OpenTlsToServer(target.endpoint.host, ca_pem_);
     if (!tls.ok()) return Status::InvalidArgument("the CA certificate: " + tls.status().message());
-    const Result<Resolver::Addresses> addresses =
-        Await<Resolver::Addresses>([&](const auto& done) { return resolver_.Resolve(target.endpoint.host, done); });
+    const Result<net::Resolver::Addresses> addresses = Await<net::Resolver::Addresses>(
+        [&](const auto& done) { return resolver_.Resolve(target.endpoint.host, done); });
     RETURN_IF_ERROR(addresses.status());
     Status failure = Status::Unavailable("the host has no address");
     std::size_t untried = addresses->size();
@@ -89,7 +89,7 @@ class DocumentFetcher {
   bool used_tls_ = false;
   env::AsioExecutor executor_;
   net::Reactor reactor_{executor_.context()};
-  Resolver resolver_{executor_};
+  net::Resolver resolver_{executor_};
 };
 
 Result<std::string> DiscoverJwksUrl(DocumentFetcher& fetcher, const std::string& issuer) {

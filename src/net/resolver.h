@@ -13,11 +13,14 @@
 #include "env/executor.h"
 #include "net/ip_address.h"
 
-namespace quorate::server::consul {
+namespace quorate::net {
+
+// Returns true if binding a port on `host` may wait for a name server.
+bool NeedsLookup(const std::string& host);
 
 class Resolver {
  public:
-  using Addresses = std::vector<net::IpAddress>;
+  using Addresses = std::vector<IpAddress>;
   using Done = std::function<void(const Result<Addresses>&)>;
 
   explicit Resolver(env::Executor& executor);
@@ -33,4 +36,4 @@ class Resolver {
   std::shared_ptr<SharedState> shared_;
 };
 
-}  // namespace quorate::server::consul
+}  // namespace quorate::net

@@ -1,4 +1,4 @@
-#include "server/consul/checks/resolver.h"
+#include "net/resolver.h"
 
 #include <netdb.h>
 
@@ -8,7 +8,12 @@
 #include <thread>
 #include <utility>
 
-namespace quorate::server::consul {
+namespace quorate::net {
+
+// The system resolves localhost without a name server. An IPv6 address may end in a scope, such as %eth0.
+bool NeedsLookup(const std::string& host) {
+  return host != "localhost" && host != "*" && !IpAddress::Parse(host.substr(0, host.find('%')));
+}
 
 struct Resolver::SharedState {
   static constexpr int kThreadsMax = 16;
@@ -26,7 +31,7 @@ struct Resolver::SharedState {
     }
     Addresses addresses;
     for (const addrinfo* info = found; info != nullptr; info = info->ai_next)
-      addresses.push_back(net::IpAddress::FromSockaddr(*info->ai_addr));
+      addresses.push_back(IpAddress::FromSockaddr(*info->ai_addr));
     ::freeaddrinfo(found);
     return addresses;
   }
@@ -70,7 +75,7 @@ Resolver::~Resolver() {
 std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done done) {
   auto callback = std::make_shared<Done>(std::move(done));
   const std::lock_guard lock(shared_->mutex);
-  if (const auto address = net::IpAddress::Parse(host)) {
+  if (const auto address = IpAddress::Parse(host)) {
     shared_->PostResult(callback, Addresses{*address});
     return callback;
   }
@@ -87,4 +92,4 @@ std::shared_ptr<Resolver::Done> Resolver::Resolve(const std::string& host, Done 
   return callback;
 }
 
-}  // namespace quorate::server::consul
+}  // namespace quorate::net
