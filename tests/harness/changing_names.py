@@ -14,8 +14,12 @@ class Names:
         self.environment = {"LD_PRELOAD": str(library), "CHANGING_NAMES": str(directory)}
 
     def set(self, name, address):
-        with open(self.directory / name, "w", opener=lambda path, flags: os.open(path, flags | os.O_NONBLOCK, 0o644)) as file:
+        with self.open_answer(name) as file:
             file.write(address)
+
+    def open_answer(self, name):
+        """Returns the file for the address of `name`. After hang(), this fails unless a lookup waits, and closing the file answers it."""
+        return open(self.directory / name, "w", opener=lambda path, flags: os.open(path, flags | os.O_NONBLOCK, 0o644))
 
     def hang(self, name):
         """Makes lookups of `name` wait. A later call of set() answers the waiting lookup, and fails if there is none."""

@@ -12,12 +12,14 @@ import socket
 import subprocess
 import threading
 import time
+import urllib.request
 
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import ConnectionLoss
 
 from harness import cluster
-from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.changing_names import Names
+from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
 from harness.zookeeper import wire as zk
 from harness.zookeeper.data_files import CONTAINER_OWNER, created, deleted, directory, log, node, snapshot, written, zxid
 from harness.zookeeper.servers import Quorate, ZooKeeper, raises, run, same
@@ -327,6 +329,26 @@ def the_port_opens_after_the_import_once_it_is_free():
         same(new.etcdctl("get", "key").stdout, "key\nstays\n")
 
 
+def a_member_serves_while_it_looks_up_the_hosts_of_deferred_ports():
+    client_port, admin_port = free_ports(2)
+    with Quorate(1, {"awaitImport": True, "admin.serverAddress": "admin.test", "admin.serverPort": admin_port}, start=False) as new:
+        member, names = new.members[0], Names(new.directory)
+        member.own_variables, member.address = names.environment, f"slow.test:{client_port}"
+        names.hang("slow.test")
+        member.start()
+        new.leader()
+        imported(new, [directory(new.directory / "old", {"snapshot.0": snapshot(node("/kept")), "log.1": log(1)})])
+        with wait_for("the lookup", lambda: names.open_answer("slow.test")) as answer:
+            new.etcdctl("put", "key", "value")
+            answer.write("127.0.0.2")
+        member.address = f"127.0.0.2:{client_port}"
+        same(sorted(member.connect().ok(zk.get_children("/"))), ["kept", "zookeeper"])
+
+        wait_for("a warning", lambda: "admin.test: the name does not resolve" in member.log_text())
+        names.set("admin.test", "127.0.0.3")
+        wait_for("the AdminServer", lambda: urllib.request.urlopen(f"http://127.0.0.3:{admin_port}/commands/ruok", timeout=PATIENCE_SECONDS).read())
+
+
 def zookeeper_import_requires_root_when_auth_is_enabled():
     with awaiting_import() as new:
         old = directory(new.directory / "old", {"snapshot.0": snapshot(), "log.1": log(1)})
@@ -365,6 +387,6 @@ if __name__ == "__main__":
     run([a_fuzzy_snapshot_and_a_torn_log_give_the_true_state, the_log_that_would_win_the_election_is_taken,
          damaged_zookeeper_files_are_rejected_with_a_reason,
          the_port_opens_after_the_import_once_it_is_free, zookeeper_import_requires_root_when_auth_is_enabled,
-         switch_fails_if_another_import_changed_the_tree,
+         a_member_serves_while_it_looks_up_the_hosts_of_deferred_ports, switch_fails_if_another_import_changed_the_tree,
          single_zookeeper_is_imported_while_its_clients_keep_running],
         slow=[zookeeper_ensemble_is_imported_while_its_clients_keep_running, snapshot_with_200000_znodes_is_imported])

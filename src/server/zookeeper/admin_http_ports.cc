@@ -71,18 +71,22 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
 AdminHttpPorts::AdminHttpPorts(const Port::Context& context, ServerInfo& info) : context_(context), info_(info) {}
 AdminHttpPorts::~AdminHttpPorts() = default;
 
-Status AdminHttpPorts::Open() {
-  endpoints_.clear();
+Status AdminHttpPorts::Open(DeferredBinder& binder) {
   const AdminSettings& settings = info_.settings().admin;
   for (const auto& [key, address, route] :
        {std::tuple(std::string("admin.serverPort"), settings.admin_server, &RouteCommands),
         std::tuple(std::string("metricsProvider.httpPort"), settings.metrics, &RouteMetrics)}) {
     if (address.endpoint.port == 0) continue;
-    const Status status =
-        endpoints_.emplace_back(std::make_unique<Endpoint>(context_, info_, route))->Listen(address.endpoint);
-    if (!status.ok() && address.port_is_explicit) return {status.code(), key + ": " + status.message()};
-    status.ok() ? LogInfo(key + " is open on " + address.endpoint.ToString())
-                : LogWarn(key + " stays closed: " + status.message());
+    const auto bind = [this, key = key, address = address, route = route](const Result<std::string>& host) {
+      auto endpoint = std::make_unique<Endpoint>(context_, info_, route);
+      const Status status = host.ok() ? endpoint->Listen({*host, address.endpoint.port}) : host.status();
+      if (!status.ok() && address.port_is_explicit) return Status(status.code(), key + ": " + status.message());
+      status.ok() ? LogInfo(key + " is open on " + address.endpoint.ToString())
+                  : LogWarn(key + " stays closed: " + status.message());
+      endpoints_.push_back(std::move(endpoint));
+      return Status::Ok();
+    };
+    RETURN_IF_ERROR(binder.Add(address.endpoint.host, bind));
   }
   return Status::Ok();
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "server/zookeeper/deferred_binder.h"
 #include "server/zookeeper/server_info.h"
 
 namespace quorate::server::zookeeper {
@@ -15,9 +16,9 @@ class AdminHttpPorts {
   AdminHttpPorts(const Port::Context& context, ServerInfo& info);
   ~AdminHttpPorts();
 
-  // Opens the configured ports. Fails if an explicitly configured port cannot be bound, but only warns for a default
-  // port. May be called again after a failure.
-  Status Open();
+  // Opens the configured ports through `binder`. A bind fails if an explicitly configured port is not available, but
+  // only warns for a default port.
+  Status Open(DeferredBinder& binder);
 
  private:
   class Endpoint;

@@ -23,10 +23,10 @@ DeferredBinder::~DeferredBinder() {
   if (!unbound_.empty()) executor_.Cancel(timer_);
 }
 
-Status DeferredBinder::Add(std::function<Status()> bind) {
-  if (!awaits_import_) return bind();
+Status DeferredBinder::Add(const std::string& host, Bind bind) {
+  if (!awaits_import_) return bind(host);
   if (unbound_.empty()) ScheduleRetry();
-  unbound_.push_back({std::move(bind)});
+  unbound_.push_back({host, std::move(bind)});
   return Status::Ok();
 }
 
@@ -40,14 +40,28 @@ void DeferredBinder::ScheduleRetry() {
 
 void DeferredBinder::TryBindAll() {
   if (!imported()) return ScheduleRetry();
-  for (PendingBind& pending : std::exchange(unbound_, {})) {
-    const Status status = pending.bind();
-    if (status.ok()) continue;
-    if (!pending.warned) LogWarn("ZooKeeper's port: " + status.message() + "; retrying until it is free");
-    unbound_.push_back({std::move(pending.bind), true});
+  for (PendingBind& pending : unbound_) {
+    if (pending.bound || pending.lookup != nullptr) continue;
+    if (!net::NeedsLookup(pending.host)) {
+      TryBind(pending, pending.host);
+      continue;
+    }
+    pending.lookup = resolver_.Resolve(pending.host, [&pending](const Result<net::Resolver::Addresses>& addresses) {
+      pending.lookup = nullptr;
+      if (addresses.ok()) return TryBind(pending, addresses->front().ToString());
+      TryBind(pending, Status::Unavailable(pending.host + ": " + addresses.status().message()));
+    });
   }
+  unbound_.remove_if([](const PendingBind& pending) { return pending.bound; });
   if (!unbound_.empty()) return ScheduleRetry();
   LogInfo("the import has finished: ZooKeeper's port is open");
+}
+
+void DeferredBinder::TryBind(PendingBind& pending, const Result<std::string>& host) {
+  const Status status = pending.bind(host);
+  pending.bound = status.ok();
+  if (!status.ok() && !std::exchange(pending.warned, true))
+    LogWarn("ZooKeeper's port: " + status.message() + "; retrying until it is free");
 }
 
 }  // namespace quorate::server::zookeeper

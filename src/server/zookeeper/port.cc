@@ -59,7 +59,7 @@ class PortImpl final : public Port {
   Status Start() {
     const std::string& ignored_keys = settings_.ensemble.ignored_keys;
     if (!ignored_keys.empty()) LogInfo("these settings have no effect in Quorate and are ignored: " + ignored_keys);
-    RETURN_IF_ERROR(binder_.Add([this] { return http_.Open(); }));
+    RETURN_IF_ERROR(http_.Open(binder_));
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     if (const auto& secure = settings_.auth.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
     return Status::Ok();
@@ -101,8 +101,9 @@ class PortImpl final : public Port {
           client->Serve(service_);
         });
     acceptors_.push_back(acceptor);
-    return binder_.Add([acceptor, address] {
-      RETURN_IF_ERROR(acceptor->Bind(address.host, address.port).status());
+    return binder_.Add(address.host, [acceptor, port = address.port](const Result<std::string>& host) {
+      RETURN_IF_ERROR(host.status());
+      RETURN_IF_ERROR(acceptor->Bind(*host, port).status());
       acceptor->Accept();
       return Status::Ok();
     });
