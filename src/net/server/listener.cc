@@ -182,7 +182,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   }
 
   void AbortStuck() {
-    const std::uint64_t since = Reactor::NowNs() - limits.stuck_after_ns;
+    // The clock starts at zero when the machine boots.
+    const std::uint64_t since = std::max(Reactor::NowNs(), limits.stuck_after_ns) - limits.stuck_after_ns;
     ForEach([since](ServerConnection& connection) { connection.AbortIfStuck(since); });
   }
 
