@@ -20,6 +20,9 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
+// These HTTP statuses refuse a request's target or size. A proxy may send others after forwarding the request.
+var refusalStatuses = map[int]bool{404: true, 405: true, 413: true, 414: true, 421: true, 431: true}
+
 type object = map[string]any // A JSON object.
 
 type member struct {
@@ -157,9 +160,7 @@ func (s *stream) refusal(line []byte) *Error {
 	if !parsed || code < CodeCanceled || code > CodeUnauthenticated { // A proxy's JSON may have an HTTP status as its code.
 		message := fmt.Sprintf("%s: HTTP %d %.200q", s.member.url, s.status, line)
 		if s.status/100 == 4 {
-			// A proxy may have forwarded the request before it failed, unless the request was too large.
-			tooLarge := s.status == http.StatusRequestEntityTooLarge
-			return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: !tooLarge}
+			return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: !refusalStatuses[s.status]}
 		}
 		return &Error{Code: CodeUnavailable, Message: message, MayHaveHappened: true}
 	}

@@ -339,11 +339,12 @@ def an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown(library):
     replace_reply(408, "stream timeout", name + "key", lambda: library.value(name + "key", "eu") is not None, "claim", name, "key")
     assert client.error() == "unknown"
 
-    network.lose("request", name)
-    client.send("put", name, "too-large", "-")
-    network.wait()
-    network.respond(413, "the body is too long")
-    assert client.error() == "other"
+    for status in (404, 405, 413, 414, 421, 431):
+        network.lose("request", name)
+        client.send("put", name, "refused", "-")
+        network.wait()
+        network.respond(status, "refused")
+        assert client.error() == "other", status
 
 
 @scenario

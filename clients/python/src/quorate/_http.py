@@ -111,8 +111,8 @@ class Connection:
         except (ValueError, KeyError, TypeError, AttributeError):
             text = f"{self.member.address}: HTTP {self._response.status} {line[:200]!r}" if line else f"{self.member.address} ended the response"
             code = Code.INVALID_ARGUMENT if 400 <= self._response.status < 500 else Code.UNAVAILABLE
-            # A proxy may have forwarded the request before it failed, unless the request was too large.
-            raise AttemptFailed(code, text, self._response.status != 413) from None
+            # These statuses refuse a request's target or size. A proxy may send others after forwarding the request.
+            raise AttemptFailed(code, text, self._response.status not in (404, 405, 413, 414, 421, 431)) from None
         return result
 
     def close(self) -> None:

@@ -119,9 +119,13 @@ final class Exchange implements AutoCloseable {
       error = status == 200 ? message.getAsJsonObject("error") : message;
       code = Code.values()[error.get(status == 200 ? "grpc_code" : "code").getAsInt()];
     } catch (RuntimeException notOfTheGateway) {
-      // A proxy may have forwarded the request before it failed, unless the request was too large.
+      // These statuses refuse a request's target or size. A proxy may send others after forwarding the request.
+      boolean refused = switch (status) {
+        case 404, 405, 413, 414, 421, 431 -> true;
+        default -> false;
+      };
       throw QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
-          String.format("%s: HTTP %d %.200s", member.url, status, line), status != 413);
+          String.format("%s: HTTP %d %.200s", member.url, status, line), !refused);
     }
     boolean uncertain = switch (code) {
       case CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE ->
