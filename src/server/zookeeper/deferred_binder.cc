@@ -19,8 +19,9 @@ DeferredBinder::DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed,
   if (awaits_import_ && !imported()) LogInfo("ZooKeeper's port is closed until an import has finished (awaitImport)");
 }
 
-DeferredBinder::~DeferredBinder() {
+void DeferredBinder::Stop() {
   if (!unbound_.empty()) executor_.Cancel(timer_);
+  unbound_.clear();
 }
 
 Status DeferredBinder::Add(const std::string& host, Bind bind) {
@@ -61,7 +62,7 @@ void DeferredBinder::TryBind(PendingBind& pending, const Result<std::string>& ho
   const Status status = pending.bind(host);
   pending.bound = status.ok();
   if (!status.ok() && !std::exchange(pending.warned, true))
-    LogWarn("ZooKeeper's port: " + status.message() + "; retrying until it is free");
+    LogWarn("ZooKeeper's port: " + status.message() + (host.ok() ? "; retrying until it is free" : "; retrying"));
 }
 
 }  // namespace quorate::server::zookeeper

@@ -26,11 +26,13 @@ class DeferredBinder {
   DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor);
   DeferredBinder(const DeferredBinder&) = delete;
   DeferredBinder& operator=(const DeferredBinder&) = delete;
-  ~DeferredBinder();
+  ~DeferredBinder() { Stop(); }
 
   // Without awaitImport, calls `bind` and returns its result. With awaitImport, returns OK, and calls `bind` after the
   // import until it succeeds.
   Status Add(const std::string& host, Bind bind);
+  // Abandons the ports that are not bound yet.
+  void Stop();
 
  private:
   struct PendingBind {

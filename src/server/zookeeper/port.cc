@@ -39,6 +39,7 @@ class PortImpl final : public Port {
     if (!subject.empty()) client->SetSubject(subject);
   }
   void Drain() override {
+    binder_.Stop();
     for (const auto& acceptor : acceptors_) acceptor->Close();
     for (const auto& [id, connection] : service_.connections()) connection->Drain();
   }
