@@ -40,6 +40,8 @@ class Stream {
   virtual void Close() = 0;
   // Tells the other end that nothing more will be written; what it says can still be read. False: only Close can.
   virtual bool EndWrites() { return false; }
+  // Returns true while the kernel holds written bytes that the other end has not acknowledged.
+  virtual bool HasUndeliveredBytes() const { return false; }
   virtual std::string peer() const = 0;  // "host:port"
   // Where bytes may be sent beside Write, since they leave as they are; -1: nowhere.
   virtual int socket() const { return -1; }

@@ -2,6 +2,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -149,6 +150,11 @@ void TcpStream::Attach(Reactor& reactor) {
 
 bool TcpStream::EndWrites() {
   return fd_ >= 0 && ::shutdown(fd_, SHUT_WR) == 0;
+}
+
+bool TcpStream::HasUndeliveredBytes() const {
+  int bytes = 0;
+  return ::ioctl(fd_, TIOCOUTQ, &bytes) == 0 && bytes > 0;
 }
 
 std::string TcpStream::peer() const {

@@ -28,6 +28,7 @@ class TcpStream final : public Stream, private Readiness::Socket {
   bool Detach() override;
   void Attach(Reactor& reactor) override;
   bool EndWrites() override;
+  bool HasUndeliveredBytes() const override;
   std::string peer() const override;
   int socket() const override { return fd_; }
 

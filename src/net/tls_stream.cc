@@ -243,6 +243,9 @@ void TlsStream::Attach(Reactor& reactor) {
 bool TlsStream::EndWrites() {
   return impl_->EndWrites();
 }
+bool TlsStream::HasUndeliveredBytes() const {
+  return impl_->below().HasUndeliveredBytes();
+}
 std::string TlsStream::peer() const {
   return impl_->below().peer();
 }

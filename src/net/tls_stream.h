@@ -32,6 +32,7 @@ class TlsStream final : public Stream {
   bool Detach() override;
   void Attach(Reactor& reactor) override;
   bool EndWrites() override;
+  bool HasUndeliveredBytes() const override;
   std::string peer() const override;
   bool encrypted() const override { return true; }
   bool handshaking() const override;

@@ -178,7 +178,8 @@ void H2Transport::Flushed() {
   AfterFlush();
   if (closed_) return;
   const bool finished = nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
-  if (unsent_bytes() == 0 && !bulk_queued() && (finished || WantsClose())) return Close("closed after its last frame");
+  if (unsent_bytes() == 0 && !bulk_queued() && (finished || WantsClose())) OnFinished();
+  if (closed_) return;
   ArmRead();
   if (!greeted_ && unsent_bytes() == 0 && nghttp2_session_want_write(session_) == 0 && MaySleep()) Sleep();
 }

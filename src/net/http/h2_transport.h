@@ -62,11 +62,14 @@ class H2Transport : public StreamEvents, public Flushable, public std::enable_sh
   void RunOn(nghttp2_session* session, TransportBytes* bytes);
   void Touch() { reactor_.QueueFlush(shared_from_this()); }  // something was submitted: flush at the end of the turn
   void Close(const std::string& why);                        // not from inside an nghttp2 callback
+  Stream& stream() { return *stream_; }
 
   virtual bool MayRead() const { return true; }
   virtual void OnClosed(const std::string& why) = 0;
   virtual void AfterFlush() {}                       // from the loop: room may have come free
   virtual bool WantsClose() const { return false; }  // close once all output is out
+  // Called after each flush once the socket has taken the last frame. From then on, nghttp2 discards all input.
+  virtual void OnFinished() { Close("closed after its last frame"); }
   virtual nghttp2_session* MakeSession() = 0;
   virtual bool MaySleep() const { return false; }  // REQUIRES that it has sent nothing but what answers the greeting
   void Wake();

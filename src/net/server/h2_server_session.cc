@@ -18,6 +18,8 @@ constexpr std::uint64_t kResetsPerSecond = 200;
 // While all connections together hold too much, one that takes less in stuck_after_ns is closed: a byte now and then
 // would hold everybody's place for ever.
 constexpr std::size_t kTakenBytesLeast = 1024 * 1024;
+constexpr std::uint64_t kLingerSilenceNs = 1'000'000'000;
+constexpr std::uint64_t kLingerMaxNs = 60'000'000'000;
 constexpr std::uint8_t kDrainPing[8] = {'q', 'u', 'o', 'd', 'r', 'a', 'i', 'n'};
 
 ServerCallImpl* CallOf(nghttp2_session* session, std::int32_t id) {
@@ -357,7 +359,18 @@ void H2ServerSession::OnPingAck() {
   OnTimer();
 }
 
+// The kernel may still hold megabytes of responses. If input reaches a closed socket, the kernel discards them, and a
+// client sends WINDOW_UPDATE frames as it reads. So the socket stays open until the client closes it, or has received
+// everything and falls silent.
+void H2ServerSession::OnFinished() {
+  const std::uint64_t now = Reactor::NowNs();
+  if (linger_until_ns_ == 0 && draining_ && !refusing_ && stream().EndWrites()) linger_until_ns_ = now + kLingerMaxNs;
+  if (now >= linger_until_ns_) return H2Transport::OnFinished();
+  reactor().Arm(*this, now + kLingerSilenceNs);
+}
+
 void H2ServerSession::OnTimer() {
+  if (linger_until_ns_ != 0) return stream().HasUndeliveredBytes() ? OnFinished() : H2Transport::OnFinished();
   SubmitLastGoaway(NGHTTP2_NO_ERROR, "");
   Touch();
 }

@@ -48,6 +48,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   void OnClosed(const std::string& why) override;
   void AfterFlush() override;
   bool WantsClose() const override { return refusing_; }
+  void OnFinished() override;
   nghttp2_session* MakeSession() override;
   bool MaySleep() const override;
 
@@ -76,7 +77,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   void OnPingAck();
   void OnReset();
   void SubmitLastGoaway(std::uint32_t error_code, std::string_view reason);  // No later request is started.
-  void OnTimer() override;                                                   // Sends the last GOAWAY of a drain.
+  void OnTimer() override;                                                   // Takes the next step of a drain.
 
   ServerContext& context_;
   std::unique_ptr<RequestHead> head_;  // of the header block being received
@@ -94,6 +95,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
     bool reset = false;  // headers or data were sent since the last ping
   } pings_;
   std::uint64_t resets_forgotten_at_ns_ = 0;  // When OnReset's count is back at zero.
+  std::uint64_t linger_until_ns_ = 0;         // Zero until a drain has written everything.
   Whereabouts whereabouts_;
   bool draining_ = false;
   bool ends_waits_ = false;

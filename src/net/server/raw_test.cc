@@ -8,11 +8,13 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
+#include <chrono>
 #include <fstream>
 #include <memory>
 #include <set>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -603,36 +605,77 @@ TEST(RawTotalTest, ResponsesThatIgnoreTheLimitsAreResetOnceThePortIsOverItsTotal
   EXPECT_EQ(server.metrics().output_bytes, 0u);
 }
 
-struct FullStream : Stream {
-  IoResult Read(std::span<char>) override { return {IoResult::State::kWouldBlock}; }
-  IoResult Write(std::string_view) override { return {IoResult::State::kWouldBlock}; }
+struct FakeStream : Stream {
+  IoResult Read(std::span<char> into) override {
+    if (input.empty()) return {input_ended ? IoResult::State::kClosed : IoResult::State::kWouldBlock};
+    return {IoResult::State::kOk, std::exchange(input, "").copy(into.data(), into.size())};
+  }
+  IoResult Write(std::string_view from) override {
+    if (writes_ended) return {IoResult::State::kClosed};
+    return full ? IoResult{IoResult::State::kWouldBlock} : IoResult{IoResult::State::kOk, from.size()};
+  }
   void WaitReadable(std::shared_ptr<StreamEvents>) override {}
   void WaitWritable(std::shared_ptr<StreamEvents>) override {}
-  void Close() override {}
+  void Close() override { closed = true; }
+  bool EndWrites() override { return writes_ended = true; }
   std::string peer() const override { return "test"; }
+
+  std::string input;
+  bool input_ended = false;
+  bool full = false;
+  bool writes_ended = false;
+  bool closed = false;
 };
 
-TEST(StuckConnectionTest, TrailersOnlyResponsesStartTheTimer) {
-  boost::asio::io_context io;
-  Reactor reactor(io);
-  const ServerLimits limits;
-  ServerMetrics metrics;
-  const auto ignore = [](auto&&...) {};
-  ServerContext context{reactor, limits, metrics, nullptr, nullptr, ignore, ignore, ignore, ignore, ignore};
+// Runs one session on the test's thread, so that no timer fires unless the test polls.
+class H2SessionTest : public testing::Test {
+ protected:
+  void Receive(std::string frames) {
+    stream_->input = std::move(frames);
+    session_->OnReadable();
+  }
+
+  static constexpr auto kIgnore = [](auto&&...) {};
+  boost::asio::io_context io_;
+  Reactor reactor_{io_};
+  const ServerLimits limits_;
+  ServerMetrics metrics_;
+  ServerContext context_{reactor_, limits_, metrics_, nullptr, nullptr, kIgnore, kIgnore, kIgnore, kIgnore, kIgnore};
+  FakeStream* stream_ = new FakeStream;  // The session owns it.
+  std::shared_ptr<H2ServerSession> session_ =
+      std::make_shared<H2ServerSession>(context_, std::unique_ptr<Stream>(stream_));
+};
+
+TEST_F(H2SessionTest, DrainedConnectionStaysOpenWhileTheClientReads) {
+  session_->Start(std::string(kPreface) + Frame(kSettings, 0, 0, ""));
+  session_->Drain();
+  Receive(Frame(kPing, kAck, 0, "quodrain"));
+  while (!stream_->writes_ended && io_.poll_one() > 0) continue;
+  ASSERT_TRUE(stream_->writes_ended);
+
+  Receive(Frame(kWindow, 0, 0, Number(1000, 4)) + Frame(kPing, 0, 0, "12345678"));
+  session_->FlushNow();
+  EXPECT_FALSE(stream_->closed);
+  stream_->input_ended = true;
+  session_->OnReadable();
+  EXPECT_TRUE(stream_->closed);
+}
+
+TEST_F(H2SessionTest, TrailersOnlyResponsesStartTheStuckTimer) {
+  stream_->full = true;
   // Each error message repeats the name of the unknown service.
   const std::string request = Request("/" + std::string(15'000, 'x') + "/Method");
   std::string frames = std::string(kPreface) + Frame(kSettings, 0, 0, "");
   for (std::uint32_t id = 1; id < 16; id += 2) frames += Frame(kHeaders, kEndHeaders | kEndStream, id, request);
 
-  const auto session = std::make_shared<H2ServerSession>(context, std::make_unique<FullStream>());
   const std::uint64_t before_requests_ns = Reactor::NowNs() - 1;
-  session->Start(frames);
-  io.poll();
-  EXPECT_GT(metrics.bytes.unsent, kLargeAnswerBytes);
-  session->AbortIfStuck(before_requests_ns);
-  EXPECT_EQ(metrics.stuck_closed, 0u);
-  session->AbortIfStuck(Reactor::NowNs());
-  EXPECT_EQ(metrics.stuck_closed, 1u);
+  session_->Start(frames);
+  io_.poll();
+  EXPECT_GT(metrics_.bytes.unsent, kLargeAnswerBytes);
+  session_->AbortIfStuck(before_requests_ns);
+  EXPECT_EQ(metrics_.stuck_closed, 0u);
+  session_->AbortIfStuck(Reactor::NowNs());
+  EXPECT_EQ(metrics_.stuck_closed, 1u);
 }
 
 TEST_F(RawTest, ACallIsResetIfItsDeadlinePassesWhileTheSocketIsFull) {
@@ -806,6 +849,27 @@ TEST(IdleConnectionTest, OneThatSleepsIsToldOfADrain) {
   for (int i = 0; i < 3; ++i) peer.ReadFrame();
   server.Run([&] { server.listener().Drain([] {}); });
   EXPECT_EQ(peer.ReadUntil(kGoaway).type, kGoaway);
+}
+
+TEST_F(RawTest, DrainDeliversAResponseToAClientThatPausesItsReading) {
+  Peer peer(server_.port());
+  peer.Preface(Number(4, 2) + Number(0x7fffffff, 4));
+  peer.Write(Frame(kWindow, 0, 0, Number(2'000'000, 4)) + Frame(kHeaders, kEndHeaders, 1, Request("/t.T/Big")) +
+             Frame(kData, kEndStream, 1, Message("x")));
+  ASSERT_EQ(peer.ReadUntil(kHeaders).flags, kEndHeaders);
+  server_.Run([&] { server_.listener().Drain([] {}); });
+  std::this_thread::sleep_for(std::chrono::milliseconds(1500));  // A drain closes an idle connection sooner.
+  peer.Write(Frame(kWindow, 0, 0, Number(1000, 4)));
+  EXPECT_EQ(peer.ReadUntil(kHeaders).flags, kEndHeaders | kEndStream);
+}
+
+TEST_F(RawTest, DrainEndsAlthoughAClientNeverCloses) {
+  Peer peer(server_.port());
+  peer.Preface();
+  peer.ReadUntil(kSettings);
+  const auto drained = std::make_shared<bool>(false);
+  server_.Run([&] { server_.listener().Drain([drained] { *drained = true; }); });
+  EXPECT_TRUE(server_.Eventually([&] { return *drained; }));
 }
 
 TEST(IdleConnectionTest, CostsLessThanTwentyKilobytes) {
