@@ -11,6 +11,7 @@
     changing_names  controls what a server's host names resolve to
     http2           encodes HTTP/2 requests by hand
     catch_up        makes a member fall behind the log
+    drain           keeps a member in its drain after SIGTERM
     certificates    a certificate authority
     checksums       CRC-32C, for tests that forge files and frames
     sanitizers      collects the sanitizers' reports

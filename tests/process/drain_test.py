@@ -14,6 +14,7 @@ import socket
 import grpc
 
 from harness.cluster import PATIENCE_SECONDS, free_ports, run, wait_for
+from harness.drain import begin_request, is_closed
 from harness.etcd.messages import rpc
 from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import wire
@@ -178,14 +179,6 @@ def requests_that_wait_indefinitely_end_at_once_and_keep_sessions_and_locks():
                 client.ok(wire.exists("/mine"))
 
 
-def begin_request(address, head, body_bytes):
-    """Returns a socket on which the server has read a request's head, and waits for the body."""
-    client = socket.create_connection(address.split(":"), timeout=PATIENCE_SECONDS)
-    client.sendall(f"{head}\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {body_bytes}\r\n\r\n".encode())
-    assert b"100 Continue" in client.recv(100)
-    return client
-
-
 def member_refuses_new_connections_but_waits_for_each_begun_request():
     with cluster_with_spaces(*WORKERS) as (cluster, addresses):
         stopping, body = cluster.members[0], json.dumps({"key": b64("k")}).encode()
@@ -201,12 +194,6 @@ def member_refuses_new_connections_but_waits_for_each_begun_request():
                 client.sendall(body)
                 assert response.read().startswith(b"HTTP/1.1 200 ")
         assert stopping.process.wait(timeout=PATIENCE_SECONDS) == 0
-
-
-def is_closed(address):
-    host, port = address.split(":")
-    with socket.socket() as probe:
-        return probe.connect_ex((host, int(port))) != 0
 
 
 def unfinished_request_delays_the_stop_only_until_the_time_limit():

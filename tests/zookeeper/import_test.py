@@ -20,6 +20,7 @@ from kazoo.exceptions import ConnectionLoss
 from harness import cluster
 from harness.changing_names import Names
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
+from harness.drain import begin_request, is_closed
 from harness.zookeeper import wire as zk
 from harness.zookeeper.data_files import CONTAINER_OWNER, created, deleted, directory, log, node, snapshot, written, zxid
 from harness.zookeeper.servers import Quorate, ZooKeeper, raises, run, same
@@ -349,6 +350,19 @@ def a_member_serves_while_it_looks_up_the_hosts_of_deferred_ports():
         wait_for("the AdminServer", lambda: urllib.request.urlopen(f"http://127.0.0.3:{admin_port}/commands/ruok", timeout=PATIENCE_SECONDS).read())
 
 
+def a_deferred_port_stays_closed_during_a_drain():
+    with awaiting_import() as new:
+        member, = new.members
+        with socket.create_server(("127.0.0.1", int(member.address.split(":")[1]))) as old_port:
+            imported(new, [directory(new.directory / "old", {"snapshot.0": snapshot(), "log.1": log(1)})])
+            with begin_request(member.etcd, "POST /v3/kv/put HTTP/1.1", 100):
+                member.process.terminate()
+                wait_for("the drain", lambda: is_closed(member.etcd))
+                old_port.close()
+                same(member.process.wait(timeout=PATIENCE_SECONDS), 0)
+        assert "ZooKeeper's port is open" not in member.log_text()
+
+
 def zookeeper_import_requires_root_when_auth_is_enabled():
     with awaiting_import() as new:
         old = directory(new.directory / "old", {"snapshot.0": snapshot(), "log.1": log(1)})
@@ -388,5 +402,5 @@ if __name__ == "__main__":
          damaged_zookeeper_files_are_rejected_with_a_reason,
          the_port_opens_after_the_import_once_it_is_free, zookeeper_import_requires_root_when_auth_is_enabled,
          a_member_serves_while_it_looks_up_the_hosts_of_deferred_ports, switch_fails_if_another_import_changed_the_tree,
-         single_zookeeper_is_imported_while_its_clients_keep_running],
+         a_deferred_port_stays_closed_during_a_drain, single_zookeeper_is_imported_while_its_clients_keep_running],
         slow=[zookeeper_ensemble_is_imported_while_its_clients_keep_running, snapshot_with_200000_znodes_is_imported])
