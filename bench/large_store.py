@@ -6,6 +6,7 @@
     backup      fills one member with 10 GB in a million keys, saves a snapshot, and restores it
     restart     fills one member with 30 GB in ten million keys, half of it history, kills it, and compacts under load
     replace     fills three members with 8 GB each, and replaces one under load
+    switch      fills three members of etcd with 1 GB, and switches two to Quorate in place; needs `tools/install-packages newest-peers`
 
 All parts run by default, in about twenty minutes. The data lies below build/, and a part refuses to start without enough free space.
 """
@@ -33,13 +34,13 @@ TIMEOUT_SECONDS = 1_800
 
 
 @contextlib.contextmanager
-def started(members: int, disk_bytes: float) -> Iterator[Any]:
+def started(members: int, disk_bytes: float, command: Callable[[Any, int], list[str]] = servers.quorate_command) -> Iterator[Any]:
     build = servers.ROOT / "build"
     if shutil.disk_usage(build).free < disk_bytes:
         sys.exit(f"this part needs {disk_bytes / GB:.0f} GB of free space in {build}")
     with tempfile.TemporaryDirectory(prefix="bench-", dir=build) as directory, \
-            servers.Cluster("Quorate", members, pathlib.Path(directory) / "data",
-                            lambda cluster, i: [*servers.quorate_command(cluster, i), *servers.NO_QUOTA]) as cluster:
+            servers.Cluster("the cluster", members, pathlib.Path(directory) / "data",
+                            lambda cluster, i: [*command(cluster, i), *servers.NO_QUOTA]) as cluster:
         yield cluster
 
 
@@ -63,6 +64,12 @@ def metric(admin: str, name: str) -> float:
     with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{admin}/metrics", timeout=30) as answer:
         return next((float(line.split()[1]) for line in answer.read().decode().splitlines() if line.startswith(name + " ")), math.nan)
     return math.nan
+
+
+def accepts_write(client: str) -> bool:
+    with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{client}/v3/kv/put", b'{"key": "cHJvYmU="}', timeout=1):
+        return True
+    return False
 
 
 def fill(cluster: Any, keys: int, value_bytes: int, rounds: int = 1) -> int:
@@ -157,8 +164,28 @@ def replace(scale: float) -> None:
         print(f"write p99 meanwhile: {listed(p99s)}; peak memory of the new member: {peak_mib(cluster, lost)}")
 
 
+def switch(scale: float) -> None:
+    print(servers.etcd_name())
+    with started(3, 12 * GB * scale, servers.etcd_command) as cluster:
+        fill(cluster, int(100_000 * scale), 10_000)
+
+        def switch_member(member: int) -> None:
+            cluster.processes[member].terminate()
+            cluster.processes[member].wait()
+            cluster.commands[member][:1] = [servers.QUORATE, "etcd"]
+            cluster.start(member)
+        leader = cluster.leader()
+        first, second = (leader + 1) % 3, (leader + 2) % 3
+        switch_member(first)
+        seconds_until(lambda: accepts_write(cluster.clients[second]))
+        began = time.monotonic()
+        switch_member(second)
+        seconds_until(lambda: accepts_write(cluster.clients[second]))
+        print(f"writes paused for {time.monotonic() - began:.1f} s", flush=True)
+
+
 def main() -> None:
-    parts = {part.__name__: part for part in (backup, restart, replace)}
+    parts = {part.__name__: part for part in (backup, restart, replace, switch)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
     parser.add_argument("--scale", type=float, default=1, help="multiply the number of keys by this")
