@@ -37,6 +37,7 @@ class SimulatedApiServer {
 
   // Sends a request. `done` runs from the event loop, and only if the call succeeds.
   template <class Response>
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): The check misses the move in a template.
   void Call(std::string_view path, std::string request, std::function<void(const Response&)> done) {
     CallEncoded(path, std::move(request), [this, done = std::move(done)](std::string_view message) {
       Response response;

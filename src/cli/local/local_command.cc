@@ -94,6 +94,7 @@ void PrintLocalCluster(const LocalArguments& arguments, const LocalCluster& clus
             (arguments.all_protocols ? "" : " Add --all-protocols to serve ZooKeeper, Consul and DNS too."));
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): The check misses the write through a member pointer.
 int RunLocal(LocalArguments arguments) {
   for (const OptionalProtocol& protocol : kOptionalProtocols) {
     int& port = arguments.cluster.*protocol.first_port;
