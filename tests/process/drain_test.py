@@ -10,6 +10,7 @@ import itertools
 import json
 import signal
 import socket
+import subprocess
 
 import grpc
 
@@ -196,6 +197,24 @@ def member_refuses_new_connections_but_waits_for_each_begun_request():
         assert stopping.process.wait(timeout=PATIENCE_SECONDS) == 0
 
 
+def zookeeper_client_that_reads_late_and_pings_gets_its_whole_response():
+    with cluster_with_spaces() as (cluster, addresses):
+        stopping, value = cluster.members[0], b"x" * 900_000
+        for space, (zookeeper, _) in addresses.items():  # One at a time, because any slow client keeps the member running.
+            with wait_for("a ZooKeeper session", lambda: wire.Connection(zookeeper)) as client:
+                client.ok(wire.create("/large", value))
+                client.send(wire.get_data("/large"))
+                client.input.peek(1)
+                stopping.process.terminate()
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    stopping.process.wait(timeout=1.5)
+                client.send(wire.ping())
+                assert client.reply().value[0] == value, space
+            assert stopping.process.wait(timeout=PATIENCE_SECONDS) == 0
+            stopping.start(*cluster.own_ports)
+            cluster.wait_healthy()
+
+
 def unfinished_request_delays_the_stop_only_until_the_time_limit():
     with SpacesCluster(1, flags=("--drain-timeout", "500ms")) as cluster:
         member, = cluster.members
@@ -207,4 +226,4 @@ def unfinished_request_delays_the_stop_only_until_the_time_limit():
 if __name__ == "__main__":
     run([every_write_that_takes_effect_during_sigterm_is_answered, worker_threads_answer_their_writes_too,
          requests_that_wait_indefinitely_end_at_once_and_keep_sessions_and_locks, member_refuses_new_connections_but_waits_for_each_begun_request,
-         unfinished_request_delays_the_stop_only_until_the_time_limit])
+         zookeeper_client_that_reads_late_and_pings_gets_its_whole_response, unfinished_request_delays_the_stop_only_until_the_time_limit])

@@ -92,7 +92,7 @@ void ConnectionRelay::Drain() {
 
 bool ConnectionRelay::drained() const {
   return std::ranges::all_of(connections_, [](const auto& entry) {
-    return entry.second == coord::SpacePort::Wire::kDns || entry.first->output_ended();
+    return entry.second == coord::SpacePort::Wire::kDns || entry.first->output_delivered();
   });
 }
 

@@ -27,7 +27,8 @@ class SplicedConnection final : public std::enable_shared_from_this<SplicedConne
   // Calls `on_handshake` when the TLS handshake is complete. Without TLS, the callback runs before this method returns.
   void AwaitHandshake(Callback on_handshake);
   bool open() const { return client_ != nullptr; }
-  bool output_ended() const { return directions_[1].ended; }  // All that the remote end sent has been written.
+  // Returns true if the remote end has finished, and the client has received all that it sent.
+  bool output_delivered() const { return directions_[1].ended && !client_->HasUndeliveredBytes(); }
   std::string peer() const { return client_->peer(); }
   // Returns the subject of the client's certificate in Java's format, or an empty string if there is no certificate.
   std::string subject() const;

@@ -34,7 +34,7 @@ class PortImpl final : public Port {
   }
 
   void Serve(std::unique_ptr<net::Stream> stream, const std::string& subject) override {
-    const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
+    const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream), closing_);
     client->Serve(service_);
     if (!subject.empty()) client->SetSubject(subject);
   }
@@ -49,6 +49,8 @@ class PortImpl final : public Port {
     }
   }
   bool drained() const override {
+    // After the process exits, a client's next ping would make the kernel discard the undelivered responses.
+    if (std::ranges::any_of(closing_, &net::Stream::HasUndeliveredBytes)) return false;
     return std::ranges::all_of(service_.connections(), [](const auto& entry) {
       return entry.second->closed() && entry.second->output().empty();
     });
@@ -95,7 +97,7 @@ class PortImpl final : public Port {
     const auto acceptor = std::make_shared<net::Acceptor>(
         context_.reactor.context(), [this, secure](net::Acceptor::Protocol::socket socket) {
           auto stream = std::make_unique<net::TcpStream>(context_.reactor, std::move(socket));
-          const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream));
+          const auto client = std::make_shared<Socket>(context_.reactor, std::move(stream), closing_);
           if (secure) client->RequireTls(*settings_.auth.tls);
           if (context_.config.require_auth) client->RequireCertificateOfDefault();
           if (!secure && settings_.auth.port_unification) client->OfferTls(settings_.auth.tls);
@@ -114,6 +116,7 @@ class PortImpl final : public Port {
   const Settings& settings_;
   EnsembleView ensemble_{context_};
   ReconfigHandler reconfig_{context_, ensemble_};
+  Socket::ClosingStreams closing_;
   frontend::zookeeper::Service service_;
   ServerInfo server_info_{context_, service_, ensemble_};
   InitialAcl initial_acl_{context_};

@@ -28,6 +28,7 @@ class RewoundStream final : public net::Stream {
   void WaitWritable(std::shared_ptr<net::StreamEvents> events) override { inner_->WaitWritable(std::move(events)); }
   void Close() override { inner_->Close(); }
   bool EndWrites() override { return inner_->EndWrites(); }
+  bool HasUndeliveredBytes() const override { return inner_->HasUndeliveredBytes(); }
   std::string peer() const override { return inner_->peer(); }
 
  private:
@@ -64,6 +65,7 @@ void Socket::Serve(frontend::zookeeper::Service& service) {
 void Socket::Wake() {
   if (connection_ == nullptr) return;
   if (!connection_->dropped()) return reactor_.QueueFlush(shared_from_this());
+  closing_.erase(stream_.get());
   stream_->Close();
   connection_ = nullptr;
 }
@@ -111,7 +113,8 @@ void Socket::FlushNow() {
     return reactor_.Send(shared_from_this(), *stream_, connection->output().substr(0, kSendChunkBytes));
   }
   if (!connection->closed()) return;
-  if (input_ended_ || (!std::exchange(output_ended_, true) && !stream_->EndWrites())) connection->Drop();
+  optional_tls_ = nullptr;  // A late handshake must not replace the stream.
+  if (input_ended_ || (closing_.insert(stream_.get()).second && !stream_->EndWrites())) connection->Drop();
 }
 
 void Socket::OnSent(const net::IoResult& result, std::string_view bytes) {

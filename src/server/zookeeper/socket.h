@@ -6,6 +6,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 
 #include "frontend/zookeeper/service.h"
 #include "net/reactor.h"
@@ -15,7 +16,11 @@ namespace quorate::server::zookeeper {
 
 class Socket final : public net::StreamEvents, public net::Flushable, public std::enable_shared_from_this<Socket> {
  public:
-  Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream) : reactor_(reactor), stream_(std::move(stream)) {}
+  // The streams that have written all their output and are still open. The set must outlive the service.
+  using ClosingStreams = std::set<const net::Stream*>;
+
+  Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream, ClosingStreams& closing)
+      : reactor_(reactor), stream_(std::move(stream)), closing_(closing) {}
   // Call at most one of these two, before Serve(). OfferTls() accepts both TLS and plaintext, and decides by the first
   // byte. The subject of a client certificate becomes the client's id in the scheme x509.
   void RequireTls(env::TlsContext& context);
@@ -37,12 +42,13 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
 
   net::Reactor& reactor_;
   std::unique_ptr<net::Stream> stream_;
+  ClosingStreams& closing_;
   std::shared_ptr<env::TlsContext> optional_tls_;                // Set until the first byte arrives.
   const net::TlsStream* unidentified_tls_ = nullptr;             // Points to stream_ until its certificate is read.
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // Owns this socket in turn. Null once dropped.
   bool requires_default_ = false;
   bool awaits_readable_ = false, awaits_writable_ = false;
-  bool input_ended_ = false, output_ended_ = false;
+  bool input_ended_ = false;
 };
 
 }  // namespace quorate::server::zookeeper

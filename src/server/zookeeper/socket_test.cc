@@ -28,7 +28,7 @@ class OptionalTlsSocketTest : public ::testing::Test {
     const auto tls = env::TlsContext::Open(options);
     ASSERT_TRUE(tls.ok()) << tls.status().message();
     tls_ = *tls;
-    const auto socket = std::make_shared<Socket>(reactor_, std::make_unique<ScriptedStream>(server_end_));
+    const auto socket = std::make_shared<Socket>(reactor_, std::make_unique<ScriptedStream>(server_end_), closing_);
     socket->OfferTls(tls_);
     socket->Serve(port_.service);
   }
@@ -65,6 +65,7 @@ class OptionalTlsSocketTest : public ::testing::Test {
   boost::asio::io_context context_{1};
   net::Reactor reactor_{context_};
   ScriptedStream::State server_end_, client_end_;
+  Socket::ClosingStreams closing_;
   frontend::zookeeper::TestPort port_;
 };
 
