@@ -56,7 +56,10 @@ class Transactions : public Fixture {
     request.add_success()->mutable_request_range()->set_key(key);
     return request;
   }
-  static std::string FreshId(std::uint64_t age_ms = 0) { return txn::MakeTransactionId(dtx::WallMs() - age_ms, 77); }
+  std::string FreshId(std::uint64_t age_ms = 0) { return txn::MakeTransactionId(dtx::WallMs() - age_ms, ++ids_made_); }
+
+ private:
+  std::uint64_t ids_made_ = 0;
 };
 
 using TransactionsTest = Transactions<FrontendTest>;
@@ -157,7 +160,7 @@ TEST_F(TransactionsTest, InvalidIdsAndWritesToLedgerKeysAreRefused) {
   all.mutable_success(2)->mutable_request_delete_range()->set_range_end(std::string(1, '\0'));
   EXPECT_EQ(CallMethod<DecideResponse>("Decide", all).status().code(), StatusCode::kInvalidArgument);
   // An unknown id is reported as expired, and gets no invented outcome.
-  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(FreshId(5), "a", "", "1"))->outcome(), quorate::v1::EXPIRED);
+  EXPECT_EQ(CallMethod<DecideResponse>("Decide", Program(FreshId(), "a", "", "1"))->outcome(), quorate::v1::EXPIRED);
 }
 
 TEST_F(TransactionsAuthTest, CallerNeedsPermissionForLedgerAndForItsOwnKeys) {
