@@ -23,6 +23,7 @@ class ScriptedStream final : public net::Stream {
     std::string input, output, failure;
     std::size_t output_capacity = 1 << 20;
     bool input_ended = false, closed = false;
+    bool can_end_writes = false, has_undelivered_bytes = false;
     std::shared_ptr<net::StreamEvents> reader, writer;
   };
 
@@ -47,6 +48,8 @@ class ScriptedStream final : public net::Stream {
     state_.closed = true;
     state_.reader = state_.writer = nullptr;
   }
+  bool EndWrites() override { return state_.can_end_writes; }
+  bool HasUndeliveredBytes() const override { return state_.has_undelivered_bytes; }
   std::string peer() const override { return "127.0.0.1:4711"; }
   std::string failure() const override { return state_.failure; }
 

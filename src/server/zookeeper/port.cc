@@ -1,6 +1,5 @@
 #include "server/zookeeper/port.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -48,13 +47,7 @@ class PortImpl final : public Port {
       if (clients.contains(connection->peer())) connection->Drain();
     }
   }
-  bool drained() const override {
-    // After the process exits, a client's next ping would make the kernel discard the undelivered responses.
-    if (std::ranges::any_of(closing_, &net::Stream::HasUndeliveredBytes)) return false;
-    return std::ranges::all_of(service_.connections(), [](const auto& entry) {
-      return entry.second->closed() && entry.second->output().empty();
-    });
-  }
+  bool drained() const override { return Socket::AllDrained(service_, closing_); }
   std::size_t connections() const override { return service_.connections().size(); }
   std::string Metrics() const override { return PrometheusText(server_info_); }
   void RecordJoinRequest(const env::HostPort& peer) override { reconfig_.RecordJoinRequest(peer); }

@@ -1,5 +1,6 @@
 #include "server/zookeeper/socket.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "coord/auth/certificate_scope.h"
@@ -37,6 +38,11 @@ class RewoundStream final : public net::Stream {
 };
 
 }  // namespace
+
+bool Socket::AllDrained(const frontend::zookeeper::Service& service, const ClosingStreams& closing) {
+  return closing.size() == service.connections().size() &&
+         std::ranges::none_of(closing, &net::Stream::HasUndeliveredBytes);
+}
 
 void Socket::RequireTls(env::TlsContext& context) {
   auto tls = net::TlsStream::Accept(reactor_, std::move(stream_), context);

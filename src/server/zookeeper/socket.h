@@ -19,6 +19,10 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   // The streams that have written all their output and are still open. The set must outlive the service.
   using ClosingStreams = std::set<const net::Stream*>;
 
+  // Returns true if every connection of `service` has written its last response, and its client has received it. If
+  // the process exited earlier, a client's next ping would make the kernel discard the undelivered responses.
+  static bool AllDrained(const frontend::zookeeper::Service& service, const ClosingStreams& closing);
+
   Socket(net::Reactor& reactor, std::unique_ptr<net::Stream> stream, ClosingStreams& closing)
       : reactor_(reactor), stream_(std::move(stream)), closing_(closing) {}
   // Call at most one of these two, before Serve(). OfferTls() accepts both TLS and plaintext, and decides by the first

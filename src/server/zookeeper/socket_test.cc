@@ -74,6 +74,21 @@ TEST_F(OptionalTlsSocketTest, PlaintextClientGetsASession) {
   ExpectSessionOpens(client);
 }
 
+TEST_F(OptionalTlsSocketTest, ClosedConnectionIsNotDrainedUntilItsOutputIsDelivered) {
+  ScriptedStream client(client_end_);
+  ASSERT_NO_FATAL_FAILURE(ExpectSessionOpens(client));
+  server_end_.can_end_writes = server_end_.has_undelivered_bytes = true;
+
+  port_.service.connections().begin()->second->Close();
+  EXPECT_FALSE(Socket::AllDrained(port_.service, closing_)) << "before the flush that ends the stream";
+  Deliver();
+  EXPECT_FALSE(Socket::AllDrained(port_.service, closing_));
+
+  server_end_.has_undelivered_bytes = false;
+  EXPECT_TRUE(Socket::AllDrained(port_.service, closing_));
+  EXPECT_FALSE(server_end_.closed);
+}
+
 TEST_F(OptionalTlsSocketTest, TlsClientGetsASession) {
   env::TlsOptions options;
   options.skip_verify = true;
