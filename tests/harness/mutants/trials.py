@@ -51,14 +51,16 @@ COVERAGE = {
     "server/services/": Coverage("server", "", "spaces/routing spaces/lifecycle"),
     "server/": Coverage("server", "", SERVER_SUITES),
     "frontend/etcd/auth/": Coverage("frontend", "", SERVER_SUITES),
-    "frontend/zookeeper/": Coverage("zookeeper", "zookeeper", "zookeeper/znode zookeeper/watches zookeeper/extensions zookeeper/bad_input "
-                                    "zookeeper/auth zookeeper/quota zookeeper/pauses zookeeper/four_letter_words zookeeper/sessions"),
-    "frontend/consul/": Coverage("consul", "consul", "consul/back_to_back consul/operating consul/extensions consul/bad_input consul/login "
-                                 "consul/checks consul/agent_sync consul/liveness consul/members consul/large_requests"),
+    "frontend/zookeeper/": Coverage("zookeeper server", "zookeeper", "zookeeper/znode zookeeper/watches zookeeper/extensions zookeeper/bad_input "
+                                    "zookeeper/auth zookeeper/quota zookeeper/pauses zookeeper/four_letter_words zookeeper/sessions "
+                                    "zookeeper/clients process/drain"),
+    "frontend/consul/": Coverage("consul server", "consul", "consul/back_to_back consul/operating consul/extensions consul/bad_input consul/login "
+                                 "consul/checks consul/agent_sync consul/liveness consul/members consul/large_requests consul/agent "
+                                 "consul/agent_ports consul/clients consul/command_line consul/datacenter consul/dns consul/import"),
     "spaces/txn/": Coverage("spaces", "transactions", "transactions/cross_space spaces/backup"),
     "spaces/standby/": Coverage("spaces", "standby", "sites/standby"),
     "spaces/placement/leader_placer": Coverage("spaces", "sites", "sites/layouts"),
-    "spaces/": Coverage("spaces", "spaces", SPACES_SUITES + " spaces/metrics spaces/overrides"),
+    "spaces/": Coverage("spaces server", "spaces", SPACES_SUITES + " spaces/metrics spaces/overrides spaces/limits sites/reads"),
     "worker/": Coverage("worker frontend", "spaces", "process/reactors spaces/offload spaces/routing"),
     "txn/cross_space/": Coverage("txn", "transactions", "transactions/cross_space"),
     "txn/sql/": Coverage("txn", "", "transactions/transactions"),
