@@ -37,13 +37,6 @@ class Bench:
     seconds: float
     writes: bool
 
-    def tls_flags(self) -> list[str]:
-        certificate, key = str(self.directory / "tls.pem"), str(self.directory / "tls.key")
-        if not pathlib.Path(key).exists():
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=bench",
-                            "-keyout", key, "-out", certificate], check=True, capture_output=True)
-        return ["--cert-file", certificate, "--key-file", key]
-
     def command(self, cores: int, reactors: int | None) -> Callable[[Any, int], list[str]]:
         """Returns a command builder for Quorate, or for etcd if `reactors` is None. The admin address is reused as a TLS client port."""
         def of(cluster: Any, i: int) -> list[str]:
@@ -53,7 +46,7 @@ class Bench:
                 words, listen = [*servers.quorate_command(cluster, i), "--reactors", str(reactors)], "--listen-etcd"
                 del words[words.index("--listen-admin"):words.index("--listen-admin") + 2]
             words[words.index(listen) + 1] = f"http://{cluster.clients[i]},https://{cluster.admins[i]}"
-            return words + self.tls_flags()
+            return [*words, *servers.tls_flags(self.directory)]
         return of
 
     @contextlib.contextmanager

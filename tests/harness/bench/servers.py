@@ -194,6 +194,15 @@ def etcd_command(cluster, i):
             "--initial-cluster", initial]
 
 
+def tls_flags(directory: pathlib.Path) -> list[str]:
+    """Returns the flags that give Quorate or etcd a self-signed certificate, which is created in `directory` on first use."""
+    certificate, key = str(directory / "tls.pem"), str(directory / "tls.key")
+    if not pathlib.Path(key).exists():
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=bench",
+                        "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    return ["--cert-file", certificate, "--key-file", key]
+
+
 def etcd_name():
     """Returns a name such as "etcd 3.5.30". Exits if etcd is missing."""
     if not os.access(ETCD, os.X_OK):
