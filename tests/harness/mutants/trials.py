@@ -30,6 +30,7 @@ class Coverage:
 SERVER_SUITES = ("process/metrics process/flags process/service process/tls process/auth process/membership process/snapshot process/damage "
                  "process/rolled_back process/restore_faults")
 SPACES_SUITES = "spaces/lifecycle spaces/routing spaces/moves spaces/offload spaces/isolation spaces/backup spaces/recovery spaces/integrity"
+SEQUENTIAL_SUITES = ("spaces/offload",)  # Their cases depend on earlier ones, so they run as a whole.
 # Only these paths below src/ get faults. The first row that matches a fault's path applies.
 COVERAGE = {
     "consensus/": Coverage("consensus", "all"),
@@ -177,7 +178,7 @@ def process_tests(suite: str) -> list[Test]:
     """Lists the cases of a suite. They run with Debian's Python, which has the client libraries that some suites need."""
     command = ("/usr/bin/python3", str(ROOT / f"tests/{suite}_test.py"))
     cases = [line.split()[1] for line in run((*command, "--list"), 600)[1].splitlines() if line.startswith("case ")]
-    if not cases:  # The suite has a command line of its own, and runs as a whole.
+    if not cases or suite in SEQUENTIAL_SUITES:  # A suite with a command line of its own lists no cases.
         return [Test(suite, str(BUILD / "quorate"), command, real_time=True)]
     return [Test(f"{suite} {case}", str(BUILD / "quorate"), (*command, case), real_time=True) for case in cases]
 
