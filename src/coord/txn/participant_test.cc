@@ -11,6 +11,7 @@
 #include "coord/command_testing.h"
 #include "coord/lock/fencing.h"
 #include "coord/lock/locks_testing.h"
+#include "coord/txn/errors.h"
 #include "coord/txn/precheck.h"
 
 namespace quorate::coord::cross_space {
@@ -45,6 +46,22 @@ class ParticipantTest : public LockFixture {
     const CommandOutcome outcome =
         Apply(ApplyPartActions{Encode(std::vector<PartAction>{{MakeSpec(number).attempt, action}})});
     return Decode<std::vector<PartActionResult>>(std::get<PartReply>(outcome.body).bytes)->at(0).state.stage;
+  }
+  // Creates the users root and ann. Ann may read and write the keys that start with "a".
+  void EnableAuth() {
+    for (const char* user : {"root", "ann"}) Apply(AddUser{user, "hash", false});
+    Apply(AddRole{"r"});
+    Apply(GrantPermission{"r", {Permission::Type::kReadWrite, "a", "b"}});
+    Apply(GrantRole{"root", "root"});
+    Apply(GrantRole{"ann", "r"});
+    ASSERT_TRUE(Apply(AuthEnable{}).status.ok());
+  }
+  Identity User(const char* name) { return {name, m_->auth().revision()}; }
+  static PartQuery MakeRead(std::vector<RequestOp> ops, std::vector<UnchangedRange> unchanged = {}) {
+    Writer part;
+    EncodeBody(PreparePart{{}, std::make_shared<const TxnRequest>(MakeTxn(std::move(ops))), std::move(unchanged)},
+               &part);
+    return {Encode(PartReadRequest{std::move(part).Take()})};
   }
 };
 
@@ -222,12 +239,7 @@ TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
 
 TEST_F(ParticipantTest, PrecheckChecksPermissionsWithoutWaitingForLockedKeys) {
   Prepare(1, {MakePut("a")});
-  for (const char* user : {"root", "ann"}) Apply(AddUser{user, "hash", false});
-  Apply(AddRole{"r"});
-  Apply(GrantPermission{"r", {Permission::Type::kReadWrite, "a", "b"}});
-  Apply(GrantRole{"root", "root"});
-  Apply(GrantRole{"ann", "r"});
-  ASSERT_TRUE(Apply(AuthEnable{}).status.ok());
+  EnableAuth();
   const auto precheck = [this](const std::string& user, const TxnRequest& request,
                                const std::vector<UnchangedRange>& ranges) {
     const Identity identity = user.empty() ? Identity() : Identity{user, m_->auth().revision()};
@@ -488,6 +500,64 @@ TEST_F(ParticipantTest, AbandonedReservationOrGateSurvivesRestartAndBlocksPrepar
   EXPECT_EQ(Refusal(MakePut("hot")), Reason::kHeld);
   ApplyAction(1);
   expect_blocked_for(500 * kMillisecond, 2);
+}
+
+TEST_F(ParticipantTest, UnauthorizedReadDoesNotWaitForLockedKeys) {
+  m_.Put("secret", "v", 1);
+  Prepare(1, {MakePut("secret")});
+  EnableAuth();
+  const RangeRequest secret{"secret", ""};
+  const std::vector<Query> reads = {
+      RangeQuery{secret, {}}, TxnQuery{MakeTxn({secret})},       LeaseQuery{1, true},
+      MakeRead({secret}),     MakeRead({}, {{"secret", "", 1}}), PartQuery{Encode(PartReadRequest{.since = 1})}};
+  for (const Query& read : reads) {
+    SCOPED_TRACE(&read - reads.data());
+    EXPECT_THAT(m_->participant().BlockersOf(User("root"), read), testing::ElementsAre(MakeSpec(1).attempt));
+    EXPECT_THAT(m_->participant().BlockersOf(User("ann"), read), testing::IsEmpty());
+  }
+}
+
+TEST_F(ParticipantTest, ListingNeedsRootAndReadNeedsPermissionForEveryRange) {
+  EnableAuth();
+  const auto refusal = [this](const char* user, const PartQuery& query) {
+    return ReasonOf(m_->participant().AnswerQuery(User(user), query, nullptr).status());
+  };
+  const PartQuery listing{Encode(PartReadRequest())};
+  EXPECT_TRUE(m_->participant().AnswerQuery(User("root"), listing, nullptr).ok());
+  EXPECT_TRUE(m_->participant().AnswerQuery(User("ann"), MakeRead({RangeRequest{"a", "b"}}), nullptr).ok());
+  EXPECT_EQ(refusal("ann", listing), Reason::kPermissionDenied);
+  EXPECT_EQ(refusal("ann", MakeRead({RangeRequest{"a", "c"}})), Reason::kPermissionDenied);
+  EXPECT_EQ(refusal("ann", MakeRead({}, {{"a", "c", 1}})), Reason::kPermissionDenied);
+}
+
+TEST_F(ParticipantTest, QueryThatWritesOrDoesNotDecodeIsRefused) {
+  for (const PartQuery& query : {MakeRead({MakePut("k")}), PartQuery{"garbage"}, PartQuery{Encode(Precheck{"garbage"})},
+                                 PartQuery{Encode(PartReadRequest{"garbage"})}}) {
+    EXPECT_EQ(m_->participant().AnswerQuery(ServerIdentity(), query, nullptr).status(), errors::MalformedPartMessage());
+  }
+}
+
+TEST_F(ParticipantTest, DeletedRangeThatOverlapsAGuardNeedsItsToken) {
+  m_.Put("g/a", "v");
+  Apply(AddGuard{"l", "g/"});
+  EXPECT_TRUE(Prepare(1, {MakePut("a"), DeleteRangeRequest{"b", "c"}}).state.can_run_success);
+  EXPECT_THAT(Prepare(2, {DeleteRangeRequest{"f", "h"}}).success.refusal, HasSubstr("guards"));
+}
+
+TEST_F(ParticipantTest, PreparedAndCommittedIdsCountAsRetriesAcrossRestart) {
+  const auto is_retry = [this](std::uint64_t number) {
+    std::optional<bool> answer;
+    m_->participant().CheckIsRetry(MakePart(MakeSpec(number), {}), [&answer](bool retry) { answer = retry; });
+    m_.Settle();
+    return answer.value();
+  };
+  // The first outcome raises the stored upper bound of the ids' times by a second. The second lies exactly on it.
+  for (const std::uint64_t number : {1, 1'001}) VoteOn(MakePart(MakeSpec(number, CommitMode::kSingleSpace), {}));
+  Prepare(2'000, {MakePut("k")});
+  for (int incarnation = 0; incarnation < 2; ++incarnation, m_.Reopen()) {
+    for (const std::uint64_t number : {1, 1'001, 2'000}) EXPECT_TRUE(is_retry(number)) << number;
+    for (const std::uint64_t number : {2, 2'001}) EXPECT_FALSE(is_retry(number)) << number;
+  }
 }
 
 }  // namespace

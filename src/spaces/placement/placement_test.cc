@@ -266,5 +266,19 @@ TEST(SpaceEncoding, RowsAndReplicaSpecMatchPinnedBytes) {
   EXPECT_EQ(EncodeReplicaSpec(MakeReplicaSpec(space, space.desired[0])).view(), "\1\2\1s\1" + replica + replica_list);
 }
 
+TEST(Placement, ShrinkingSpaceLeavesAnUnreachableNodeOrElseTheFullestOne) {
+  Nodes nodes = NodesInZones("aaa");
+  const auto nodes_after_shrinking = [&nodes] {
+    coord::Space space = SpaceOnNodes("123");
+    space.replica_count = 2;
+    EXPECT_TRUE(FixPlacement(space, nodes));
+    return NodeTags(space.desired);
+  };
+  nodes[1].replica_count = 5;
+  EXPECT_EQ(nodes_after_shrinking(), "13");
+  nodes[2].reachable = false;
+  EXPECT_EQ(nodes_after_shrinking(), "12");
+}
+
 }  // namespace
 }  // namespace quorate::spaces

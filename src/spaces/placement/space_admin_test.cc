@@ -137,5 +137,28 @@ TEST_F(SpaceAdminTest, NodeIsDrainedBeforeRemovalOnlyIfOthersCanTakeItsReplicas)
   EXPECT_EQ(TextOf(admin().DrainBeforeRemoval(NodeId(3))), "ok");
 }
 
+TEST_F(SpaceAdminTest, MoveIsRefusedWhileOtherSpacesUseUpThePolicysMoves) {
+  const GroupId b = CreateSpace("b", {"n3"});
+  AllowN4AndReplaceSoon("b");
+  AllowAllNodes();
+  const auto one_at_once = [](coord::PlacementPolicy& policy, const Nodes&) {
+    policy.moves_at_once = 1;
+    return Status();
+  };
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::SetPolicy, one_at_once)), "ok");
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::MoveReplica, "b", "n3", "n4")), "ok");
+  EXPECT_THAT(Move("n2", "n5"), testing::HasSubstr("other copies are moving"));
+  ASSERT_TRUE(RunUntil([&] { return !row(b)->moving(); }));
+  EXPECT_EQ(Move("n2", "n5"), "ok");
+}
+
+TEST_F(SpaceAdminTest, StatusIsCollectedWithoutWaitingForAnUnreachableNode) {
+  Disconnect(1, {3});
+  const Reply<Reports> reports;
+  node(1).manager->status_collector().Collect(a_, reports);
+  RunFor(10 * kMillisecond);
+  EXPECT_TRUE(reports.ready());
+}
+
 }  // namespace
 }  // namespace quorate::spaces

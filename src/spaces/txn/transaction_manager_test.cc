@@ -213,5 +213,19 @@ TEST_F(TransactionManagerTest, CloseGateFailsIfASpaceServesReadsButNoWrites) {
   EXPECT_THAT(TextOf(CloseGate().status()), testing::EndsWith("(space b)"));
 }
 
+TEST_F(TransactionManagerTest, ManySmallTransactionsMayBePendingAtOnce) {
+  const std::vector<Reply<Answer>> answers(50);
+  for (const Reply<Answer>& answer : answers) manager().Run(Writing("v", {a_}), answer);
+  for (const Reply<Answer>& answer : answers) EXPECT_EQ(TextOf(Wait(answer).status()), "ok");
+}
+
+TEST_F(TransactionManagerTest, PrecheckOfAnUnreachableSpaceSaysThatNothingChanged) {
+  Disconnect(5, {4});
+  txn::Transaction transaction = Writing("v", {a_, b_});
+  transaction.deadline_ns = world_.now_ns + kSecond;
+  EXPECT_THAT(TextOf(Call(manager(), &TransactionManager::Precheck, transaction)),
+              testing::AllOf(testing::HasSubstr("this try has changed nothing"), testing::EndsWith("(space b)")));
+}
+
 }  // namespace
 }  // namespace quorate::spaces

@@ -32,5 +32,20 @@ TEST(IdentifyCall, ReadsOnceAndWritesOnceOnlyIfIdentityIsMissingForeignOrFromAno
   EXPECT_EQ(identify(0xe), std::tuple(1, "000000000000000c", overwritten + 1));
 }
 
+TEST(IdentifyCall, CreatesANewIdentityIfTheKeyIsDeletedBeforeItsWrite) {
+  ModelStore store;
+  StoreTransaction other_client;
+  other_client.writes = {{std::string(kLedgerPrefix) + "service", "id=foreign"}};
+  store.Run(other_client);
+  IdentifyCall call(0xa);
+  ASSERT_TRUE(call.OnResponse(store.Run(call.next_request())));
+
+  other_client.writes[0].value.reset();
+  store.Run(other_client);
+  ASSERT_TRUE(call.OnResponse(store.Run(call.next_request())));
+  EXPECT_FALSE(call.OnResponse(store.Run(call.next_request())));
+  EXPECT_EQ(call.identity().service, "000000000000000a");
+}
+
 }  // namespace
 }  // namespace quorate::txn
