@@ -211,8 +211,10 @@ def etcd_name():
     return subprocess.check_output([ETCD, "--version"], text=True).splitlines()[0].replace("etcd Version:", "etcd")
 
 
-def commit():
-    return subprocess.run(["git", "-C", str(ROOT), "rev-parse", "--short", "HEAD"], capture_output=True, text=True).stdout.strip()
+def commit() -> str:
+    """Returns the commit that the measured program was built from. It ends in "+" if the build had uncommitted changes."""
+    version = subprocess.check_output([QUORATE, "version"], text=True)
+    return "".join(re.search(r"^commit: (\w{1,8})\w*(\+?)$", version, re.M).groups())
 
 
 def machine():
