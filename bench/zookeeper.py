@@ -3,9 +3,9 @@
 
     bench/zookeeper.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S] [--warmup S]
 
-Needs `tools/install-packages newest-peers`. Each row starts new servers, which sync their logs. Rounds alternate between the servers, and the
-table shows medians. The memory and session rows are measured once, on one node. Clients are spread over the members. CPU time is summed over all
-members. With --rows, the tables are only printed.
+Needs `tools/install-packages newest-peers`. Each operation gets new servers, which sync their logs. Rounds alternate between the servers, and
+the table shows medians. The memory and session rows are measured once, on one node. Clients are spread over the members. CPU time is summed over
+all members. With --rows, the tables are only printed.
 """
 import argparse
 import contextlib
@@ -79,13 +79,16 @@ class Bench(typing.NamedTuple):
         return program
 
 
-def rates(bench: Bench, title: str, load: typing.Callable[[Ensemble, float], locks.Figure]) -> Lines:
+def rates(bench: Bench, program: pathlib.Path, loads: dict[str, tuple[object, ...]], grows_tree: bool = False) -> Lines:
+    """Yields a row for each of `loads`, which maps titles to the arguments of `program`. The first load also warms up the JVMs."""
     with bench.started(Quorate) as quorate, bench.started(locks.ZooKeeper) as zookeeper:
-        load(zookeeper, bench.options.warmup)
-        if title.startswith("create"):  # The znodes of the warm-up stay, and Quorate should not start with a smaller tree.
-            load(quorate, bench.options.warmup)
-        q, z = locks.medians(bench.options.rounds, *(functools.partial(load, one, bench.options.seconds) for one in (quorate, zookeeper)))
-    yield f"| {title}, per second (CPU per operation) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
+        # If the znodes of the warm-up stay, Quorate must not start with a smaller tree.
+        for ensemble in (zookeeper, quorate) if grows_tree else (zookeeper,):
+            locks.recipe(program, ensemble, bench.options.warmup, *next(iter(loads.values())))
+        for title, words in loads.items():
+            q, z = locks.medians(bench.options.rounds, *(functools.partial(locks.recipe, program, ensemble, bench.options.seconds, *words)
+                                                         for ensemble in (quorate, zookeeper)))
+            yield f"| {title}, per second (CPU per operation) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
 
 
 def cell(figure: locks.Figure) -> str:
@@ -96,15 +99,16 @@ def line(title: str, ours: float, theirs: float) -> str:
     return f"| {title} | {ours:,.1f} | {theirs:,.1f} | {f'{ours / theirs:.2f}' if theirs > 0 else ''} |"
 
 
-def requests(operation: str, connections: int, depth: int, bench: Bench) -> Lines:
-    program = bench.program("zookeeper_load")
-    return rates(bench, f"{operation}, {connections} connections" + (f" with {depth} in flight" if depth > 1 else ""),
-                 lambda ensemble, seconds: locks.recipe(program, ensemble, seconds, operation, connections, depth))
+def requests(operation: str, shapes: list[tuple[int, int]], bench: Bench) -> Lines:
+    """Each of `shapes` is a number of connections, and the number of requests in flight on each."""
+    loads: dict[str, tuple[object, ...]] = {
+        f"{operation}, {connections} connections" + (f" with {depth} in flight" if depth > 1 else ""): (operation, connections, depth)
+        for connections, depth in shapes}
+    return rates(bench, bench.program("zookeeper_load"), loads, grows_tree=operation == "create")
 
 
 def lock_recipe(bench: Bench) -> Lines:
-    program = bench.program("zookeeper_locks")
-    return rates(bench, "lock recipe, 64 contenders", lambda ensemble, seconds: locks.recipe(program, ensemble, seconds, 64, 1))
+    return rates(bench, bench.program("zookeeper_locks"), {"lock recipe, 64 contenders": (64, 1)})
 
 
 def filled_mib(ensemble: Ensemble, znodes: int) -> float:
@@ -205,10 +209,9 @@ def gap(bench: Bench) -> Lines:
 
 
 ROWS: dict[str, typing.Callable[[Bench], Lines]] = {
-    "set64": functools.partial(requests, "setData", 64, 1), "set256": functools.partial(requests, "setData", 256, 1),
-    "create64": functools.partial(requests, "create", 64, 1), "create256": functools.partial(requests, "create", 256, 1),
-    "get64": functools.partial(requests, "getData", 64, 1),
-    "set8x32": functools.partial(requests, "setData", 8, 32), "get8x32": functools.partial(requests, "getData", 8, 32),
+    "set": functools.partial(requests, "setData", [(64, 1), (256, 1), (8, 32)]),
+    "create": functools.partial(requests, "create", [(64, 1), (256, 1)]),
+    "get": functools.partial(requests, "getData", [(64, 1), (8, 32)]),
     "locks": lock_recipe, "memory100k": functools.partial(memory, 100_000), "memory1m": functools.partial(memory, 1_000_000),
     "sessions": sessions, "gap": gap}
 
@@ -228,7 +231,7 @@ def main() -> None:
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
-    parser.add_argument("--warmup", type=float, default=locks.JIT_SECONDS, help="warm up each JVM with the row's load for this many seconds")
+    parser.add_argument("--warmup", type=float, default=locks.JIT_SECONDS, help="warm up each JVM for this many seconds")
     options = parser.parse_args()
     if unknown := set(options.rows.split(",")) - set(ROWS):
         parser.error(f"no such row: {', '.join(unknown)}")
