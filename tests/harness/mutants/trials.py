@@ -178,7 +178,8 @@ def process_tests(suite: str) -> list[Test]:
     """Lists the cases of a suite. They run with Debian's Python, which has the client libraries that some suites need."""
     command = ("/usr/bin/python3", str(ROOT / f"tests/{suite}_test.py"))
     cases = [line.split()[1] for line in run((*command, "--list"), 600)[1].splitlines() if line.startswith("case ")]
-    if not cases or suite in SEQUENTIAL_SUITES:  # A suite with a command line of its own lists no cases.
+    # A suite runs as a whole if its cases depend on each other, or if it has a command line of its own and so lists no cases.
+    if not cases or suite in SEQUENTIAL_SUITES:
         return [Test(suite, str(BUILD / "quorate"), command, real_time=True)]
     return [Test(f"{suite} {case}", str(BUILD / "quorate"), (*command, case), real_time=True) for case in cases]
 
