@@ -141,5 +141,83 @@ TEST_F(ConsulApiTest, TransactionWithAValueOverTheConfiguredLimitIsRefusedWithSt
   EXPECT_EQ(StatusAndBody(txn.result.value()), R"(413 Value for key "a" is too large (3 > 2 bytes))");
 }
 
+TEST_F(ConsulApiTest, RequestWithoutARouteGetsARedirectTheAllowedMethodsOrAnError) {
+  for (const auto& [method, target, expected] : {std::tuple("GET", "/", "200 Consul Agent"),
+                                                 {"GET", "/v1/txn/below", "404 "},
+                                                 {"GET", "/v1/kv/%zz", "400 "},
+                                                 {"GET", "/v1/kv/%1f", "400 "},
+                                                 {"GET", "/v1/kv/%7f", "400 "},
+                                                 {"GET", "/v1/kv?keys", "301 ... Location: /v1/kv/?keys"},
+                                                 {"GET", "/v1/kv/a/../b", "301 ... Location: /v1/kv/b"},
+                                                 {"OPTIONS", "/v1/kv/a", "200  Allow: OPTIONS,GET,PUT,DELETE"},
+                                                 {"GET", "/v1/txn", "405 method GET not allowed Allow: OPTIONS,PUT"}}) {
+    net::HttpRequest request{method, target, ""};
+    TestExchange exchange;
+    EXPECT_FALSE(server.api.OpenHttp(request, exchange)) << target;
+    std::string text;
+    server.api.Handle(request, [&text](const net::HttpResponse& response) {
+      text = StatusAndBody(response);
+      for (const auto& [name, value] : response.headers) text.append(" ").append(name).append(": ").append(value);
+    });
+    EXPECT_PRED2(MatchesWithGaps, text, expected) << target;
+  }
+}
+
+TEST_F(ConsulApiTest, RestOfThePathIsUnescapedAndNamesTheRecord) {
+  const std::string tail(60, 'x');
+  ExpectResponses(server, {{"PUT kv/a/.b+%20%c3%a4/" + tail, "v", "200 true"},
+                           {"GET kv/?keys", std::string(600'000, ' '), "200 [\"a/.b+ ä/" + tail + "\"]"}});
+}
+
+TEST_F(ConsulApiTest, AdministratorsCertificateAdmitsOnlyDirectRequestsAndOnlyRootBypassesAcls) {
+  TestApi guarded([](Options& options, ApiContext&) {
+    options.acl.required = true;
+    options.acl.space = "shop";
+  });
+  const auto status = [&guarded](const char* target, const char* certificate, const char* agent, bool as_root = false) {
+    net::HttpRequest request{"GET", target, "", {{"x-quorate-node", agent}}, false, certificate};
+    TestExchange exchange;
+    exchange.handler = guarded.api.Open(request, exchange, as_root);
+    guarded.RunUntilIdle();
+    return exchange.result.value().status;
+  };
+  EXPECT_EQ(status("/v1/catalog/nodes", "root@shop", ""), 200);
+  EXPECT_EQ(status("/v1/catalog/nodes", "root@other", ""), 403);
+  EXPECT_EQ(status("/v1/catalog/nodes", "root@shop", "agent"), 403);
+  EXPECT_EQ(status("/v1/acl/tokens", "root@shop", ""), 403);
+  EXPECT_EQ(status("/v1/acl/tokens", "", "", true), 200);
+}
+
+TEST_F(ConsulApiTest, CachedIsIgnoredOutsideServiceDiscovery) {
+  EXPECT_EQ(ResponseHeader(server.RoundTrip("GET kv/a?cached"), "X-Cache"), "absent");
+}
+
+TEST_F(ConsulApiTest, MemberIsIsolatedAfterFiveSecondsWithoutALeader) {
+  AdvanceSeconds(1);
+  LoseLeader();
+  server.clock.now_ns += 5 * kSecond - 1;
+  EXPECT_FALSE(server.api.isolated());
+  ++server.clock.now_ns;
+  EXPECT_TRUE(server.api.isolated());
+}
+
+TEST_F(ConsulApiTest, FinishedExchangeEndsItsBlockedQuery) {
+  TestExchange blocked;
+  server.Open(&blocked, "GET kv/a?index=999&stale");
+  EXPECT_EQ(server.api.blocked_count(), 1U);
+  blocked.handler->OnDone();
+  EXPECT_EQ(server.api.blocked_count(), 0U);
+}
+
+TEST_F(ConsulApiTest, RegistrationIsCheckedSoonAfterTheStartAndThenOnceASecond) {
+  for (const std::uint64_t delay_ns : {20 * kMillisecond, kSecond}) {
+    server.Apply({Op(Verb::kDelete, Node{"n1"})});
+    server.member.executor.RunFor(delay_ns - 1);
+    EXPECT_EQ(server.store().count<Node>(), 0U);
+    server.member.executor.RunFor(1);
+    EXPECT_EQ(server.store().count<Node>(), 1U);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::frontend::consul

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,14 +24,20 @@ struct TestExchange final : net::HttpExchange {
   void Write(std::string) override {}
   void End() override {}
   std::size_t queued_bytes() const override { return 0; }
-  bool HasRoom(net::AnswerSize) const override { return has_capacity; }
+  bool HasRoom(net::AnswerSize size) const override {
+    return has_capacity || (small_responses_always_fit && size == net::AnswerSize::kSmall);
+  }
   void WhenRoom(net::AnswerSize, std::function<void()> start) override { on_capacity = std::move(start); }
   void Reserve(std::size_t bytes) override { reserved += bytes; }
   std::string peer() const override { return "192.0.2.1:4711"; }
+  bool WhenDraining(std::function<void()>&& end) override {
+    on_drain = std::move(end);
+    return !draining;
+  }
 
-  bool has_capacity = true;
+  bool has_capacity = true, small_responses_always_fit = false, draining = false;
   std::size_t reserved = 0;
-  std::function<void()> on_capacity;
+  std::function<void()> on_capacity, on_drain;
   std::optional<net::HttpResponse> result;
   std::unique_ptr<net::HttpHandler> handler;
 };
@@ -39,8 +46,14 @@ class TestApi {
  public:
   static constexpr char kMaster[] = "master";
 
-  // ACLs are enabled, and deny by default.
-  explicit TestApi(std::uint32_t level = coord::kFeatureLevelMax) : member(level) { member.executor.RunDue(); }
+  using Configure = std::function<void(Options&, ApiContext&)>;
+
+  // Unless `configure` changes that, ACLs are enabled, and deny by default.
+  explicit TestApi(const Configure& configure, std::uint32_t level = coord::kFeatureLevelMax)
+      : member(level), api(MakeApi(configure)) {
+    member.executor.RunDue();
+  }
+  explicit TestApi(std::uint32_t level = coord::kFeatureLevelMax) : TestApi(nullptr, level) {}
 
   const Store& store() const { return member.machine->consul().store(); }
   // Applies `operations` as a log entry.
@@ -75,7 +88,8 @@ class TestApi {
 
   struct SteppingClock final : env::Clock {
     std::uint64_t MonotonicNs() const override { return now_ns += step_ns; }
-    std::int64_t WallNs() const override { return 0; }
+    std::int64_t WallNs() const override { return wall_ns; }
+    std::int64_t wall_ns = 0;
     mutable std::uint64_t now_ns = 0;
     std::uint64_t step_ns = 0;  // Added each time the clock is read.
   };
@@ -91,25 +105,22 @@ class TestApi {
   SteppingClock clock;
   CountingRandom random;
   std::deque<std::function<void()>> background;
-  Api api{WithAcls(),
-          {.backend = backend,
-           .feed = member.machine->consul(),
-           .executor = member.executor,
-           .clock = clock,
-           .random = random,
-           .run_in_background = [this](RenderQueue, std::function<void()> task) {
-             background.push_back(std::move(task));
-           }}};
+  Api api;
 
  private:
-  static Options WithAcls() {
+  Api MakeApi(const Configure& configure) {
     Options options;
     options.node = "n1";
     options.txn_operations_max = 65'536;
     options.acl.enabled = true;
     options.acl.default_allow = false;
     options.acl.master_token = kMaster;
-    return options;
+    ApiContext context{backend, member.machine->consul(), member.executor, clock, random};
+    context.run_in_background = [this](RenderQueue, std::function<void()> task) {
+      background.push_back(std::move(task));
+    };
+    if (configure) configure(options, context);
+    return {std::move(options), std::move(context)};
   }
   static host::HostOptions WithoutQuota() {
     host::HostOptions options = host::ThreeMemberOptions();

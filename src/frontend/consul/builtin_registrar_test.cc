@@ -7,6 +7,8 @@
 #include <tuple>
 #include <vector>
 
+#include "coord/errors.h"
+#include "frontend/consul/group_client_testing.h"
 #include "frontend/consul/responses_testing.h"
 
 namespace quorate::frontend::consul {
@@ -95,6 +97,72 @@ TEST_F(ConsulRegistrarTest, RemovedMemberIsDeregisteredButItsNodeStaysWhileInUse
   EXPECT_EQ(Reconcile(), 1);
   EXPECT_EQ(NodesIn("catalog/nodes"), (Strings{"foreign", "locking", "n1", "serving"}));
   EXPECT_EQ(NodesIn("catalog/service/consul"), (Strings{"foreign", "n1"}));
+}
+
+TEST_F(ConsulRegistrarTest, LocalNodeHasItsAddressesSortedMetadataAndPeerPort) {
+  for (const std::string address : {"::1", "host"}) {
+    TestApi other([&address](Options& options, ApiContext& context) {
+      options.address = address;
+      options.node_meta = {{"a", "1"}, {"z", "2"}};
+      context.members = [] { return std::vector<Member>{{ReplicaId(2), "n2", "h2"}, {host::kSelf, "n1", "h1", 7}}; };
+    });
+    const Node& node = *other.store().Find<Node>("n1");
+    EXPECT_EQ(node.meta, (Pairs{{"a", "1"}, {"consul-network-segment", ""}, {"z", "2"}}));
+    const Pairs of_host{{"lan", "host"}, {"wan", "host"}};
+    const Pairs of_ip{{"lan", "::1"}, {"lan_ipv6", "::1"}, {"wan", "::1"}, {"wan_ipv6", "::1"}};
+    EXPECT_EQ(node.tagged_addresses, address == "host" ? of_host : of_ip);
+    EXPECT_EQ(other.store().All<Service>().first()->port, 7);
+  }
+  EXPECT_EQ(server.store().All<Service>().first()->port, 0);
+}
+
+TEST_F(ConsulRegistrarTest, BuiltinAclRecordsDependOnTheOptionsAndTheFeatureLevel) {
+  const auto policies_tokens_notes = [](const TestApi& of) {
+    return std::tuple(of.store().count<Policy>(), of.store().count<Token>(), of.store().count<Note>());
+  };
+  const TestApi disabled([](Options& options, ApiContext&) { options.acl.enabled = false; });
+  const TestApi without_master([](Options& options, ApiContext&) { options.acl.master_token.clear(); });
+  EXPECT_EQ(policies_tokens_notes(TestApi(kLoginLevel)), std::tuple(2U, 2U, 1U));
+  EXPECT_EQ(policies_tokens_notes(TestApi(kLoginLevel - 1)), std::tuple(1U, 2U, 1U));
+  EXPECT_EQ(policies_tokens_notes(without_master), std::tuple(2U, 1U, 0U));
+  EXPECT_EQ(policies_tokens_notes(disabled), std::tuple(0U, 0U, 0U));
+}
+
+TEST_F(ConsulRegistrarTest, ReadOnlyPolicyAllowsNoWriteAndIsNotAddedIfItsIdOrNameIsTaken) {
+  server.Apply({Op(Verb::kSet, Token{"reader", "reader", "", {{kReadOnlyPolicy}}})});
+  ExpectResponses(server, {{"GET kv/a", "", "404 "}, {"PUT kv/a", "", "403 Permission denied"}}, "reader");
+  server.Apply({Op(Verb::kSet, Policy{kReadOnlyPolicy, "renamed"})});
+  EXPECT_EQ(Reconcile(), 0);
+  server.Apply({Op(Verb::kErase, Policy{kReadOnlyPolicy}), Op(Verb::kSet, Policy{"own", kReadOnlyPolicyName})});
+  EXPECT_EQ(Reconcile(), 0);
+}
+
+TEST_F(ConsulRegistrarTest, IncompleteMemberListRemovesNeitherTheLocalNodeNorAllPeers) {
+  AddMemberNode("n2", NodeIdOf("n2"));
+  while (!members.empty()) {
+    members.erase(members.begin());
+    EXPECT_EQ(Reconcile(), 0);
+  }
+}
+
+TEST_F(ConsulRegistrarTest, FirstRegistrationIsOneQuotaFreeProposalThatIsRetriedOnce) {
+  AddMemberNode("removed", NodeIdOf("removed"));
+  server.Apply({Op(Verb::kErase, Token{kAnonymousToken})});
+  server.clock.wall_ns = 42;
+  ScriptedBackend backend;
+  GroupClient group(backend.ContextOver(server));
+  group.members = server.api.group().members;
+  BuiltinRegistrar registrar(server.api.options(), group);
+  registrar.Reconcile();
+  registrar.Reconcile();
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    ASSERT_EQ(backend.ProposedOperations().size(), 1U);
+    EXPECT_EQ(Unpack<Token>(backend.ProposedOperations()[0].record).value().created_ns, 42);
+    EXPECT_EQ(std::get<coord::ChangeConsul>(backend.proposals[0].first.body).adds_bytes, 0U);
+    backend.FailProposal(coord::errors::LeaderLost());
+  }
+  EXPECT_TRUE(backend.proposals.empty());
+  EXPECT_FALSE(registrar.registered());
 }
 
 }  // namespace

@@ -40,5 +40,52 @@ TEST(ConsulInputTest, TimesAndDurationsConvertToNanoseconds) {
   }
 }
 
+TEST(ConsulInputTest, FieldMatchesInAnyCaseWithoutUnderscoresAndTheLastDuplicateWins) {
+  Input in(R"({"CheckID":1,"check_id":-2,"Check":3,"CheckIDs":4,"Null":null,"Map":{"b":"1","a":"2","b":"3"}})");
+  EXPECT_EQ(in["CheckID"].Number(), -2);
+  EXPECT_EQ(in["Map"].Map(), (Pairs{{"a", "2"}, {"b", "3"}}));
+  EXPECT_EQ(in["Null"]["Below"].ReadRaw(), "");
+  EXPECT_EQ(in["Null"].Time(), 0);
+  EXPECT_TRUE(in.status().ok());
+  EXPECT_EQ(in.root().UnreadFields(), (Strings{"Check", "CheckIDs"}));
+  EXPECT_FALSE(Input(R"(["a",1])").root().Member("a"));
+}
+
+TEST(ConsulInputTest, ValueOfTheWrongTypeOrRangeIsReportedInGosWords) {
+  const auto error = [](const char* json, auto read) {
+    Input in(json);
+    (in.root().*read)();
+    return in.status("").message();
+  };
+  EXPECT_EQ(error("true", &Value::Text), "json: cannot unmarshal bool into Go value of type string");
+  EXPECT_EQ(error("[]", &Value::Map), "json: cannot unmarshal array into Go value of type map");
+  EXPECT_EQ(error("{}", &Value::List), "json: cannot unmarshal object into Go value of type slice");
+  EXPECT_EQ(error("1", &Value::Bool), "json: cannot unmarshal number into Go value of type bool");
+  EXPECT_EQ(error("false", &Value::Bool), "");
+  EXPECT_EQ(error(R"("x")", &Value::Duration), R"(time: invalid duration "x")");
+  EXPECT_NE(error(R"("!")", &Value::Base64), "");
+  for (const char* json : {"1.5", "-1", "18446744073709551616", R"("1")"}) EXPECT_NE(error(json, &Value::Unsigned), "");
+  EXPECT_EQ(Input(R"("1ns")").root().Duration(), 1U);
+}
+
+TEST(ConsulInputTest, FirstErrorIsKeptAndTheFaultyValueReadsAsAbsent) {
+  Input in(R"({"A":["B",1],"C":{"D":"e"}})"), empty(" "), truncated(R"({"A":1,)");
+  EXPECT_FALSE(in["A"]["B"]);
+  EXPECT_TRUE(in["A"].Members().empty());
+  EXPECT_TRUE(in["C"].Items().empty());
+  EXPECT_EQ(in["C"].Text(), "");
+  EXPECT_EQ(in.status("").message(), "json: cannot unmarshal array into Go struct field .A of type struct");
+  EXPECT_EQ(empty.status(), Status::InvalidArgument("Request decode failed: EOF"));
+  EXPECT_FALSE(truncated.root().is_present());
+  EXPECT_FALSE(truncated.status().ok());
+}
+
+TEST(ConsulInputTest, UnknownFieldIsRejectedUnlessItIsEmptyOrIgnored) {
+  Input in(R"({"Read":[1,2],"Ignored":1,"a":null,"b":"","c":false,"d":0,"e":[],"f":{},"Odd":1})");
+  in["Read"].RejectUnknownFields();
+  in.root().RejectUnknownFields({"Ignored"});
+  EXPECT_EQ(in.status("").message(), R"(json: unknown field "Odd")");
+}
+
 }  // namespace
 }  // namespace quorate::frontend::consul

@@ -189,6 +189,8 @@ TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) 
 TEST(ConsulTagsTest, LargeTagCopiesAreRefusedBelowLinkedTagsLevel) {
   TestApi server(kLinkedTagsLevel - 1);
   const std::string large(100'000, 'x');
+  EXPECT_EQ(TestApi(kLinkedTagsLevel).RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 50)).status,
+            200);
   EXPECT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
   EXPECT_FALSE(HasLinkedTags(*server.store().Find<Check>(NodeScopedKey("n1", "c0"))));
   const int proposals = server.member.group.proposals;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "frontend/consul/api_testing.h"
@@ -15,6 +16,26 @@ inline std::string StatusAndBody(const net::HttpResponse& response) {
   return std::to_string(response.status) + " " + response.body;
 }
 
+// Returns the value of the header `name`, or "absent".
+inline std::string ResponseHeader(const net::HttpResponse& response, std::string_view name) {
+  for (const auto& [key, value] : response.headers) {
+    if (key == name) return value;
+  }
+  return "absent";
+}
+
+// Returns whether `text` equals `pattern`, in which "..." stands for any text.
+inline bool MatchesWithGaps(std::string_view text, std::string_view pattern) {
+  const std::size_t gap = pattern.find("...");
+  if (gap == std::string_view::npos) return text == pattern;
+  if (!text.starts_with(pattern.substr(0, gap))) return false;
+  for (std::size_t rest = gap; rest <= text.size(); ++rest) {
+    if (MatchesWithGaps(text.substr(rest), pattern.substr(gap + 3))) return true;
+  }
+  return false;
+}
+
+// In `status_and_body`, "..." stands for any text.
 struct ExpectedResponse {
   std::string line, body, status_and_body;
 };
@@ -23,7 +44,7 @@ struct ExpectedResponse {
 inline void ExpectResponses(TestApi& server, const std::vector<ExpectedResponse>& cases,
                             const std::string& token = TestApi::kMaster) {
   for (const auto& [line, body, expected] : cases)
-    EXPECT_EQ(StatusAndBody(server.RoundTrip(line, body, token)), expected) << line << " " << body;
+    EXPECT_PRED2(MatchesWithGaps, StatusAndBody(server.RoundTrip(line, body, token)), expected) << line << " " << body;
 }
 
 // Returns the text of `field` in each item of the response's JSON array.
