@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <cstddef>
 #include <string>
+#include <utility>
 
 #include "frontend/consul/format.h"
 
@@ -66,6 +68,96 @@ TEST(ConsulFilterTest, ComparisonThatDoesNotFitTheTypeOfItsFieldIsRefused) {
 TEST(ConsulFilterTest, TextAfterACompleteExpressionIsRefused) {
   EXPECT_EQ(FilterVerdict("Port == 80 Port == 1"), "1:12: expected and, or, or the end");
   EXPECT_EQ(FilterVerdict("Port == 80)"), "1:11: expected and, or, or the end");
+}
+
+TEST(ConsulFilterTest, MalformedComparisonIsRefusedWithItsPosition) {
+  for (const auto& [text, error] : {std::pair{"(Port == 80", "1:12: expected )"},
+                                    {"Meta[env == a", "1:10: expected ]"},
+                                    {"Tags is", "1:8: expected empty"},
+                                    {"Tags is != empty", "1:9: expected empty"},
+                                    {"Service web", "1:9: expected ==, !=, in, contains, matches or is"},
+                                    {"Port not == 80", "1:10: expected ==, !=, in, contains, matches or is"}}) {
+    EXPECT_EQ(FilterVerdict(text), error) << text;
+  }
+}
+
+TEST(ConsulFilterTest, ComparisonsWithOtherValuesDoNotHold) {
+  for (const char* text : {"Port == 8", "Service == we", "Service is empty", "not Service != in", "not Service != not",
+                           "Port == 80 and Port == 1", "Meta.absent == ``", "TaggedAddresses.wan.Port == 0"}) {
+    EXPECT_EQ(FilterVerdict(text), "false") << text;
+  }
+}
+
+TEST(ConsulFilterTest, ExpressionHasAtMost256ComparisonsAnd32Levels) {
+  std::string wide = "Port == 80", nested = wide, negated = wide;
+  for (int count = 1; count < 256; ++count) wide += " and Port == 80";
+  for (int level = 0; level < 32; ++level) {
+    nested.insert(0, "(").append(")");
+    negated.insert(0, "not ");
+  }
+  for (const std::string& text : {wide, nested, negated}) EXPECT_EQ(FilterVerdict(text), "true");
+  for (const std::string& text : {wide + " or Port == 1", "(" + nested + ")", "not " + negated})
+    EXPECT_EQ(FilterVerdict(text), "the expression is too large");
+}
+
+class ConsulInstanceFilterTest : public testing::Test {
+ protected:
+  static void Write(Output& out, const Instance& item) { WriteJson(out, item); }
+  static Result<Filter> Parse(const std::string& text) { return Filter::Create(text, SchemaSample(), Write); }
+  bool Exceeds(std::size_t budget, const std::string& text) const {
+    const Result<Filter> filter = Parse(text);
+    Output out(budget);
+    EXPECT_TRUE(filter->Prepare(out).ok());
+    filter->Matches(instance, out);
+    return out.full();
+  }
+
+  const Node node{"node"};
+  const Service service{};
+  const Check small{.id = "small"}, large{.id = "large", .output = std::string(10'000, 'o')};
+  const Instance instance{&node, &service, {&small, &large}};
+};
+
+TEST_F(ConsulInstanceFilterTest, ComparisonThroughAListHoldsIfItHoldsForAnyItem) {
+  for (const auto& [text, expected] : {std::pair{"", true},
+                                       {"Checks.CheckID == large", true},
+                                       {"Checks.CheckID != large", true},
+                                       {"Checks.CheckID == other", false},
+                                       {"Checks is empty", false},
+                                       {"Node.Meta is empty", true}}) {
+    Output out;
+    EXPECT_EQ(Parse(text)->Matches(instance, out), expected) << text;
+    EXPECT_EQ(Parse(text)->Matches(instance, Write, out), expected) << text;
+  }
+}
+
+TEST_F(ConsulInstanceFilterTest, OnlyAFilterWithAPatternUsesThePatternQueue) {
+  EXPECT_EQ(Parse("Node.Node == a")->queue(), RenderQueue::kPlain);
+  EXPECT_EQ(Parse("Node.Node matches ``")->queue(), RenderQueue::kPatterns);
+}
+
+TEST_F(ConsulInstanceFilterTest, LongPatternsAreCompiledByPrepareInsteadOfWhileParsing) {
+  const std::string prefix = "Node.Node == `(` or Node.Node matches `" + std::string(254, 'a');
+  EXPECT_FALSE(Parse(prefix + "(`").ok());
+  const Result<Filter> invalid = Parse(prefix + "a(`"), valid = Parse(prefix + "|n`");
+  ASSERT_TRUE(invalid.ok() && valid.ok());
+  Output out, limited(1'000);
+  EXPECT_TRUE(invalid->Prepare(limited).ok());
+  EXPECT_TRUE(limited.full());
+  EXPECT_FALSE(invalid->Prepare(out).ok());
+  ASSERT_TRUE(valid->Prepare(out).ok());
+  EXPECT_TRUE(valid->Matches(instance, out));
+}
+
+TEST_F(ConsulInstanceFilterTest, WorkIsChargedForTheJsonAndThePatternsThatAreUsed) {
+  EXPECT_TRUE(Exceeds(100, "Node.Node == a"));
+  EXPECT_FALSE(Exceeds(5'000, "Node.Node == a"));
+  EXPECT_FALSE(Exceeds(5'000, "Checks.CheckID == small"));
+  EXPECT_TRUE(Exceeds(5'000, "Checks.CheckID == large"));
+  EXPECT_TRUE(Exceeds(5'000, "Node.Node matches `a{500}`"));
+  const std::string comparison = "Node.Node matches " + std::string(200, 'a');
+  EXPECT_TRUE(Exceeds(1'000'000, comparison + " or " + comparison));
+  EXPECT_FALSE(Exceeds(2'000'000, comparison + " or " + comparison));  // The first pattern is already compiled.
 }
 
 }  // namespace
