@@ -78,5 +78,27 @@ TEST(ConsulClaimsTest, MappedClaimsAbove256KiBAreRefused) {
   EXPECT_EQ(VerdictOnClaims(config, with_claim_bytes((128 << 10) + 1)), "the mapped claims have more than 256 KiB");
 }
 
+TEST(ConsulClaimsTest, TokenNeedsATimeTheBoundIssuerAndOneBoundAudience) {
+  JwtConfig config;
+  config.issuer = "i";
+  config.audiences = {"a", "b"};
+  for (const auto& [claims, verdict] :
+       Pairs{{R"({"nbf":1000,"iss":"i","aud":"a"})", "ok"},
+             {R"({"exp":1e300,"iat":-1e300,"iss":"i","aud":["x","b"]})", "ok"},
+             {R"({"iss":"i","aud":"a"})", "no issue time, notbefore, or expiration time encoded in token"},
+             {R"({"exp":1000,"iss":"x","aud":"a"})", "invalid issuer claim (iss)"},
+             {R"({"exp":1000,"iss":"i","aud":["x"]})", "aud claim does not match any bound audience"},
+             {R"({"exp":1000,"iss":"i"})", "aud claim does not match any bound audience"}})
+    EXPECT_EQ(VerdictOnClaims(config, claims), verdict) << claims;
+}
+
+TEST(ConsulClaimsTest, PointerStepMayBeEmptyOrEndWithAnEscapeOrATilde) {
+  JwtConfig config;
+  config.value_mappings = {{"/a~1", "slash"}, {"/a~", "tilde"}, {"//k", "empty"}};
+  const auto identity = IdentityOfClaims(config, R"({"exp":1000,"a/":1,"a~":2,"":{"k":3}})", 1'000);
+  ASSERT_TRUE(identity.ok());
+  EXPECT_EQ(identity->values, (std::map<std::string, std::string>{{"slash", "1"}, {"tilde", "2"}, {"empty", "3"}}));
+}
+
 }  // namespace
 }  // namespace quorate::frontend::consul
