@@ -9,6 +9,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "coord/znode/tree.h"
 #include "frontend/zookeeper/service.h"
 #include "host/member_testing.h"
 
@@ -19,6 +20,14 @@ struct TestPort : host::TestMember, private env::Random {
       : service(std::move(options), std::move(port_hooks),
                 {backend, machine->znodes(), executor, clock, *this, std::move(requests)}) {}
   std::uint64_t Next() override { return ++random_counter << 9; }
+  // Applies a command at once, as if another member had proposed it.
+  void Apply(coord::CommandBody body) {
+    group.ApplyCommand(coord::EncodeCommand({{}, std::move(body)}, coord::kFeatureLevelMax));
+  }
+  coord::ZnodeStat StatOf(std::string_view path) const {
+    const coord::ZnodeTree& tree = machine->znodes().tree();
+    return tree.StatOf(path, tree.Find(path).value_or(coord::Znode()));
+  }
 
   std::uint64_t random_counter = 0;
   Service service;
@@ -57,6 +66,10 @@ std::string JuteBytes(const Fields&... fields) {
       out.Bool(field);
     } else if constexpr (std::is_same_v<Field, std::int64_t>) {
       out.Long(field);
+    } else if constexpr (std::is_same_v<Field, coord::Acl>) {
+      out.Acl(field);
+    } else if constexpr (std::is_same_v<Field, coord::ZnodeStat>) {
+      out.Stat(field);
     } else if constexpr (std::is_convertible_v<Field, std::string_view>) {
       out.Buffer(std::string_view(field));
     } else {
@@ -69,6 +82,19 @@ std::string JuteBytes(const Fields&... fields) {
 template <class... Fields>
 std::string RequestFrame(Op op, const Fields&... fields) {
   return JuteBytes(JuteBytes(1, op, fields...));
+}
+// Encodes one operation of a multi, or its successful result.
+template <class... Fields>
+std::string MultiPart(Op op, const Fields&... fields) {
+  return JuteBytes(op, false, 0, fields...);
+}
+inline std::string MultiBody(const std::string& parts) {
+  return parts + JuteBytes(-1, true, -1);
+}
+// Returns the fields of a connect request that precede the read-only flag.
+inline std::string HandshakeFields(std::int32_t timeout_ms, std::int64_t session = 0, std::string_view password = "",
+                                   Revision last_zxid = 0) {
+  return JuteBytes(0, last_zxid, timeout_ms, session, password);
 }
 
 // Summarizes response frames by their codes, for example "0 event -101 ".
@@ -91,7 +117,7 @@ inline std::string Repeat(int count, const std::string& text) {
 
 struct TestClient {
   explicit TestClient(TestPort& test_port, std::string_view connect_frame = ConnectFrame())
-      : port(test_port), connection(port.service.Accept("10.0.0.1:4711", [] {})) {
+      : port(test_port), connection(port.service.Accept("10.0.0.1:4711", [flag = woken] { *flag = true; })) {
     Exchange(connect_frame);
   }
 
@@ -105,8 +131,11 @@ struct TestClient {
       connection->OnSent(connection->output().size());
     }
   }
+  // Returns true if the connection has woken its owner since the last call.
+  bool TakeWake() const { return std::exchange(*woken, false); }
 
   TestPort& port;
+  const std::shared_ptr<bool> woken = std::make_shared<bool>();  // The connection may outlive the client.
   const std::shared_ptr<Connection> connection;
 };
 

@@ -5,7 +5,10 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "base/request_counters.h"
 #include "base/time_units.h"
@@ -216,6 +219,249 @@ TEST(ZooKeeperServiceTest, WriteBehindLostWriteClosesConnectionAndBothCountAsFai
   EXPECT_TRUE(client.connection->closed());
   EXPECT_EQ(TakeOutcomes(*requests, RequestCounters::kWrite), std::tuple(0U, 2U, 5U + 3U));
   EXPECT_EQ(ResponseCodes(TestClient(port).Exchange(ReadFrame(Op::kExists, "/next"))), "-101 ");
+  ExpectNoLeaks(port);
+}
+
+TEST(ZooKeeperServiceTest, EachWatcherGetsOneEventPerChangeThatItsWatchesCoverAndItMayRead) {
+  const std::string data = ReadFrame(Op::kGetData, "/a", true), children = ReadFrame(Op::kGetChildren, "/a", true);
+  const std::string recursive = RequestFrame(Op::kAddWatch, "/a", 1), set = RequestFrame(Op::kSetData, "/a", "x", -1);
+  const std::vector<std::tuple<std::string, std::string, int>> cases = {
+      {data, set + set, 1},
+      {data, CreateFrame("/a/b"), 0},
+      {children, set, 0},
+      {children, CreateFrame("/a/b"), 1},
+      {children, DeleteFrame("/a"), 1},
+      {recursive, CreateFrame("/a/b") + set, 2},
+      {recursive, RequestFrame(Op::kCreate, "/a/b", "", coord::Acl{{31, {"ip", "10.0.0.2"}}}, 0), 0},
+      {data + children + recursive, DeleteFrame("/a"), 1},
+  };
+  for (const auto& [watch, change, events] : cases) {
+    TestPort port;
+    TestClient first(port), second(port);
+    for (TestClient* watcher : {&first, &second}) watcher->Exchange(CreateFrame("/a") + watch);
+    TestClient(port).Exchange(change);
+    for (TestClient* watcher : {&first, &second})
+      EXPECT_EQ(ResponseCodes(watcher->Exchange({})), Repeat(events, "event "))
+          << testing::PrintToString(watch + change);
+  }
+}
+
+TEST(ZooKeeperServiceTest, PipelineMayUseHalfOfTheInFlightLimitAndWaitingWritersWakeWhenHalfIsFree) {
+  constexpr std::uint64_t kWriteBytes = 512 + 10 + 8;  // The overhead, the body and the client's address.
+  Options options;
+  options.inflight_write_bytes_max = 4 * kWriteBytes;
+  TestPort port(options);
+  const TestClient first(port), second(port), third(port), waiter(port), leaver(port);
+  std::string taken;
+  for (const TestClient* client : {&first, &second, &third, &waiter, &leaver}) {
+    client->connection->Receive(Repeat(3, DeleteFrame("/a")));
+    taken += std::to_string(client->connection->outstanding());
+  }
+  EXPECT_EQ(taken, "21100");
+  leaver.connection->Drop();
+  waiter.TakeWake();
+  for (const bool wakes : {false, true, false}) {
+    port.executor.RunFirst();
+    EXPECT_EQ(waiter.TakeWake(), wakes);
+  }
+  ExpectNoLeaks(port);
+}
+
+TEST(ZooKeeperServiceTest, WriteInFlightCountsWithItsExpandedAclAndTheClientsIds) {
+  TestPort port;
+  const TestClient client(port);
+  client.connection->identity().Add({"digest", std::string(2'000, 'u')});
+  client.connection->Receive(RequestFrame(Op::kSetAcl, "/", coord::Acl{{31, {"auth", ""}}}, -1));
+  EXPECT_GT(port.service.accounts().at("bytes of writes in flight"), 4'000U);
+}
+
+TEST(ZooKeeperServiceTest, MemoryUseAtALimitIsAllowedAndOneByteMoreDropsTheConnection) {
+  for (const auto& [limit, account] : {std::pair(&Options::buffered_bytes_max, "buffered bytes"),
+                                       std::pair(&Options::watch_bytes_max, "bytes of watches")}) {
+    Options options;
+    const auto bytes_used = [&options, name = account] {
+      TestPort port(options);
+      TestClient(port).connection->Receive(CreateFrame("/" + std::string(1'000, 'a')) +
+                                           RequestFrame(Op::kAddWatch, "/", 0));
+      port.executor.RunDue();
+      return port.service.accounts().at(name);
+    };
+    options.*limit = bytes_used();
+    EXPECT_EQ(bytes_used(), options.*limit);
+    --(options.*limit);
+    EXPECT_EQ(bytes_used(), 0U) << account;
+  }
+}
+
+TEST(ZooKeeperServiceTest, EventsOfAnotherMembersWritesCountTowardTheMemoryLimit) {
+  Options options;
+  options.buffered_bytes_max = 1'000;
+  TestPort port(options);
+  TestClient watcher(port);
+  watcher.Exchange(RequestFrame(Op::kAddWatch, "/", 1));
+  for (int i = 0; i < 25; ++i) port.Apply(coord::SetZnodeConfig{"servers"});
+  EXPECT_TRUE(watcher.connection->dropped());
+}
+
+TEST(ZooKeeperServiceTest, ClientThatAcceptsNoOutputForFiveSecondsIsDroppedOnlyWhileOthersWaitForMemory) {
+  for (const std::size_t accepted_bytes : {0, 1}) {
+    Options options;
+    options.buffered_bytes_max = 150'000;
+    TestPort port(options);
+    const std::string handshake = JuteBytes(HandshakeFields(40'000)), read = ReadFrame(Op::kGetData, "/a");
+    TestClient idle(port, handshake), stalled(port, handshake), waiter(port, JuteBytes(HandshakeFields(4'000)));
+    idle.Exchange(CreateFrame("/a", std::string(50'000, 'v')));
+    port.AdvanceTime(kSecond);
+    stalled.connection->Receive(read);
+    waiter.connection->Receive(read);
+    port.AdvanceTime(kSecond);
+    stalled.connection->OnSent(accepted_bytes);
+    stalled.connection->Receive(RequestFrame(Op::kPing));
+    port.AdvanceTime((accepted_bytes == 0 ? 4 : 5) * kSecond);
+    EXPECT_FALSE(stalled.connection->closed());
+    port.AdvanceTime(100 * kMillisecond);
+    EXPECT_TRUE(stalled.connection->dropped());
+    port.AdvanceTime(6 * kSecond);
+    EXPECT_EQ(ResponseCodes(waiter.Exchange({})), "0 ");
+    EXPECT_FALSE(idle.connection->closed());
+  }
+}
+
+TEST(ZooKeeperServiceTest, PortIsDownDuringAnImportAndWhileTheServerRefusesClients) {
+  bool refuses = true;
+  Hooks hooks;
+  hooks.refuses_clients = [&refuses] { return refuses; };
+  TestPort port({}, hooks);
+  EXPECT_TRUE(TestClient(port).connection->closed());
+  refuses = false;
+  port.AdvanceTime(100 * kMillisecond);
+  EXPECT_EQ(port.service.mode(), Service::Mode::kServing);
+  const TestClient late(port, "");
+  late.connection->Receive(ConnectFrame());
+  port.Apply(coord::ImportZnodes{true, {}, {}, {}});
+  port.AdvanceTime(100 * kMillisecond);
+  EXPECT_EQ(port.service.mode(), Service::Mode::kDown);
+  EXPECT_TRUE(late.connection->closed() && late.connection->output().empty());
+}
+
+TEST(ZooKeeperServiceTest, SessionLimitsCountDisconnectedSessionsAndThoseOfOtherMembers) {
+  Options options;
+  options.sessions_max = 4;
+  options.sessions_per_address_max = 2;
+  TestPort port(options);
+  const auto admits = [&port](const std::string& peer) {
+    const auto connection = port.service.Accept(peer, [] {});
+    connection->Receive(ConnectFrame());
+    port.executor.RunDue();
+    return !connection->closed();
+  };
+  TestClient(port).connection->Drop();
+  TestClient(port).Exchange(RequestFrame(Op::kCloseSession));
+  EXPECT_TRUE(admits("10.0.0.1:1"));
+  EXPECT_FALSE(admits("10.0.0.1:2"));
+  EXPECT_TRUE(admits("10.0.0.2:1"));
+  port.Apply(coord::OpenZnodeSession{SessionId(1'000), 6'000, "password"});
+  EXPECT_FALSE(admits("10.0.0.3:1"));
+}
+
+TEST(ZooKeeperServiceTest, SnapshotClosesAllConnectionsAndReleasesTheSessionsThatItLacks) {
+  Options options;
+  options.sessions_per_address_max = 1;
+  TestPort port(options), leader;
+  const TestClient client(port);
+  for (int i = 0; i < 3; ++i) leader.Apply(coord::SetZnodeConfig{"servers"});
+  const auto source = leader.machine->OpenSnapshot();
+  const auto sink = port.machine->BeginInstall(source->applied());
+  const auto expect_ok = [](const Status& status) { EXPECT_TRUE(status.ok()) << status.message(); };
+  for (std::vector<replica::SnapshotRow> rows(1); !rows.empty(); port.executor.RunDue()) {
+    source->Read(rows.back().table, rows.back().key, 1 << 20, [&rows](const auto& next) { rows = *next; });
+    leader.executor.RunDue();
+    if (!rows.empty()) sink->Add(rows, expect_ok);
+  }
+  sink->Finish(source->state_hash(), expect_ok);
+  port.executor.RunDue();
+  EXPECT_TRUE(client.connection->closed());
+  EXPECT_FALSE(TestClient(port).connection->closed());
+}
+
+TEST(ZooKeeperServiceTest, DestructionDropsConnectionsAndLeavesNoTimerOrListener) {
+  struct CountingRandom : env::Random {
+    std::uint64_t Next() override { return ++count << 9; }
+    std::uint64_t count = 0;
+  } random;
+  host::TestMember member;
+  auto service = std::make_unique<Service>(
+      Options(), Hooks(),
+      Service::Context{member.backend, member.machine->znodes(), member.executor, member.clock, random});
+  const auto attached = service->Accept("10.0.0.1:1", [] {}), connecting = service->Accept("10.0.0.1:2", [] {});
+  attached->Receive(ConnectFrame());
+  member.executor.RunDue();
+  attached->Receive(CreateFrame("/a"));
+  connecting->Receive(ConnectFrame());
+  service.reset();
+  attached->OnSent(1);
+  member.executor.RunDue();
+  EXPECT_TRUE(attached->dropped() && connecting->dropped());
+  EXPECT_EQ(member.executor.waiting(), 0U);
+}
+
+TEST(ZooKeeperServiceTest, ConnectionLimitsAreLoggedByNameAtMostFourTimesInTwoSeconds) {
+  Options options;
+  options.connections_max = 3;
+  options.connections_per_address_max = 2;
+  TestPort port(options);
+  const auto log_of_accept = [&port](const std::string& peer) {
+    testing::internal::CaptureStderr();
+    port.service.Accept(peer, [] {});
+    return testing::internal::GetCapturedStderr();
+  };
+  const TestClient client(port);
+  TestClient(port).connection->Drop();
+  EXPECT_EQ(log_of_accept("10.0.0.1:1"), "");
+  EXPECT_NE(log_of_accept("10.0.0.1:2").find("(maxClientCnxns)"), std::string::npos);
+  EXPECT_EQ(log_of_accept("10.0.0.2:1"), "");
+  for (int i = 0; i < 3; ++i) EXPECT_NE(log_of_accept("10.0.0.3:1").find("(maxCnxns)"), std::string::npos);
+  port.AdvanceTime(1'900 * kMillisecond);
+  EXPECT_EQ(log_of_accept("10.0.0.3:1"), "");
+  port.AdvanceTime(100 * kMillisecond);
+  EXPECT_NE(log_of_accept("10.0.0.3:1"), "");
+  EXPECT_EQ(port.service.connections().size(), 3U);
+}
+
+TEST(ZooKeeperServiceTest, LogExplainsWhyAConnectionClosedUnlessItsClientWasSilent) {
+  using replica::Fate;
+  const std::string ping = RequestFrame(Op::kPing);
+  // The columns are the handshake, the fate of later proposals, the later request, and the reason.
+  const std::vector<std::tuple<std::string, Fate, std::string, std::string_view>> cases = {
+      {"", Fate::kNotCapable, ConnectFrame(), "quorate upgrade check"},
+      {"", Fate::kTimedOut, ConnectFrame(), "its session could not be opened"},
+      {ConnectFrame(), Fate::kTimedOut, ping, "could not be renewed in time"},
+      {ConnectFrame(), Fate::kApplied, RequestFrame(Op::kAddWatch, "/", 0), "watches exceed the memory limit"},
+      {ConnectFrame(), Fate::kApplied, ping, ""},
+  };
+  Options options;
+  options.watch_bytes_max = 1;
+  for (const auto& [handshake, fate, request, reason] : cases) {
+    TestPort port(options);
+    TestClient client(port, handshake);
+    port.group.fate = fate;
+    testing::internal::CaptureStderr();
+    client.Exchange(request);
+    port.AdvanceTime(6 * kSecond);
+    const std::string log = testing::internal::GetCapturedStderr();
+    EXPECT_TRUE(client.connection->closed());
+    EXPECT_TRUE(reason.empty() ? log.empty() : log.find(reason) != std::string::npos) << reason << ": " << log;
+  }
+}
+
+TEST(ZooKeeperServiceTest, ConnectionLimitCountsAllAddressesUntilAConnectionIsDropped) {
+  Options options;
+  options.connections_max = 1;
+  TestPort port(options);
+  const TestClient client(port);
+  EXPECT_EQ(port.service.Accept("10.0.0.2:1", [] {}), nullptr);
+  client.connection->Drop();
+  EXPECT_NE(port.service.Accept("10.0.0.2:1", [] {}), nullptr);
   ExpectNoLeaks(port);
 }
 

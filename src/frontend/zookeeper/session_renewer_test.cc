@@ -4,11 +4,17 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
 
 #include "base/time_units.h"
 #include "host/member_testing.h"
+#include "replica/idle_group_testing.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -55,6 +61,38 @@ TEST_F(SessionRenewerTest, DestructionWithPendingRenewalsLeavesNoTimer) {
   Add(2, 0, 5'000);
   renewer.reset();
   EXPECT_EQ(executor.waiting(), timers);
+}
+
+TEST_F(SessionRenewerTest, ProposalHoldsAtMostFiveThousandRenewalsAndNoTimerRemainsAfterTheLast) {
+  const std::size_t timers = executor.waiting();
+  for (ConnectionId id = 1; id <= 5'001; ++id) Add(id, 0, 5'000);
+  executor.RunFor(20 * kMillisecond);
+  EXPECT_EQ(renewed_ms.size(), 5'000U);
+  executor.RunFor(20 * kMillisecond);
+  EXPECT_EQ(renewed_ms.size(), 5'001U);
+  EXPECT_EQ(executor.waiting(), timers);
+}
+
+TEST_F(SessionRenewerTest, ProposalNamesItsSessionsAndHasTheirEarliestDeadlineButAtLeastTwentyMilliseconds) {
+  struct RecordingGroup : replica::IdleGroup {
+    void Propose(std::string command, std::uint64_t deadline, std::function<void(replica::ProposeResult)>) override {
+      sessions = std::get<coord::RenewSessionsRequest>(coord::DecodeCommand(Bytes(std::move(command)))->body).ids;
+      deadline_ns = deadline;
+    }
+    std::vector<SessionId> sessions;
+    std::uint64_t deadline_ns = 0;
+  } recorder;
+  host::GroupBackend recorded(host::ThreeMemberOptions(), recorder, *machine, catch_up_state, executor, clock,
+                              hooks.problems, guards, downloads);
+  renewer.emplace(recorded, executor, clock, nullptr);
+  for (const auto& [deadline_ms, expected_ms] : {std::pair(700U, 700U), std::pair(5U, 20U)}) {
+    Add(1, 0, 900);
+    Add(2, 0, deadline_ms);
+    executor.RunFor(20 * kMillisecond);
+    EXPECT_EQ(recorder.sessions, (std::vector{SessionId(1), SessionId(2)}));
+    EXPECT_EQ(recorder.deadline_ns, start_ns + expected_ms * kMillisecond);
+  }
+  renewer.reset();
 }
 
 }  // namespace
