@@ -67,7 +67,13 @@ struct TestWorld final : env::Clock, env::Random {
 struct TestNode final : env::Transport {
   using Configure = std::function<void(SpaceManagerOptions&)>;
 
-  TestNode(TestWorld& shared, ReplicaId self, const Configure& configure) : world(shared), id(self) {
+  TestNode(TestWorld& shared, ReplicaId self, Configure configure_spaces)
+      : world(shared), id(self), configure(std::move(configure_spaces)) {
+    EXPECT_EQ(TextOf(Boot()), "ok");
+  }
+  // Starts the node from its disk and its store, without links. Returns the result of ReplicaSet::Open.
+  Status Boot() {
+    engine.emplace(system_rows, world.executor);
     wal::LogOptions log_options;
     log_options.identity = {ClusterId(7), id, consensus::Protocol::kRaft};
     log_options.segment_bytes = 64 << 10;
@@ -84,16 +90,30 @@ struct TestNode final : env::Transport {
       if (member == id) options.self = {id, name, options.startup_members.back().peer_urls, {}};
     }
     const host::NodeServices services{*log, *this, disk, world.executor, world};
-    system = *host::GroupHost::Start(options, services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, engine));
+    system = *host::GroupHost::Start(options, services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, *engine));
     SpaceManagerOptions space_options = OptionsForSpaces(options);
     if (configure) configure(space_options);
+    peer_feature_level = space_options.host.feature_level_max;
     manager.emplace(space_options, services, store, world, *system);
     backends.emplace(*manager);
     transactions.emplace(*manager, *backends);
     auditor.emplace(manager->context(), manager->replicas(), "test", [](GroupId, const HashComparison&) {});
     restorer.emplace(*manager);
-    EXPECT_TRUE(manager->replicas().Open().ok());
+    RETURN_IF_ERROR(manager->replicas().Open());
     router().Start(system->group());
+    return {};
+  }
+  // The caller must discard the tasks that the node has left on the executors.
+  void Kill() {
+    open_backends.clear();
+    restorer.reset();
+    auditor.reset();
+    transactions.reset();
+    backends.reset();
+    manager.reset();
+    system.reset();
+    log.reset();
+    disk.Crash(env::Survival::kEverything);
   }
   host::HostHooks Hooks() {
     host::HostHooks hooks;
@@ -104,7 +124,7 @@ struct TestNode final : env::Transport {
       }
       return linked;
     };
-    hooks.max_feature_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
+    hooks.max_feature_level = [this](ReplicaId) { return peer_feature_level; };
     hooks.on_applied = hooks.on_caught_up = [this] { manager->OnApplied(); };
     hooks.periodic_tasks = [this] {
       manager->Tick();
@@ -123,12 +143,16 @@ struct TestNode final : env::Transport {
 
   TestWorld& world;
   const ReplicaId id;
+  const Configure configure;
+  std::uint32_t peer_feature_level = coord::kFeatureLevelMax;  // The level that the node's peers seem to support.
+  Status store_status;                                         // The result of each write to the store of the spaces.
   env::MemoryDisk disk{world.executor, 1};
   std::unique_ptr<wal::Log> log;
   store::MemoryStorage system_rows;
   store::MemoryStorages space_rows;
-  store::MemoryEngine engine{system_rows, world.executor};
-  store::MemoryStore store{space_rows, world.executor};
+  std::optional<store::MemoryEngine> engine;
+  store::MemoryStore store{
+      space_rows, world.executor, {{}, [this](const store::EngineBatch&) { return store_status; }, {}, {}}};
   std::unique_ptr<host::GroupHost> system;
   std::optional<SpaceManager> manager;
   std::optional<SpaceBackends> backends;

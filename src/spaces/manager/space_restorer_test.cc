@@ -11,7 +11,9 @@
 #include <tuple>
 #include <vector>
 
+#include "base/time_units.h"
 #include "coord/rows.h"
+#include "coord/space/rows.h"
 #include "coord/txn/messages.h"
 #include "replica/snapshot_file.h"
 #include "spaces/cluster_testing.h"
@@ -25,13 +27,17 @@ namespace {
 class SpaceRestorerTest : public ClusterTest {
  protected:
   // Downloads a snapshot of "a" through n4, and then overwrites the key.
-  SpaceRestorerTest() {
+  explicit SpaceRestorerTest(const TestNode::Configure& configure = nullptr) : ClusterTest(configure) {
     EXPECT_EQ(Put(4, a_, "k", "saved"), "ok");
+    Download(4, a_);
+    EXPECT_EQ(Put(4, a_, "k", "later"), "ok");
+  }
+  void Download(std::uint64_t n, GroupId group) {
+    snapshot_.clear();
     const std::unique_ptr<coord::SnapshotDownload> download =
-        *backend(4, a_).OpenSnapshot(coord::SnapshotFormat::kOurs);
+        *backend(n, group).OpenSnapshot(coord::SnapshotFormat::kOurs);
     for (coord::SnapshotDownload::Piece piece; !piece.last; snapshot_ += piece.bytes.view())
       piece = *Call<Result<coord::SnapshotDownload::Piece>>(*download, &coord::SnapshotDownload::Next);
-    EXPECT_EQ(Put(4, a_, "k", "later"), "ok");
   }
   // Adds a row to the snapshot, and corrects its state hash and record count.
   void AddRow(store::Table table, const std::string& key, const std::string& value) {
@@ -50,6 +56,26 @@ class SpaceRestorerTest : public ClusterTest {
     snapshot_ += writer.Rows(rows);
     snapshot_ += writer.End();
   }
+  std::string WithPosition(std::uint64_t index, std::uint64_t ballot) {  // Returns only the header.
+    replica::SnapshotReader reader;
+    EXPECT_TRUE(reader.Add(snapshot_).ok());
+    replica::SnapshotHeader header = *reader.header();
+    header.meta.last = LogIndex(index);
+    header.meta.ballot.number = ballot;
+    return replica::EncodeSnapshotHeader(header);
+  }
+  std::string Begin(const coord::Space& space, bool replace = false) {
+    const auto group = Call<Result<GroupId>>(*node(5).restorer, &SpaceRestorer::Begin, space, replace);
+    if (group.ok()) restored_ = *group;
+    return TextOf(group.status());
+  }
+  std::string Begin(const std::string& name) { return Begin(SpaceOn(name, {"n5"})); }
+  std::string AddChunk(const std::string& bytes) {
+    return TextOf(Call(*node(5).restorer, &SpaceRestorer::AddChunk, restored_, bytes));
+  }
+  bool Serves() {
+    return RunUntil([this] { return row(restored_)->phase == coord::Space::Phase::kServing; }, 2 * kSecond);
+  }
   Status RestoreOnNode5() {
     restored_ = *Call<Result<GroupId>>(*node(5).restorer, &SpaceRestorer::Begin, SpaceOn("a", {"n5"}), true);
     return Call(*node(5).restorer, &SpaceRestorer::AddChunk, restored_, snapshot_);
@@ -62,6 +88,7 @@ class SpaceRestorerTest : public ClusterTest {
     EXPECT_EQ(*Call<Result<GroupId>>(*node(4).backends, &SpaceBackends::Resolve, "a"), restored_);
   }
 
+  static constexpr char kNotWaiting[] = "quorate: this node does not wait for that snapshot: begin again";
   std::string snapshot_;
   GroupId restored_;
 };
@@ -100,6 +127,146 @@ TEST_F(SpaceRestorerTest, SnapshotWithAnIntentIsRefused) {
 TEST_F(SpaceRestorerTest, SnapshotWithARecordAtRevisionZeroIsRefused) {
   AddRow(store::Table::kKv, std::string(16, '\0'), store::EncodePut("z", "", 0, 0, 1, 0).ToString());
   EXPECT_THAT(TextOf(RestoreOnNode5()), testing::HasSubstr("the record at revision 0.0 is damaged"));
+}
+
+TEST_F(SpaceRestorerTest, SnapshotAtTheHighestAllowedRevisionIsAccepted) {
+  AddRow(store::Table::kMeta, std::string(store::kCompactRevisionKey),
+         coord::OrderedNumber(replica::kRestoredRevisionMax));
+  EXPECT_EQ(TextOf(RestoreOnNode5()), "ok");
+}
+
+TEST_F(SpaceRestorerTest, SnapshotWithADesiredConfigOrASpaceTableIsRefused) {
+  const std::string original = snapshot_;
+  const std::string refusal = "quorate: the snapshot still has its former members: use quorate space restore";
+  AddRow(store::Table::kSpace, "c", coord::EncodeRow(coord::DesiredConfig{2, row(a_)->desired}));
+  EXPECT_EQ(TextOf(RestoreOnNode5()), refusal);
+  RunFor(200 * kMillisecond);
+  EXPECT_FALSE(node(5).space_rows.contains(restored_));
+  snapshot_ = original;
+  AddRow(store::Table::kSpace, coord::SpaceRowKey(a_), coord::EncodeRow(*row(a_)));
+  EXPECT_EQ(TextOf(RestoreOnNode5()), refusal);
+}
+
+TEST_F(SpaceRestorerTest, SnapshotWhoseIndexOrBallotCannotGrowIsRefused) {
+  constexpr std::uint64_t kMax = std::uint64_t{1} << 62;
+  std::string name = "b";
+  for (const std::string& header : {WithPosition(0, 1), WithPosition(kMax + 1, 1), WithPosition(1, kMax + 1)}) {
+    ASSERT_EQ(Begin(name += 'b'), "ok");
+    EXPECT_EQ(AddChunk(header), "quorate: no log can go on from that snapshot");
+    EXPECT_EQ(AddChunk(""), kNotWaiting);
+  }
+  ASSERT_EQ(Begin("c"), "ok");
+  EXPECT_EQ(AddChunk(WithPosition(kMax, kMax)), "ok");
+}
+
+TEST_F(SpaceRestorerTest, SnapshotInSmallChunksServesOnlyWhenCompleteAndThenMovesToItsNodes) {
+  ASSERT_EQ(Begin(SpaceOn("fresh", {"n4", "n5"}), true), "ok");
+  RunFor(300 * kMillisecond);
+  EXPECT_EQ(row(restored_)->name, "fresh");
+  EXPECT_EQ(row(restored_)->phase, coord::Space::Phase::kRestoring);
+  for (std::size_t at = 0; at < snapshot_.size(); at += 16) ASSERT_EQ(AddChunk(snapshot_.substr(at, 16)), "ok");
+  EXPECT_EQ(AddChunk(""), kNotWaiting);
+  ASSERT_TRUE(Serves());
+  EXPECT_EQ(row(restored_)->name, "fresh");
+  ASSERT_TRUE(RunUntil([this] { return row(restored_)->voters.size() == 2; }));
+  EXPECT_EQ(Get(4, restored_, "k"), "saved");
+}
+
+TEST_F(SpaceRestorerTest, ChunkIsRefusedWhileAnotherIsInFlight) {
+  ASSERT_EQ(Begin("b"), "ok");
+  const Reply<Status> first;
+  node(5).restorer->AddChunk(restored_, snapshot_, first);
+  EXPECT_EQ(AddChunk(""), kNotWaiting);
+  world_.now_ns += kMinute;
+  node(5).restorer->Tick();
+  EXPECT_EQ(TextOf(Wait(first)), "ok") << "a slow disk causes no timeout";
+}
+
+TEST_F(SpaceRestorerTest, BeginRefusesABadOrTakenNameAndANinthRestore) {
+  EXPECT_EQ(Begin("default"), "quorate: space default exists already");
+  EXPECT_EQ(Begin("a"), "quorate: space a exists already");
+  for (std::size_t i = 1; i <= 8; ++i) ASSERT_EQ(Begin(std::string(i, 'b')), "ok");
+  EXPECT_EQ(Begin("c"), "quorate: this node restores 8 spaces already");
+  ASSERT_EQ(AddChunk(snapshot_), "ok");
+  EXPECT_EQ(Begin("c"), "ok");
+}
+
+TEST_F(SpaceRestorerTest, RestoreIsAbortedAfterThirtySecondsWithoutAChunk) {
+  ASSERT_EQ(Begin("b"), "ok");
+  for (const std::uint64_t pause_ns : {30 * kSecond - 1, 30 * kSecond - 1, 30 * kSecond}) {
+    world_.now_ns += pause_ns;
+    node(5).restorer->Tick();
+    EXPECT_EQ(AddChunk(""), pause_ns < 30 * kSecond ? "ok" : kNotWaiting);
+  }
+}
+
+TEST_F(SpaceRestorerTest, RestoreIsAbortedIfItsSpaceIsDeleted) {
+  ASSERT_EQ(Begin("b"), "ok");
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "b", false)), "ok");
+  RunFor(200 * kMillisecond);
+  EXPECT_EQ(AddChunk(snapshot_), kNotWaiting);
+}
+
+TEST_F(SpaceRestorerTest, ChunkIsRefusedIfTheDiskIsFull) {
+  ASSERT_EQ(Begin("b"), "ok");
+  node(5).disk.SetCapacity(node(5).disk.used());
+  for (int i = 0; i < 4; ++i) ASSERT_EQ(Put(1, coord::kSystemGroup, "k", std::string(40'000, 'v')), "ok");
+  EXPECT_EQ(AddChunk(snapshot_), "quorate: this node's disk is full");
+}
+
+TEST_F(SpaceRestorerTest, EachReplacementInheritsThePortsAndTheOldSpaceDisappears) {
+  coord::Space space = SpaceOn("b", {"n5"});
+  space.ports = {{coord::SpacePort::Wire::kEtcd, "", 3'000}};
+  for (int i = 0; i < 2; ++i) {
+    const GroupId old = restored_;
+    ASSERT_EQ(Begin(space, true), "ok");
+    ASSERT_EQ(AddChunk(snapshot_), "ok");
+    ASSERT_TRUE(Serves());
+    EXPECT_EQ(row(restored_)->ports, space.ports);
+    RunFor(700 * kMillisecond);
+    EXPECT_EQ(row(old), nullptr);
+  }
+}
+
+TEST_F(SpaceRestorerTest, SpaceWithoutAReachableLeaderIsReplacedByForce) {
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::MoveLeader, "a", "n2")), "ok");
+  Disconnect(5, {2});
+  ASSERT_EQ(TextOf(RestoreOnNode5()), "ok");
+  ExpectOldSpaceEnters(coord::Space::Phase::kForceDeleting);
+}
+
+TEST_F(SpaceRestorerTest, OldSpaceIsUntouchedIfTheReplacementIsDeletedAtTheLastMoment) {
+  world_.stalled = {{3, 5}};  // n5 waits a second for the status of the old space.
+  ASSERT_EQ(TextOf(RestoreOnNode5()), "ok");
+  const int frames = FramesSent(Channel::kStatus);
+  RunFor(300 * kMillisecond);
+  EXPECT_EQ(FramesSent(Channel::kStatus) - frames, 8) << "one request to each peer, and its response";
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "a.new", false)), "ok");
+  RunFor(kSecond);
+  EXPECT_EQ(row(a_)->version, 1u);
+}
+
+TEST_F(SpaceRestorerTest, ReplacementTakesTheNameEvenIfTheOldSpaceIsGoneByThen) {
+  ASSERT_EQ(Begin(SpaceOn("a", {"n5"}), true), "ok");
+  ASSERT_EQ(TextOf(Call(node(1).manager->context(), &SpaceContext::Erase, *row(a_))), "ok");
+  ASSERT_EQ(AddChunk(snapshot_), "ok");
+  ASSERT_TRUE(Serves());
+  EXPECT_EQ(row(restored_)->name, "a");
+}
+
+class RestoreIntoOlderClusterTest : public SpaceRestorerTest {
+ protected:
+  RestoreIntoOlderClusterTest()
+      : SpaceRestorerTest([](SpaceManagerOptions& options) { options.host.feature_level_max = 10; }) {}
+};
+
+TEST_F(RestoreIntoOlderClusterTest, SnapshotOfAHigherFeatureLevelIsRefused) {
+  const Reply<Status> raised;
+  ProposeAsServer(replica(1, a_)->host().backend(), coord::RaiseFeatureLevel{11, {}}, raised);
+  ASSERT_EQ(TextOf(Wait(raised)), "ok");
+  Download(1, a_);
+  EXPECT_EQ(TextOf(RestoreOnNode5()),
+            "quorate: the snapshot is of feature level 11, and this cluster of 10: upgrade it first");
 }
 
 }  // namespace

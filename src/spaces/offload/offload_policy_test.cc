@@ -89,5 +89,26 @@ TEST_F(OffloadPolicyTest, RebalancingConvergesToNearlyEqualLoads) {
   }
 }
 
+TEST_F(OffloadPolicyTest, ClientReactorIsUsedIfItExistsAndHalfOfTheSpaceFitsItsShare) {
+  assignments_ = {{0, 2}, {0, 3}, {0, 0, 2}, {0, 0, 4}};
+  EXPECT_EQ(AssignWithLoads({100, 240, 100, 10}, 3'000), (ReactorIds{2, 3, 2, 1}));
+  AssignReactors(Pointers(), 3'000, 0, {});
+  RebalanceReactors(Pointers(), 0, {});
+  EXPECT_EQ(Reactors(), (ReactorIds{0, 0, 0, 0}));
+}
+
+TEST_F(OffloadPolicyTest, RebalancingMovesTheLargestSpaceWithinTwoThirdsOfAGapAboveAFifth) {
+  const std::vector<std::pair<std::vector<SpaceAssignment>, ReactorIds>> cases = {
+      {{{1'900, 1}, {100, 1}, {1'600, 2}, {9'000, 0}}, {1, 1, 2, 0}},
+      {{{1'900, 1}, {100, 1}, {1'599, 2}, {9'000, 0}}, {1, 2, 2, 0}},
+      {{{50, 1}, {400, 1}, {400, 1}, {401, 1}, {49, 1}, {700, 2}}, {1, 2, 1, 1, 1, 2}},
+      {{{900, 1}, {100, 2}}, {1, 2}}};
+  for (const auto& [before, expected] : cases) {
+    assignments_ = before;
+    RebalanceReactors(Pointers(), 2, {});
+    EXPECT_EQ(Reactors(), expected);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::spaces

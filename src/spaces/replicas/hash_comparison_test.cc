@@ -71,5 +71,11 @@ TEST(HashComparisonTest, AgreementBeforeAThreeWaySplitIsNoVoteAgainstTheLocalRep
   EXPECT_EQ(result.differing_index, LogIndex(900));
 }
 
+TEST(HashComparisonTest, NewestIndexesAreReportedWhicheverPeerHasThem) {
+  const HashComparison result = CompareWith(PointsOf(8), 5, {PointsOf(7), PointsOf(4), PointsOf(8, 1), PointsOf(6, 1)});
+  EXPECT_EQ(result.agreed_index, LogIndex(7));
+  EXPECT_EQ(result.differing_index, LogIndex(8));
+}
+
 }  // namespace
 }  // namespace quorate::spaces

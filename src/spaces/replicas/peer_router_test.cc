@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <string>
 #include <vector>
 
 #include "replica/idle_group_testing.h"
@@ -19,7 +20,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
     router_.Start(system_group_);
     for (const ReplicaId node : {kActivePeer, kIdlePeer}) router_.OnLinkUp(node, LinkId(node.value), Incarnation(1));
   }
-  void Start(env::TransportListener*) override {}
+  void Start(env::TransportListener* listener) override { listener_ = listener; }
   void Send(ReplicaId peer, Bytes) override { heartbeat_targets_.push_back(peer); }
   std::uint64_t QueuedBytes(ReplicaId peer) const override { return peer == kActivePeer ? queued_bytes_ : 0; }
 
@@ -31,6 +32,7 @@ class PeerRouterTest : public ::testing::Test, public env::Transport {
     router_.OnFrame(node, LinkId(node.value), replica::EncodePeerMessage(group, replica::Rouse{}));
   }
 
+  env::TransportListener* listener_ = nullptr;
   replica::IdleGroup system_group_;
   PeerRouter router_{*this, 3};
   std::vector<ReplicaId> heartbeat_targets_;
@@ -80,12 +82,16 @@ TEST_F(PeerRouterTest, LongTimeoutHalvesHeartbeatRate) {
   slow_router.OnLinkUp(kIdlePeer, LinkId(1), Incarnation(1));
   for (int tick = 0; tick < 6; ++tick) slow_router.TickHeartbeats();
   EXPECT_EQ(heartbeat_targets_.size(), 3u);
+  slow_router.TickHeartbeats();
+  slow_router.OnFrame(kIdlePeer, LinkId(1), replica::EncodePeerMessage(coord::kSystemGroup, replica::Rouse{}));
+  for (int tick = 0; tick < 2; ++tick) slow_router.TickHeartbeats();
+  EXPECT_EQ(heartbeat_targets_.size(), 3u) << "traffic restarts the interval";
 }
 
 TEST_F(PeerRouterTest, LinkIsCongestedUntilItsQueueShrinksOrItIsReplaced) {
   const auto congest = [this] {
     queued_bytes_ = PeerRouter::kCongestionBytes;
-    router_.Send(NodeIdOf(kActivePeer), PeerRouter::NewFrame(Channel::kReplicas));
+    for (int i = 0; i < 2; ++i) router_.Send(NodeIdOf(kActivePeer), PeerRouter::NewFrame(Channel::kReplicas));
     EXPECT_TRUE(router_.IsCongested(kActivePeer));
     EXPECT_FALSE(router_.IsCongested(kIdlePeer));
     --queued_bytes_;
@@ -118,6 +124,34 @@ TEST_F(PeerRouterTest, HookRunsBeforeEachChangeOfPeerState) {
   router_.OnLinkUp(kIdlePeer, LinkId(4), Incarnation(2));
   const LinkId first(3), none;
   EXPECT_EQ(observed, (decltype(observed){{first, true}, {first, false}, {first, true}, {none, false}, {none, false}}));
+}
+
+TEST_F(PeerRouterTest, SystemGroupAndListenersEachGetTheirOwnFramesAndAllLinkEvents) {
+  struct Events final : env::TransportListener, ChannelListener {  // The system group's events are in upper case.
+    void OnLinkUp(ReplicaId, LinkId, Incarnation) override { text += "UP "; }
+    void OnLinkDown(ReplicaId, LinkId) override { text += "DOWN "; }
+    void OnLinkRefused(ReplicaId) override { text += "REFUSED "; }
+    void OnFrame(ReplicaId, LinkId, Bytes) override { text += "FRAME "; }
+    void OnLinkUp(NodeId) override { text += "up "; }
+    void OnLinkDown(NodeId) override { text += "down "; }
+    void OnLinkRefused(NodeId) override { text += "refused "; }
+    void OnSilent(NodeId) override { text += "silent "; }
+    void OnFrame(NodeId, Bytes body) override { text += "[" + body.ToString() + "] "; }
+    std::string text;
+  } events;
+  PeerRouter router(*this, 3);
+  router.Start(events);
+  EXPECT_EQ(listener_, &router);
+  EXPECT_FALSE(router.LinkOf(kIdlePeer) || router.IsCongested(kIdlePeer) || router.BusyNoticesOf(kIdlePeer) != 0);
+  router.Listen(Channel::kStatus, &events);
+  router.OnLinkRefused(kActivePeer);
+  router.OnLinkUp(kIdlePeer, LinkId(1), Incarnation(1));
+  for (const char* frame : {"c\3x", "c\3", "c\1", "c", "d\3"}) router.OnFrame(kIdlePeer, LinkId(1), Bytes::Copy(frame));
+  for (int tick = 0; tick < 5; ++tick) router.TickHeartbeats();
+  router.OnLinkDown(kIdlePeer, LinkId(1));
+  router.Listen(Channel::kStatus, nullptr);
+  router.OnLinkRefused(kIdlePeer);
+  EXPECT_EQ(events.text, "REFUSED refused UP up [x] [] FRAME FRAME silent DOWN down REFUSED ");
 }
 
 }  // namespace

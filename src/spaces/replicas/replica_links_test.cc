@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
+#include <utility>
 
 #include "env/disk_testing.h"
 #include "replica/group_testing.h"
@@ -16,7 +18,7 @@ namespace {
 // Records each event with the generation of the peer.
 struct LinkEventLog final : env::Transport, env::TransportListener {
   void Start(env::TransportListener*) override {}
-  void Send(ReplicaId, Bytes) override {}
+  void Send(ReplicaId, Bytes) override { text += "sent "; }
   void OnLinkUp(ReplicaId peer, LinkId, Incarnation) override { Add("up", peer); }
   void OnLinkDown(ReplicaId peer, LinkId) override { Add("down", peer); }
   void OnLinkRefused(ReplicaId peer) override { Add("refused", peer); }
@@ -48,6 +50,48 @@ TEST(ReplicaLinks, GroupHearsOnlyTheNewestReplicaOfANode) {
   router.OnLinkRefused(ReplicaId(2));
   links.RefreshLink(NodeId(2));
   EXPECT_EQ(events.text, "up1 down1 up3 frame3 down3 refused3 ");
+}
+
+TEST(ReplicaLinks, FrameCrossesThreadsOnlyIfItsLinkIsStillTheSame) {
+  const ReplicaId self = coord::MakeReplicaId(NodeId(1), 1), peer = coord::MakeReplicaId(NodeId(2), 2);
+  LinkEventLog events;
+  replica::IdleGroup system_group;
+  replica::ZeroClock clock;
+  env::ManualExecutor main_thread, worker_thread;
+  const auto strand = std::make_shared<worker::Strand>(main_thread, clock, true);
+  PeerRouter router(events, 3);
+  router.Start(system_group);
+  ReplicaLinks links(router, *strand, self);
+  links.Start(&events);
+  links.AddPeer(peer);
+  const auto exchange_frames = [&](LinkId link_meanwhile) {
+    strand->Offload(worker_thread);
+    for (const ReplicaId to : {peer, coord::MakeReplicaId(NodeId(2), 1)}) links.Send(to, {});
+    links.Deliver({GroupId(2), peer, self, {}});
+    strand->Reclaim();
+    if (link_meanwhile) router.OnLinkUp(ReplicaId(2), link_meanwhile, Incarnation(1));
+    links.RefreshLink(peer);
+    main_thread.RunDue();
+    return std::exchange(events.text, {}) + std::to_string(links.LinkedReplicas().size());
+  };
+  EXPECT_EQ(exchange_frames({}), "0");
+  EXPECT_EQ(exchange_frames(LinkId(1)), "up2 1");
+  EXPECT_EQ(exchange_frames({}), "frame2 sent 1");
+  EXPECT_EQ(exchange_frames(LinkId(2)), "down2 up2 1");
+  links.DisconnectAll();
+  EXPECT_EQ(exchange_frames({}), "down2 0");
+}
+
+TEST(ReplicaLinks, FrameIsDecodedOnlyWithTwoValidGenerations) {
+  const auto decodes = [](std::uint64_t from, std::uint64_t to) {
+    Writer out;
+    out.PutVarint(from);
+    out.PutVarint(to);
+    return DecodeReplicaFrame(NodeId(1), NodeId(2), Bytes(out.str())).has_value();
+  };
+  EXPECT_TRUE(decodes(coord::kGenerationMax, coord::kGenerationMax));
+  EXPECT_FALSE(decodes(coord::kGenerationMax + 1, 1) || decodes(1, coord::kGenerationMax + 1));
+  EXPECT_FALSE(DecodeReplicaFrame(NodeId(1), NodeId(2), Bytes::Copy("\1")));
 }
 
 }  // namespace

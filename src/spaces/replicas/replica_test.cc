@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "base/time_units.h"
+#include "coord/errors.h"
 #include "spaces/cluster_testing.h"
+#include "spaces/replicas/replica_testing.h"
 
 namespace quorate::spaces {
 namespace {
@@ -100,6 +102,155 @@ TEST_F(BacklogLimitTest, BacklogIsFlushedOnlyAboveTheLimitOfTheNode) {
     RunFor(110 * kMillisecond);
     EXPECT_EQ(replica(1, a_)->backlog_bytes() < 70'000, above_limit) << replica(1, a_)->backlog_bytes();
   }
+}
+
+class RunningReplicaTest : public LocalReplicaTest {
+ protected:
+  RunningReplicaTest()
+      : LocalReplicaTest([](SpaceManagerOptions& options) {
+          options.host.auto_compaction = {host::CompactionPolicy::Mode::kRevision, 3};
+        }) {
+    RunMs(400);
+  }
+  bool Quiesced(std::uint64_t n) { return replica(n, a_)->stats().quiesced; }
+  void Silence(std::uint64_t peer, std::uint64_t n) {
+    world_.stalled.insert({peer, n});
+    ASSERT_TRUE(Soon([&] { return !context(n).IsReachable(NodeId(peer)); }));
+  }
+};
+
+TEST_F(RunningReplicaTest, ClientsSeeTheGroupAsTheClusterAndNodesAsMembers) {
+  const coord::ClusterView view = replica(2, a_)->view();
+  EXPECT_EQ(view.cluster, ClusterId(a_.value));
+  EXPECT_EQ(view.self, ReplicaId(2));
+  EXPECT_EQ(view.leader, ReplicaId(1));
+  EXPECT_EQ(replica(1, a_)->view().leader, ReplicaId(1));
+  EXPECT_EQ(context(2).NodeOf(IdOn(9)), NodeId());
+}
+
+TEST_F(RunningReplicaTest, LeadershipTransferReportsWhyItFailed) {
+  const auto transfer = [this](std::uint64_t from, std::uint64_t to) {
+    return TextOf(Call(*replica(from, a_), &Replica::MoveLeader, NodeId(to), world_.now_ns + 50 * kMillisecond));
+  };
+  EXPECT_EQ(transfer(2, 3), TextOf(coord::errors::NotLeader()));
+  EXPECT_EQ(transfer(1, 4), TextOf(coord::errors::BadTransferee()));
+  EXPECT_EQ(transfer(1, 2), "ok");
+  EXPECT_FALSE(replica(1, a_)->IsSteady()) << "it has not caught up with the new leader";
+  world_.stalled = {{2, 3}};
+  EXPECT_EQ(transfer(2, 3), TextOf(coord::errors::TransferTimedOut()));
+}
+
+TEST_F(RunningReplicaTest, QuiescedFollowerWakesOnlyIfItsLeaderFallsSilent) {
+  Silence(3, 2);
+  EXPECT_TRUE(Quiesced(2));
+  Silence(1, 3);
+  EXPECT_FALSE(Quiesced(3));
+}
+
+TEST_F(RunningReplicaTest, QuiescedLeaderStepsDownIfHalfOfTheVotersFallSilent) {
+  Place({IdOn(1), IdOn(2), IdOn(3), IdOn(4, 2)}, {});
+  ASSERT_TRUE(Soon([this] { return Quiesced(1); }));
+  Silence(2, 1);
+  EXPECT_TRUE(Quiesced(1));
+  Silence(3, 1);
+  EXPECT_TRUE(Soon([this] { return !replica(1, a_)->is_leader(); }));
+}
+
+TEST_F(RunningReplicaTest, ClockIsLoggedOnlyIfALeaseExistsAndTheLastEntryIsASecondOld) {
+  const auto entries_logged = [this] {
+    const LogIndex before = machine(1, a_).applied();
+    EXPECT_EQ(TextOf(Call(*replica(1, a_), &Replica::WithFreshClock)), "ok");
+    return machine(1, a_).applied().value - before.value;
+  };
+  RunMs(1'000);
+  EXPECT_EQ(entries_logged(), 0u);
+  ASSERT_TRUE(Propose(1, a_, coord::LeaseGrantRequest{7, 600}).ok());
+  RunMs(999);
+  EXPECT_EQ(entries_logged(), 0u);
+  RunMs(1);
+  EXPECT_EQ(entries_logged(), 1u);
+}
+
+TEST_F(RunningReplicaTest, FinalSnapshotIsSavedOnlyOnce) {
+  const Reply<Status> first;
+  replica(1, a_)->SaveFinalSnapshot(first);
+  EXPECT_FALSE(replica(1, a_)->IsSteady());
+  EXPECT_EQ(TextOf(Call(*replica(1, a_), &Replica::SaveFinalSnapshot)), "it is being saved");
+  saves_.at(0)({});
+  EXPECT_EQ(TextOf(Wait(first)), "ok");
+  EXPECT_EQ(TextOf(Call(*replica(1, a_), &Replica::SaveFinalSnapshot)), "ok");
+  EXPECT_EQ(saves_.size(), 1u);
+}
+
+TEST_F(RunningReplicaTest, QuotaOfTheRowTakesEffectWithoutWakingTheGroup) {
+  coord::Space space = *row(a_);
+  space.quota_bytes = 1'000;
+  ASSERT_EQ(TextOf(PutRow(space)), "ok");
+  EXPECT_TRUE(Quiesced(1));
+  EXPECT_EQ(replica(1, a_)->quota_bytes(), 1'000);
+  EXPECT_NE(Put(1, a_, "k", std::string(2'000, 'v')), "ok");
+  EXPECT_TRUE(Soon([this] { return replica(1, a_)->stats().alarmed; }));
+  Place(space.desired, {}, {IdOn(4, 2)});
+  ASSERT_TRUE(Soon([this] { return replica(4, a_) != nullptr; }));
+  EXPECT_EQ(replica(4, a_)->quota_bytes(), 1'000) << "a new replica has the quota from its start";
+}
+
+TEST_F(RunningReplicaTest, CompactionSettingOfTheRowOverridesThatOfTheNode) {
+  using enum coord::SpaceOverrides::Compaction;
+  const GroupId b = CreateSpace("b", {"n1"});
+  // Writes four revisions, and one more after five minutes.
+  const auto revisions_kept = [&](const coord::SpaceOverrides& overrides) {
+    coord::Space space = *row(b);
+    space.overrides = overrides;
+    replica(1, b)->OnRowChanged(space);
+    for (int i = 0; i < 4; ++i) EXPECT_EQ(Put(1, b, "k", "v"), "ok");
+    RunMs(110);
+    world_.now_ns += 5 * kMinute;
+    EXPECT_EQ(Put(1, b, "k", "v"), "ok");
+    RunMs(110);
+    return machine(1, b).revision() - machine(1, b).compact_revision();
+  };
+  EXPECT_EQ(revisions_kept({kAsNode}), 3);
+  EXPECT_EQ(revisions_kept({kOff}), 8);
+  EXPECT_EQ(revisions_kept({kRevision, 2}), 2);
+  EXPECT_EQ(revisions_kept({kPeriodic, kMinute}), 1);
+}
+
+TEST_F(RunningReplicaTest, LoadDecaysAndMeasuringEndsWhenItReachesZero) {
+  Replica& leader = *replica(1, a_);
+  for (int i = 0; i < 20; ++i) leader.MeasureLoad();
+  EXPECT_FALSE(leader.MeasureLoad() || leader.active());
+  replicas(1).AddObserver(&events_);
+  for (int i = 0; i < 126; ++i) leader.host().backend().ReadBarrier({}, [](const Status&) {});
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(Put(1, a_, "k", "v"), "ok");
+  EXPECT_EQ(events_.activations, 1);
+  for (const std::uint64_t expected : {16, 14, 12}) {
+    EXPECT_TRUE(leader.MeasureLoad());
+    EXPECT_EQ(leader.stats().load, expected);
+  }
+  replicas(1).Withdraw(a_, Replica::Withdrawal::kDeleted);
+  for (int i = 0; i < 8; ++i) ASSERT_EQ(Put(2, a_, "k", "v"), "ok");
+  leader.MeasureLoad();
+  EXPECT_EQ(leader.load(), 10u) << "a replica that does not serve gains no load";
+}
+
+TEST_F(RunningReplicaTest, NewReplicaNeitherServesNorCountsLoadWhileItCatchesUp) {
+  for (int i = 0; i < 10; ++i) ASSERT_EQ(Put(1, a_, "k", "v"), "ok");
+  Place({IdOn(1), IdOn(3), IdOn(4, 2)}, {IdOn(2)});
+  EXPECT_EQ(NodesOf(MakeReplicaSpec(*row(a_), IdOn(5, 3)).voters), "1234");
+  ASSERT_TRUE(Soon([this] { return replica(4, a_) != nullptr; }));
+  EXPECT_EQ(NodesOf(replica(4, a_)->spec().voters), "123");
+  EXPECT_FALSE(replica(4, a_)->is_serving());
+  EXPECT_TRUE(replica(1, a_)->links().LinkedReplicas().contains(IdOn(4, 2)));
+  ASSERT_TRUE(Soon([this] { return replica(4, a_)->IsSteady(); }));
+  replica(4, a_)->MeasureLoad();
+  EXPECT_EQ(replica(4, a_)->load(), 0u);
+}
+
+TEST_F(RunningReplicaTest, StrandIsSharedWhileInUseAndForgottenAfterwards) {
+  for (std::uint64_t group = 2; group < 100; ++group) context(1).StrandOf(GroupId(group));
+  EXPECT_LE(context(1).strands.size(), 3u);
+  EXPECT_EQ(context(1).StrandOf(a_).get(), &replica(1, a_)->strand());
 }
 
 }  // namespace
