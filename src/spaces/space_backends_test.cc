@@ -54,6 +54,9 @@ class SpaceBackendsTest : public ClusterTest, public coord::WatchSink {
     RunFor(10 * kMillisecond);
     for (TestNode& each : nodes_) EXPECT_THAT(each.backends->accounts(), testing::Each(testing::Pair(testing::_, 0u)));
   }
+  Result<GroupId> Resolve(std::uint64_t n, const std::string& name) {
+    return Call<Result<GroupId>>(*node(n).backends, &SpaceBackends::Resolve, name);
+  }
   FastPath& fast_path(std::uint64_t n) { return node(n).backends->OpenHandle(a_).fast_path; }
   FastPath::SmallProposeResult ProposeIfSmall(std::uint64_t n, coord::CommandBody body) {
     return Call<FastPath::SmallProposeResult>(fast_path(n), &FastPath::ProposeIfSmall, coord::RequestContext(),
@@ -307,6 +310,157 @@ TEST_F(SpaceBackendsTest, DivergedLeaderGivesUpItsClientsAndItsLeadership) {
   node(1).backends->SetViewListener(nullptr);
 }
 
+TEST_F(SpaceBackendsTest, NameIsResolvedAtOnceOnlyIfTheLocalTableHasIt) {
+  const std::uint64_t start_ns = world_.now_ns;
+  EXPECT_EQ(*Resolve(4, "default"), coord::kSystemGroup);
+  EXPECT_EQ(*Resolve(4, "a"), a_);
+  EXPECT_EQ(*Resolve(2, "a"), a_);
+  EXPECT_EQ(world_.now_ns, start_ns);
+  EXPECT_EQ(coord::ReasonOf(Resolve(4, "b").status()), coord::Reason::kSpaceUnknown);
+  world_.stalled = {{1, 4}};
+  const GroupId b = *Call<Result<GroupId>>(admin(), &SpaceAdmin::Create, SpaceOn("b", {"n2"}));
+  world_.stalled.clear();
+  EXPECT_EQ(*Resolve(4, "b"), b);
+  EXPECT_EQ(&backend(4, coord::kSystemGroup), &node(4).system->backend());
+}
+
+TEST_F(SpaceBackendsTest, RestartedNodeWithoutAQuorumUsesItsOwnTableAfterTwoSeconds) {
+  CreateSpace("b", {"n1"});  // The log then records that the row of "a" is committed.
+  world_.links.clear();
+  for (TestNode& each : nodes_) each.Kill();
+  world_.executor = {};
+  ASSERT_EQ(TextOf(node(4).Boot()), "ok");
+  const std::uint64_t start_ns = world_.now_ns;
+  RunFor(kSecond);  // The node replays its log.
+  EXPECT_EQ(TextOf(Resolve(4, "a").status()), "ok");
+  const std::uint64_t resolved_ns = world_.now_ns;
+  EXPECT_NEAR(resolved_ns - start_ns, 2'150 * kMillisecond, 150 * kMillisecond);
+  EXPECT_EQ(TextOf(Resolve(4, "a").status()), "ok");
+  EXPECT_EQ(world_.now_ns, resolved_ns);
+}
+
+TEST_F(SpaceBackendsTest, RouteReactsToALostLinkAndAnErasedRowAtOnce) {
+  ASSERT_EQ(Get(4, a_, "k"), "absent");
+  ASSERT_EQ(Get(5, a_, "k"), "absent");
+  Disconnect(5, {1});
+  EXPECT_FALSE(node(5).backends->ServedBy(a_));
+  node(1).manager->context().Erase(*row(a_), [](const Status&) {});
+  ASSERT_TRUE(RunUntil([this] { return node(4).manager->context().table().all().empty(); }));
+  const Reply<Status> barrier;
+  backend(4, a_).ReadBarrier({}, barrier);
+  world_.executor.RunDue();
+  ASSERT_TRUE(barrier.ready());
+  EXPECT_EQ(coord::ReasonOf(Wait(barrier)), coord::Reason::kSpaceDeleted);
+}
+
+TEST_F(SpaceBackendsTest, NameOfADeletedSpaceIsNotResolved) {
+  Disconnect(2, {1, 3, 4, 5});
+  ASSERT_EQ(Get(4, a_, "k"), "absent");
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "a", true)), "ok");
+  RunFor(5 * kMillisecond);
+  EXPECT_FALSE(node(4).backends->ServedBy(a_));
+  EXPECT_EQ(coord::ReasonOf(Resolve(4, "a").status()), coord::Reason::kSpaceDeleted);
+  node(2).manager->replicas().Withdraw(a_, Replica::Withdrawal::kDeleted);
+  EXPECT_EQ(coord::ReasonOf(Resolve(2, "a").status()), coord::Reason::kNoLeader);
+}
+
+TEST_F(SpaceBackendsTest, RequestsAboutTheWholeClusterAreRefused) {
+  EXPECT_THAT(TextOf(Propose(4, a_, coord::RemoveMember()).status()), testing::HasSubstr("members are not changed"));
+  EXPECT_THAT(TextOf(Propose(1, a_, coord::RaiseFeatureLevel()).status()), testing::HasSubstr("follows the cluster"));
+  EXPECT_EQ(Read(4, a_, coord::NodeCall()).status().code(), StatusCode::kFailedPrecondition);
+}
+
+TEST_F(SpaceBackendsTest, MemberListHasEveryNodeWithTheUrlsOfTheSpace) {
+  const auto members = [this](GroupId group) {
+    const Result<coord::Answer> answer = Read(4, group, coord::MembersQuery());
+    std::string text;
+    for (const coord::MemberInfo& member : std::get<std::vector<coord::MemberInfo>>(answer->body))
+      text.append(member.client_urls.empty() ? "-" : member.client_urls[0]).append(member.learner ? "? " : " ");
+    return text;
+  };
+  EXPECT_EQ(members(a_), "- - - - - ");
+  node(4).backends->SetAddressResolver([](const coord::Space& space, const coord::MemberInfo& member) {
+    return coord::Names{member.name + space.name};
+  });
+  EXPECT_EQ(members(a_), "n1a n2a n3a n4a n5a ");
+  EXPECT_EQ(members(GroupId(99)), "- - - - - ");
+}
+
+TEST_F(SpaceBackendsTest, StatusHasTheQuotaAndOnlyALeaseQueryRefreshesTheClock) {
+  ASSERT_TRUE(Propose(1, a_, coord::LeaseGrantRequest{7, 600})->status.ok());
+  RunFor(2'500 * kMillisecond);
+  const LogIndex applied = backend(1, a_).cluster().applied;
+  EXPECT_EQ(std::get<coord::StatusInfo>(Read(1, a_, coord::StatusQuery())->body).quota_bytes, row(a_)->quota_bytes);
+  EXPECT_EQ(backend(1, a_).cluster().applied, applied);
+  EXPECT_EQ(std::get<std::optional<coord::LeaseInfo>>(Read(1, a_, coord::LeaseQuery{7})->body)->remaining_ttl, 597);
+}
+
+TEST_F(SpaceBackendsTest, ResponseOfExactlyTheLimitIsSmallAndOtherRequestsHaveNoLimit) {
+  const coord::DeleteRangeRequest erase{"k", "", true};
+  PutEach("x");
+  const coord::SizeQuery size{std::get<coord::RangeQuery>(RangeOf("k"))};
+  const std::size_t limit = worker::kSmallResponseBytes + 1 - std::get<std::uint64_t>(Read(1, a_, size)->body);
+  for (const std::uint64_t n : {1, 4}) {
+    for (const std::size_t excess : {0, 1}) {
+      PutEach("x", limit + excess);
+      const Reply<FastPath::SmallReadResult> read;
+      fast_path(n).ReadIfSmall({}, true, RangeOf("k"), read);
+      EXPECT_EQ(Wait(read).index(), excess);
+      EXPECT_EQ(ProposeIfSmall(n, erase).index(), excess);
+    }
+    EXPECT_EQ(Get(n, a_, "k").size(), limit + 1);
+    EXPECT_TRUE(Propose(n, a_, erase).ok());
+  }
+}
+
+TEST_F(SpaceBackendsTest, UnusedBackendIsClosedAndThenSoIsThatOfItsReplica) {
+  EXPECT_EQ(node(4).backends->OpenHandle(a_).hub, nullptr);
+  RunFor(10 * kMillisecond);
+  EXPECT_EQ(node(4).backends->ServedBy(a_), NodeId(1));
+  RunFor(2'900 * kMillisecond);
+  EXPECT_TRUE(node(4).backends->ServedBy(a_));
+  RunFor(200 * kMillisecond);
+  EXPECT_FALSE(node(4).backends->ServedBy(a_));
+  EXPECT_TRUE(RunUntil([this] { return !node(1).backends->ServedBy(a_); }, 5 * kSecond));
+}
+
+TEST_F(SpaceBackendsTest, ClientsFollowAReplicaThatMovesToTheirNode) {
+  Watch(3);
+  Watch(4);
+  int view_changes = 0;
+  node(4).backends->SetViewListener([&view_changes](GroupId) { ++view_changes; });
+  const auto replace_n3 = [](coord::Space& space) {
+    space.nodes.back() = "n4";
+    return Status();
+  };
+  EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", replace_n3)), "ok");
+  EXPECT_TRUE(RunUntil([this] { return replica(3, a_) == nullptr; }));
+  node(4).backends->SetViewListener(nullptr);
+  PutEach("12");
+  EXPECT_EQ(seen_, "1122");
+  EXPECT_EQ(node(4).backends->ServedBy(a_), NodeId(4));
+  EXPECT_EQ(node(3).backends->ServedBy(a_), NodeId(1));
+  EXPECT_GT(view_changes, 0);
+}
+
+TEST_F(SpaceBackendsTest, NewReplicaServesAWaitingBackendAsSoonAsItStarts) {
+  const GroupId b = *Call<Result<GroupId>>(admin(), &SpaceAdmin::Create, SpaceOn("b", {"n4"}));
+  ASSERT_EQ(replica(4, b), nullptr);
+  backend(4, b);
+  ASSERT_TRUE(RunUntil([&] { return replica(4, b) != nullptr; }));
+  EXPECT_EQ(node(4).backends->ServedBy(b), NodeId(4));
+}
+
+TEST_F(SpaceBackendsTest, NodeWithoutAReplicaIgnoresMessagesThatNeedNoReply) {
+  using Type = forwarding::MessageType;
+  const int before = FramesSent(Channel::kForwarding);
+  for (const Type type : {Type::kUnsubscribe, Type::kCancel, Type::kNotHere, Type::kEvents})
+    SendMessage(4, 5, forwarding::Encode(type, forwarding::kNoId));
+  SendMessage(4, 5, forwarding::Encode(Type::kSubscribe));
+  RunFor(5 * kMillisecond);
+  EXPECT_EQ(FramesSent(Channel::kForwarding), before + 5);
+}
+
 // A space qualifies for the worker thread at 100 requests per second.
 class OffloadTest : public ClusterTest {
  protected:
@@ -334,6 +488,36 @@ TEST_F(OffloadTest, SpaceRunsOnTheWorkerFromItsThresholdUntilHalfOfIt) {
   EXPECT_EQ(OffloadedAfterWritingEvery(15), 1u);
   EXPECT_EQ(OffloadedAfterWritingEvery(50), 0u);
   EXPECT_EQ(node(1).backends->offload_counts().offloads, 1u);
+}
+
+TEST_F(OffloadTest, FollowerWithoutClientsIsOffloadedToo) {
+  node(2).backends->SetWorkers({&world_.worker});
+  OffloadedAfterWritingEvery(8);
+  EXPECT_TRUE(replica(2, a_)->strand().offloaded());
+}
+
+TEST_F(OffloadTest, MainThreadCallOrLinkChangeReclaimsTheSpace) {
+  EXPECT_NE(node(1).backends->OpenHandle(a_).hub, nullptr);
+  ASSERT_EQ(OffloadedAfterWritingEvery(8), 1u);
+  EXPECT_EQ(backend(1, a_).cluster().leader, ReplicaId(1));
+  EXPECT_FALSE(replica(1, a_)->strand().offloaded());
+  ASSERT_EQ(OffloadedAfterWritingEvery(8), 1u);
+  ASSERT_TRUE(Call<Result<GroupId>>(admin(), &SpaceAdmin::Create, SpaceOn("b", {"n2"})).ok());
+  EXPECT_TRUE(replica(1, a_)->strand().offloaded()) << "the row of another space does not matter";
+  Disconnect(1, {5});
+  EXPECT_FALSE(replica(1, a_)->strand().offloaded());
+}
+
+TEST_F(OffloadTest, ReplicaKeepsRunningOnTheMainThreadAfterItsBackendsAreDestroyed) {
+  ASSERT_EQ(OffloadedAfterWritingEvery(8), 1u);
+  RunFor(20 * kMillisecond);
+  world_.executor.RunDue();  // The tasks that the worker has posted refer to the backends.
+  node(1).transactions.reset();
+  node(1).backends.reset();
+  EXPECT_FALSE(replica(1, a_)->strand().offloaded());
+  Disconnect(1, {5});
+  RunFor(200 * kMillisecond);
+  EXPECT_EQ(Put(2, a_, "k", "v"), "ok");
 }
 
 }  // namespace

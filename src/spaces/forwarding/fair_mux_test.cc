@@ -25,6 +25,7 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   void OnFrame(ReplicaId, LinkId, Bytes) override {}
   void OnMessage(NodeId, GroupId, const Bytes& message) override { sizes.push_back(message.size()); }
   void OnNodeLost(NodeId) override {}
+  void OnDrained(GroupId group) override { drained.push_back(group.value); }
 
   std::size_t DeliverFrames() {
     executor.RunDue();
@@ -41,6 +42,7 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   FairMux mux{router, Channel::kForwarding, executor, *this};
   std::vector<Bytes> frames;
   std::vector<std::size_t> sizes;
+  std::vector<std::uint64_t> drained;
 };
 
 TEST_F(FairMuxTest, MessagesOfOneTurnShareAFrame) {
@@ -66,6 +68,51 @@ TEST_F(FairMuxTest, PartialMessageIsDroppedWhenLinkIsReplaced) {
   router.OnLinkUp(MemberIdOf(kPeer), LinkId(2), {});
   mux.Send(kPeer, GroupId(7), "a");
   DeliverFrames();
+  EXPECT_EQ(sizes, std::vector<std::size_t>{1});
+}
+
+TEST_F(FairMuxTest, QueuesTakeTurnsAndReportWhenTheyAreEmpty) {
+  for (const char* message : {"a", "bc"}) mux.Send(kPeer, GroupId(7), message);
+  mux.Send(kPeer, GroupId(8), "defg");
+  EXPECT_EQ(executor.waiting(), 1U);
+  EXPECT_EQ(mux.QueuedBytes(kPeer, GroupId(7)), 3U);
+  EXPECT_EQ(mux.QueuedBytes(kPeer, GroupId(9)), 0U);
+  EXPECT_TRUE(mux.HasCapacity(kPeer, GroupId(7)));
+  DeliverFrames();
+  EXPECT_EQ(sizes, (std::vector<std::size_t>{1, 4, 2}));
+  EXPECT_EQ(drained, (std::vector<std::uint64_t>{8, 7}));
+  EXPECT_EQ(executor.waiting(), 0U);
+}
+
+TEST_F(FairMuxTest, MessageWithoutALinkIsDropped) {
+  router.OnLinkDown(MemberIdOf(kPeer), LinkId(1));
+  mux.Send(kPeer, GroupId(7), "a");
+  mux.Send(NodeId(3), GroupId(7), "a");
+  EXPECT_EQ(DeliverFrames(), 0U);
+}
+
+TEST_F(FairMuxTest, FullWindowHoldsMessagesUntilAnAcknowledgement) {
+  // A chunk of this size has a header of 5 bytes.
+  for (int i = 0; i < 32; ++i) mux.Send(kPeer, GroupId(7), std::string(FairMux::kChunkBytes - 5, 'x'));
+  mux.Send(kPeer, GroupId(7), "a");
+  executor.RunDue();
+  EXPECT_EQ(frames.size(), 32U);
+  EXPECT_EQ(mux.QueuedBytes(kPeer, GroupId(7)), 1U);
+  router.OnFrame(MemberIdOf(kPeer), LinkId(1), Bytes(Unhex("630401")));
+  executor.RunDue();
+  EXPECT_EQ(HexBytes(frames.back()), "63040007010161");
+}
+
+TEST_F(FairMuxTest, IdleReceiverAcknowledgesAnEighthOfTheWindow) {
+  mux.Send(kPeer, GroupId(7), std::string(4 * (FairMux::kChunkBytes - 5), 'x'));
+  DeliverFrames();
+  executor.RunDue();
+  ASSERT_EQ(frames.size(), 1U);
+  EXPECT_EQ(HexBytes(frames[0]), "6304808010");
+}
+
+TEST_F(FairMuxTest, TruncatedChunkIsNotDelivered) {
+  router.OnFrame(MemberIdOf(kPeer), LinkId(1), Bytes(Unhex("6304000701016108010262")));
   EXPECT_EQ(sizes, std::vector<std::size_t>{1});
 }
 

@@ -30,6 +30,15 @@ void ExpectOnWire(const Value& value, std::string_view hex, const Value& blank =
   }
 }
 
+// Checks the encoding and one round trip. ExpectOnWire takes quadratic time, so it suits only a few short values.
+template <class Value>
+void ExpectPinned(const Value& value, const std::string& hex, Value decoded = {}) {
+  const Bytes message(Encode(value));
+  EXPECT_EQ(HexBytes(message), hex);
+  EXPECT_TRUE(WireCodec(message).Get(&decoded)) << hex;
+  EXPECT_EQ(HexBytes(Encode(decoded)), hex);
+}
+
 TEST(WireCodecTest, MessagesMatchPinnedBytesAndRejectTruncation) {
   const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
   ExpectOnWire(Status(StatusCode::kUnavailable, "no", 53), "0e35026e6f");
@@ -59,6 +68,74 @@ TEST(WireCodecTest, MessagesMatchPinnedBytesAndRejectTruncation) {
   outcome.index = LogIndex(8);
   outcome.body = coord::TxnResponse{true, {coord::PutResponse{kv}, std::make_shared<const coord::TxnResponse>()}};
   ExpectOnWire(outcome, "00080001020101016b017602040608030000", blank);
+}
+
+TEST(WireCodecTest, QueriesAndTheirAnswersMatchPinnedBytes) {
+  const auto expect = [](const coord::Query& query, const std::string& query_hex, const coord::AnswerBody& body,
+                         const std::string& body_hex) {
+    ExpectPinned(query, query_hex);
+    ExpectPinned(coord::Answer{3, body}, "06" + body_hex, EmptyAnswerFor(query.index()));
+  };
+  const auto nested = std::make_shared<const coord::TxnResponse>(coord::TxnResponse{true, {}});
+  expect(coord::TxnQuery{{}, true}, "0100000001", coord::TxnResponse{false, {nested}}, "0001030100");
+  expect(coord::StatusQuery(), "07", coord::StatusInfo{9, {}, {"p"}, {}, coord::Contents{1, 2, 3, 4, 5, 6, 7, 8}},
+         "090001017000010102030405060708");
+  expect(coord::HashQuery{2}, "0304", coord::HashKv{1, 2, 3}, "010406");
+  expect(coord::LeaseQuery{2, true}, "040401", std::optional(coord::LeaseInfo{1, 2, 3, {"k"}}), "0102040601016b");
+  expect(coord::MembersQuery(), "06", std::vector{coord::MemberInfo{ReplicaId(2), "n", {"p"}, {"c"}, true}},
+         "0102016e01017001016301");
+  expect(coord::NamesQuery{coord::NamesQuery::Type::kRoles}, "0b01", coord::Names{"r"}, "010172");
+  const coord::LockIncident incident{coord::LockIncident::Kind::kDeadlock, "l", "d", "a", "r", "u", 4};
+  expect(coord::LocksQuery{"l", "p", "a", 2, 3, true}, "0f016c01700161020301",
+         coord::LockList{{{"l", 1, 3, 4, {}, {}, {"g"}}}, true, {incident}},
+         "01016c0203040000010167010105016c016401610172017508");
+  expect(coord::CancelAwaitTicket{7, 8}, "110708", {}, "");
+  const coord::Command put{{}, coord::PutRequest{"k", Bytes("v")}};
+  expect(coord::SizeQuery{std::make_shared<const coord::CommandBody>(put.body)}, "0201" + HexBytes(Encode(put)),
+         std::uint64_t{9}, "09");
+  ExpectPinned(coord::RequestContext{0, coord::Identity{"u", 5}, 9}, "0001750509");
+}
+
+TEST(WireCodecTest, OutcomesMatchPinnedBytes) {
+  const auto expect = [](const coord::CommandBody& command, const coord::ResponseBody& body, const std::string& hex) {
+    coord::CommandOutcome blank;
+    blank.kind = command.index();
+    coord::CommandOutcome outcome = blank;
+    outcome.body = body;
+    ExpectPinned(outcome, "000000" + hex, blank);
+    outcome.status = Status(StatusCode::kUnavailable, "");
+    ExpectPinned(outcome, "0e00000000", blank);
+  };
+  expect(coord::DeleteRangeRequest(), coord::DeleteRangeResponse{2, {}}, "0400");
+  expect(coord::LeaseGrantRequest(), coord::LeaseGrantResponse{1, 2}, "0204");
+  expect(coord::LeaseRenewRequest(), coord::LeaseRenewResponse{3}, "06");
+  expect(coord::RenewSessionsRequest(), coord::RenewSessionsResponse{{SessionId(5)}}, "0105");
+  expect(coord::RaiseFeatureLevel(), coord::RaiseFeatureLevelResponse{7}, "07");
+  expect(coord::AddMember(), coord::MembersResponse(), "00");
+  expect(coord::AlarmRequest(), coord::AlarmResponse{{{ReplicaId(2), coord::AlarmType::kNoSpace}}}, "010201");
+  expect(coord::AssignToken(), coord::AssignTokenResponse{LogIndex(8)}, "08");
+  expect(coord::ReleaseLock(), coord::LocksChanged{2}, "02");
+  expect(coord::WriteZnodes(), coord::ZnodesWritten(), "0000");
+  expect(coord::OpenZnodeSession(), coord::ZnodeSessionAttached{3}, "03");
+  expect(coord::ReapZnodes(), coord::ZnodesChanged{4}, "04");
+  expect(coord::ChangeConsul(), coord::ConsulChanged{"o"}, "016f");
+}
+
+TEST(WireCodecTest, ValuesAreAcceptedUpToTheirLimits) {
+  const auto accepts = [](auto value, const std::string& hex) {
+    const Bytes message(Unhex(hex));
+    return WireCodec(message).Get(&value);
+  };
+  EXPECT_TRUE(accepts(Status(), "10ffff0300"));
+  EXPECT_FALSE(accepts(Status(), "11ffff0300"));
+  EXPECT_FALSE(accepts(Status(), "1080800400"));
+  EXPECT_FALSE(accepts(coord::Command(), "01ff"));
+  EXPECT_FALSE(accepts(coord::Query(), "1400"));
+  std::string nested;
+  for (std::size_t depth = 2; depth < coord::kTxnDepthMax; ++depth) nested += "010103";
+  const coord::Answer txn{0, coord::TxnResponse()};
+  EXPECT_TRUE(accepts(txn, "00" + nested + "0102030000030000")) << "two transactions at the deepest level";
+  EXPECT_FALSE(accepts(txn, "00" + nested + "0101030101030000"));
 }
 
 TEST(WireCodecTest, StatusIsExchangedWithNodesThatKnowNoContents) {
