@@ -3,8 +3,10 @@
 #include "coord/txn/participant.h"
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/time_units.h"
@@ -62,6 +64,51 @@ class ParticipantTest : public LockFixture {
     EncodeBody(PreparePart{{}, std::make_shared<const TxnRequest>(MakeTxn(std::move(ops))), std::move(unchanged)},
                &part);
     return {Encode(PartReadRequest{std::move(part).Take()})};
+  }
+  Result<Vote> ReadPart(const TxnRequest& request, Revision since = 0) {
+    Writer part;
+    EncodeBody(MakePart({}, request), &part);
+    const auto reply = m_->participant().AnswerQuery({}, {Encode(PartReadRequest{part.str(), since})}, nullptr);
+    RETURN_IF_ERROR(reply.status());
+    return Decode<Vote>(reply->bytes).value();
+  }
+  // Expects that `body` is refused, and returns the attempt or reservation that it may wait for.
+  std::optional<AttemptId> BlockerOf(const CommandBody& body) {
+    const CommandOutcome outcome = Apply(body);
+    EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);
+    const auto* reply = std::get_if<PartReply>(&outcome.body);
+    return reply == nullptr ? std::nullopt : std::optional(Decode<BlockedCommand>(reply->bytes).value().blocker);
+  }
+  static Compare VersionIs(std::string key, std::int64_t version) {
+    return {Compare::Result::kEqual, Compare::Target::kVersion, std::move(key), "", version, ""};
+  }
+  static RequestOp Nested(TxnRequest request) { return std::make_shared<const TxnRequest>(std::move(request)); }
+  std::string LocksOf(std::uint64_t number) {  // "!" marks an exclusive lock.
+    const IntentLocks& locks = m_->participant().intents().all().at(MakeSpec(number).attempt).locks;
+    std::string text;
+    for (const IntentLock& lock : locks) text.append(lock.key).append(lock.exclusive ? "! " : " ");
+    return text;
+  }
+  // Expects that a part gives the same responses and keys as an ordinary transaction.
+  static void ExpectSameAsTxn(const TxnRequest& request) {
+    MachineHarness plain, dry_run;
+    for (MachineHarness* machine : {&plain, &dry_run}) {
+      machine->Apply(RaiseFeatureLevel{kTransactionsLevel, {}});
+      for (const std::int64_t lease : {1, 2}) machine->Apply(LeaseGrantRequest{lease, 60});
+      for (const char* value : {"bz", "dy", "fa", "hb", "jc", "dx"}) machine->Put({value, 1}, value + 1, 1);
+      machine->Reopen();
+    }
+    CommandOutcome outcome = dry_run.Apply(MakePart(MakeSpec(1, CommitMode::kSingleSpace), request));
+    if (outcome.status.ok()) {
+      const Vote vote = Decode<Vote>(std::get<PartReply>(outcome.body).bytes).value();
+      const bool succeeded = vote.state.stage == Stage::kCommittedSuccess;
+      EXPECT_FALSE(vote.repeated);
+      outcome.body = TxnResponse{
+          succeeded, DecodeResponses((succeeded ? vote.success : vote.failure).responses, vote.revision).value()};
+    }
+    EXPECT_EQ(OutcomeToString(outcome), OutcomeToString(plain.Apply(request)));
+    for (MachineHarness* machine : {&plain, &dry_run}) machine->Apply(LeaseRevokeRequest{1});
+    EXPECT_EQ(dry_run->Hash(0)->hash, plain->Hash(0)->hash);
   }
 };
 
@@ -558,6 +605,266 @@ TEST_F(ParticipantTest, PreparedAndCommittedIdsCountAsRetriesAcrossRestart) {
     for (const std::uint64_t number : {1, 1'001, 2'000}) EXPECT_TRUE(is_retry(number)) << number;
     for (const std::uint64_t number : {2, 2'001}) EXPECT_FALSE(is_retry(number)) << number;
   }
+}
+
+TEST_F(ParticipantTest, RangesSeeEarlierWritesOfTheirBranch) {
+  using Erase = DeleteRangeRequest;
+  using enum RangeRequest::SortTarget;
+  const std::vector<std::vector<RequestOp>> writes = {
+      {MakePut("a"), MakePut("d", 2), MakePut("g", 1), Erase{"h", "", true}},
+      {Erase{"d", ""}, Erase{"f", "i"}, Erase{"c", "g"}},
+      {Erase{"a", "c"}, Erase{"b", "g"}, Erase{"c", "d"}, Erase{"e", "a"}, Erase{"j", ""}},
+      {MakePut("i"), Erase{"d", "a"}, Erase{"d", ""}, Erase{"c", "g"}},
+      {MakePut("a"), MakePut("e"), MakePut("f"), Erase{"c", std::string(1, '\0')}, Erase{"d", "e"}}};
+  for (std::vector<RequestOp> ops : writes) {
+    for (const char* key : {"a", "b", "d", "h"}) ops.emplace_back(RangeRequest{key, ""});
+    for (const std::int64_t limit : {0, 1, 5, 6, 9}) ops.emplace_back(RangeRequest{"a", "z", limit});
+    for (const Revision revision : {1, 3}) ops.emplace_back(RangeRequest{"a", "z", 0, revision});
+    for (const auto target : {kKey, kValue, kMod})
+      ops.emplace_back(RangeRequest{"c", "g", 1, 0, RangeRequest::SortOrder::kDescend, target, true});
+    ops.emplace_back(RangeRequest{.key = "a", .end = "z", .count_only = true});
+    ops.emplace_back(RangeRequest{.key = "a", .end = "z", .min_mod = 8, .max_mod = 8});
+    ExpectSameAsTxn(MakeTxn(std::move(ops)));
+  }
+}
+
+TEST_F(ParticipantTest, PutOptionsComparesAndRefusalsMatchOrdinaryTxn) {
+  const RangeRequest all{"a", "z"};
+  for (const char* key : {"b", "absent"}) {
+    ExpectSameAsTxn(MakeTxn({PutRequest{key, Bytes::Copy("v"), 2, true}}));
+    ExpectSameAsTxn(MakeTxn({PutRequest{key, {}, 2, false, true}, all}));
+    ExpectSameAsTxn(MakeTxn({PutRequest{key, Bytes::Copy("v"), 0, false, false, true}, all}));
+    ExpectSameAsTxn({{VersionIs(key, 1)}, {MakePut("k")}, {all}});
+    ExpectSameAsTxn(MakeTxn({Nested({{VersionIs(key, 1)}, {all}, {MakePut("k")}})}));
+  }
+  ExpectSameAsTxn({{{Compare::Result::kEqual, Compare::Target::kValue, "b", "", 0, "z"}}, {MakePut("k")}, {}});
+  ExpectSameAsTxn(MakeTxn({MakePut("k", 77), all}));
+  ExpectSameAsTxn(MakeTxn({RangeRequest{"a", "z", 0, 99}, all}));
+  ExpectSameAsTxn(MakeTxn({MakePut("k"), MakePut("k")}));
+}
+
+TEST_F(ParticipantTest, KeysThatAPartReadsAfterWritingThemGetTheCommitRevision) {
+  const Revision old = m_.Put("a", "v");
+  const Vote vote = Prepare(1, {MakePut("b"), RangeRequest{"a", "c"}});
+  const auto kvs = std::get<RangeResponse>(DecodeResponses(vote.success.responses, 50).value().at(1)).kvs;
+  EXPECT_EQ(
+      (std::vector{kvs.at(0).create_revision, kvs[0].mod_revision, kvs.at(1).create_revision, kvs[1].mod_revision}),
+      (std::vector<Revision>{old, old, 50, 50}));
+}
+
+TEST_F(ParticipantTest, MalformedOrTooDeepMessagesDoNotDecode) {
+  for (const char* bytes : {"", "\1", "\1\5", "\1\1\1"}) EXPECT_FALSE(DecodeResponses(bytes, 1));
+  std::vector<ResponseOp> responses;
+  for (std::size_t depth = 1; depth <= kTxnDepthMax + 1; ++depth) {
+    EXPECT_EQ(DecodeResponses(EncodeResponses(responses), 1).has_value(), depth <= kTxnDepthMax);
+    responses = {std::make_shared<const TxnResponse>(TxnResponse{true, responses})};
+  }
+  EXPECT_FALSE(Decode<StoredOutcome>("\2"));
+  EXPECT_EQ(Apply(PreparePart{"garbage", std::make_shared<TxnRequest>()}).status, errors::MalformedPartMessage());
+  EXPECT_EQ(Apply(ApplyPartActions{"garbage"}).status, errors::MalformedPartMessage());
+}
+
+TEST_F(ParticipantTest, PartLocksEverythingThatItsVoteDependsOn) {
+  Envelope fenced;
+  fenced.fences = {{0, "", Acquire("fence", 1).token}};
+  fenced.wall_time_ns = 7 * kMillisecond;
+  const RequestOp nested = Nested({{VersionIs("c", 0)}, {MakePut("d", 2)}, {RangeRequest{"e", ""}}});
+  PreparePart part =
+      MakePart(MakeSpec(1), {{VersionIs(std::string(kFenceKeyPrefix) + "a", 0)}, {nested}, {MakePut("f")}});
+  part.unchanged = {{"b", "", m_->revision()}};
+  VoteOn(part, fenced);
+  EXPECT_EQ(LocksOf(1), "a b c d! 2 e f! fence id1! ");
+  EXPECT_EQ(m_->participant().intents().FindByTransactionId("id1")->since_ms, 7);
+  EXPECT_EQ(Refusal(MakeTxn({MakePut("b")})), Reason::kHeld);
+  EXPECT_EQ(Refusal(MakeTxn({RangeRequest{"g", "z"}, MakePut("l")})), Reason::kNone);
+  EXPECT_EQ(Refusal(CloseSessionRequest{SessionId(2)}), Reason::kHeld);
+  EXPECT_EQ(Refusal(AddGuard{"l", "b"}), Reason::kNone);
+  Acquire("fence", 3);
+  EXPECT_EQ(Refusal(LeaseRevokeRequest{3}), Reason::kNone) << "it only waits for the lock";
+}
+
+TEST_F(ParticipantTest, FailedComparesKeepTheirLocksUnlessNothingCanChangeTheResult) {
+  const auto locks = [this](bool failed_earlier, const TxnRequest& request, std::uint64_t number, Revision since) {
+    AttemptSpec spec = MakeSpec(number);
+    spec.compares_failed = failed_earlier;
+    PreparePart part = MakePart(spec, request);
+    part.unchanged = {{"u", "", since}};
+    const Vote vote = VoteOn(part);
+    EXPECT_EQ(vote.state, (ParticipantState{Stage::kPrepared, false, false, true}));
+    EXPECT_EQ(vote.success.responses, "");
+    return LocksOf(number);
+  };
+  m_.Put("other", "v");
+  EXPECT_EQ(locks(false, {{VersionIs("c", 1)}, {MakePut("s")}, {}}, 1, 1), "c u id1! ");
+  EXPECT_EQ(locks(true, {{VersionIs("c", 0)}, {MakePut("s")}, {}}, 2, 1), "id2! ");
+  EXPECT_EQ(locks(true, {{VersionIs("c", 0)}, {MakePut("s")}, {MakePut("f")}}, 3, 1), "c u f! id3! ");
+  EXPECT_EQ(locks(false, {{VersionIs("c", 1)}, {}, {}}, 4, 99), "c u id4! ");
+}
+
+TEST_F(ParticipantTest, ReleaseThatWouldEndASessionInUseIsRefused) {
+  const Ticket own = TryAcquire({.lock = "own", .owner = "o", .session = 20, .ttl_ms = 10'000}).ticket;
+  const Ticket leased = Acquire("leased", 1);
+  const Ticket waiter = TryAcquire({.lock = "leased", .owner = "o", .session = 21, .ttl_ms = 10'000}).ticket;
+  m_.Put("c", "old");
+  Prepare(1, {MakePut("a", 20), MakePut("b", 1), MakePut("c", 21)});
+  EXPECT_EQ(Refusal(ReleaseLock{RefOf(own)}), Reason::kHeld);
+  EXPECT_TRUE(Release(waiter));
+  EXPECT_TRUE(Release(leased));
+  ApplyAction(1);
+  EXPECT_EQ(m_.Value("a") + m_.Value("c"), "new(none)") << "a waiter's session ends, and its key with it";
+}
+
+TEST_F(ParticipantTest, TokenCountsInACompareAndIsCheckedEvenWithoutWrites) {
+  Apply(AddGuard{"l", "g/"});
+  const Revision token = Acquire("l", 1).token;
+  const TxnRequest request{{VersionIs(std::string(kFenceKeyPrefix) + "l", token)}, {MakePut("g/a")}, {}};
+  EXPECT_TRUE(VoteOn(MakePart(MakeSpec(1), request)).state.can_run_success);
+  ApplyAction(1);
+  EXPECT_EQ(m_.Value("g/a"), "new");
+  Envelope stale;
+  stale.fences = {{0, "l", token + 1}};
+  const Vote vote = VoteOn(MakePart(MakeSpec(2), MakeTxn({MakePut("k", 77)})), stale);
+  EXPECT_EQ(vote.state, (ParticipantState{Stage::kPrepared, true, false, false}));
+  EXPECT_EQ(vote.success.refusal, errors::LeaseNotFound().message());
+}
+
+TEST_F(ParticipantTest, SealedVoteIgnoresWithdrawalsAndFinishesThatMissADeletedSpace) {
+  using enum Action::Type;
+  Prepare(1, {MakePut("aborted")});
+  EXPECT_EQ(ApplyAction(1, {kResolve}), Stage::kPrepared);
+  EXPECT_EQ(ApplyAction(1, {kWithdraw}), Stage::kAborted);
+  EXPECT_FALSE(m_->participant().is_needed_for_recovery() || m_->participant().IsRetry(MakePart(MakeSpec(1), {})));
+  const PreparePart part = MakePart(MakeSpec(2), {{}, {MakePut("success")}, {MakePut("failure")}});
+  const Vote first = VoteOn(part);
+  for (const ParticipantMask deleted : {2, 4}) ApplyAction(2, {kSeal, Stage::kAborted, deleted});
+  EXPECT_EQ(ApplyAction(2, {kWithdraw}), Stage::kPrepared);
+  EXPECT_EQ(ApplyAction(2, {kFinish, Stage::kCommittedSuccess, 4}), Stage::kPrepared);
+  EXPECT_EQ(ApplyAction(2, {kFinish, Stage::kCommittedFailure, 6}), Stage::kCommittedFailure);
+  EXPECT_EQ(m_.Value("aborted") + m_.Value("success") + m_.Value("failure"), "(none)(none)new");
+  EXPECT_TRUE(m_->participant().is_needed_for_recovery());
+  const Vote repeat = VoteOn(part);
+  EXPECT_EQ(repeat.state, (ParticipantState{Stage::kCommittedFailure, true}));
+  EXPECT_EQ(repeat.failure.responses, first.failure.responses);
+  const CommandOutcome resolved = Apply(ApplyPartActions{Encode(std::vector<PartAction>{{MakeSpec(2).attempt, {}}})});
+  EXPECT_EQ(std::get<PartReply>(resolved.body).bytes,
+            Encode(std::vector<PartActionResult>{{{Stage::kCommittedFailure}, m_->revision()}}));
+}
+
+TEST_F(ParticipantTest, WaitingPartsGetTheKeysInTheOrderOfTheirArrival) {
+  const auto part = [](std::uint64_t number, bool may_wait = true) {
+    AttemptSpec spec = MakeSpec(number);
+    spec.may_wait = may_wait;
+    return MakePart(spec, MakeTxn({MakePut("k")}));
+  };
+  const Participant& participant = m_->participant();
+  const AttemptId holder = MakeSpec(1).attempt;
+  VoteOn(part(1));
+  EXPECT_FALSE(BlockerOf(part(9, false)));
+  EXPECT_EQ(BlockerOf(part(2)), holder);
+  m_.time_ns += 50 * kMillisecond;
+  const AttemptId reservation = BlockerOf(part(3)).value();
+  EXPECT_TRUE(participant.IsBlocking(holder));
+  ApplyAction(1);
+  EXPECT_FALSE(participant.IsBlocking(holder));
+  EXPECT_TRUE(participant.IsBlocking(reservation));
+  EXPECT_THAT(Apply(part(3)).status.message(), HasSubstr("others have waited longer"));
+  VoteOn(part(2));
+  EXPECT_FALSE(participant.IsBlocking(reservation));
+  EXPECT_THAT(Apply(part(3)).status.message(), HasSubstr("held by transaction id2"));
+  EXPECT_EQ(BlockerOf(MakePut("k")), MakeSpec(2).attempt);
+}
+
+TEST_F(ParticipantTest, RetryThatWaitedForItsOwnIdLeavesNoReservation) {
+  Prepare(1, {});
+  AttemptSpec retry = MakeSpec(1);
+  retry.attempt.number = 2;
+  retry.may_wait = true;
+  EXPECT_TRUE(m_->participant().IsRetry(MakePart(retry, {})));
+  EXPECT_FALSE(m_->participant().IsRetry(MakePut("k")));
+  EXPECT_EQ(BlockerOf(MakePart(retry, {})), MakeSpec(1).attempt);
+  ApplyAction(1);
+  EXPECT_TRUE(VoteOn(MakePart(retry, {})).repeated);
+  EXPECT_TRUE(m_->participant().idle());
+  EXPECT_TRUE(m_->participant().ExceedsOutcomeQuota(MakePart(retry, {}), m_->participant().outcomes().bytes()));
+}
+
+TEST_F(ParticipantTest, OnlyPartsDecidedByVotesObeyTheWatermarkAndKeepANoVote) {
+  ApplyAction(9, {Action::Type::kForget});
+  EXPECT_EQ(ApplyAction(8), Stage::kForgotten);
+  VoteOn(MakePart(MakeSpec(1, CommitMode::kSingleSpace), {}));
+  EXPECT_FALSE(VoteOn(MakePart(MakeSpec(2, CommitMode::kByLedger), {{VersionIs("k", 1)}, {}, {}})).state.compares_hold);
+  EXPECT_TRUE(m_->participant().idle());
+}
+
+TEST_F(ParticipantTest, SingleSpaceOutcomeListsParticipantsOnlyIfTheyAreOtherSpaces) {
+  Apply(RaiseFeatureLevel{kParticipantsLevel, {}});
+  for (const std::uint64_t group : {1, 2}) {
+    AttemptSpec spec = MakeSpec(group, CommitMode::kSingleSpace);
+    spec.groups = {GroupId(group)};
+    EXPECT_EQ(FirstParticipantIndex(spec, /*default_last=*/true), 0U);
+    VoteOn(MakePart(spec, {}));
+    EXPECT_EQ(m_->participant().outcomes().Find(spec)->value().attempt, group == 1 ? AttemptId() : spec.attempt);
+  }
+}
+
+TEST_F(ParticipantTest, SpacePrepares4096PartsListsTheOldest256AndCloses512Gates) {
+  m_.check_hash = false;
+  for (std::uint64_t number = 1; number <= 4'096; ++number) Prepare(number, {});
+  EXPECT_EQ(Refusal(MakePart(MakeSpec(5'000), {})), Reason::kTooManyRequests);
+  const auto listing = m_->participant().AnswerQuery({}, {Encode(PartReadRequest())}, nullptr);
+  EXPECT_EQ(Decode<std::vector<PreparedPartInfo>>(listing->bytes).value().back().spec.id, "id256");
+  ApplyAction(1);
+  for (std::uint64_t gate = 1; gate <= 513; ++gate) EXPECT_EQ(Apply(SetPrepareGate{gate, 1}).status.ok(), gate <= 512);
+  EXPECT_FALSE(BlockerOf(MakePart(MakeSpec(5'000), {})));
+}
+
+TEST_F(ParticipantTest, RepeatGetsNoResponsesAbove64KiB) {
+  for (const std::size_t bytes : {65'536, 65'537}) {
+    m_.Put("k", std::string(bytes - 14, 'v'));
+    const PreparePart part = MakePart(MakeSpec(bytes, CommitMode::kSingleSpace), MakeTxn({RangeRequest{"k", ""}}));
+    EXPECT_EQ(VoteOn(part).success.responses.size(), bytes);
+    EXPECT_EQ(VoteOn(part).success.responses.size(), bytes == 65'536 ? bytes : 0);
+  }
+}
+
+TEST_F(ParticipantTest, BranchThatReadsMoreThan16MiBIsRefused) {
+  m_.Put("k", std::string(256 << 10, 'v'));
+  const auto reading = [](std::size_t times, const RangeRequest& range, const RequestOp& first) {
+    std::vector<RequestOp> ops(times + 1, range);
+    ops[0] = first;
+    return MakeTxn(std::move(ops));
+  };
+  const RangeRequest range{"k", "l"};
+  EXPECT_EQ(ReadPart(reading(63, range, range))->success.refusal, errors::PartReadsTooMuch().message());
+  EXPECT_EQ(ReadPart(reading(300, range, range)).status(), errors::ReadsTooMuch());
+  const PutRequest put = MachineHarness::MakePut("k2", std::string(256 << 10, 'v'));
+  const auto refusal = [&](std::uint64_t number, const RangeRequest& read) {
+    return Refusal(MakePart(MakeSpec(number, CommitMode::kSingleSpace), reading(64, read, put)));
+  };
+  EXPECT_EQ(refusal(1, {"k2", ""}), Reason::kReadsTooMuch);
+  EXPECT_EQ(refusal(2, {.key = "k", .end = "l", .keys_only = true}), Reason::kNone);
+  EXPECT_EQ(refusal(3, {.key = "k", .end = "l", .count_only = true}), Reason::kNone);
+}
+
+TEST_F(ParticipantTest, ReadOnlyPartReportsBothBranchesAndWhetherItsKeysChangedOrAreLocked) {
+  const TxnRequest request{{VersionIs("c", 0)}, {RangeRequest{"k", ""}}, {}};
+  const Revision written = m_.Put("k", "value");
+  const Vote vote = *ReadPart(request, written - 1);
+  EXPECT_EQ(vote.state, (ParticipantState{Stage::kPrepared, true, true, true, true}));
+  EXPECT_EQ(vote.revision, written);
+  EXPECT_THAT(vote.success.responses, HasSubstr("value"));
+  EXPECT_EQ(vote.failure.responses, EncodeResponses({}));
+  EXPECT_TRUE(ReadPart(request, written)->unchanged);
+  EXPECT_FALSE(ReadPart({})->unchanged);
+  EXPECT_FALSE(ReadPart({{VersionIs(std::string(kFenceKeyPrefix) + "l", 0)}, {}, {}}, written)->unchanged);
+  Prepare(1, {MakePut("other")});
+  EXPECT_TRUE(ReadPart(request)->state.sealed);
+  Prepare(2, {MakePut("k")});
+  EXPECT_FALSE(ReadPart(request)->state.sealed);
+  m_.Put("c", "v");
+  EXPECT_EQ(ReadPart(request)->success.responses, "");
+  for (const Query& query : std::vector<Query>{TxnQuery{request, true}, RangeQuery{{"k", "", 0, 1}, {}}, HashQuery{}})
+    EXPECT_TRUE(m_->participant().BlockersOf({}, query).empty());
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include "coord/errors.h"
 #include "spaces/cluster_testing.h"
 #include "spaces/txn/outbox.h"
+#include "spaces/txn/scripted_spaces_testing.h"
 #include "spaces/txn/transaction_context.h"
 #include "txn/sql/names.h"
 
@@ -225,6 +226,57 @@ TEST_F(TransactionManagerTest, PrecheckOfAnUnreachableSpaceSaysThatNothingChange
   transaction.deadline_ns = world_.now_ns + kSecond;
   EXPECT_THAT(TextOf(Call(manager(), &TransactionManager::Precheck, transaction)),
               testing::AllOf(testing::HasSubstr("this try has changed nothing"), testing::EndsWith("(space b)")));
+}
+
+class ScriptedTransactionManagerTest : public cross_space::ScriptedSpacesTest {
+ protected:
+  // Starts `count` transactions that stay pending until Advance, and returns how many were admitted.
+  std::uint64_t Admitted(std::uint64_t count, txn::Transaction transaction, std::uint64_t read_bytes) {
+    const std::uint64_t refused = manager_.counts().refused;
+    transaction.read_bytes = read_bytes;
+    for (std::uint64_t i = 0; i < count; ++i) manager_.Run(transaction, [](const auto&) {});
+    return count - (manager_.counts().refused - refused);
+  }
+
+  TransactionManager manager_{*node(5).manager, *this};
+};
+
+TEST_F(ScriptedTransactionManagerTest, OneSetOfSpacesGetsHalfOfTheMemoryUntilItsTransactionsAreAnswered) {
+  EXPECT_EQ(Admitted(4, On({2}), std::uint64_t{1} << 40), 2u);
+  EXPECT_EQ(Admitted(4, On({3}), 128 << 20), 2u);
+  EXPECT_EQ(commands_.size(), 4u);
+  // A transaction costs its reads, 64 KiB, and twice its own size.
+  for (const std::size_t value_bytes : {900, 1'000}) {
+    Advance(0);
+    EXPECT_EQ(Admitted(6, On({2}, PutOf("k", std::string(value_bytes, 'v'))), (128 << 20) - (64 << 10) - 2'000),
+              value_bytes == 900 ? 5u : 4u);
+  }
+}
+
+TEST_F(ScriptedTransactionManagerTest, ListMergesAllSpacesOldestFirstAndNamesTheUnreachableOnes) {
+  const auto listing = [](std::int64_t since_ms) {
+    return cross_space::Encode(
+        std::vector<cross_space::PreparedPartInfo>{{{{}, cross_space::CommitMode::kClassic}, since_ms}});
+  };
+  script_ = {{"list1", {listing(20)}}, {"list" + std::to_string(a_.value), {listing(10), down_, deleted_}}};
+  for (const char* expected : {"a default ", "default a?", "default "}) {
+    const auto listed = Call<txn::PreparedParts>(manager_, &TransactionManager::List, std::nullopt);
+    std::string text;
+    for (const txn::PreparedPart& part : listed.parts) {
+      EXPECT_TRUE(part.classic && part.ledger_attempt == 0);
+      text.append(part.space).append(" ");
+    }
+    for (const std::string& space : listed.unreachable_spaces) text.append(space).append("?");
+    EXPECT_EQ(text, expected);
+  }
+}
+
+TEST_F(ScriptedTransactionManagerTest, FinishedAttemptIsForgottenAtTheNextTick) {
+  manager_.Run(On({2, 3}), [](const auto&) {});
+  for (int ms = 0; ms < 249; ++ms, RunFor(kMillisecond)) Advance(0);
+  EXPECT_EQ(Trace(), "prepare2 prepare3 success2 success3");
+  RunFor(kMillisecond);
+  EXPECT_EQ(Trace(), "forget2 forget3");
 }
 
 }  // namespace

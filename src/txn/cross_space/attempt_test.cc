@@ -12,6 +12,9 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
 
 namespace quorate::txn {
 namespace {
@@ -275,6 +278,92 @@ TEST(Attempt, VotesCommitInOneRoundAndClassicCommitNeedsTwo) {
     EXPECT_EQ(attempt.outcome() == Attempt::Stage::kCommittedSuccess, !classic);
     EXPECT_EQ(attempt.TakeRequests().size(), classic ? 1U : 32U);
   }
+}
+
+// Answers the requests of `attempt` in order, each with one character of `replies`. Returns the requests with their
+// participants, and the outcome.
+std::string TraceOfAttempt(Attempt attempt, std::string_view replies) {
+  using enum Attempt::Stage;
+  using enum Attempt::RequestError;
+  const std::map<char, Attempt::RequestError> errors = {{'x', kRefused}, {'?', kNoReply}, {'D', kSpaceDeleted}};
+  const std::map<char, Attempt::ParticipantState> states = {
+      {'y', {kPrepared, true, true, true}},
+      {'n', {kPrepared, false, false, true}},         // Its compares fail.
+      {'r', {kPrepared, true, false, false}},         // It rejects both branches.
+      {'s', {kPrepared, true, true, true, true}},     // Sealed.
+      {'d', {kPrepared, true, true, true, true, 4}},  // Sealed, with participant 2 deleted.
+      {'S', {kCommittedSuccess}},
+      {'F', {kCommittedFailure}},
+      {'A', {kAborted}},
+      {'-', {kForgotten}}};
+  constexpr std::array kTypes = {"prepare", "resolve", "withdraw", "seal", "", "forget"};
+  constexpr std::array kStages = {"undecided", "prepared", "success", "failure", "abort", "forgotten"};
+  std::string trace;
+  std::vector<Attempt::Request> sent;
+  for (std::size_t i = 0;; ++i) {
+    if (const std::vector<Attempt::Request> requests = attempt.TakeRequests(); !requests.empty()) {
+      const auto [type, outcome, deleted] = requests.front().action;
+      trace += type == Attempt::Action::Type::kFinish ? kStages.at(static_cast<int>(outcome))
+                                                      : kTypes.at(static_cast<int>(type));
+      for (const Attempt::Request& request : requests) trace += std::to_string(sent.emplace_back(request).participant);
+      trace += deleted == 0 ? " " : "* ";
+      EXPECT_EQ(attempt.has_deleted_space(), deleted != 0);
+    }
+    EXPECT_EQ(attempt.done(), i == replies.size()) << trace;
+    if (i == replies.size()) break;
+    errors.contains(replies[i]) ? attempt.OnReply(sent.at(i), errors.at(replies[i]))
+                                : attempt.OnReply(sent.at(i), states.at(replies[i]));
+  }
+  return trace + "= " + kStages.at(static_cast<int>(attempt.outcome().value_or(kUnknown)));
+}
+
+void ExpectAttemptTraces(const Attempt& attempt, const std::vector<std::pair<const char*, const char*>>& cases) {
+  for (const auto& [replies, trace] : cases) EXPECT_EQ(TraceOfAttempt(attempt, replies), trace) << replies;
+}
+
+TEST(Attempt, CoordinatorFollowsTheVotesAndWithdrawsIfOneIsMissing) {
+  ExpectAttemptTraces(Attempt::ForCoordinator(2, /*classic=*/false, /*in_order=*/false),
+                      {{"yySS", "prepare01 success01 forget01 = success"},
+                       {"nyFF", "prepare01 failure01 forget01 = failure"},
+                       {"ryAA", "prepare01 abort01 forget01 = abort"},
+                       {"rnAA", "prepare01 abort01 forget01 = abort"},
+                       {"xyA", "prepare01 abort1 forget1 = abort"},
+                       {"?xA", "prepare01 abort0 forget0 = abort"},
+                       {"xx", "prepare01 = abort"},
+                       {"y?A?A?", "prepare01 withdraw01 abort01 forget0 = abort"},
+                       {"?yssSS", "prepare01 withdraw01 success01 forget01 = success"},
+                       {"y?s?", "prepare01 withdraw01 = undecided"}});
+}
+
+TEST(Attempt, CommitIsForgottenOnlyIfEveryRemainingParticipantHasFinished) {
+  ExpectAttemptTraces(Attempt::ForCoordinator(2, /*classic=*/false, /*in_order=*/false),
+                      {{"yyS?", "prepare01 success01 = success"},
+                       {"yydS", "prepare01 success01 = success"},
+                       {"yyDS", "prepare01 success01 forget1 = success"}});
+}
+
+TEST(Attempt, CoordinatorAbortsWithoutWithdrawingIfNoResolverCanCommit) {
+  ExpectAttemptTraces(Attempt::ForCoordinator(3, /*classic=*/false, /*in_order=*/true),
+                      {{"y?AA", "prepare0 prepare1 abort01 forget01 = abort"}});
+  ExpectAttemptTraces(Attempt::ForCoordinator(2, /*classic=*/true, /*in_order=*/false),
+                      {{"y?AA", "prepare01 abort01 forget01 = abort"}});
+}
+
+TEST(Attempt, ResolverSealsAllVotesOrAdoptsAnExistingOutcome) {
+  ExpectAttemptTraces(Attempt::ForResolver(3, /*classic=*/false),
+                      {{"syssssSSS", "resolve012 seal012 success012 forget012 = success"},
+                       {"F?yFFF", "resolve012 failure012 forget012 = failure"},
+                       {"yy-AA-", "resolve012 abort012 forget01 = forgotten"},
+                       {"?yy", "resolve012 = undecided"},
+                       {"yyDddAA", "resolve012 seal01* abort01* forget01* = abort"},
+                       {"dssddAA", "resolve012 seal01* abort01* forget01* = abort"},
+                       {"yyDDdSS", "resolve012 seal01* seal1* success1* forget1* = success"}});
+}
+
+TEST(Attempt, ClassicResolverAbortsUnlessParticipantZeroHasCommitted) {
+  ExpectAttemptTraces(Attempt::ForResolver(2, /*classic=*/true), {{"AAA", "abort0 abort01 forget01 = abort"},
+                                                                  {"SSS", "abort0 success01 forget01 = success"},
+                                                                  {"?", "abort0 = undecided"}});
 }
 
 }  // namespace
