@@ -4,6 +4,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "coord/space/rows.h"
 #include "spaces/placement/balance.h"
@@ -278,6 +283,172 @@ TEST(Placement, ShrinkingSpaceLeavesAnUnreachableNodeOrElseTheFullestOne) {
   EXPECT_EQ(nodes_after_shrinking(), "13");
   nodes[2].reachable = false;
   EXPECT_EQ(nodes_after_shrinking(), "12");
+}
+
+// Returns the nodes of the desired, the leaving and the read replicas after FixPlacement.
+std::string NodesAfterFix(coord::Space space, Nodes nodes) {
+  FixPlacement(space, nodes);
+  return NodeTags(space.desired) + "/" + NodeTags(space.leaving) + "/" + NodeTags(space.readers);
+}
+
+const std::map<std::string, void (*)(NodeInfo&)> kNodeProblems = {
+    {"is being emptied", [](NodeInfo& node) { node.draining = true; }},
+    {"is quarantined", [](NodeInfo& node) { node.quarantined = true; }},
+    {"cannot be reached", [](NodeInfo& node) { node.reachable = false; }}};
+
+TEST(Placement, NodeWithAProblemGetsNoVoterNoReadReplicaAndNoLeavingReplicaBack) {
+  for (const auto& [problem, cause] : kNodeProblems) {
+    Nodes nodes = NodesInZones("abc");
+    coord::Space growing = SpaceOnNodes("12"), moving = SpaceOnNodes("123");
+    growing.replica_count = 3;
+    MoveReplica(moving, moving.desired[2], NodeId(9));
+    EXPECT_EQ(NodesAfterFix(growing, nodes) + NodesAfterFix(moving, nodes), "123//123/9/");
+    cause(nodes[2]);
+    EXPECT_EQ(NodesAfterFix(growing, nodes) + NodesAfterFix(moving, nodes), "12//129/3/") << problem;
+    EXPECT_EQ(CheckEligible(growing, nodes[2], {}, nodes).message(), "quorate: node 3 " + problem);
+    nodes[2].role = coord::NodeRole::kStandby;
+    EXPECT_EQ(NodesAfterFix(growing, nodes), "12//") << problem;
+  }
+}
+
+TEST(Placement, InitialPlacementForgetsOldReplicasAndTakesTheWorstNodesLast) {
+  Nodes nodes = NodesInZones("aaaaa");
+  nodes[0].name.clear();
+  nodes[1].quarantined = true;
+  nodes[2].role = coord::NodeRole::kTieBreaker;
+  nodes[3].replica_count = 2;
+  nodes[4].replica_count = 1;
+  for (const char* expected : {"5", "45", "345", "2345"}) {
+    coord::Space space = SpaceOnNodes(expected);
+    space.generation = 7;
+    space.leaving = space.readers = space.desired;
+    ASSERT_TRUE(PlaceInitialReplicas(space, nodes).ok());
+    EXPECT_EQ(space.placed(), SpaceOnNodes(expected).desired);
+  }
+  nodes[1].reachable = nodes[2].reachable = false;
+  coord::Space space = SpaceOnNodes("2345");
+  EXPECT_TRUE(CheckCapacity(space, nodes).ok());
+  EXPECT_FALSE(PlaceInitialReplicas(space, nodes).ok()) << "half of the replicas are no majority";
+}
+
+TEST(Placement, RepairUpdatesTheReplicaCountsAndGivesReadReplicasTheNewGeneration) {
+  Nodes nodes = NodesInZones("aaaa");
+  nodes[0].replica_count = nodes[1].replica_count = 5;
+  nodes[0].draining = true;
+  nodes[3].role = coord::NodeRole::kReadReplica;
+  coord::Space space = SpaceOnNodes("12");
+  ASSERT_TRUE(FixPlacement(space, nodes));
+  std::string counts;
+  for (const NodeInfo& node : nodes) counts += std::to_string(node.replica_count);
+  EXPECT_EQ(counts, "4510");
+  EXPECT_EQ(space.readers, std::vector{coord::MakeReplicaId(NodeId(4), 2)});
+}
+
+TEST(Placement, ShrinkingSpaceDropsARemovedNodeOrElseAReplicaThatDoesNotVoteYet) {
+  coord::Space space = SpaceOnNodes("123");
+  space.replica_count = 2;
+  space.voters = SpaceOnNodes("13").voters;
+  EXPECT_EQ(NodesAfterFix(space, NodesInZones("aa")), "12/3/");
+  EXPECT_EQ(NodesAfterFix(space, NodesInZones("aaa")), "13/2/");
+}
+
+TEST(Placement, CrowdedReplicaMovesOnlyToAnEmptierZoneOrATieBreakerAndNotDuringAMove) {
+  Nodes nodes = NodesInZones("taab");
+  nodes[0].role = coord::NodeRole::kTieBreaker;
+  coord::Space moving = SpaceOnNodes("123");
+  EXPECT_EQ(NodesAfterFix(moving, nodes), "134/2/");
+  moving.voters.pop_back();
+  EXPECT_EQ(NodesAfterFix(moving, nodes), "123//");
+  EXPECT_EQ(NodesAfterFix(SpaceOnNodes("124"), nodes), "124//");
+  nodes[0].zone = nodes[3].zone = "";
+  EXPECT_EQ(NodesAfterFix(SpaceOnNodes("123"), nodes), "123//");
+  EXPECT_EQ(NodesAfterFix(SpaceOnNodes("234"), nodes), "341/2/");
+  nodes[3].reachable = false;
+  nodes[3].zone = "b";
+  EXPECT_EQ(NodesAfterFix(SpaceOnNodes("129"), nodes), "123/9/");
+  nodes[2].reachable = false;
+  EXPECT_EQ(NodesAfterFix(SpaceOnNodes("129"), nodes), "129//");
+}
+
+// The input of PlanBalance. The spaces are called A, B and so on, and the first node of each is its leader.
+struct BalanceInput {
+  BalanceInput(std::string_view zones, std::initializer_list<const char*> placements) : nodes(NodesInZones(zones)) {
+    for (const char* placement : placements) {
+      const GroupId group('A' + spaces.size());
+      coord::Space& space = spaces[group] = SpaceOnNodes(placement, group.value);
+      reports[group] = {{.group = group, .replica = space.desired[0], .is_leader = true}};
+      std::ranges::sort(space.desired);
+      space.voters = space.desired;
+    }
+  }
+  coord::Space& space(char name) { return spaces.at(GroupId(name)); }
+  ReplicaReport& report(char name) { return reports.at(GroupId(name))[0]; }
+  // "A1>2" moves a replica of A from node 1 to node 2, and "A1~2" moves only the leadership.
+  std::string Plan(const std::function<void(BalanceInput&)>& edit = nullptr) const {
+    BalanceInput input = *this;
+    if (edit) edit(input);
+    std::string text;
+    for (const PlannedMove& move : PlanBalance(input.spaces, input.nodes, input.reports)) {
+      text.append(text.empty() ? "" : " ").append(1, static_cast<char>(move.group.value));
+      text.append(std::to_string(move.from.value)).append(move.leader_only ? "~" : ">");
+      text.append(std::to_string(move.to.value));
+    }
+    return text;
+  }
+
+  Nodes nodes;
+  std::map<GroupId, coord::Space> spaces;
+  Reports reports;
+};
+
+// A weighs 0.5. B weighs 0.5 plus its shares of at least 1,000 requests per second and at least 256 MiB.
+TEST(Balance, HeaviestSpaceMovesIfTheNodesDifferByMoreThanFiveQuartersOfItsWeight) {
+  const auto plan = [](std::uint64_t load, std::uint64_t bytes) {
+    BalanceInput input("aa", {"1", "1"});
+    input.report('B').load = load;
+    input.report('B').size_bytes = bytes;
+    return input.Plan();
+  };
+  EXPECT_EQ(plan(499, 1 << 30), "B1>2");
+  EXPECT_EQ(plan(500, 1 << 30), "A1>2");
+  EXPECT_EQ(plan(9'000, (128 << 20) - 1), "B1>2");
+  EXPECT_EQ(plan(9'000, 128 << 20), "A1>2");
+}
+
+TEST(Balance, ReplicaMovesOnlyFromASettledSpaceToAnEligibleNode) {
+  const BalanceInput input("aa", {"1", "1", "1"});
+  EXPECT_EQ(input.Plan(), "A1>2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.report('A').is_leader = false; }), "B1>2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.space('A').phase = coord::Space::Phase::kDeleting; }), "B1>2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.space('A').voters.clear(); }), "B1>2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.space('A').nodes = {"1"}; }), "B1>2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.nodes[1].role = coord::NodeRole::kTieBreaker; }), "");
+  EXPECT_EQ(BalanceInput("aa", {"91", "91", "9"}).Plan(), "A1>2");
+}
+
+TEST(Balance, ReplicaLeavesTheHeaviestNodeAndNeverJoinsAnotherInItsZone) {
+  EXPECT_EQ(BalanceInput("abb", {"12", "21"}).Plan(), "A2>3");
+  EXPECT_EQ(BalanceInput("abcc", {"12", "21"}).Plan(), "A1>3 B2>4");
+  EXPECT_EQ(BalanceInput("abb", {"12", "21"}).Plan([](auto& in) { in.nodes[1].zone = in.nodes[2].zone = ""; }),
+            "A1>3 A2~3");
+  EXPECT_EQ(BalanceInput("aaa", {"12", "21", "2"}).Plan(), "A2>3");
+  EXPECT_EQ(BalanceInput("aaaa", {"312", "2", "1"}).Plan(), "A1>4");
+}
+
+TEST(Balance, BusiestLeaderMovesFirstAndNeverToAWorseNode) {
+  BalanceInput input("ab", {"12", "12"});
+  input.report('A').size_bytes = 1 << 30;  // The size does not count for a leader.
+  EXPECT_EQ(input.Plan([](auto& in) { in.report('B').load = 100; }), "B1~2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.space('A').leader_zones = {"b"}; }), "A1~2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.space('A').leader_zones = {"a"}; }), "B1~2");
+  EXPECT_EQ(input.Plan([](auto& in) { in.nodes[1].reachable = false; }), "");
+  EXPECT_EQ(input.Plan([](auto& in) { in.nodes[1].draining = true; }), "");
+}
+
+TEST(Balance, OneTransferCanMakeAnotherWorthwhile) {
+  BalanceInput input("aaa", {"9", "12", "12", "12", "23", "23"});
+  for (auto& [group, space] : input.spaces) space.voters.clear();  // No replica may move.
+  EXPECT_EQ(input.Plan(), "B1~2 E2~3");
 }
 
 }  // namespace

@@ -10,12 +10,13 @@
 #include <vector>
 
 #include "base/time_units.h"
-#include "spaces/cluster_testing.h"
+#include "coord/space/errors.h"
+#include "spaces/placement/placement_testing.h"
 
 namespace quorate::spaces {
 namespace {
 
-class SpaceAdminTest : public ClusterTest {
+class SpaceAdminTest : public PlacementFixture {
  protected:
   void AllowAllNodes() {
     const auto change = [](coord::Space& space) {
@@ -158,6 +159,115 @@ TEST_F(SpaceAdminTest, StatusIsCollectedWithoutWaitingForAnUnreachableNode) {
   node(1).manager->status_collector().Collect(a_, reports);
   RunFor(10 * kMillisecond);
   EXPECT_TRUE(reports.ready());
+}
+
+TEST_F(SpaceAdminTest, OnlyConflictsAreRetriedAndAtMostTenTimes) {
+  const auto attempts_until = [this](const Status& result) {
+    int attempts = 0;
+    const Reply<Status> reply;
+    const auto attempt = [&](const Done& done) {
+      ++attempts;
+      done(result);
+    };
+    admin().RunWithLatestTable(attempt, reply);
+    EXPECT_FALSE(Wait(reply).ok());
+    return attempts;
+  };
+  EXPECT_EQ(attempts_until(coord::errors::VersionConflict()), 10);
+  EXPECT_EQ(attempts_until(Status::Unavailable("no")), 1);
+  Disconnect(1, {2, 3, 4, 5});
+  EXPECT_EQ(attempts_until(Status()), 0);
+}
+
+TEST_F(SpaceAdminTest, CommandWaitsAboutTwoSecondsForTheFeatureLevelOfSpaces) {
+  StartOverAtTheFirstFeatureLevel();
+  const std::uint64_t start_ns = world_.now_ns;
+  EXPECT_EQ(coord::ReasonOf(Call(admin(), &SpaceAdmin::Delete, "a", false)), coord::Reason::kNotCapable);
+  EXPECT_EQ((world_.now_ns - start_ns) / (100 * kMillisecond), 18U);
+  node(1).peer_feature_level = coord::kSpacesLevel;
+  EXPECT_EQ(Call(admin(), &SpaceAdmin::Delete, "a", false), coord::errors::NoSuchSpace("a"));
+}
+
+TEST_F(SpaceAdminTest, DefaultReplicaCountIgnoresNodesThatCannotHoldAVoter) {
+  const auto replicas = [this](std::vector<std::string> nodes) {
+    const Result<coord::Space> space = admin().NewRow(SpaceOn("b", std::move(nodes)));
+    return space.ok() ? std::to_string(space->desired.size()) : TextOf(space.status());
+  };
+  ApplyToSystemGroup(coord::AddMember{ReplicaId(6), {"http://n6:2380"}, true});
+  EditPolicy([](auto& policy) { policy.draining = {NodeId(3), NodeId(4), NodeId(5)}; });
+  EXPECT_EQ(replicas({}), "2");
+  EXPECT_EQ(replicas({""}), "quorate: there is no node \"\": the nodes are n1, n2, n3, n4, n5");
+  ApplyToSystemGroup(coord::PublishMember{ReplicaId(6), "n6", {"http://n6:2380"}, {}});
+  EditPolicy([](auto& policy) { policy.SetRole("n6", coord::NodeRole::kReadReplica); });
+  EXPECT_EQ(replicas({}) + replicas({"n1"}) + replicas({"n1", "n6"}), "211");
+  EXPECT_EQ(replicas({"n6"}), "quorate: a space has 1 to 9 copies");
+  EditPolicy([](auto& policy) { policy.draining.insert(policy.draining.end(), {NodeId(1), NodeId(2)}); });
+  EXPECT_TRUE(replicas({}).starts_with("quorate: space b wants 1 nodes"));
+}
+
+TEST_F(SpaceAdminTest, NewRowHasItsOwnGroupVersionAndCreationTime) {
+  const coord::Space space = *admin().NewRow(*row(a_));
+  EXPECT_NE(space.group, a_);
+  EXPECT_EQ(space.group.value >> 62, 1U);
+  EXPECT_EQ(space.version, 0U);
+  EXPECT_EQ(space.created_ms, NsToMs(world_.WallNs()));
+  EXPECT_EQ(admin().NewRow(SpaceOn("no label", {})).status().code(), StatusCode::kInvalidArgument);
+}
+
+TEST_F(SpaceAdminTest, UpdateValidatesOnlyThePlacementSettingsThatChange) {
+  AddRow("b", "9", Phase::kServing, [](auto& space) { space.nodes = {"removed"}; });
+  EXPECT_EQ(EditSpace("b", [](auto& space) { space.quota_bytes = 1; }), "ok");
+  EXPECT_EQ(EditSpace("a", [](auto& space) { space.replica_count = 0; }), "quorate: a space has 1 to 9 copies");
+  EXPECT_EQ(EditSpace("a", [](auto& space) { space.nodes.emplace_back("n1"); }), "quorate: n1 is named twice");
+  EXPECT_EQ(EditSpace("a", [](auto& space) { space.distinct_zones = true; }),
+            "quorate: space a wants 3 zones for its copies, and 0 can take one (quorate space nodes)");
+  EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", [](auto&) { return Status::Internal("no"); })), "no");
+}
+
+TEST_F(SpaceAdminTest, CommandsRefuseUnknownNamesAndSpacesThatDoNotServe) {
+  for (const std::string& error :
+       {Move("n9", "n4"), Move("n1", "n9"), TextOf(Call(admin(), &SpaceAdmin::MoveLeader, "a", "n9"))})
+    EXPECT_TRUE(error.starts_with("quorate: there is no node \"n9\"")) << error;
+  EXPECT_EQ(Call(admin(), &SpaceAdmin::MoveLeader, "default", "n1"), coord::errors::DefaultSpaceIsFixed());
+  StopReplicas();
+  EXPECT_EQ(Move("n1", "n2"), "quorate: there is no space \"a\"");
+  AddRow("a", "1", Phase::kDeleting);
+  AddRow("b", "1", Phase::kRestoring);
+  EXPECT_EQ(Move("n1", "n2"), "quorate: the space was deleted");
+  EXPECT_EQ(EditSpace("b", [](auto&) {}), "quorate: space b is still being restored");
+}
+
+TEST_F(SpaceAdminTest, DeletionFreesThePortsAdvancesTheGenerationOnceAndStaysForced) {
+  StopReplicas();
+  const auto remove = [this](const char* name, bool force) {
+    EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, name, force)), "ok");
+    const Result<coord::Space> space = admin().GetRow(name);
+    EXPECT_TRUE(!space.ok() || (space->generation == 2 && space->ports.empty()));
+    return std::string(!space.ok() ? "erased" : space->phase == Phase::kDeleting ? "deleting" : "forced");
+  };
+  AddRow("b", "5", Phase::kServing, [](auto& space) { space.ports.emplace_back().port = 1; });
+  AddRow("c", "5");
+  AddRow("d", "5", Phase::kRestoring);
+  EXPECT_EQ(remove("b", false), "deleting");
+  Disconnect(1, {5});
+  EXPECT_EQ(remove("b", false), "deleting");
+  for (const bool force : {true, false}) EXPECT_EQ(remove("c", force), "forced");
+  EXPECT_EQ(remove("d", false), "erased");
+}
+
+TEST_F(SpaceAdminTest, DrainConsidersOnlyServingSpacesOnTheNodeAndCanBeEnded) {
+  StopReplicas();
+  AddRow("b", "12345", Phase::kDeleting);
+  AddRow("c", "12459");
+  EditPolicy([](auto& policy) {
+    policy.moves_at_once = 0;
+    policy.draining = {NodeId(9)};
+  });
+  EXPECT_FALSE(Call(admin(), &SpaceAdmin::Drain, NodeId(2), true).ok());
+  for (const bool drain : {true, true, false}) {
+    EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Drain, NodeId(3), drain)), "ok");
+    EXPECT_EQ(context().table().policy().draining, std::vector(drain ? 1 : 0, NodeId(3)));
+  }
 }
 
 }  // namespace

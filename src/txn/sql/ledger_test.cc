@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <tuple>
+#include <vector>
 
 #include "txn/sql/limit_timers.h"
 #include "txn/sql/names.h"
@@ -502,6 +504,102 @@ TEST(Names, ForeignAndMalformedNamesAreRejected) {
   for (const char* id : {"", "1766327211123", "1766327211123-", "176632721112x-a", "1766327211123-a b", "-1"}) {
     EXPECT_FALSE(IdTimeMs(id)) << id;
   }
+}
+
+TEST(Report, HasOneBoundedLinePerDatabaseAndTheOldestTimeOfAll) {
+  std::map<std::string, DatabaseReport> reports;
+  for (const auto& [name, ms] : {std::pair("a", 7U), {"b", 5U}, {"c", 6U}})
+    reports[name].awaiting_operator = {{"", "", BranchName{"s", MakeTransactionId(ms, 0), 1, name}}, {}};
+  reports["c"].problem = std::string(301, 'p');
+  EXPECT_EQ(MakeReport("n", reports).oldest_ms(), 5U);
+  reports.erase("b");
+  EXPECT_EQ(EncodeReport(MakeReport("n\r1", reports)),
+            "by=n 1\ndatabase=a prepared=2 oldest=7 for-people=2\ndatabase=c prepared=2 oldest=6 for-people=2 why=" +
+                std::string(300, 'p') + "\n");
+}
+
+// ---- Stored keys, races and limits
+
+TEST(LedgerEntries, MalformedAndForeignKeysAreIgnored) {
+  for (const std::string& tail :
+       {kId, kId + "/1", kId + "/00", kId + "/1x", kId + "/01/outcome", std::string("id/01")}) {
+    EXPECT_TRUE(ParseEntries({{"quorate/dtx/t/" + tail, "", 1, 1}}).empty()) << tail;
+    EXPECT_TRUE(ParseOpenKeys({{"quorate/dtx/open/" + tail, "", 1, 1}}).empty()) << tail;
+  }
+  EXPECT_TRUE(ParseEntries({{"quorate/dtx/u/" + kId + "/01", "", 1, 1}}).empty());
+  EXPECT_FALSE(ParseIdentity({{"quorate/dtx/other", "id=0123456789abcdef", 1, 1}}));
+  EXPECT_EQ(OpenEntriesRange(kId).first, "quorate/dtx/open/" + kId + "0");
+}
+
+TEST_F(LedgerTest, BeginReturnsTheStoredEntryAndAllowsNinetyNineAttempts) {
+  const auto fields = [](const Entry& entry) {
+    return std::tuple(entry.id, entry.attempt, entry.databases, entry.begin_ms, entry.deadline_ms,
+                      entry.create_revision);
+  };
+  Entry last;
+  for (int attempt = 1; attempt <= 99; ++attempt) last = *Start(kId, {"a"}, true).result();
+  EXPECT_EQ(fields(last), fields(Read()));
+  EXPECT_FALSE(store.Has("quorate/dtx/open/" + kId + "/98"));
+  EXPECT_EQ(Start(kId, {"a"}, true).result().status().code(), StatusCode::kFailedPrecondition);
+}
+
+TEST_F(LedgerTest, RetryDoesNotOverwriteACommitThatOvertakesIt) {
+  Start(kId);
+  BeginCall retry(identity(), {kId, {"a", "b"}, 100, 1'000, true});
+  ASSERT_TRUE(retry.OnResponse(store.Run(retry.next_request())));
+  Commit();
+  EXPECT_EQ(::quorate::txn::Run(&store, retry).result()->outcome, Outcome::kCommit);
+}
+
+TEST_F(LedgerTest, RestoreHindersNeitherAnOperatorNorTheRetryOfAnAbortedOrNewAttempt) {
+  Start(kId);
+  store.cluster = 8;
+  const DecideCall abort(identity(), {.id = kId, .requested = Outcome::kAbort, .by_operator = true});
+  EXPECT_EQ(*::quorate::txn::Run(&store, abort).result(), Outcome::kAbort);
+  for (const std::uint32_t attempt : {2U, 3U}) EXPECT_EQ(Start(kId, {"a", "b"}, true).result()->attempt, attempt);
+  EXPECT_THAT(store.Describe(), testing::HasSubstr("/01/outcome=abort at=0 by=person;"));
+}
+
+TEST_F(LedgerTest, DigestsConflictOnlyBetweenTwoCommitsThatBothHaveOne) {
+  for (const auto& [first, second] : {std::pair("d1", ""), {"", "d2"}}) {
+    store = {};
+    Start(kId);
+    EXPECT_FALSE(Commit(first).began_next());
+    EXPECT_TRUE(Commit(second).repeated());
+    EXPECT_TRUE(::quorate::txn::Run(&store, DecideCall(identity(), {kId, 1, Outcome::kAbort, false, "d3"})).repeated());
+  }
+  for (const bool compares_fail : {true, false}) {
+    store = {};
+    Start(kId);
+    compares_fail ? Commit("d1", false) : Abort();
+    EXPECT_EQ(Commit("d2").compares_failed(), compares_fail);
+  }
+}
+
+TEST_F(LedgerTest, RecoveryWritesNeedADecidedEntryAndForgettingLeavesNoKey) {
+  identity();
+  const std::string empty = store.Describe();
+  const auto runs = [this](const StoreTransaction& write) {
+    return store.Run(write).executed == StoreResponse::Executed::kWrites;
+  };
+  Start(kId);
+  EXPECT_FALSE(runs(RecordEnded(Read(), 1)) || runs(CloseEntry(Read())) || runs(ForgetEntry(Read())));
+  ::quorate::txn::Run(&store, DecideCall(identity(), {.id = kId, .by_operator = true}));
+  const Entry stale = Read();
+  EXPECT_TRUE(runs(RecordEnded(stale, 2)));
+  EXPECT_FALSE(runs(RecordEnded(stale, 3)));
+  EXPECT_TRUE(store.Describe().find("/ended=at=2;") != std::string::npos && runs(ForgetEntry(Read())));
+  EXPECT_EQ(store.Describe(), empty);
+}
+
+TEST_F(LedgerTest, RetryStartsNoSecondAttemptIfTheFirstIsForgottenMeanwhile) {
+  Start(kId);
+  Abort();
+  BeginCall retry(identity(), {kId, {"a", "b"}, 100, 1'000, true});
+  ASSERT_TRUE(retry.OnResponse(store.Run(retry.next_request())));
+  store.Run(ForgetEntry(Read()));
+  EXPECT_TRUE(retry.OnResponse(store.Run(retry.next_request())));
+  EXPECT_EQ(Read().id, "");
 }
 
 }  // namespace

@@ -25,5 +25,23 @@ TEST(Names, OnlyDocumentedCharactersAndLengthsAreAccepted) {
   EXPECT_FALSE(IsDatabaseName(std::string(33, 'd')) || IsDatabaseName(""));
 }
 
+// Prepared branches and stored digests outlive an upgrade, so these formats must not change.
+TEST(Names, IdsDigestsAndBranchNamesHaveFixedFormats) {
+  EXPECT_EQ(MakeTransactionId(5, 71), "0000000000005-z1");
+  EXPECT_EQ(DigestOf("foobar"), "85944171f73967e8");  // The published test vector of FNV-1a.
+  const std::string global = "_MDEyMzQ1Njc4OWFiY2RlZjoxNzY2MzI3MjExMTIzLWE6MQ==_";
+  EXPECT_EQ(ParsePostgresName("20818" + global + "ZGI="), (BranchName{"0123456789abcdef", "1766327211123-a", 1, "db"}));
+  EXPECT_FALSE(ParsePostgresName("020818" + global + "ZGI="));
+}
+
+TEST(Names, BranchNeedsAValidIdAttemptAndDatabase) {
+  const auto parses = [](const std::string& tail, const char* database = "db") {
+    return ParseXaName(kXaFormat, "0123456789abcdef:1766327211123" + tail, database).has_value();
+  };
+  EXPECT_TRUE(parses("-a:1") && parses("-a:99"));
+  for (const char* tail : {"-a:0", "-a:100", "-a:1x", "-a:", "-a", "_a:1"}) EXPECT_FALSE(parses(tail)) << tail;
+  EXPECT_FALSE(parses("-a:1", "d b"));
+}
+
 }  // namespace
 }  // namespace quorate::txn

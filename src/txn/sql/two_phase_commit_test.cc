@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <string>
+#include <vector>
 
 namespace quorate::txn {
 namespace {
@@ -53,6 +54,52 @@ TEST(TwoPhase, ReadOnlyBranchLostDecisionOrFailedCommitStillCommits) {
 
 TEST(TwoPhase, BranchesStayPreparedIfLedgerNoLongerHasTheTransaction) {
   EXPECT_EQ(TraceCommit("", StepResult::kOk, Outcome::kExpired), kStepsToPrepare + "decide = expired");
+}
+
+// Runs a transaction whose database "a" starts to work while kBegin is in flight.
+struct TwoPhaseStepsTest : testing::Test {
+  using enum Step;
+  using enum StepResult;
+  using Steps = std::vector<Step>;
+
+  TwoPhaseStepsTest() { EXPECT_EQ(Take(), (Steps{kBegin, kWork})); }
+  Steps Take() {
+    Steps steps;
+    for (const StepRequest& request : client.TakeRequests()) steps.push_back(request.step);
+    return steps;
+  }
+  Steps Finish(Step step, StepResult result = kOk) {
+    client.OnResult({step, step == kWork || step == kPrepare ? "a" : ""}, result);
+    return Take();
+  }
+  Steps GiveUp() {
+    client.GiveUp();
+    return Take();
+  }
+
+  TwoPhaseCommit client{{"a"}, /*names_known=*/true};
+};
+
+TEST_F(TwoPhaseStepsTest, GivingUpBeforeTheDecisionAbortsOnceAfterTheVote) {
+  EXPECT_EQ(Finish(kBegin), Steps());
+  EXPECT_EQ(Finish(kWork), Steps{kPrepare});
+  EXPECT_EQ(GiveUp(), Steps());
+  EXPECT_EQ(Finish(kPrepare), Steps{kAbort});
+  EXPECT_EQ(GiveUp(), Steps());
+  EXPECT_EQ(Finish(kAbort, kUnknown), Steps());
+}
+
+TEST_F(TwoPhaseStepsTest, GivingUpAfterTheDecisionWasRequestedDropsOnlyRequestsToTheLedger) {
+  for (const Step step : {kBegin, kWork, kPrepare}) Finish(step);
+  const TwoPhaseCommit deciding = client;
+  for (const StepResult result : {kUnknown, kRefused}) {
+    client.OnResult({kDecide, ""}, result);
+    EXPECT_EQ(GiveUp(), Steps());
+    EXPECT_TRUE(client.done() && client.outcome() == Outcome::kOpen);
+    client = deciding;
+  }
+  client.OnOutcome({kDecide, ""}, Outcome::kCommit);
+  EXPECT_EQ(GiveUp(), Steps{kCommit});
 }
 
 }  // namespace
