@@ -247,5 +247,13 @@ TEST_F(StrandMovesTest, TimerIdsOfTheWorkerAreNeverCancelledOnTheMainThread) {
   EXPECT_EQ(RunFor(10), "c*mmmm");
 }
 
+TEST_F(StrandMovesTest, TimerOfADestroyedStrandDoesNotFire) {
+  executor_.After(10, Log("a"));
+  executor_.After(20, Log("b"));
+  EXPECT_EQ(RunFor(10), "a");
+  strand_.reset();
+  EXPECT_EQ(RunFor(10), "");
+}
+
 }  // namespace
 }  // namespace quorate::worker

@@ -41,6 +41,7 @@ struct FakeGroup final : coord::Backend, FastPath {
 
   void Propose(const Context&, coord::Command, std::function<void(Result<coord::CommandOutcome>)> done) override {
     calls += "propose ";
+    ++view.revision;
     done(coord::CommandOutcome());
   }
   void ReadBarrier(const Context&, std::function<void(Status)> done) override { done(Record("barrier ")); }
@@ -72,7 +73,7 @@ struct FakeGroup final : coord::Backend, FastPath {
     done(9);
   }
   void ResumeWatches() override { calls += "resume "; }
-  coord::ClusterView cluster() const override { return {ClusterId(7), {}, {}, 0, {}, {}}; }
+  coord::ClusterView cluster() const override { return view; }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat) override {
     RETURN_IF_ERROR(Record("open "));
     return {std::make_unique<Download>(*this)};
@@ -95,6 +96,7 @@ struct FakeGroup final : coord::Backend, FastPath {
 
   std::string calls;
   Status status;
+  coord::ClusterView view{ClusterId(7), {}, {}, 0, {}, {}};
   Result<std::uint64_t> command_bytes = std::uint64_t{0};
   coord::CommandBody estimated_command;
   bool confirms_watches = true;
@@ -177,6 +179,15 @@ TEST_F(WorkerBackendTest, CallsKeepTheirOrderAndEachKeepsTheBackendBusyUntilItsR
   }
 }
 
+TEST_F(WorkerBackendTest, EveryWorkerSeesTheNewViewBeforeAnyClientGetsItsReply) {
+  const WorkerBackend other(hub_, worker_);
+  EXPECT_EQ(other.cluster().cluster, ClusterId(7));
+  Revision seen = 0;
+  backend_->Propose({}, {}, [&](const auto&) { seen = other.cluster().revision; });
+  Settle();
+  EXPECT_EQ(seen, 1);
+}
+
 TEST_F(WorkerBackendTest, RequestRunsInOneRoundTripOnlyIfItsResponseIsSmall) {
   EXPECT_EQ(ReadIfSmall("4096", true), "read | ok ");
   EXPECT_EQ(ReadIfSmall("4096", false), "barrier read | ok ");
@@ -190,7 +201,6 @@ TEST_F(WorkerBackendTest, RequestRunsInOneRoundTripOnlyIfItsResponseIsSmall) {
 
 TEST_F(WorkerBackendTest, BackendOfASpaceLeavesEstimatesToTheSpace) {
   backend_ = std::make_shared<WorkerBackend>(hub_, group_, worker_, nullptr);
-  EXPECT_EQ(backend_->cluster().cluster, ClusterId(7));
   EXPECT_EQ(ReadIfSmall("0", true), "| reserve:1 ");
   EXPECT_EQ(ReadIfSmall("0", false), "| reserve:2 ");
   EXPECT_EQ(ProposeIfSmall(0), "| reserve:3 ");
@@ -268,6 +278,22 @@ TEST_F(WorkerBackendTest, SocketsPauseEachTimeThatMoreThanEightMiBWaitForTheGrou
     backend_->ReadBarrier({}, Record());
     EXPECT_EQ(Settle(), "barrier barrier | pause unpause ok ok ");
   }
+}
+
+TEST_F(WorkerBackendTest, AcknowledgementsWakeTheWorkerOnceAndOnlyWhileItIsPaused) {
+  SendWindow window(worker_, sockets_);
+  bytes_read_ = 8 << 20;
+  EXPECT_EQ(window.OnSend(), bytes_read_ + 1024);
+  window.OnAck(1000);
+  window.OnAck(23);
+  EXPECT_EQ(worker_.waiting(), 1U);
+  EXPECT_EQ(Settle(), "| pause ");
+  window.OnAck(1);
+  EXPECT_EQ(Settle(), "| unpause ");
+  window.OnAck(1);
+  EXPECT_EQ(worker_.waiting(), 0U);
+  bytes_read_ = 0;  // The worker shuts down.
+  EXPECT_EQ(window.OnSend(), 0U);
 }
 
 TEST_F(WorkerBackendTest, MailboxJoinsBatchesInOrderAndWakesTheReceiverOnce) {
@@ -404,6 +430,18 @@ TEST_F(WorkerWatchesTest, FullSinkIsPolledEveryFiftyMillisecondsUntilItHasCapaci
   EXPECT_EQ(Settle(), "resume | ");
   backend_->ResumeWatches();
   EXPECT_EQ(worker_.waiting(), 0U);
+}
+
+TEST_F(WorkerWatchesTest, BackendIsBusyUntilThePollTimerOfACancelledWatchHasFired) {
+  const coord::WatchHandle watch = WatchAndSettle(11);
+  full_ = true;
+  Emit({EventAt(6)});
+  Settle();
+  backend_->CancelWatch(watch);
+  Settle();
+  EXPECT_FALSE(backend_->idle());
+  worker_.RunFor(50 * kMillisecond);
+  EXPECT_TRUE(backend_->idle());
 }
 
 TEST_F(WorkerWatchesTest, StreamWithMoreThan256KiBInFlightPausesUntilTheyAreDelivered) {

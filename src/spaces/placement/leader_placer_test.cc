@@ -46,7 +46,7 @@ class ScriptedPlacerTest : public PlacementFixture {
  protected:
   using Times = std::vector<int>;
 
-  ScriptedPlacerTest() {
+  ScriptedPlacerTest() : PlacementFixture(WithWorkers) {
     context().collect_status = [this](GroupId, std::function<void(Reports)> done) {
       collections_.push_back(std::move(done));
     };
@@ -128,6 +128,37 @@ TEST_F(ScriptedPlacerTest, WaitStartsAgainAfterTheTargetWasQuarantinedOrUnreacha
   EXPECT_EQ(Tick(3'000), Times());
 }
 
+TEST_F(ScriptedPlacerTest, BestZoneGetsTheLeadershipAndLateReportsAreIgnored) {
+  for (const auto& [best, zones] : {std::pair<int, std::vector<std::string>>(2, {"y", "z"}), {3, {"z", "y"}}}) {
+    Prefer(zones);
+    Tick(2'500);
+    const auto late = collections_.at(0);
+    Answer({Ready(2), Ready(3)});
+    EXPECT_TRUE(BecomesLeader(best));
+    Tick(1'000);
+    late({{a_, {Ready(2)}}});
+    Prefer({"x", "y"});
+    EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::MoveLeader, "a", "n1")), "ok");
+    ASSERT_TRUE(BecomesLeader(1));
+    Tick(0);
+    late({{a_, {Ready(2)}}});
+    EXPECT_EQ(placer_.misplaced(), 0U);
+  }
+  EXPECT_EQ(placer_.transfers(), 2U);
+}
+
+TEST_F(ScriptedPlacerTest, DrainingNodeOrLearnerIsNoBetterLeader) {
+  ApplyToSystemGroup(coord::AddMember{ReplicaId(6), {"http://n6:2380"}, true});
+  ApplyToSystemGroup(coord::PublishMember{ReplicaId(6), "n6", {"http://n6:2380"}, {}});
+  EditPolicy([](auto& policy) {
+    policy.SetZone("n6", "y");
+    policy.leader_zones = {"y"};
+    policy.draining = {NodeId(2)};
+  });
+  Tick(0);
+  EXPECT_EQ(placer_.misplaced(), 0U);
+}
+
 TEST_F(ScriptedPlacerTest, TieBreakerGivesUpEveryGroupWithoutWaiting) {
   EditPolicy([](auto& policy) { policy.SetRole("n1", coord::NodeRole::kTieBreaker); });
   EXPECT_EQ(Tick(0, {Ready(2), Ready(5)}), Times{0});
@@ -138,6 +169,36 @@ TEST_F(ScriptedPlacerTest, TieBreakerGivesUpEveryGroupWithoutWaiting) {
   EXPECT_TRUE(replica(2, a_)->is_leader() && node(2).system->backend().IsLeader());
   Tick(0);
   EXPECT_EQ(placer_.misplaced(), 0U);
+}
+
+TEST_F(ScriptedPlacerTest, OffloadedSpaceCountsByItsLastReportAndIsReclaimedForTheTransfer) {
+  Prefer({"y"});
+  replica(1, a_)->Offload(world_.worker, [] {});
+  EXPECT_EQ(Tick(2'000, {Ready(2)}), Times{2'000});
+  ASSERT_FALSE(replica(1, a_)->strand().offloaded());
+  ASSERT_TRUE(BecomesLeader(2));
+  replica(1, a_)->Offload(world_.worker, [] {});
+  Tick(0);
+  EXPECT_EQ(placer_.misplaced(), 0U);
+  replica(1, a_)->strand().Reclaim();
+}
+
+TEST_F(ScriptedPlacerTest, OneTickCollectsTheStatusOfAtMost64Spaces) {
+  EditPolicy([](auto& policy) { policy.moves_at_once = 0; });
+  node(2).manager->replicas().Stop(0, [] {});
+  for (int i = 0; i < 65; ++i) {
+    AddRow(std::to_string(i), "1", Phase::kServing, [](auto& space) {
+      space.desired = ReplicasOn("129");
+      space.leader_zones = {"y"};
+    });
+  }
+  RunFor(700 * kMillisecond);
+  Tick(0);
+  world_.now_ns += 2 * kSecond;
+  for (const unsigned collections : {64U, 1U}) {
+    Tick(0);
+    EXPECT_EQ(collections_.size(), collections);
+  }
 }
 
 }  // namespace

@@ -311,6 +311,22 @@ TEST(Placement, NodeWithAProblemGetsNoVoterNoReadReplicaAndNoLeavingReplicaBack)
   }
 }
 
+TEST(Placement, GrowingSpaceGetsAllItsReplicasAtOnce) {
+  coord::Space space = SpaceOnNodes("1");
+  space.replica_count = 3;
+  EXPECT_EQ(NodesAfterFix(space, NodesInZones("abca")), "123//");
+}
+
+TEST(Placement, MoveIsNotUndoneIfItsTargetIsAliveOrItsSourceIsRemoved) {
+  Nodes nodes = NodesInZones("ab");
+  nodes[1].draining = true;
+  coord::Space alive = SpaceOnNodes("1"), removed = SpaceOnNodes("8");
+  MoveReplica(alive, alive.desired[0], NodeId(2));
+  MoveReplica(removed, removed.desired[0], NodeId(9));
+  EXPECT_EQ(NodesAfterFix(alive, nodes), "2/1/");
+  EXPECT_EQ(NodesAfterFix(removed, {}), "9/8/");
+}
+
 TEST(Placement, InitialPlacementForgetsOldReplicasAndTakesTheWorstNodesLast) {
   Nodes nodes = NodesInZones("aaaaa");
   nodes[0].name.clear();
@@ -329,6 +345,16 @@ TEST(Placement, InitialPlacementForgetsOldReplicasAndTakesTheWorstNodesLast) {
   coord::Space space = SpaceOnNodes("2345");
   EXPECT_TRUE(CheckCapacity(space, nodes).ok());
   EXPECT_FALSE(PlaceInitialReplicas(space, nodes).ok()) << "half of the replicas are no majority";
+}
+
+TEST(Placement, SpacesThatArePlacedAtOnceSpreadOverEqualNodes) {
+  std::string chosen;
+  for (std::uint64_t group = 2; group < 202; ++group) {
+    coord::Space space = SpaceOnNodes("1", group);
+    ASSERT_TRUE(PlaceInitialReplicas(space, NodesInZones("aaaa")).ok());
+    chosen += NodeTags(space.desired);
+  }
+  for (const char node : {'1', '2', '3', '4'}) EXPECT_GT(std::ranges::count(chosen, node), 30);
 }
 
 TEST(Placement, RepairUpdatesTheReplicaCountsAndGivesReadReplicasTheNewGeneration) {

@@ -17,8 +17,10 @@ namespace quorate::spaces {
 
 class PlacementFixture : public ClusterTest {
  protected:
+  using ClusterTest::ClusterTest;
   using Phase = coord::Space::Phase;
 
+  static void WithWorkers(SpaceManagerOptions& options) { options.has_workers = true; }
   SpaceContext& context() { return node(1).manager->context(); }
   void ApplyToSystemGroup(coord::CommandBody body) {
     const Reply<Status> reply;

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdint>
 #include <string>
 
 #include "base/time_units.h"
@@ -50,6 +51,14 @@ TEST_F(ReplicaRepairerTest, NodeIsDeadOnceItHasBeenSilentForThePolicysTime) {
   EXPECT_FALSE(repairer().nodes()[4].dead);
 }
 
+TEST_F(ReplicaRepairerTest, SilenceCountsOnlyWhileThereAreSpaces) {
+  Disconnect(1, {5});
+  repairer().Tick();
+  world_.now_ns += 600 * kSecond;
+  AddRow("b", "125");
+  EXPECT_EQ(Rows(), "b125");
+}
+
 TEST_F(ReplicaRepairerTest, OnlyMovesThatCanProgressCountTowardsTheLimit) {
   Disconnect(1, {4, 5});
   EditPolicy([](auto& policy) { policy.moves_at_once = 0; });
@@ -60,6 +69,22 @@ TEST_F(ReplicaRepairerTest, OnlyMovesThatCanProgressCountTowardsTheLimit) {
   for (const char* name : {"b", "c", "d"}) AddRow(name, "129");
   EditPolicy([](auto& policy) { policy.moves_at_once = 3; });
   EXPECT_EQ(Rows(), "noquorum19 notarget124 deleted1295 moving1245 b1239 c1239 d129");
+}
+
+TEST_F(ReplicaRepairerTest, OnlyTheLeaderProposesARepairAndOnlyOnce) {
+  const GroupId b = AddRow("b", "129");
+  ASSERT_TRUE(RunUntil([&] { return node(2).manager->context().table().Find(b) != nullptr; }));
+  const LogIndex before = node(1).system->machine().applied();
+  for (TestNode& each : nodes_) each.manager->repairer().Tick();
+  Disconnect(1, {5});
+  repairer().Tick();
+  Rows();
+  EXPECT_EQ(node(1).system->machine().applied(), before.Next());
+}
+
+TEST_F(ReplicaRepairerTest, MovingSpaceIsRepairedEvenIfItsLastReportedVotersAreLost) {
+  AddRow("b", "12349", Phase::kServing, [](auto& space) { space.voters = ReplicasOn("9"); });
+  EXPECT_EQ(Rows(), "b123459");
 }
 
 TEST_F(ReplicaRepairerTest, ForcedDeletionDoesNotWaitForRemovedNodes) {

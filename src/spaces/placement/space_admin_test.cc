@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -179,6 +180,14 @@ TEST_F(SpaceAdminTest, OnlyConflictsAreRetriedAndAtMostTenTimes) {
   EXPECT_EQ(attempts_until(Status()), 0);
 }
 
+TEST_F(SpaceAdminTest, DestroyedAdminDropsItsCommands) {
+  const Reply<Status> reply;
+  std::make_unique<SpaceAdmin>(context(), node(1).manager->repairer(), node(1).manager->status_collector())
+      ->Delete("default", false, reply);
+  RunFor(50 * kMillisecond);
+  EXPECT_FALSE(reply.ready());
+}
+
 TEST_F(SpaceAdminTest, CommandWaitsAboutTwoSecondsForTheFeatureLevelOfSpaces) {
   StartOverAtTheFirstFeatureLevel();
   const std::uint64_t start_ns = world_.now_ns;
@@ -268,6 +277,18 @@ TEST_F(SpaceAdminTest, DrainConsidersOnlyServingSpacesOnTheNodeAndCanBeEnded) {
     EXPECT_EQ(TextOf(Call(admin(), &SpaceAdmin::Drain, NodeId(3), drain)), "ok");
     EXPECT_EQ(context().table().policy().draining, std::vector(drain ? 1 : 0, NodeId(3)));
   }
+}
+
+TEST_F(SpaceAdminTest, RemovalWaitsForALeavingReplicaUnlessItsNodeIsUnreachable) {
+  StopReplicas();
+  AddRow("b", "1", Phase::kServing, [](auto& space) { space.leaving = ReplicasOn("5"); });
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_FALSE(admin().DrainBeforeRemoval(NodeId(5)).ok());
+    RunFor(50 * kMillisecond);
+    EXPECT_EQ(context().table().policy().version, 1U);
+  }
+  Disconnect(1, {5});
+  EXPECT_TRUE(admin().DrainBeforeRemoval(NodeId(5)).ok());
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/time_units.h"
@@ -16,7 +17,8 @@ namespace {
 
 class StatusCollectorTest : public PlacementFixture {
  protected:
-  StatusCollector& collector() { return node(1).manager->status_collector(); }
+  StatusCollectorTest() : PlacementFixture(WithWorkers) {}
+  StatusCollector& collector(std::uint64_t n = 1) { return node(n).manager->status_collector(); }
   Reports Collect(GroupId group) { return Call<Reports>(collector(), &StatusCollector::Collect, group); }
   // Returns each report's node, with L for the leader, S if it serves, and A if it has an alarm.
   static std::string Summary(const std::vector<ReplicaReport>& reports) {
@@ -74,6 +76,25 @@ TEST_F(StatusCollectorTest, ResponseOfAnOlderNodeCountsOnceAndATruncatedOneIsIgn
   ASSERT_EQ(Summary(reports), "4S ");
   EXPECT_EQ(std::tie(reports[0].term, reports[0].size_bytes, reports[0].problem), std::tuple(3U, 6U, "p"));
   EXPECT_FALSE(reports[0].contents);
+}
+
+TEST_F(StatusCollectorTest, DestroyedCollectorGetsNeitherFramesNorTimeouts) {
+  const Reply<Reports> reply;
+  StatusCollector(context(), node(1).manager->replicas()).Collect(a_, reply);
+  RunFor(kSecond);
+  EXPECT_FALSE(reply.ready());
+}
+
+TEST_F(StatusCollectorTest, TransferReachesTheLeaderFromAnyNode) {
+  for (const auto& [sender, target] : {std::pair(1, 2), {5, 3}}) {
+    const int frames = FramesSent(Channel::kStatus);
+    if (sender == 1) replica(1, a_)->Offload(world_.worker, [] {});
+    collector(sender).RequestLeadershipTransfer(*row(a_), NodeId(target));
+    EXPECT_FALSE(replica(1, a_)->strand().offloaded());
+    RunFor(50 * kMillisecond);
+    EXPECT_TRUE(replica(target, a_)->is_leader());
+    EXPECT_EQ(FramesSent(Channel::kStatus) - frames, sender == 1 ? 2 : 3);
+  }
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/time_units.h"
 #include "spaces/placement/placement_testing.h"
@@ -49,6 +50,22 @@ TEST_F(StandbyMonitorTest, IdleSpaceIsRefreshedEveryFiveSecondsAndABusyOneEveryT
   EXPECT_LE(monitor().StalenessNs(b).value(), 400 * kMillisecond);
   EXPECT_FALSE(monitor().StalenessNs(GroupId(99)));
   EXPECT_FALSE(monitor(1).StalenessNs(b)) << "other nodes pass no barriers";
+}
+
+TEST_F(StandbyMonitorTest, SweepRefreshesTenSpacesPerTick) {
+  std::vector<GroupId> groups;
+  for (char name = 'a'; name <= 'k'; ++name) groups.push_back(AddRow({name}, "1"));
+  RunFor(2 * kSecond);
+  {
+    StandbyMonitor fresh(node(5).manager->context(), node(5).manager->replicas());
+    for (const int refreshed : {10, 1, 0}) {
+      fresh.Tick();
+      RunFor(20 * kMillisecond);
+      EXPECT_EQ(std::ranges::count_if(groups, [&](GroupId id) { return fresh.StalenessNs(id) == 20 * kMillisecond; }),
+                refreshed);
+    }
+  }
+  EXPECT_EQ(Put(5, groups[0], "k", "v"), "ok") << "the destroyed monitor no longer observes the replicas";
 }
 
 }  // namespace

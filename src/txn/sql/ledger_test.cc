@@ -592,6 +592,15 @@ TEST_F(LedgerTest, RecoveryWritesNeedADecidedEntryAndForgettingLeavesNoKey) {
   EXPECT_EQ(store.Describe(), empty);
 }
 
+TEST_F(LedgerTest, CallsNoticeThatTheIdentityWasDeleted) {
+  const LedgerIdentity old = identity();
+  store = {};
+  EXPECT_TRUE(::quorate::txn::Run(&store, BeginCall(old, {kId, {"a"}})).stale());
+  EXPECT_TRUE(::quorate::txn::Run(&store, DecideCall(old, {.id = kId})).stale());
+  store.Run(AcceptRestored(old));
+  EXPECT_EQ(store.Describe(), "");
+}
+
 TEST_F(LedgerTest, RetryStartsNoSecondAttemptIfTheFirstIsForgottenMeanwhile) {
   Start(kId);
   Abort();

@@ -80,6 +80,14 @@ struct TwoPhaseStepsTest : testing::Test {
   TwoPhaseCommit client{{"a"}, /*names_known=*/true};
 };
 
+TEST_F(TwoPhaseStepsTest, BranchIsPreparedOnlyAfterTheBeginAndRolledBackIfTheBeginFails) {
+  EXPECT_EQ(Finish(kWork), Steps());
+  const TwoPhaseCommit worked = client;
+  EXPECT_EQ(Finish(kBegin), Steps{kPrepare});
+  client = worked;
+  EXPECT_EQ(Finish(kBegin, kRefused), Steps{kRollBack});
+}
+
 TEST_F(TwoPhaseStepsTest, GivingUpBeforeTheDecisionAbortsOnceAfterTheVote) {
   EXPECT_EQ(Finish(kBegin), Steps());
   EXPECT_EQ(Finish(kWork), Steps{kPrepare});
@@ -100,6 +108,17 @@ TEST_F(TwoPhaseStepsTest, GivingUpAfterTheDecisionWasRequestedDropsOnlyRequestsT
   }
   client.OnOutcome({kDecide, ""}, Outcome::kCommit);
   EXPECT_EQ(GiveUp(), Steps{kCommit});
+}
+
+TEST_F(TwoPhaseStepsTest, TransactionWithoutDatabasesIsDecidedRightAfterItsBegin) {
+  client = TwoPhaseCommit(std::vector<std::string>());
+  EXPECT_EQ(Take(), Steps{kBegin});
+  EXPECT_EQ(Finish(kBegin), Steps{kDecide});
+}
+
+TEST_F(TwoPhaseStepsTest, GivingUpRollsBackFinishedWorkAtOnce) {
+  Finish(kWork);
+  EXPECT_EQ(GiveUp(), Steps{kRollBack});
 }
 
 }  // namespace
