@@ -14,7 +14,6 @@
 
 #include "base/time_units.h"
 #include "host/member_testing.h"
-#include "replica/idle_group_testing.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
