@@ -82,6 +82,8 @@ class RulesParser {
               {},
               prefix || syntax_ == Syntax::kLegacy,
               static_cast<AccessLevel>(level - kLevelNames.begin())};
+    // Resources without names have no prefix rules. Consul ignores `acl_prefix` like any other unknown keyword.
+    if (prefix && rule.resource >= Resource::kAcl) return;
     if (level == kLevelNames.end() || (rule.level == AccessLevel::kList && rule.resource != Resource::kKey) ||
         path_.size() != (rule.resource < Resource::kAcl ? 3 : 1)) {
       invalid_rule_error_ = "Invalid " + kind + " policy: " + json::Quoted(level_name) + " for " + json::Quoted(name);

@@ -50,6 +50,10 @@ TEST_F(ConsulRulesTest, LegacyNamesArePrefixesAndCannotGrantAclRights) {
             "key:a*=r operator:=w");
 }
 
+TEST_F(ConsulRulesTest, PrefixRuleForAResourceWithoutNamesGrantsNothing) {
+  EXPECT_EQ(Parsed(R"(acl_prefix=write operator_prefix=read keyring_prefix "" {policy=write} acl=read)"), "acl:=r");
+}
+
 TEST_F(ConsulRulesTest, InvalidRuleIsNamedAndASyntaxErrorIsLocated) {
   for (const auto& [text, error] : {std::pair("key a { policy = reed }", R"(Invalid key policy: "reed" for "a")"),
                                     {"acl = read key a { polcy = read }", R"(Invalid key policy: "" for "a")"},
