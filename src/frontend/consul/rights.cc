@@ -185,22 +185,15 @@ void AclResolver::AddGrants(const Store& store, const Grants& grants, std::set<s
     const Policy* policy = store.Find<Policy>(Lower(id));
     if (policy != nullptr && in_this_datacenter(policy->datacenters)) AddRules(policy->rules, Syntax::kCurrent, rights);
   }
-  for (const AclIdentity& service : grants.services) {
-    if (!in_this_datacenter(service.datacenters)) continue;
-    rights->Add({Resource::kService, service.name, false, AccessLevel::kWrite});
-    rights->Add({Resource::kService, "", true, AccessLevel::kRead});
-    rights->Add({Resource::kNode, "", true, AccessLevel::kRead});
-  }
-  for (const AclIdentity& node : grants.nodes) {
-    if (!in_this_datacenter(node.datacenters)) continue;
-    rights->Add({Resource::kNode, node.name, false, AccessLevel::kWrite});
-    rights->Add({Resource::kService, "", true, AccessLevel::kRead});
-  }
-  for (const TemplatedPolicy& policy : grants.templated) {
-    const PolicyTemplate* base = FindPolicyTemplate(policy.template_name);
-    if (base == nullptr || !in_this_datacenter(policy.datacenters)) continue;
-    for (const Rule& rule : base->Instantiate(policy.variables.name)) rights->Add(rule);
-  }
+  const auto instantiate = [&](std::string_view template_name, const std::string& name, const Strings& datacenters) {
+    const PolicyTemplate* base = FindPolicyTemplate(template_name);
+    if (base == nullptr || !in_this_datacenter(datacenters)) return;
+    for (const Rule& rule : base->Instantiate(name)) rights->Add(rule);
+  };
+  for (const AclIdentity& service : grants.services) instantiate(kServiceTemplate, service.name, service.datacenters);
+  for (const AclIdentity& node : grants.nodes) instantiate(kNodeTemplate, node.name, node.datacenters);
+  for (const TemplatedPolicy& policy : grants.templated)
+    instantiate(policy.template_name, policy.variables.name, policy.datacenters);
 }
 
 }  // namespace quorate::frontend::consul

@@ -138,6 +138,11 @@ TEST_F(ConsulRightsTest, IdentitiesAndTemplatesGrantWriteAccessOnlyToTheirOwnNam
   EXPECT_EQ(services_and_nodes({.templated = templated}), "rrr w--");
 }
 
+TEST_F(ConsulRightsTest, ServiceIdentityMayWriteItsOwnSidecarProxy) {
+  const auto rights = Resolve({.grants = {.services = {{"a"}}}});
+  EXPECT_EQ(AccessTo(*rights, kService, {"a-sidecar-proxy", "b-sidecar-proxy"}), "wr");
+}
+
 TEST_F(ConsulRightsTest, ImportedRulesThatDoNotParseDenyEverything) {
   options.acl.default_allow = true;
   EXPECT_TRUE(Resolve({})->CanWrite(kKey, "a"));
