@@ -118,9 +118,9 @@ bool IsPeerQuery(const Request& request) {
   return !request["peer"].empty();
 }
 
-Strings TopicsWithNodeMeta(const Request& request, std::string topic) {
-  Strings topics{std::move(topic)};
-  if (request.Has("node-meta")) topics.push_back(TopicOf(TopicKind::kNodes));
+Strings TopicsOfList(TopicKind kind, bool reads_nodes) {
+  Strings topics{TopicOf(kind)};
+  if (reads_nodes) topics.push_back(TopicOf(TopicKind::kNodes));
   return topics;
 }
 
@@ -207,14 +207,15 @@ Status ListChecksOf(Call& call) {
 }
 
 Status ListChecksInState(Call& call) {
-  return ListChecks(call, TopicsWithNodeMeta(call.request, TopicOf(TopicKind::kChecks)), call.store().All<Check>(),
+  return ListChecks(call, TopicsOfList(TopicKind::kChecks, call.request.Has("node-meta")), call.store().All<Check>(),
                     call.request.name);
 }
 
 Status ListServiceNames(Call& call) {
   const Result<Filter> filter = Filter::Create(call.request["filter"], SchemaSample(), WriteCatalogService);
-  if (!filter.ok() || call.BlockIfUnchanged(TopicsWithNodeMeta(call.request, TopicOf(TopicKind::kServices))))
-    return filter.status();
+  // A filter can select by any field of an instance's node.
+  const bool reads_nodes = call.request.Has("node-meta") || !call.request["filter"].empty();
+  if (!filter.ok() || call.BlockIfUnchanged(TopicsOfList(TopicKind::kServices, reads_nodes))) return filter.status();
   if (IsPeerQuery(call.request) || !call.rights().CanReadAny(Resource::kService)) return call.SendJson("{}");
   const Pairs meta = WantedMeta(call.request);
   std::vector<std::pair<const Node*, const Service*>> items;

@@ -202,6 +202,8 @@ TEST_F(ConsulCatalogApiTest, BlockingQueryIsWokenOnlyByChangesThatCanAffectIt) {
   for (const auto& [target, expected] : {std::tuple{"catalog/nodes", "node "},
                                          {"catalog/services", "service "},
                                          {"catalog/services?node-meta=ssd", "node service "},
+                                         {"catalog/services?filter=NodeMeta.rack==1", "node service "},
+                                         {"health/checks/web?node-meta=ssd", "node service check"},
                                          {"catalog/node/b", "node service "},
                                          {"catalog/node/a", ""},
                                          {"catalog/service/db", ""},
