@@ -68,6 +68,14 @@ TEST_F(ConsulCoordinateApiTest, NearSortsByEuclideanDistancePlusHeightAndAdjustm
   EXPECT_EQ(Select("catalog/nodes?near=ORIGIN", {"Node"}), "origin quarter half three four five six n1");
 }
 
+TEST_F(ConsulCoordinateApiTest, AdjustmentThatLeavesNoPositiveDistanceIsIgnored) {
+  Place("origin", R"({"Vec":[0]})");
+  Place("one", R"({"Vec":[1]})");
+  Place("two", R"({"Vec":[2],"Adjustment":-2})");
+  Place("three", R"({"Vec":[3],"Adjustment":-9})");
+  EXPECT_EQ(Select("catalog/nodes?near=origin", {"Node"}), "origin one two three n1");
+}
+
 TEST_F(ConsulCoordinateApiTest, NodesWithoutAKnownDistanceComeLastInTheirOriginalOrder) {
   Place("origin", R"({"Vec":[0,0],"Height":-1e308})");
   Place("overflow", R"({"Vec":[0,0],"Height":-1e308})");

@@ -20,7 +20,9 @@ double Distance(const std::optional<Coordinate>& from, const std::optional<Coord
   double distance = 0;
   for (std::size_t i = 0; i < to->vec.size(); ++i)
     distance += (from->vec[i] - to->vec[i]) * (from->vec[i] - to->vec[i]);
-  distance = std::sqrt(distance) + from->height + to->height + from->adjustment + to->adjustment;
+  distance = std::sqrt(distance) + from->height + to->height;
+  // As in Consul, the adjustments apply only if the distance stays positive.
+  if (const double adjusted = distance + from->adjustment + to->adjustment; adjusted > 0) distance = adjusted;
   return std::isfinite(distance) ? distance : kUnknownDistance;
 }
 
