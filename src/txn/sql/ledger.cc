@@ -259,7 +259,11 @@ bool BeginCall::OnResponse(const StoreResponse& response) {
     return false;
   }
   std::vector<Entry> entries = ParseEntries(response.values);
-  if (entries.empty()) return true;  // The entry was deleted in the meantime. Try again.
+  // Recovery has deleted the earlier attempts. Starting over could repeat one that has committed.
+  if (entries.empty()) {
+    result_ = Status::FailedPrecondition("transaction " + arguments_.id + " has expired: use another id");
+    return false;
+  }
   Entry& last = entries.back();
   if (last.databases != arguments_.databases) {
     result_ = Status(StatusCode::kAlreadyExists, "transaction " + last.id + " was begun with other databases (" +

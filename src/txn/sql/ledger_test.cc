@@ -607,7 +607,8 @@ TEST_F(LedgerTest, RetryStartsNoSecondAttemptIfTheFirstIsForgottenMeanwhile) {
   BeginCall retry(identity(), {kId, {"a", "b"}, 100, 1'000, true});
   ASSERT_TRUE(retry.OnResponse(store.Run(retry.next_request())));
   store.Run(ForgetEntry(Read()));
-  EXPECT_TRUE(retry.OnResponse(store.Run(retry.next_request())));
+  EXPECT_FALSE(retry.OnResponse(store.Run(retry.next_request())));
+  EXPECT_EQ(retry.result().status().code(), StatusCode::kFailedPrecondition);
   EXPECT_EQ(Read().id, "");
 }
 
