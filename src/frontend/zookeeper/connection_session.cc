@@ -202,7 +202,9 @@ void Connection::HandleSasl(const Request& request, JuteReader in) {
   if (sasl_ == nullptr && service_.hooks_.begin_sasl) sasl_ = service_.hooks_.begin_sasl();
   const Result<SaslExchange::Step> step = sasl_ == nullptr ? SaslExchange::Step() : sasl_->ProcessToken(token);
   if (!step.ok() || (step->user && !identity_.Add({"sasl", step->user.value_or("")}))) {
-    service_.LogClose(peer_, "SASL failed: " + step.status().message());
+    const std::string reason =
+        step.ok() ? "the user name is too long, or the client has too many ids" : step.status().message();
+    service_.LogClose(peer_, "SASL failed: " + reason);
     const bool required = std::ranges::count(service_.options_.required_schemes, "sasl") > 0;
     return ReplyAndClose(request, required ? Code::kAuthRequired : Code::kAuthFailed);
   }
