@@ -150,6 +150,7 @@ static void Serialize(WireCodec& wire, coord::TicketState& state) {
 static void Serialize(WireCodec& wire, coord::LocksChanged& changed) {
   wire(changed.count);
 }
+// The stat lacks `data_length` and `children`. The ZooKeeper frontend takes its results from the local replica instead.
 static void Serialize(WireCodec& wire, coord::ZnodeResult& result) {
   wire(result.path, result.stat);
 }
