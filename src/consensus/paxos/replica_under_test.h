@@ -172,6 +172,8 @@ class Replica {
   std::vector<ReadId> failed_reads;
   std::vector<Failed> failed;
   std::vector<SendSnapshot> send_snapshot;
+  std::vector<LoadLog> loads;
+  bool may_quiesce = false;
   Leadership leadership;
   std::optional<Membership> membership;
   Recovered disk;
@@ -190,6 +192,8 @@ class Replica {
       failed_reads.insert(failed_reads.end(), ready.failed_reads.begin(), ready.failed_reads.end());
       failed.insert(failed.end(), ready.failed.begin(), ready.failed.end());
       send_snapshot.insert(send_snapshot.end(), ready.send_snapshot.begin(), ready.send_snapshot.end());
+      if (ready.load_log) loads.push_back(*ready.load_log);
+      if (ready.may_quiesce) may_quiesce = true;
       if (ready.leadership) leadership = *ready.leadership;
       if (ready.membership) membership = *ready.membership;
     }
