@@ -8,8 +8,11 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/codec.h"
@@ -210,6 +213,82 @@ TEST(SnapshotFileTest, GarbageNeverCrashesTheReader) {
   }
 }
 
+TEST(SnapshotFileTest, IdDependsOnEveryInputAndFitsASignedInteger) {
+  std::set<std::uint64_t> ids;
+  for (unsigned i = 0; i < 16; ++i)
+    ids.insert(MakeSnapshotId(ClusterId(i & 1), ReplicaId(i & 2), Incarnation(i & 4), i & 8));
+  EXPECT_EQ(ids.size(), 16u);
+  EXPECT_EQ(*ids.rbegin() >> 63, 0u);
+}
+
+TEST(SnapshotFileTest, MalformedPartIsRefusedDespiteAValidChecksum) {
+  const auto u32 = [](std::size_t value) {
+    Writer w;
+    w.Put32(static_cast<std::uint32_t>(value));
+    return std::move(w).Take();
+  };
+  const std::string header = EncodeSnapshotHeader(MakeHeader()), preamble = header.substr(0, 8), zero(8, '\0');
+  const auto chunk = [&](const std::string& kind, const std::string& body) {
+    const std::string start = kind + u32(body.size());
+    return header + start + u32(Crc32c(start + body)) + body;
+  };
+  const std::pair<std::string, const char*> cases[] = {
+      {"", "is empty"},
+      {preamble + u32(15), "offset 0: its header cannot be 15"},
+      {preamble + u32(16) + u32(0), "offset 0: wrong checksum"},
+      {preamble + u32(16) + u32(Crc32c(preamble + u32(16))), "offset 0: the header does not decode"},
+      {preamble + u32(1 << 20), "cut off"},
+      {preamble + u32((1 << 20) + 1), "header cannot be"},
+      {header + "Qs\1\1" + u32(256 << 20) + u32(0), "cut off"},
+      {header + "Qs\1\1" + u32((256 << 20) + 1) + u32(0), "chunk cannot be"},
+      {chunk("Qx\1\1", ""), "offset 50: a chunk should begin"},
+      {chunk("Qs\2\1", ""), "version 2"},
+      {chunk("Qs\1\3", ""), "kind 3"},
+      {chunk("Qs\1\1", "\1\1k\1v\1"), "rows do not decode"},
+      {chunk("Qs\1\1", "\1\1k\1v\1\1k\1v"), "not in order"},
+      {chunk("Qs\1\1", "\2\1k\1v\1\1l\1v"), "not in order"},
+      {chunk("Qs\1\2", zero), "end does not decode"},
+      {chunk("Qs\1\2", zero + zero + "x"), "not filled with zeros"},
+      {chunk("Qs\1\2", zero + zero), "110 bytes long and should be 0"}};
+  for (const auto& [file, error] : cases) EXPECT_THAT(Parse(file, 7).status.message(), HasSubstr(error));
+  EXPECT_TRUE(Parse(MakeFile({{0, "", {}}, {0, "z", {}}, {1, "a", {}}}), 7).status.ok());
+}
+
+TEST(SnapshotFileTest, ReaderRepeatsItsFailureAndTakesNoMoreBytes) {
+  SnapshotReader reader({.group = GroupId(2)});
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(reader.Add(MakeFile({})).code(), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(reader.Finish().code(), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(reader.offset(), MakeFile({}).size());
+}
+
+TEST(SnapshotFileTest, FirstContentErrorIsReportedUnlessTheFileIsDamaged) {
+  class RejectEverything final : public SnapshotContentCheck {
+    Status Add(std::uint8_t, std::string_view key, std::string_view) override {
+      return Status::DataLoss(std::string(key));
+    }
+    Status Finish(std::uint64_t hash) const override { return Status::DataLoss(std::to_string(hash)); }
+  };
+  SnapshotExpectation expected;
+  expected.content = []() -> std::unique_ptr<SnapshotContentCheck> { return std::make_unique<RejectEverything>(); };
+  EXPECT_EQ(Parse(MakeFile({}), 64, expected).status.message(), "99");
+  std::string file = MakeFile({{1, "a", {}}, {1, "b", {}}});
+  EXPECT_EQ(Parse(file, 64, expected).status.message(), "a");
+  file.back() ^= 1;
+  EXPECT_THAT(Parse(file, 64, expected).status.message(), HasSubstr("SHA-256"));
+}
+
+TEST(SnapshotFileTest, LargeRowGetsAChunkOfItsOwn) {
+  const Rows rows{{1, "a", {}}, {1, "b", Bytes(std::string(kSnapshotChunkBytes, 'x'))}};
+  EXPECT_TRUE(EncodeSnapshotRows(rows).starts_with(EncodeSnapshotRows({rows[0]})));
+}
+
+TEST(SnapshotFileTest, ReaderThatKeepsNoRowsStillCountsThem) {
+  SnapshotReader reader({}, /*keep_rows=*/false);
+  EXPECT_TRUE(reader.Add(MakeFile(MakeRows(3, 1))).ok());
+  EXPECT_EQ(reader.rows(), 3u);
+  EXPECT_TRUE(reader.TakeRows().empty());
+}
+
 class SnapshotStreamTest : public ::testing::Test {
  protected:
   SnapshotStream::Piece Read(std::uint64_t offset) {
@@ -257,14 +336,31 @@ TEST_F(SnapshotStreamTest, AnOffsetThatWasNeverReachedIsRefused) {
   EXPECT_EQ(answer->status().code(), StatusCode::kOutOfRange);
 }
 
+TEST_F(SnapshotStreamTest, RepeatedReadFailsIfTheSourceChangedOrFails) {
+  const auto source = std::make_shared<RowsSource>(MakeRows(2, 10), loop_);
+  stream_ = std::make_shared<SnapshotStream>(MakeHeader(), source, loop_);
+  std::vector<StatusCode> codes;
+  const auto record = [&codes](const Result<SnapshotStream::Piece>& piece) { codes.push_back(piece.status().code()); };
+  const auto read_twice = [&, offset = stream_->reached()] {
+    for (int i = 0; i < 2; ++i) stream_->Read(offset, record);
+    loop_.RunFor(kSecond);
+    return std::exchange(codes, {});
+  };
+  EXPECT_EQ(read_twice(), std::vector(2, StatusCode::kOk));
+  source->Replace(MakeRows(2, 10, /*seed=*/2));
+  EXPECT_EQ(read_twice(), std::vector(2, StatusCode::kInternal));
+  source->failure = Status::Unavailable("input/output error");
+  EXPECT_EQ(read_twice(), std::vector(2, StatusCode::kUnavailable));
+}
+
 // Takes rows as coord::Machine would.
 class RowsSink final : public SnapshotSink {
  public:
-  RowsSink(VirtualLoop& loop, Rows* rows, std::uint64_t* hash, Status result)
-      : loop_(loop), rows_(rows), hash_(hash), result_(std::move(result)) {}
+  RowsSink(VirtualLoop& loop, Rows* rows, std::uint64_t* hash, Status add_result, Status result)
+      : loop_(loop), rows_(rows), hash_(hash), add_result_(std::move(add_result)), result_(std::move(result)) {}
   void Add(Rows rows, std::function<void(Status)> done) override {
     rows_->insert(rows_->end(), rows.begin(), rows.end());
-    loop_.After(1000, [done = std::move(done)] { done(Status::Ok()); });
+    loop_.After(1000, [result = add_result_, done = std::move(done)] { done(result); });
   }
   void Finish(std::uint64_t state_hash, std::function<void(Status)> done) override {
     *hash_ = state_hash;
@@ -275,6 +371,7 @@ class RowsSink final : public SnapshotSink {
   VirtualLoop& loop_;
   Rows* rows_;
   std::uint64_t* hash_;
+  const Status add_result_;
   const Status result_;
 };
 
@@ -285,11 +382,11 @@ class InstallingMachine final : public StateMachine {
   bool Prepare(const consensus::Entry&, const std::function<void()>&) override { return true; }
   LogIndex applied() const override { return last; }
   LogIndex flushed() const override { return last; }
-  std::shared_ptr<SnapshotSource> OpenSnapshot() override { return nullptr; }
+  std::shared_ptr<SnapshotSource> OpenSnapshot() override { return source; }
   std::unique_ptr<SnapshotSink> BeginInstall(LogIndex index) override {
     last = index;
     install_seconds.push_back(loop_.MonotonicNs() / kSecond);
-    return std::make_unique<RowsSink>(loop_, &rows, &hash, install_result);
+    return std::make_unique<RowsSink>(loop_, &rows, &hash, add_result, install_result);
   }
   void Stamp(std::string&, std::uint64_t, std::int64_t) override {}
   void OnLeadership(const consensus::Leadership&, std::uint64_t) override {}
@@ -298,6 +395,8 @@ class InstallingMachine final : public StateMachine {
   LogIndex last;
   Rows rows;
   std::uint64_t hash = 0;
+  std::shared_ptr<SnapshotSource> source;
+  Status add_result;
   Status install_result;
   std::vector<std::uint64_t> install_seconds;  // When each install began.
 
@@ -403,25 +502,95 @@ TEST_F(SnapshotDirectoryTest, GroupsHaveFilesOfTheirOwn) {
               testing::ElementsAre("0000000000000005.snap", "00000000000000ab-0000000000000005.snap"));
 }
 
-class NobodyElse final : public SnapshotHost {
- public:
-  std::optional<consensus::SnapshotMeta> MetaNow() const override { return std::nullopt; }
-  bool LogFollows(LogIndex) const override { return true; }
-  std::string WhyNot(LogIndex, bool) const override { return {}; }
-  void SendFrame(ReplicaId, Bytes) override {}
-  void OnSent(ReplicaId, const consensus::SnapshotMeta&, bool) override {}
-  void OnArrived(ReplicaId, const consensus::SnapshotMeta&) override {}
-};
+TEST_F(SnapshotDirectoryTest, MalformedNamesAreNotListed) {
+  for (const std::string name : {"000000000000001x.snap", "00000000000000011.snap", "0000000000000001.part"}) {
+    disk_.Install("snapshots/" + name, "");
+  }
+  EXPECT_TRUE(ListSnapshots(disk_).empty());
+}
+
+TEST_F(SnapshotDirectoryTest, RemovalsReportErrorsAndSurviveACrash) {
+  disk_.Install(SnapshotPartPath(4), "");
+  for (const GroupId group : {GroupId(1), GroupId(2)}) disk_.Install(SnapshotPath(5, group), "");
+  disk_.FailOperation(env::DiskOp::kRemove, 1, Status::Unavailable("input/output error"));
+  EXPECT_FALSE(PrepareSnapshotDirectory(disk_).ok());
+  disk_.FailOperation(env::DiskOp::kRemove, 1, Status::Unavailable("input/output error"));
+  EXPECT_FALSE(RemoveSnapshotsExcept(disk_, 0).ok());
+  EXPECT_TRUE(RemoveSnapshotsExcept(disk_, 0).ok());
+  disk_.Crash(env::Survival::kNothing);
+  RemoveSnapshots(disk_, GroupId(2));
+  disk_.Crash(env::Survival::kNothing);
+  EXPECT_EQ(*disk_.List(kSnapshotDirectory), std::vector<std::string>{"0000000000000004.part"});
+}
+
+TEST_F(SnapshotDirectoryTest, HeaderIsReadableDespiteDamageBehindIt) {
+  EXPECT_EQ(ReadSnapshotHeader(disk_, SnapshotPath(77)).status().code(), StatusCode::kNotFound);
+  disk_.Install(SnapshotPath(77), EncodeSnapshotHeader(MakeHeader()) + "this is not a chunk");
+  EXPECT_TRUE(ReadSnapshotHeader(disk_, SnapshotPath(77)).ok());
+}
+
+TEST_F(SnapshotDirectoryTest, LoadDoesNotFinishIfTheMachineRejectsRows) {
+  disk_.Install(SnapshotPath(77), MakeFile(MakeRows(1, 10)));
+  machine_.add_result = Status::Internal("rejected");
+  EXPECT_EQ(LoadIt(77).status().message(), "rejected");
+  EXPECT_EQ(machine_.hash, 0u);
+}
+
+TEST_F(SnapshotDirectoryTest, MissingDirectoryHasNoSnapshots) {
+  env::MemoryDisk disk(loop_, 2);
+  RemoveSnapshots(disk, GroupId(2));
+  EXPECT_TRUE(ListSnapshots(disk).empty());
+  EXPECT_TRUE(RemoveSnapshotsExcept(disk, 0).ok());
+}
+
+TEST_F(SnapshotDirectoryTest, FileOfExactly32MiBIsRemovedInTheBackgroundUnlessItsRenameFails) {
+  ASSERT_TRUE((*disk_.Create(SnapshotPath(7)))->Truncate(32 << 20).ok());
+  disk_.FailOperation(env::DiskOp::kRename, 1, Status::Unavailable("input/output error"));
+  EXPECT_FALSE(RemoveSnapshotFile(disk_, SnapshotPath(7)).ok());
+  EXPECT_TRUE(RemoveSnapshotFile(disk_, SnapshotPath(7)).ok());
+  loop_.RunFor(0);
+  EXPECT_TRUE(disk_.List(kSnapshotDirectory)->empty());
+}
+
+TEST_F(SnapshotDirectoryTest, LoadFailsIfTheFileShrinksOrTheDiskFailsBetweenPieces) {
+  for (const bool shrinks : {true, false}) {
+    disk_.Install(SnapshotPath(77), MakeFile(MakeRows(1, kSnapshotChunkBytes)));
+    Status status;
+    const auto load =
+        LoadSnapshot(disk_, loop_, 77, {}, machine_, [&](const auto& header) { status = header.status(); });
+    ASSERT_TRUE(loop_.RunUntil([&] { return load->bytes_done() > 0; }));
+    ASSERT_TRUE((*disk_.Open(SnapshotPath(77)))->Truncate(10).ok());
+    if (!shrinks) disk_.Crash(env::Survival::kNothing);
+    loop_.RunFor(kSecond);
+    EXPECT_EQ(status.code(), shrinks ? StatusCode::kDataLoss : StatusCode::kUnavailable);
+  }
+}
 
 class MemberSnapshotsTest : public SnapshotDirectoryTest {
  protected:
+  static constexpr ReplicaId kSelf{1}, kPeer{2};
+
   std::unique_ptr<Snapshots> OpenSnapshots() {
     MemberSnapshotsOptions options;
-    options.maker = {MakeHeader().cluster, MakeHeader().group, ReplicaId(1), Incarnation(1), {}};
+    options.maker = maker_;
     return MakeMemberSnapshots(options, disk_, loop_, loop_, host_, machine_);
   }
+  static void SetLeader(Snapshots& snapshots, ReplicaId leader) {
+    snapshots.OnLeadership(
+        {leader == kSelf ? consensus::Role::kLeader : consensus::Role::kFollower, {9, leader}, leader});
+  }
+  // These return the calls that the host gets within a second.
+  std::string Wait() {
+    loop_.RunFor(kSecond);
+    return host_.trace.Take();
+  }
+  std::string Deliver(Snapshots& snapshots, const SnapshotMessage& message) {
+    EXPECT_TRUE(snapshots.OnFrame(kPeer, EncodeSnapshotMessage(message)));
+    return Wait();
+  }
 
-  NobodyElse host_;
+  SnapshotMaker maker_{MakeHeader().cluster, MakeHeader().group, kSelf, Incarnation(1), {}};
+  TracingSnapshotHost host_;
 };
 
 TEST_F(MemberSnapshotsTest, AFileGoesWhenTheStateOnTheDiskCoversIt) {
@@ -463,6 +632,134 @@ TEST_F(MemberSnapshotsTest, AFileIsFoundByItsIdOrByWhatItReaches) {
   EXPECT_EQ(load(77, last), StatusCode::kOk);
   EXPECT_EQ(load(0, last), StatusCode::kOk);
   EXPECT_EQ(load(0, last.Prev()), StatusCode::kNotFound) << "another one was taken for it";
+}
+
+TEST_F(MemberSnapshotsTest, FindReturnsTheOldestSufficientFileOfThisClusterAndGroup) {
+  for (std::uint64_t id = 1; id <= 5; ++id) {
+    SnapshotHeader header = MakeHeader(id);
+    header.meta.last = LogIndex(id == 3 ? 20 : 10 - id);
+    if (id == 4) header.cluster = ClusterId(7);
+    if (id == 5) header.group = GroupId(7);
+    disk_.Install(SnapshotPath(id), MakeFile({}, header));
+  }
+  disk_.Install(SnapshotPath(6), "garbage");
+  const auto snapshots = OpenSnapshots();
+  EXPECT_EQ(snapshots->Find(LogIndex(1)).value().id, 2u);
+  EXPECT_EQ(snapshots->Find(LogIndex(9)).value().id, 1u);
+  EXPECT_FALSE(snapshots->Find(LogIndex(21)));
+  snapshots->RemoveUpTo(LogIndex(9));
+  EXPECT_EQ(snapshots->Find(LogIndex(1)).value().id, 3u);
+}
+
+TEST_F(MemberSnapshotsTest, FileIsForgottenIfItIsDamagedOrMissingButNotIfItsRemovalFails) {
+  for (const bool missing : {false, true}) {
+    disk_.Install(SnapshotPath(77), MakeFile({}) + "x");
+    const auto snapshots = OpenSnapshots();
+    disk_.FailOperation(env::DiskOp::kRemove, 1, Status::Unavailable("input/output error"));
+    snapshots->RemoveUpTo(MakeHeader().meta.last);
+    EXPECT_TRUE(snapshots->Find(LogIndex(1)));
+    if (missing) RemoveSnapshots(disk_, GroupId(1));
+    snapshots->Load(MakeHeader().meta, [](const Status& status) { EXPECT_FALSE(status.ok()); });
+    Wait();
+    EXPECT_FALSE(snapshots->Find(LogIndex(1)));
+    disk_.Crash(env::Survival::kNothing);
+    EXPECT_FALSE(disk_.Exists(SnapshotPath(77)));
+  }
+}
+
+TEST_F(MemberSnapshotsTest, SnapshotIsRequestedFromAnotherLeaderUntilOneArrives) {
+  SnapshotHeader header = MakeHeader();
+  header.group = maker_.group = GroupId(2);
+  const auto snapshots = OpenSnapshots();
+  SetLeader(*snapshots, kPeer);
+  snapshots->Want();
+  SetLeader(*snapshots, kSelf);
+  EXPECT_EQ(Wait(), "2 wanted");
+  EXPECT_EQ(Deliver(*snapshots, SnapshotOffer{header.meta}), "2 accept 0");
+  EXPECT_EQ(Deliver(*snapshots, SnapshotData{77, 0, true, Bytes(MakeFile({}, header))}), "2 done 544, 2 arrived");
+  EXPECT_EQ(snapshots->Find(LogIndex(1)), header.meta);
+  EXPECT_EQ(snapshots->traffic().bytes_received, 544u);
+  EXPECT_EQ(Deliver(*snapshots, SnapshotOffer{.meta = header.meta, .wanted = true}), "2 refused 77");
+}
+
+TEST_F(MemberSnapshotsTest, UnknownFeatureLevelStopsTheNode) {
+  maker_.check_feature_level = [](std::uint64_t level) { return level < 2 ? Status() : Status::Internal("too new"); };
+  const auto snapshots = OpenSnapshots();
+  SnapshotHeader header = MakeHeader();
+  for (const bool known : {true, false}) {
+    ++header.feature_level;
+    EXPECT_EQ(Deliver(*snapshots, SnapshotOffer{header.meta}), "2 accept 0");
+    const SnapshotData data{77, 0, false, Bytes(EncodeSnapshotHeader(header))};
+    EXPECT_EQ(Deliver(*snapshots, data), known ? "2 kept 50" : "2 refused 77");
+    EXPECT_EQ(host_.failure.ok(), known);
+    Deliver(*snapshots, SnapshotStopped{77, ""});
+  }
+}
+
+TEST_F(MemberSnapshotsTest, MalformedFramesAndUselessOffersAreRejected) {
+  const auto snapshots = OpenSnapshots();
+  for (const char* frame : {"\x08", "\5\1", "\1\1"}) EXPECT_FALSE(snapshots->OnFrame(kPeer, Bytes::Copy(frame)));
+  host_.why_not = "it is not needed";
+  EXPECT_EQ(Deliver(*snapshots, SnapshotOffer{MakeHeader().meta}), "2 refused 77");
+}
+
+TEST_F(MemberSnapshotsTest, OnlyALeaderSendsAndTheHeaderDescribesItsState) {
+  SnapshotHeader header = MakeHeader(MakeSnapshotId(maker_.cluster, kSelf, maker_.incarnation, 1));
+  header.group = maker_.group = GroupId(2);
+  header.feature_level = 3;
+  maker_.feature_level = [] { return 3; };
+  host_.meta = MakeHeader(0).meta;
+  machine_.source = std::make_shared<RowsSource>(Rows{}, loop_);
+  const auto snapshots = OpenSnapshots();
+  EXPECT_EQ(Deliver(*snapshots, SnapshotWanted{}), "");
+  SetLeader(*snapshots, kSelf);
+  header.created_wall_ns = loop_.WallNs();
+  Deliver(*snapshots, SnapshotWanted{});
+  Deliver(*snapshots, SnapshotAccept{header.meta.id, 0});
+  EXPECT_EQ(std::get<SnapshotOffer>(host_.messages.at(0)).ballot, 9u);
+  EXPECT_EQ(std::get<SnapshotData>(host_.messages.at(1)).bytes.view(), EncodeSnapshotHeader(header));
+  EXPECT_EQ(snapshots->traffic().bytes_sent, 544u);
+  snapshots->Send(kPeer);
+  EXPECT_EQ(Deliver(*snapshots, SnapshotProgress{header.meta.id, 544, true}), "2 delivered");
+  snapshots->Send(kPeer);
+  Wait();
+  EXPECT_EQ(Deliver(*snapshots, SnapshotRefused{header.meta.id, "no"}), "2 failed");
+  snapshots->Send(kPeer);
+  snapshots->OnLinkDown(kPeer);
+  EXPECT_EQ(Wait(), "2 failed");
+  snapshots->Send(kPeer);
+  SetLeader(*snapshots, kPeer);
+  EXPECT_EQ(Deliver(*snapshots, SnapshotWanted{}), "2 stopped 0, 2 failed");
+}
+
+TEST_F(MemberSnapshotsTest, SendFailsWhileTheStateIsUnavailable) {
+  const auto snapshots = OpenSnapshots();
+  for (const bool installing : {true, false}) {
+    if (!installing) host_.meta = MakeHeader(0).meta;
+    machine_.source = installing ? std::make_shared<RowsSource>(Rows{}, loop_) : nullptr;
+    snapshots->Send(kPeer);
+    EXPECT_EQ(Wait(), "2 failed");
+  }
+}
+
+TEST_F(MemberSnapshotsTest, TransferContinuesIfLeadershipIsConfirmed) {
+  host_.meta = MakeHeader(0).meta;
+  machine_.source = std::make_shared<RowsSource>(Rows{}, loop_);
+  const auto snapshots = OpenSnapshots();
+  snapshots->Send(kPeer);
+  Wait();
+  SetLeader(*snapshots, kSelf);
+  EXPECT_EQ(Wait(), "");
+  EXPECT_TRUE(snapshots->under_way());
+}
+
+TEST_F(MemberSnapshotsTest, NoCallbackRunsAfterDestruction) {
+  auto snapshots = OpenSnapshots();
+  snapshots->Load(MakeHeader().meta, [](const Status&) { ADD_FAILURE(); });
+  snapshots->Send(kPeer);
+  snapshots->OnLinkDown(kPeer);
+  snapshots.reset();
+  EXPECT_EQ(Wait(), "");
 }
 
 }  // namespace

@@ -6,15 +6,19 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/crc32c.h"
 #include "env/clock.h"
 #include "env/executor.h"
 #include "replica/snapshot_file.h"
+#include "replica/snapshot_message.h"
+#include "replica/snapshots.h"
 #include "replica/state_machine.h"
 
 namespace quorate::replica {
@@ -32,6 +36,7 @@ class VirtualLoop final : public env::Executor, public env::Clock {
   }
   std::uint64_t MonotonicNs() const override { return now_; }
   std::int64_t WallNs() const override { return static_cast<std::int64_t>(now_); }
+  std::size_t pending() const { return tasks_.size(); }
 
   // Runs what is due within the next `ns`.
   void RunFor(std::uint64_t ns) {
@@ -121,12 +126,61 @@ class RowsSource final : public SnapshotSource {
     }
     loop_.After(10'000, [out = std::move(out), done = std::move(done)] { done(out); });
   }
+  void Replace(Rows rows) { rows_ = std::move(rows); }
   int reads = 0;
   Status failure;
 
  private:
-  const Rows rows_;
+  Rows rows_;
   VirtualLoop& loop_;
+};
+
+// Records messages and events as text, each after the id of its peer: "2 offer 77, 2 data 0-50".
+class SnapshotTrace {
+ public:
+  void Add(ReplicaId peer, const std::string& event) {
+    text_ += (text_.empty() ? "" : ", ") + std::to_string(peer.value) + " " + event;
+  }
+  void Add(ReplicaId peer, const SnapshotMessage& message) { Add(peer, Describe(message)); }
+  std::string Take() { return std::exchange(text_, {}); }
+
+ private:
+  static std::string Describe(const SnapshotMessage& any) {
+    using std::get_if, std::to_string;
+    if (const auto* m = get_if<SnapshotOffer>(&any))
+      return "offer " + to_string(m->meta.id) + (m->wanted ? " wanted" : "");
+    if (const auto* m = get_if<SnapshotAccept>(&any)) return "accept " + to_string(m->offset);
+    if (const auto* m = get_if<SnapshotRefused>(&any)) return "refused " + to_string(m->id);
+    if (const auto* m = get_if<SnapshotStopped>(&any)) return "stopped " + to_string(m->id);
+    if (const auto* m = get_if<SnapshotProgress>(&any)) return (m->done ? "done " : "kept ") + to_string(m->offset);
+    if (const auto* m = get_if<SnapshotData>(&any)) {
+      return "data " + to_string(m->offset) + "-" + to_string(m->offset + m->bytes.size()) + (m->last ? " last" : "");
+    }
+    return "wanted";
+  }
+
+  std::string text_;
+};
+
+class TracingSnapshotHost final : public SnapshotHost {
+ public:
+  std::optional<consensus::SnapshotMeta> MetaNow() const override { return meta; }
+  bool LogFollows(LogIndex) const override { return true; }
+  std::string WhyNot(LogIndex, bool) const override { return why_not; }
+  void SendFrame(ReplicaId to, Bytes payload) override {
+    trace.Add(to, messages.emplace_back(DecodeSnapshotMessage(payload).value()));
+  }
+  void OnSent(ReplicaId to, const consensus::SnapshotMeta&, bool delivered) override {
+    trace.Add(to, delivered ? "delivered" : "failed");
+  }
+  void OnArrived(ReplicaId from, const consensus::SnapshotMeta&) override { trace.Add(from, "arrived"); }
+  void OnFailure(const Status& status) override { failure = status; }
+
+  std::optional<consensus::SnapshotMeta> meta;
+  std::string why_not;
+  std::vector<SnapshotMessage> messages;
+  SnapshotTrace trace;
+  Status failure;
 };
 
 }  // namespace quorate::replica
