@@ -173,5 +173,35 @@ TEST(ZabMessages, OnlyANotificationIsOutsideOfSessionsAndOnlyItAndCepochOfEpochs
   EXPECT_FALSE(Decodes({Epoch(1), SessionNumber(), Ack{}}));
 }
 
+TEST(ZabMessages, UnknownVersionKindOrStateIsRejected) {
+  const auto patched = [](const Bytes& bytes, std::size_t offset, char value) {
+    return Bytes(bytes.ToString().replace(offset, 1, 1, value));
+  };
+  EXPECT_FALSE(DecodeHardState(patched(EncodeHardState({}), 0, 2)));
+  EXPECT_FALSE(DecodeMessage(patched(EncodeMessage(Of(Restart{})), 0, 2)));
+  EXPECT_FALSE(DecodeMessage(Bytes(std::string{1, 99, 0, 0})));
+  for (const int state : {0, 5})
+    EXPECT_FALSE(Decodes({{}, {}, Notification{static_cast<State>(state), false, 1, {}, {}}}));
+}
+
+TEST(ZabMessages, EveryProposedEntryNeedsTheLeadersEpochAndNoOwner) {
+  EXPECT_TRUE(Decodes(Of(Propose{})));
+  EXPECT_FALSE(Decodes(Of(Propose{{}, {}, {EntryWith(1, 3, "x"), EntryWith(2, 4, "x")}})));
+  EXPECT_FALSE(Decodes(Of(Propose{{}, {}, {EntryWith(1, 4, "x"), EntryWith(2, 5, "x")}})));
+  Entry owned = EntryWith(1, 4, "x");
+  owned.ballot.owner = ReplicaId(2);
+  EXPECT_FALSE(Decodes(Of(Propose{{}, {}, {owned}})));
+}
+
+TEST(ZabMessages, NumbersDecodeUpToTheirLimit) {
+  for (const std::uint64_t excess : {0, 1}) {
+    const std::uint64_t number = kHuge / 2 + excess;
+    EXPECT_EQ(Decodes({{}, SessionNumber(9), CEpoch{{number, {}}}}), excess == 0);
+    EXPECT_EQ(Decodes({Epoch(number), SessionNumber(9), NewEpoch{}}), excess == 0);
+    EXPECT_EQ(Decodes({{}, {}, Notification{State::kLooking, false, number, {}, {}}}), excess == 0);
+    EXPECT_EQ(Decodes(Of(Diff{ZxidAt(kHuge - 2 + excess, 1), {EntryWith(1, 3, "x")}})), excess == 0);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::consensus::zab

@@ -106,6 +106,8 @@ class Replica {
     core_->CheckInvariants();
     Take();
   }
+  // Steps without taking the Ready, like a host that processes a batch of events.
+  void StepInBatch(Event event) { core_->Step(std::move(event)); }
   void Hear(std::uint64_t from, std::uint64_t epoch, std::uint64_t session, Body body) {
     Step(Receive{ReplicaId(from), LinkId(1), EncodeMessage({Epoch(epoch), SessionNumber(session), std::move(body)})});
   }
@@ -261,6 +263,8 @@ class Replica {
   std::vector<ReadId> failed_reads;
   std::vector<Failed> failed;
   std::vector<SendSnapshot> send_snapshot;
+  std::vector<LoadLog> loads;
+  bool may_quiesce = false;
   Leadership leadership;
   Membership membership;
 
@@ -278,6 +282,8 @@ class Replica {
       failed_reads.insert(failed_reads.end(), ready.failed_reads.begin(), ready.failed_reads.end());
       failed.insert(failed.end(), ready.failed.begin(), ready.failed.end());
       send_snapshot.insert(send_snapshot.end(), ready.send_snapshot.begin(), ready.send_snapshot.end());
+      if (ready.load_log) loads.push_back(*ready.load_log);
+      if (ready.may_quiesce) may_quiesce = true;
       if (ready.leadership) leadership = *ready.leadership;
       if (ready.membership) membership = *ready.membership;
     }
