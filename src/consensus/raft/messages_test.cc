@@ -148,5 +148,32 @@ TEST(RaftMessages, AnAppendWithFallingOrFutureTermsIsRefused) {
   EXPECT_FALSE(decode({Term(3), AppendRequest{LogIndex(UINT64_MAX), Term(1), {}, {EntryWith(2, 3, "x")}}}));
 }
 
+TEST(RaftMessages, UnknownVersionKindOrCampaignIsRefused) {
+  const auto patched = [](const Bytes& encoded, std::size_t offset, char value) {
+    std::string text = encoded.ToString();
+    text.at(offset) = value;
+    return Bytes(std::move(text));
+  };
+  EXPECT_FALSE(DecodeHardState(patched(EncodeHardState({}), 0, 2)));
+  EXPECT_FALSE(DecodeChange(patched(EncodeChange({{{ReplicaId(1)}, {}, {}}, {}}), 0, 2)));
+  const Bytes timeout = EncodeMessage({Term(4), TimeoutNow{}});
+  const Bytes vote = EncodeMessage({Term(4), VoteRequest{}});
+  const Bytes append = EncodeMessage({Term(4), AppendRequest{{}, {}, {}, {EntryWith(1, 2, "x")}}});
+  EXPECT_FALSE(DecodeMessage(patched(timeout, 0, 2))) << "version";
+  EXPECT_FALSE(DecodeMessage(patched(timeout, 1, 12))) << "kind";
+  EXPECT_FALSE(DecodeMessage(patched(append, 8, 2))) << "entry version";
+  EXPECT_FALSE(DecodeMessage(patched(append, 9, 1))) << "a term has no owner";
+  EXPECT_FALSE(DecodeMessage(patched(append, 15, 0))) << "a byte follows the payload";
+  for (const char value : {'\0', '\4'}) {
+    EXPECT_FALSE(DecodeMessage(patched(vote, 4, value))) << "campaign";
+    EXPECT_FALSE(DecodeMessage(patched(append, 11, value))) << "entry kind";
+  }
+}
+
+TEST(RaftMessages, HeartbeatOrVoteInTermZeroIsRefused) {
+  EXPECT_FALSE(DecodeMessage(EncodeMessage({Term(), Heartbeat{}})));
+  EXPECT_FALSE(DecodeMessage(EncodeMessage({Term(), VoteReply{false, true}})));
+}
+
 }  // namespace
 }  // namespace quorate::consensus::raft

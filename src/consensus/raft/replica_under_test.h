@@ -45,6 +45,10 @@ class ReplicaUnderTest {
     }
     Boot(std::move(recovered));
   }
+  ReplicaUnderTest(Options options, Recovered recovered)
+      : options_(std::move(options)), log_(recovered.log), snapshot_(recovered.snapshot) {
+    Boot(std::move(recovered));
+  }
 
   void Step(Event event) {
     core_->Step(std::move(event));
@@ -80,6 +84,8 @@ class ReplicaUnderTest {
     Step(Applied{LogIndex(index)});
     Step(SnapshotTaken{core_->MetaAt(LogIndex(index))});
   }
+  // Leaves log loads for the test to answer. By default, a load finds that the entries were released.
+  void HoldLoads() { hold_loads_ = true; }
   Core& core() { return *core_; }
 
   // Makes node 1 the leader: every peer grants its pre-vote and its vote.
@@ -136,6 +142,8 @@ class ReplicaUnderTest {
     return indices;
   }
   const std::vector<std::pair<ReadId, LogIndex>>& reads() const { return reads_; }
+  const std::vector<ReadId>& failed_reads() const { return failed_reads_; }
+  const std::vector<LoadLog>& loads() const { return loads_; }
   const std::vector<Failed>& failed() const { return failed_; }
   const std::vector<Entry>& decided() const { return decided_; }
   const Membership& members() const { return members_; }
@@ -177,10 +185,12 @@ class ReplicaUnderTest {
     if (ready.membership) members_ = *ready.membership;
     for (const SendSnapshot& send : ready.send_snapshot) snapshot_targets_.push_back(send.to.value);
     peers_with_lost_log_.insert(peers_with_lost_log_.end(), ready.forgetful.begin(), ready.forgetful.end());
-    if (ready.load_log) Step(LogLoaded{ready.load_log->first, {}});
+    if (ready.load_log) loads_.push_back(*ready.load_log);
+    if (ready.load_log && !hold_loads_) Step(LogLoaded{ready.load_log->first, {}});
     std::move(ready.outbound.begin(), ready.outbound.end(), std::back_inserter(outbound_));
     std::move(ready.decided.begin(), ready.decided.end(), std::back_inserter(decided_));
     reads_.insert(reads_.end(), ready.reads.begin(), ready.reads.end());
+    failed_reads_.insert(failed_reads_.end(), ready.failed_reads.begin(), ready.failed_reads.end());
     failed_.insert(failed_.end(), ready.failed.begin(), ready.failed.end());
   }
 
@@ -199,7 +209,10 @@ class ReplicaUnderTest {
   std::vector<Outbound> outbound_;
   std::vector<Entry> decided_;
   std::vector<std::pair<ReadId, LogIndex>> reads_;
+  std::vector<ReadId> failed_reads_;
   std::vector<Failed> failed_;
+  std::vector<LoadLog> loads_;
+  bool hold_loads_ = false;
   bool wrote_without_sync_ = false;
 };
 
