@@ -75,5 +75,22 @@ TEST(RecordTest, UnknownModelIsReportedAsUnsupportedNotCorrupt) {
   EXPECT_THAT(status.message(), HasSubstr("revision 5.0 is of data model 9, which this build does not know"));
 }
 
+TEST(RecordTest, UnknownKindOrFormatOrTrailingBytesAreDataLoss) {
+  for (const std::string& row : {Raw({1, 3, 5, 1, 'k', 0, 1, 0}), Raw({3, 1, 1}), Raw({2, 1, 0}), Raw({2}),
+                                 Raw({1, 1, 5, 1, 'k', 0}), Raw({1, 2, 5, 1, 'k', 0, 1, 0, 0, 0, 0, 0, 0, 0})}) {
+    EXPECT_FALSE(DecodeRecord(Bytes(row)).has_value());
+    EXPECT_EQ(JoinRecord(row, {}).status().code(), StatusCode::kDataLoss);
+    EXPECT_EQ(WhyUnread({}, row).code(), StatusCode::kDataLoss);
+  }
+  EXPECT_EQ(WhyUnread({}, Raw({2, 1, kModels})).code(), StatusCode::kFailedPrecondition);
+}
+
+TEST(RecordTest, LongKeyDoesNotMakeARowDifferFromItsRecord) {
+  const std::string key(200, 'k');
+  for (const Bytes& record : {EncodeTombstone(key, 2), EncodePut(key, "v", 2, 2, 1, 0)}) {
+    EXPECT_EQ(EncodeRow(record), record.view());
+  }
+}
+
 }  // namespace
 }  // namespace quorate::store

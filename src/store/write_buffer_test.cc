@@ -231,5 +231,154 @@ TEST(WriteBufferOptionsTest, SizesGrowWithMemoryUpToALimit) {
   EXPECT_EQ(options.ScaledFor(std::uint64_t{1} << 40).backlog_bytes, 4 * options.backlog_bytes);
 }
 
+TEST_F(WriteBufferTest, FlushWaitsForItsOwnBatchAndWritesNoExtraOne) {
+  std::vector<std::uint64_t> flushed;
+  for (Revision revision = 2; revision < 8; ++revision) {
+    Add(revision);
+    if (revision % 2 == 1) buffer_->Flush([&](const Status&) { flushed.push_back(buffer_->flushed().value); });
+  }
+  buffer_->Pin();
+  executor_.RunFor(kSecond);
+  EXPECT_THAT(flushed, ElementsAre(2, 4, 6));
+  EXPECT_EQ(written_, flushed);
+}
+
+TEST_F(WriteBufferTest, StopOfAnIdleOrFailingBufferCompletesOnceAndCompletesNoFlush) {
+  int stops = 0, flushes = 0;
+  buffer_->Stop([&] { ++stops; });
+  Add(2);
+  buffer_->Flush([&](const Status&) { ++flushes; });
+  EXPECT_EQ(stops, 0);
+  executor_.RunFor(kSecond);
+  EXPECT_EQ(stops, 1);
+  EXPECT_TRUE(written_.empty());
+  fail_ = true;
+  buffer_->Resume();
+  buffer_->Stop([&] { ++stops; });
+  executor_.RunFor(kSecond);
+  EXPECT_EQ(stops, 2);
+  EXPECT_EQ(flushes, 0);
+  fail_ = false;
+  buffer_->Resume();
+  executor_.RunFor(kSecond);
+  EXPECT_EQ(flushes, 1);
+  EXPECT_EQ(buffer_->flushed(), LogIndex(1));
+}
+
+TEST_F(WriteBufferTest, StopAndResumeDuringAWriteRepeatNoBatch) {
+  for (Revision revision = 2; revision < 8; ++revision) Add(revision);
+  buffer_->Stop([] {});
+  executor_.RunFor(kSecond);
+  buffer_->Resume();
+  buffer_->Stop([] {});
+  buffer_->Resume();
+  executor_.RunFor(kSecond);
+  EXPECT_THAT(written_, ElementsAre(2, 4, 6));
+}
+
+TEST_F(WriteBufferTest, DestructionCancelsCallbacksAndRetries) {
+  fail_ = true;
+  for (const std::uint64_t elapsed : {std::uint64_t{0}, 2 * kMillisecond}) {
+    Open({.batch_records = 1});
+    Add(2);
+    executor_.RunFor(elapsed);
+    buffer_->Stop([] { ADD_FAILURE(); });
+    buffer_.reset();
+    executor_.RunFor(kSecond);
+  }
+  EXPECT_THAT(written_, ElementsAre(1, 1));
+}
+
+TEST_F(WriteBufferTest, SmallRowsAndRemovalsFillABatchToo) {
+  const auto batches = [this] {
+    executor_.RunFor(kSecond);
+    return written_.size();
+  };
+  Open({.batch_bytes = 260, .batch_records = 2, .backlog_bytes = 64});
+  buffer_->Insert(Table::kMeta, "k", Bytes::Copy("vv"));  // A row counts as 128 bytes more than its size.
+  buffer_->Commit(LogIndex(1));
+  EXPECT_EQ(batches(), 0u);
+  buffer_->Erase(Table::kMeta, "k", "vv");
+  buffer_->Commit(LogIndex(2));
+  EXPECT_EQ(batches(), 1u);
+  EXPECT_EQ(buffer_->local().hash, 0u);
+  for (const Revision revision : {2, 3}) buffer_->Drop({{{revision, 0}, false}}, {}, 0, 0);
+  EXPECT_EQ(batches(), 2u);
+  for (const Revision revision : {4, 5}) buffer_->Drop({}, {{{revision, 0}, {revision, 9}}}, 0, 0);
+  EXPECT_EQ(batches(), 3u);
+  EXPECT_EQ(buffer_->bytes(), 0u) << "batches without records are not kept";
+}
+
+TEST_F(WriteBufferTest, LastWriteOfEachTableAndKeyWins) {
+  std::vector<std::string> expected;
+  for (int i = 100; i < 200; ++i) {
+    buffer_->Insert(Table::kMeta, std::to_string(i), Bytes::Copy("old"));
+    buffer_->Insert(Table::kTime, std::to_string(i), Bytes::Copy("new"));
+    expected.push_back(std::to_string(i) + "=new");
+  }
+  for (int i = 100; i < 200; ++i) buffer_->Replace(Table::kMeta, std::to_string(i), "old", Bytes::Copy("new"));
+  for (const Table table : {Table::kMeta, Table::kTime}) {
+    EXPECT_EQ(Rows(buffer_->Pin(), table), expected);
+    executor_.RunFor(kSecond);
+  }
+}
+
+TEST_F(WriteBufferTest, RewritingOneRowTakesOnePlaceInTheBatch) {
+  buffer_->Insert(Table::kTime, "k", Bytes::Copy("v"));
+  for (int i = 0; i < 9; ++i) buffer_->Replace(Table::kTime, "k", "v", Bytes::Copy("v"));
+  EXPECT_EQ(buffer_->Pin().above.at(0)->small.size(), 2u);  // The other row is LocalState.
+}
+
+TEST_F(WriteBufferTest, ImageScanMergesPendingBatchesAndHonorsItsBoundsAndItsVisitor) {
+  for (const char* key : {"b", "d"}) buffer_->Insert(Table::kMeta, key, Bytes::Copy("1"));
+  buffer_->Pin();
+  executor_.RunFor(kSecond);
+  for (const char* key : {"a", "c", "e"}) buffer_->Insert(Table::kMeta, key, Bytes::Copy("2"));
+  buffer_->Pin();
+  buffer_->Replace(Table::kMeta, "c", "2", Bytes::Copy("3"));
+  ImageReader reader(buffer_->Pin());
+  const auto scan = [&](std::string_view begin, std::string_view end, std::string_view stop_at) {
+    std::string rows;
+    const Status status = reader.Scan(Table::kMeta, begin, end, [&](std::string_view key, std::string_view value) {
+      rows.append(key).append(value);
+      return key != stop_at;
+    });
+    return rows + status.message();
+  };
+  EXPECT_EQ(scan("", "", ""), "a2b1c3d1e2");
+  EXPECT_EQ(scan("c", "e", ""), "c3d1");
+  EXPECT_EQ(scan("", "", "a"), "a2");
+  EXPECT_EQ(scan("", "", "b"), "a2b1");
+}
+
+TEST_F(WriteBufferTest, PendingRecordsAreFoundInAnyBatch) {
+  for (const Revision revision : {2, 4, 6, 8}) Add(revision);
+  for (Revision revision = 1; revision <= 9; ++revision) EXPECT_EQ(Has(revision), revision % 2 == 0) << revision;
+  Revision last = 0;
+  buffer_->ForEachRecord({3, 0}, [&](const BufferedRecord& record) { return (last = record.key.revision) < 6; });
+  EXPECT_EQ(last, 6);
+}
+
+TEST_F(WriteBufferTest, OnlyValuesOverTheInlineLimitGoToTheValueTable) {
+  Add(2, std::string(kInlineValueMax + 1, 'v'));
+  Add(3, std::string(kInlineValueMax, 'v'));
+  EXPECT_EQ(Rows(buffer_->Pin(), Table::kValue).size(), 1u);
+}
+
+TEST_F(WriteBufferTest, LocalStateUsesFormatTwoOnlyForOtherModelsAndRefusesUnknownBytes) {
+  LocalState state;
+  const std::string zeros(18, '\0');
+  EXPECT_EQ(state.Encode(), "\1" + zeros);
+  state.compacted[Model::kConsul] = 7;
+  const std::string two = "\2" + zeros;
+  EXPECT_EQ(state.Encode(), two + "\3\7");
+  EXPECT_EQ(LocalState::Decode(state.Encode()).value().compacted[Model::kConsul], 7);
+  const std::string rows[] = {"\3" + zeros, "\1" + zeros + "\3\7", two + "\4\7", two + zeros, two + "\3", "\2x"};
+  for (const std::string& row : rows) {
+    storage_.Apply({LogIndex(), {{Table::kLocal, std::string(LocalState::kKey), Bytes(row)}}, {}});
+    EXPECT_EQ(buffer_->Load().code(), StatusCode::kDataLoss);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::store

@@ -10,6 +10,7 @@
 
 #include "base/time_units.h"
 #include "env/disk_faults_testing.h"
+#include "wal/archive.h"
 #include "wal/log_testing.h"
 
 namespace quorate::wal {
@@ -225,6 +226,141 @@ TEST(LogOnFailingDisk, FailedSyncIsNotRetriedUnlessDiskIsFull) {
   harness.executor.RunFor(10 * kSecond);
   EXPECT_EQ(harness.done, harness.submitted - 2);
   EXPECT_EQ(harness.failures.size(), 1u);
+}
+
+TEST(LogOnFailingDisk, AfterAFailedReadTheLogAcceptsAndAnswersNothing) {
+  for (const DiskCall call : {DiskCall::kOpen, DiskCall::kRead}) {
+    LogHarness harness;
+    harness.Reopen();
+    harness.Put(1);
+    Log& log = *harness.log;
+    harness.faults.Fail(call, EIO, 1);
+    if (call == DiskCall::kRead) log.Begin(kGroup, {}, nullptr);  // The loads wait for this write.
+    for (int i = 0; i < 2; ++i) log.Load(kGroup, {LogIndex(1), LogIndex(1), 1}, [](const auto&) { ADD_FAILURE(); });
+    harness.executor.RunDue();
+    EXPECT_THAT(harness.failures, ElementsAre(HasSubstr(std::generic_category().message(EIO))));
+    const std::uint64_t position = log.position();
+    harness.Put(1);
+    log.Release(kGroup, {0, LogIndex(1), {}, {}});
+    log.Begin(kGroup, {}, nullptr);
+    log.End(kGroup, nullptr);
+    log.Load(kGroup, {}, nullptr);
+    EXPECT_EQ(log.queued_bytes(), 0u);
+    EXPECT_EQ(harness.executor.waiting(), 0u);
+    EXPECT_TRUE(log.Close().ok());
+    EXPECT_EQ(log.position(), position);
+  }
+}
+
+TEST(LogOnFailingDisk, CloseWritesAWaitingBatchToANewSegmentOrToTheReserve) {
+  for (const int error : {0, ENOSPC, EIO}) {
+    LogHarness harness;
+    harness.Reopen();
+    harness.Put(3);
+    harness.log->Submit(kGroup, MakeBatch(4, {PutEntry{MakeEntry(4, std::string(3'000, 'x'))}}, {}, /*sync=*/false),
+                        nullptr);
+    if (error != 0) harness.faults.Fail(DiskCall::kCreate, error);
+    EXPECT_EQ(harness.log->Close().code(), error == EIO ? env::FileFailure("", "", EIO).code() : StatusCode::kOk);
+    EXPECT_EQ(harness.memory.Exists("wal/reserve"), error != ENOSPC);
+    harness.Reopen();
+    EXPECT_EQ(harness.recovered, error == EIO ? 3u : 4u);
+    if (error == EIO) continue;
+    harness.log.reset();
+    ASSERT_TRUE(harness.memory.Remove("wal/0000000002.segment").ok());
+    EXPECT_THAT(harness.Open().status().message(), HasSubstr("2.segment: the segment is missing"));
+  }
+}
+
+TEST(LogOnFailingDisk, LargeBatchWaitsIfItsSegmentCannotGrowOnAFullDiskAndFailsOtherwise) {
+  for (const int error : {ENOSPC, EIO}) {
+    LogHarness harness;
+    harness.Reopen();
+    harness.Put(4);
+    harness.Reopen();
+    harness.faults.Fail(DiskCall::kAllocate, error, 2, "0000000002.segment");
+    harness.log->Submit(kGroup, MakeBatch(1, {PutEntry{MakeEntry(5, std::string(9'000, 'x'))}}),
+                        [&] { ++harness.done; });
+    harness.executor.RunFor(5 * kSecond);
+    EXPECT_EQ(harness.done, error == EIO ? 4u : 5u);
+    EXPECT_EQ(harness.failures.size(), error == EIO ? 1u : 0u);
+    EXPECT_EQ(harness.low_space_events.size(), error == EIO ? 0u : 2u);
+  }
+}
+
+TEST(LogOnFailingDisk, MissingReserveCountsAsLowSpaceOnlyOnAFullDisk) {
+  for (const DiskCall call : {DiskCall::kAllocate, DiskCall::kSyncDirectory}) {
+    for (const int error : {ENOSPC, EIO}) {
+      LogHarness harness;
+      harness.log = *harness.Open();
+      harness.faults.Fail(call, error, 3, call == DiskCall::kAllocate ? "reserve" : "");
+      harness.executor.RunDue();
+      EXPECT_EQ(harness.log->low_on_room(), error == ENOSPC);
+      harness.executor.RunFor(5 * kSecond);
+      EXPECT_FALSE(harness.log->low_on_room());
+    }
+  }
+}
+
+TEST(LogOnFailingDisk, SegmentCreationIsRetriedAndIsFatalOnlyOnceTheReserveIsFull) {
+  LogHarness harness;
+  harness.Reopen();
+  harness.faults.Fail(DiskCall::kCreate, EIO, 1);
+  harness.Put(4);
+  harness.executor.RunFor(kSecond / 2);
+  EXPECT_FALSE(harness.memory.Exists("wal/0000000002.segment"));
+  harness.executor.RunFor(kSecond);
+  EXPECT_TRUE(harness.memory.Exists("wal/0000000002.segment"));
+  harness.faults.Fail(DiskCall::kCreate, EIO);
+  harness.Put(kEntries);
+  harness.executor.RunFor(5 * kSecond);
+  EXPECT_EQ(harness.done, 18u);  // Six entries in each of two segments and the reserve.
+  EXPECT_EQ(harness.failures.size(), 1u);
+  EXPECT_THAT(harness.low_space_events, IsEmpty());
+}
+
+TEST(LogOnFailingDisk, SegmentsThatCannotBeRemovedStayUntilTheNextRelease) {
+  LogHarness harness;
+  harness.Reopen();
+  harness.Put(kEntries);
+  harness.faults.Fail(DiskCall::kRemove, EIO, env::DiskFaults::kForever, "", 1);
+  for (const std::uint64_t removed : {1, 4}) {
+    for (int i = 0; i < 2; ++i) harness.log->Release(kGroup, {0, LogIndex(kEntries), {}, {}});
+    harness.executor.RunFor(kSecond);
+    EXPECT_EQ(harness.log->stats().released, removed);
+    harness.faults.Heal();
+  }
+}
+
+TEST(LogOnFailingDisk, ArchiveReaderReportsFailuresToListOpenAndRead) {
+  LogHarness harness;
+  harness.Reopen();
+  harness.Put(10);
+  ASSERT_TRUE(harness.memory.CreateDirectory("wal/archive").ok());
+  for (const std::uint64_t skip : {0, 1}) {
+    harness.faults.Fail(DiskCall::kList, EIO, 1, "", skip);
+    EXPECT_FALSE(ArchiveReader::Open(harness.disk).ok());
+  }
+  harness.faults.Fail(DiskCall::kRead, EIO, 1, "1.segment");
+  const std::unique_ptr<ArchiveReader> reader = *ArchiveReader::Open(harness.disk);
+  EXPECT_THAT(reader->gap(), HasSubstr("1.segment"));
+  harness.faults.Fail(DiskCall::kOpen, EIO, 1);
+  EXPECT_THAT(reader->Read(kGroup, LogIndex(10), 1).status().message(), HasSubstr("2.segment"));
+}
+
+TEST(LogOnFailingDisk, ClosedOrDestroyedLogStopsRetrying) {
+  for (const bool close : {false, true}) {
+    LogHarness harness;
+    harness.Reopen();
+    harness.faults.Fail(DiskCall::kWrite, ENOSPC);
+    harness.Put(1);
+    if (close) {
+      EXPECT_TRUE(harness.log->Close().ok());
+      harness.executor.RunFor(kSecond);
+    } else {
+      harness.log.reset();
+    }
+    EXPECT_EQ(harness.executor.waiting(), 0u);
+  }
 }
 
 }  // namespace

@@ -110,5 +110,29 @@ TEST(Format, ArchivedSegmentName) {
   }
 }
 
+TEST(Format, NamesWithOtherCharactersOrTooManyDigitsAreNotSegments) {
+  for (const char* name : {"000000001/.segment", "000000001:.segment", "0000000001.segmenx", "00000000011.segment",
+                           "0000000001_1.segment", "0000000001-1234567890123456789.segment"}) {
+    EXPECT_FALSE(ParseSegmentName(name) || ParseArchivedSegmentName(name)) << name;
+  }
+  EXPECT_TRUE(ParseArchivedSegmentName("4294967295-123456789012345678.segment"));
+}
+
+TEST(Format, IdentityFileDecodesOnlyWithAKnownProtocol) {
+  for (int protocol = 0; protocol <= 4; ++protocol) {
+    const Identity identity{ClusterId(1), ReplicaId(2), static_cast<consensus::Protocol>(protocol)};
+    const Result<IdentityFile> file = DecodeIdentityFile(EncodeIdentityFile({identity, Incarnation(1)}));
+    EXPECT_EQ(file.ok() && file->identity == identity, protocol >= 1 && protocol <= 3) << protocol;
+  }
+}
+
+TEST(Format, BatchKeepsItsSyncFlag) {
+  for (const bool sync : {false, true}) {
+    Writer out;
+    AppendBatch(GroupId(1), Incarnation(2), MakeBatch(3, {}, std::nullopt, sync), &out);
+    EXPECT_EQ(DecodeBatch(Bytes(out.str().substr(kRecordHeaderBytes))).value().batch.sync, sync);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::wal

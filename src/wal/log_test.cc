@@ -289,5 +289,88 @@ TEST_F(LogTest, NothingIsCalledAfterTheLogIsGone) {
   EXPECT_TRUE(done_.empty());
 }
 
+TEST_F(LogTest, PositionCountsDurableWritesAcrossRestarts) {
+  options_.incarnation_leap = 10;
+  Reopen();
+  const std::string identity = disk_.Content("wal/identity");
+  Put(1, "x");
+  EXPECT_EQ(log_->position(), 1u);
+  executor_.RunDue();
+  EXPECT_EQ(log_->position(), 2u);
+  EXPECT_GT(log_->stats().bytes, 0u);
+  EXPECT_EQ(log_->stats().disk_bytes, options_.segment_bytes);
+  Reopen();
+  EXPECT_EQ(log_->found(), 2u);
+  disk_.Install("wal/identity", identity);  // As after a crash just before the start replaced the file.
+  Reopen();
+  EXPECT_EQ(log_->incarnation(), Incarnation(33));
+  EXPECT_TRUE(log_->Close().ok());
+  EXPECT_EQ(log_->position(), 4u) << "an idle log needs no further mark";
+}
+
+TEST_F(LogTest, CloseMarksTheLastWriteUnlessItIsStillInFlight) {
+  for (const bool in_flight : {false, true}) {
+    Reopen();
+    Put(1, "x");
+    if (!in_flight) executor_.RunDue();
+    if (in_flight) Put(2, "queued");
+    EXPECT_TRUE(log_->Close().ok());
+    executor_.RunDue();
+    EXPECT_EQ(log_->stats().syncs, in_flight ? 1u : 2u);
+    EXPECT_EQ(executor_.waiting(), 0u);
+  }
+}
+
+TEST_F(LogTest, CallbackMayDestroyTheLog) {
+  const consensus::LoadLog wanted{LogIndex(1), LogIndex(1), 1};
+  for (const bool in_load : {false, true}) {
+    Reopen();
+    log_->Submit(kGroup, MakeBatch(1, {}), [&] {
+      if (!in_load) log_.reset();
+    });
+    log_->Load(kGroup, wanted, [&](const auto&) { EXPECT_TRUE(in_load); });
+    log_->Load(kGroup, wanted, [&](const auto&) { log_.reset(); });
+    log_->Load(kGroup, wanted, [](const auto&) { ADD_FAILURE(); });
+    executor_.RunDue();
+    EXPECT_EQ(log_, nullptr);
+    EXPECT_EQ(executor_.waiting(), 0u);
+  }
+}
+
+TEST_F(LogTest, BoundsFollowTruncationsSnapshotsAndTheEndOfTheGroup) {
+  const auto bounds = [this] {
+    executor_.RunDue();
+    return std::to_string(log_->first(kGroup).value) + ".." + std::to_string(log_->last(kGroup).value);
+  };
+  Reopen();
+  Put(3, "x");
+  Submit({PutEntry{MakeEntry(2, "x")}, TruncateAfter{LogIndex(2)}}, "vote");
+  Submit({}, std::nullopt, /*sync=*/false);  // Must not delay the batch before it.
+  EXPECT_EQ(bounds(), "2..2");
+  const consensus::SnapshotMeta meta{0, LogIndex(7), {}, {}};
+  Submit({InstallSnapshot{meta}, PutEntry{MakeEntry(7, "covered")}});
+  EXPECT_EQ(bounds(), "8..7");
+  EXPECT_TRUE(log_->TakeRecovered(kGroup).hard_state.has_value());
+  log_->Release(kGroup, meta);
+  EXPECT_EQ(log_->queued_bytes(), 0u);
+  log_->Begin(kGroup, {}, nullptr);
+  log_->Submit(kGroup, MakeBatch(1, {}), [] { ADD_FAILURE(); });
+  log_->End(kGroup, nullptr);
+  EXPECT_EQ(bounds(), "1..0");
+  log_->Release(kGroup, meta);
+  EXPECT_EQ(log_->queued_bytes(), 0u);
+}
+
+TEST_F(LogTest, LoadWaitsForAWriteInFlightButCausesNone) {
+  Reopen();
+  disk_.SetLatency([](const std::string&, std::uint64_t) { return 10; });
+  Submit({PutEntry{MakeEntry(1, "x")}, PutEntry{MakeEntry(2, "y")}});
+  std::size_t loaded = 0;
+  log_->Load(kGroup, {LogIndex(1), LogIndex(2), 2}, [&](const std::vector<Entry>& found) { loaded = found.size(); });
+  executor_.RunFor(100);
+  EXPECT_EQ(loaded, 2u);
+  EXPECT_EQ(log_->stats().syncs, 1u);
+}
+
 }  // namespace
 }  // namespace quorate::wal

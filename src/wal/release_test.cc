@@ -419,5 +419,95 @@ TEST_F(ReleaseTest, ARestoredLogBeginsWithItsSnapshot) {
   EXPECT_EQ(log_->first(kGroup), LogIndex(1'001));
 }
 
+TEST_F(ReleaseTest, RecoveredEntriesKeepTheirSegmentsAndMakeTheirGroupALaggard) {
+  Open();
+  PutUpTo(20);  // Six entries fit into a segment.
+  Open();
+  EXPECT_THAT(log_->Laggards(), ElementsAre(kGroup));
+  for (const std::uint64_t released : {11, 12, 20}) {
+    log_->Release(kGroup, MetaAt(released), LogIndex(1));
+    Settle();
+    EXPECT_EQ(log_->Laggards().size(), released == 11 ? 1u : 0u) << released;
+  }
+  Open();
+  PutUpTo(30);
+  EXPECT_EQ(log_->stats().released, 0u) << "nothing was released since the start";
+  log_->End(kGroup, nullptr);
+  Settle();
+  EXPECT_GE(log_->stats().released, 4u);
+}
+
+TEST_F(ReleaseTest, LossOfTheNewestSegmentIsNoticedEvenIfEachBatchFillsASegment) {
+  Open();
+  PutUpTo(3, 3'000);
+  log_.reset();
+  for (const SegmentNumber number : {4, 3}) ASSERT_TRUE(disk_.Remove("wal/" + SegmentName(number)).ok());
+  EXPECT_THAT(Log::Open(disk_, executor_, options_).status().message(), HasSubstr("3.segment: the segment is missing"));
+}
+
+TEST_F(ReleaseTest, EntryThatChangesWhileItIsReadForRewritingIsNotBroughtBack) {
+  disk_.SetLatency([](const std::string& path, std::uint64_t) { return path.empty() ? kSecond : 0; });
+  Open();
+  for (const std::uint64_t group : {2, 3, 4}) PutUpTo(3, 20, GroupId(group));
+  PutUpTo(60);
+  executor_.RunFor(60 * kSecond);
+  log_->Release(kGroup, MetaAt(60));
+  Settle();
+  log_->Submit(kQuiet, MakeBatch(4, {consensus::TruncateAfter{LogIndex(1)}, PutEntry{MakeEntry(2, "new")}}), nullptr);
+  log_->End(GroupId(3), nullptr);
+  log_->Release(GroupId(4), MetaAt(3));
+  executor_.RunFor(60 * kSecond);
+  EXPECT_EQ(log_->stats().rewritten, 1u);
+  EXPECT_THAT(Load(1, 3, kQuiet), ElementsAre(Written(1, 1, kQuiet)[0], MakeEntry(2, "new")));
+}
+
+TEST_F(ReleaseTest, HardStateSurvivesATornFirstWriteOfASegment) {
+  Open();
+  PutUpTo(2, 3'000);
+  log_->Release(kGroup, MetaAt(2));
+  Settle();
+  PutUpTo(3, 3'000);
+  disk_.FlipBit("wal/" + SegmentName(3), 1'000, 0);
+  disk_.Install("wal/" + SegmentName(1), "not needed, so not read");
+  ASSERT_TRUE(disk_.Remove("wal/" + SegmentName(4)).ok());  // It is made only after that write.
+  ASSERT_NO_FATAL_FAILURE(Open());
+  EXPECT_EQ(log_->TakeRecovered(kGroup).hard_state.value().view(), "state 2");
+}
+
+TEST_F(ReleaseTest, SegmentGrowsToHoldTheGroupStatesAndHalfASegmentOfWrites) {
+  Open();
+  log_->Begin(kQuiet, Bytes(std::string(5'000, 's')), nullptr);
+  log_->Submit(kQuiet, MakeBatch(1, {}, std::string(5'000, 'h')), nullptr);
+  PutUpTo(2);
+  EXPECT_GE(disk_.Content("wal/" + SegmentName(4)).size(), 10'000 + options_.segment_bytes / 2);
+}
+
+TEST_F(ReleaseTest, RetentionIsAtLeastOneSecondAndNeedsAClock) {
+  for (const std::uint64_t retention_ns : {std::uint64_t{1}, 10 * kSecond}) {
+    options_.retention_ns = retention_ns;
+    Open();
+    PutUpTo(done_ + 10);
+    log_->Release(kGroup, MetaAt(done_));
+    Settle();
+    EXPECT_TRUE(disk_.Exists("wal/archive/0000000001-1000.segment"));
+    clock_.now_seconds += 10;
+  }
+  options_.clock = nullptr;
+  EXPECT_EQ(Log::Open(disk_, executor_, options_).status().code(), StatusCode::kInvalidArgument);
+}
+
+TEST_F(ReleaseTest, ReleaseWaitsForTheNextSyncButEndDoesNot) {
+  Open();
+  PutUpTo(3);
+  log_->Release(kGroup, MetaAt(1), LogIndex(9));  // Counts as 2.
+  log_->Release(kGroup, MetaAt(3), LogIndex(1));  // Cannot lower it again.
+  EXPECT_EQ(log_->stats().syncs, 3u);
+  executor_.RunDue();
+  EXPECT_EQ(log_->first(kGroup), LogIndex(1));
+  log_->End(kQuiet, nullptr);
+  executor_.RunDue();
+  EXPECT_EQ(log_->first(kGroup), LogIndex(2));
+}
+
 }  // namespace
 }  // namespace quorate::wal
