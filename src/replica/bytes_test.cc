@@ -27,6 +27,15 @@ TEST(PeerBytes, PeerMessagesMatchGoldenBytes) {
       [](const Bytes& frame) { return DecodePeerMessage(GroupId(300), frame); });
 }
 
+TEST(PeerBytes, UnknownVersionOrReasonAndTrailingBytesAreRejected) {
+  for (const char* hex : {"020106", "010103010100", "010103010104", "0101030101020100", "010105020101000000",
+                          "01010600", "01010700", "01010800"}) {
+    EXPECT_FALSE(DecodePeerMessage(GroupId(1), Bytes(Unhex(hex)))) << hex;
+  }
+  EXPECT_EQ(GroupOfPeerMessage(Unhex("01ac0206")), GroupId(300));
+  EXPECT_EQ(GroupOfPeerMessage(Unhex("02ac0206")), GroupId());
+}
+
 TEST(PeerBytes, SnapshotMessagesMatchGoldenBytes) {
   const consensus::SnapshotMeta meta{300, LogIndex(301), {302, ReplicaId(2)}, kGoldenMembers};
   ExpectGoldenBytes<SnapshotMessage>(

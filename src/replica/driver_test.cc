@@ -4,12 +4,15 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "replica/group_testing.h"
 #include "replica/peer_message.h"
+#include "replica/quiescer.h"
 
 namespace quorate::replica {
 namespace {
@@ -103,7 +106,7 @@ class SilentListener final : public DriverListener {
  public:
   void OnExecuted(const Entry& entry, std::unique_ptr<Outcome>) override { executed.push_back(entry.index.value); }
   void OnReadReady(ReadId, LogIndex) override {}
-  void OnReadFailed(ReadId) override {}
+  void OnReadFailed(ReadId id) override { failed_read = id; }
   void OnProposalFailed(const consensus::Failed&) override {}
   void OnLeadership(const consensus::Leadership&) override {}
   void OnMembership(const consensus::Membership&) override {}
@@ -111,14 +114,17 @@ class SilentListener final : public DriverListener {
   void OnMembershipDecided(const consensus::Membership&) override { ++memberships; }
   void OnLogRestarted(LogIndex start) override { log_start = start; }
   void OnSendSnapshot(ReplicaId) override {}
-  void OnForgetful(ReplicaId) override {}
+  void OnForgetful(ReplicaId peer) override { forgetful = peer; }
   void OnFailure(const Status& status) override { failure = status; }
-  void BeforePump() override {}
+  void BeforePump() override { ++pumps; }
   void AfterPump(LogIndex) override {}
   std::vector<std::uint64_t> executed;
   int memberships = 0;
+  int pumps = 0;
   LogIndex log_start;
   Status failure;
+  ReadId failed_read;
+  ReplicaId forgetful;
 };
 
 class NoHost final : public SnapshotHost {
@@ -428,6 +434,186 @@ TEST_F(DriverTest, ACallbackOfTheLogThatComesAfterTheDriversEndDoesNothing) {
   driver_.reset();
   log_.CompleteOne();
   EXPECT_TRUE(transport_.sent.empty());
+}
+
+TEST_F(DriverTest, FailedReadsForgetfulPeersAndLoadedEntriesAreReported) {
+  Ready ready;
+  ready.failed_reads = {ReadId(5)};
+  ready.forgetful = {ReplicaId(2)};
+  ready.load_log = consensus::LoadLog{LogIndex(3), LogIndex(4)};
+  Emit(std::move(ready));
+  EXPECT_EQ(listener_.failed_read, ReadId(5));
+  EXPECT_EQ(listener_.forgetful, ReplicaId(2));
+  ASSERT_EQ(core_->events.size(), 1u);
+  EXPECT_EQ(std::get<consensus::LogLoaded>(core_->events[0]).first, LogIndex(3));
+}
+
+TEST_F(DriverTest, BytesAreUnsyncedUntilTheirBatchIsDurable) {
+  for (const std::uint64_t seq : {1, 2}) {
+    Ready ready = Writing(seq, {});
+    ready.write->ops.assign(seq, consensus::PutEntry{Deciding(100, 100).decided[0]});
+    Emit(std::move(ready));
+  }
+  for (const std::uint64_t bytes : {9, 6}) {
+    EXPECT_EQ(driver_->unsynced_bytes(), bytes);
+    log_.CompleteOne();
+  }
+  EXPECT_EQ(driver_->unsynced_bytes(), 0u);
+}
+
+TEST_F(DriverTest, SnapshotEmptiesQueueAndIsReportedAsApplied) {
+  PutFile(2);
+  machine_.cold = {1};
+  Emit(Deciding(1, 2));
+  Emit(Installing(1, 2));
+  EXPECT_EQ(driver_->queue().bytes(), 0u);
+  log_.CompleteOne();
+  FinishLoad();
+  EXPECT_EQ(AppliedTold(), 2u);
+  Emit(Deciding(3, 3));
+  EXPECT_EQ(AppliedTold(), 3u);
+  EXPECT_EQ(listener_.memberships, 0);
+}
+
+TEST_F(DriverTest, EventsOfOneTurnShareOnePumpThatDestructionCancels) {
+  machine_.cold = {1};
+  driver_->Step(consensus::Tick{});
+  Emit(Deciding(1, 1));
+  EXPECT_EQ(listener_.pumps, 1);
+  driver_->SchedulePump();
+  driver_.reset();
+  machine_.Warm();
+  executor_.Run();
+  EXPECT_EQ(listener_.pumps, 1);
+}
+
+TEST_F(DriverTest, HeldMessageIsDroppedIfLinkIsDown) {
+  Emit(Writing(1, {To2("vote", 1)}));
+  driver_->SetLink(ReplicaId(2), LinkId());
+  log_.CompleteOne();
+  EXPECT_TRUE(transport_.sent.empty());
+}
+
+TEST_F(DriverTest, ApplyQueueSkipsEntriesThatMachineCoversAndIgnoresStaleWakeup) {
+  int wakes = 0;
+  ApplyQueue queue(machine_, clock_, LogIndex(), [&wakes] { ++wakes; });
+  machine_.Install(LogIndex(1), {});
+  machine_.cold = {2};
+  EXPECT_FALSE(queue.Run(nullptr));
+  queue.Push(Deciding(1, 4).decided);
+  EXPECT_EQ(queue.entries(), 3u);
+  EXPECT_FALSE(queue.Run(nullptr));
+  queue.Block(LogIndex(2));
+  machine_.Warm();
+  machine_.Install(LogIndex(3), {});
+  queue.Unblock();
+  EXPECT_EQ(queue.entries(), 1u);
+  EXPECT_EQ(wakes, 1);
+}
+
+// Member 1 of three voters. It starts as the leader, with a link to member 2 only.
+class QuiescerTest : public DriverTest, public QuiescerHost {
+ protected:
+  const consensus::Leadership& leadership() const override { return leadership_; }
+  const consensus::Membership& membership() const override { return members_; }
+  bool IsIdle() const override { return idle_; }
+  void Send(ReplicaId to, const PeerMessage& message) override {
+    calls_ += (std::holds_alternative<Lull>(message) ? "lull " : "rouse ") + std::to_string(to.value) + ";";
+  }
+  void OnSleep(bool quiesced) override { calls_ += quiesced ? "stop;" : "start;"; }
+
+  // Ends a pump, in which the core may have answered. Returns the calls to the host.
+  std::string Pump(std::optional<bool> core_agrees = std::nullopt) {
+    if (core_agrees.has_value()) quiescer_.OnReady(*core_agrees);
+    quiescer_.AfterPump();
+    return std::exchange(calls_, {});
+  }
+  std::string Tick(std::uint64_t ticks, std::optional<bool> core_agrees = true) {
+    quiescer_.OnTicks(ticks);
+    return Pump(core_agrees);
+  }
+  std::string Request(int from, std::optional<bool> core_agrees = std::nullopt) {
+    quiescer_.OnQuiesceRequest(ReplicaId(from));
+    return Pump(core_agrees);
+  }
+  std::string Link(int peer, bool up) {
+    driver_->SetLink(ReplicaId(peer), LinkId(up ? 9 : 0));
+    quiescer_.OnLinkChanged(ReplicaId(peer));
+    return Pump();
+  }
+
+  consensus::Leadership leadership_{consensus::Role::kLeader, {}, ReplicaId(1), true};
+  consensus::Membership members_{{ReplicaId(1), ReplicaId(2), ReplicaId(3)}, {}, {}};
+  bool idle_ = true;
+  std::string calls_;
+  Quiescer quiescer_{ReplicaId(1), 10, *driver_, *this};
+};
+
+TEST_F(QuiescerTest, LeaderQuiescesAfterIdleTimeAndRetriesAfterHalfOfIt) {
+  EXPECT_EQ(Tick(9), "");
+  quiescer_.Wake();
+  EXPECT_EQ(Tick(9), "");
+  EXPECT_EQ(Tick(1, std::nullopt), "");
+  ASSERT_EQ(core_->events.size(), 1u);
+  EXPECT_EQ(std::get<consensus::Quiesce>(core_->events[0]).away, std::vector{ReplicaId(3)});
+  EXPECT_EQ(Tick(4), "");
+  EXPECT_EQ(Tick(1), "stop;lull 2;lull 3;");
+  EXPECT_EQ(Pump(false), "start;");
+  EXPECT_TRUE(std::holds_alternative<consensus::Wake>(core_->events.back()));
+  quiescer_.OnTicks(10);
+  leadership_.leader = ReplicaId(2);
+  EXPECT_EQ(Pump(true), "");
+}
+
+TEST_F(QuiescerTest, LeaderWakesIfPeerReturnsOrQuorumIsLost) {
+  Tick(10);
+  EXPECT_EQ(Link(3, true), "start;");
+  Tick(10);
+  EXPECT_EQ(Link(3, false), "");
+  EXPECT_EQ(Link(2, false), "start;");
+  EXPECT_EQ(Tick(10), "");
+  quiescer_.OnTicks(10);
+  quiescer_.OnReady(true);
+  EXPECT_EQ(Link(2, true), "") << "the new link cancels the attempt";
+}
+
+TEST_F(QuiescerTest, FollowerQuiescesOnlyIfLeaderAsksAndItIsIdle) {
+  leadership_.leader = ReplicaId(2);
+  EXPECT_EQ(Tick(10), "");
+  EXPECT_TRUE(core_->events.empty());
+  EXPECT_EQ(Request(3, true), "rouse 3;");
+  EXPECT_EQ(Request(2), "rouse 2;");
+  idle_ = false;
+  EXPECT_EQ(Request(2, true), "rouse 2;");
+  idle_ = true;
+  EXPECT_EQ(Request(2, true), "stop;");
+  EXPECT_EQ(Request(2), "");
+  Quiescer(ReplicaId(1), 0, *driver_, *this).OnQuiesceRequest(ReplicaId(2));
+  EXPECT_EQ(calls_, "rouse 2;") << "quiescing is disabled";
+}
+
+TEST_F(QuiescerTest, FollowerWakesOnlyForMessagesAndLinkOfItsLeader) {
+  leadership_.leader = ReplicaId(2);
+  Request(2, true);
+  quiescer_.OnMessage(ReplicaId(3));
+  EXPECT_EQ(Link(3, true), "");
+  for (const char* calls : {"start;", ""}) {
+    quiescer_.OnMessage(ReplicaId(2));
+    EXPECT_EQ(Pump(), calls);
+  }
+  Request(2, true);
+  EXPECT_EQ(Link(2, false), "start;rouse 2;");
+}
+
+TEST_F(QuiescerTest, ReplicaWithoutLeaderQuiescesOnlyWhileIsolated) {
+  leadership_.leader.reset();
+  EXPECT_EQ(Tick(10), "");
+  Link(2, false);
+  EXPECT_EQ(Tick(10, false), "stop;");
+  EXPECT_EQ(Link(4, true), "start;");
+  quiescer_.OnTicks(10);
+  leadership_.leader = ReplicaId(2);
+  EXPECT_EQ(Pump(true), "");
 }
 
 }  // namespace

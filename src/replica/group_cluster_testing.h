@@ -71,6 +71,7 @@ class Network {
     if (members_.contains(b)) members_[b].listener->OnLinkDown(a, link);
   }
   void Send(ReplicaId from, ReplicaId to, Bytes frame) {
+    if (on_send) on_send(from, to, frame);
     const auto it = links_.find({std::min(from, to), std::max(from, to)});
     if (it == links_.end() || deaf == std::pair(from, to) || mute.contains(from)) return;
     executor_.After(500'000, [this, from, to, link = it->second, frame = std::move(frame)] {
@@ -84,6 +85,9 @@ class Network {
   std::map<ReplicaId, std::uint64_t> busy_notices;
   std::uint64_t pause_tolerance_ns = 0;
   consensus::Protocol protocol = consensus::Protocol::kRaft;
+  std::set<ReplicaId> congested;
+  std::function<void(GroupOptions&)> configure;  // Adjusts the options of each member that starts.
+  std::function<void(ReplicaId from, ReplicaId to, const Bytes& frame)> on_send;  // Also sees frames that are lost.
 
  private:
   struct Attached {
@@ -101,6 +105,7 @@ class MemberTransport final : public env::Transport {
   MemberTransport(Network& network, ReplicaId self) : network_(network), self_(self) {}
   void Start(env::TransportListener*) override {}
   void Send(ReplicaId peer, Bytes frame) override { network_.Send(self_, peer, std::move(frame)); }
+  bool IsCongested(ReplicaId peer) const override { return network_.congested.contains(peer); }
 
  private:
   Network& network_;
@@ -157,6 +162,7 @@ class Member {
     options.on_applied = [this] { told = machine.applied(); };
     options.on_removed = [this] { removed = true; };
     options.on_failure = [this](const Status& why) { failures.push_back(why.message()); };
+    if (network_.configure) network_.configure(options);
     Result<std::unique_ptr<Group>> group =
         Group::Start(std::move(options), *life_->log, life_->transport, life_->executor, clock_, machine);
     if (!group.ok()) {

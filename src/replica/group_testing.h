@@ -55,12 +55,12 @@ class FakeMachine : public StateMachine {
   LogIndex flushed() const override { return flushed_applied_; }
   std::shared_ptr<SnapshotSource> OpenSnapshot() override { return nullptr; }
   std::unique_ptr<SnapshotSink> BeginInstall(LogIndex) override { return nullptr; }
-  void Stamp(std::string&, std::uint64_t, std::int64_t) override {}
+  void Stamp(std::string&, std::uint64_t, std::int64_t) override { ++stamps; }
   Status halted() const override { return halt; }
   Status CheckForwarded(const Bytes& command) const override {
     return command.view() == "damaged" ? Status::DataLoss("damaged") : Status::Ok();
   }
-  void OnLeadership(const consensus::Leadership&, std::uint64_t) override {}
+  void OnLeadership(const consensus::Leadership& now, std::uint64_t) override { leadership = now; }
   std::uint64_t StateHash() const override { return 0; }
 
   // The data of the entry that waits is in memory now.
@@ -94,6 +94,8 @@ class FakeMachine : public StateMachine {
   }
 
   FakeState state;
+  int stamps = 0;
+  consensus::Leadership leadership;
   std::set<std::uint64_t> cold;
   Status halt;  // with a cold entry: nobody will ever warm it
   bool installing = false;
@@ -146,7 +148,7 @@ class FakeSnapshots final : public Snapshots {
   void Want() override {
     if (!std::exchange(wanted, true)) AskAgain();
   }
-  void OnLinkDown(ReplicaId) override {}
+  void OnLinkDown(ReplicaId peer) override { last_link_down = peer; }
   bool OnFrame(ReplicaId from, const Bytes& payload) override {
     if (payload.view() == "want") {
       Send(from);
@@ -194,8 +196,11 @@ class FakeSnapshots final : public Snapshots {
     std::erase_if(disk_.files, [&](const auto& file) { return file.first <= flushed.value; });
   }
   std::optional<SnapshotsUnderWay> under_way() const override { return std::nullopt; }
-  SnapshotTraffic traffic() const override { return {}; }
+  SnapshotTraffic traffic() const override { return reported_traffic; }
+  SnapshotHost& host() { return host_; }
 
+  SnapshotTraffic reported_traffic;
+  ReplicaId last_link_down;
   int sends = 0;
   int loads = 0;
   bool wanted = false;

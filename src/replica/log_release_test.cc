@@ -95,5 +95,32 @@ TEST_F(LogReleaseTest, AfterASnapshotTheLogBeginsThere) {
   EXPECT_EQ(point->keep_from, LogIndex(511));
 }
 
+TEST_F(LogReleaseTest, FlushAndFollowerProgressAreEachWorthARecord) {
+  Fill(8);
+  EXPECT_TRUE(release_.Worth(LogIndex(8)));
+  EXPECT_EQ(release_.Decide(LogIndex(8), std::nullopt, std::nullopt).value().keep_from, LogIndex(1));
+  Fill(40);
+  for (const std::uint64_t slowest : {10, 21}) {
+    EXPECT_TRUE(release_.Worth(LogIndex(40)));
+    EXPECT_EQ(release_.Decide(LogIndex(40), LogIndex(slowest), std::nullopt).value().keep_from.value, slowest + 1);
+  }
+}
+
+TEST_F(LogReleaseTest, DecideAllStaysBetweenLogStartAndFlushedIndex) {
+  Fill(40);
+  EXPECT_EQ(release_.DecideAll(LogIndex(20), LogIndex(30), SnapshotsUnderWay{LogIndex(30)}).keep_from, LogIndex(21));
+  EXPECT_EQ(release_.DecideAll(LogIndex(40), LogIndex(5), std::nullopt).keep_from, LogIndex(21));
+  EXPECT_EQ(release_.DecideAll(LogIndex(40), std::nullopt, std::nullopt).keep_from, LogIndex(41));
+}
+
+TEST_F(LogReleaseTest, EntriesBeforeRestartDoNotCountTowardsAStep) {
+  Fill(100);
+  release_.Restart(LogIndex(500));
+  filled_ = 500;
+  Fill(510);
+  EXPECT_FALSE(release_.Worth(LogIndex(507)));
+  EXPECT_EQ(release_.Decide(LogIndex(508), std::nullopt, std::nullopt).value().keep_from, LogIndex(501));
+}
+
 }  // namespace
 }  // namespace quorate::replica

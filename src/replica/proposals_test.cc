@@ -76,6 +76,17 @@ TEST_F(ProposalsTest, AnExpiredOneSaysWhetherAnybodyHadIt) {
   EXPECT_EQ(proposals_.size(), 0u);
 }
 
+TEST_F(ProposalsTest, ProposalsOfLostLeaderFailInOrder) {
+  std::string failed;
+  for (char name = 'a'; name <= 'j'; ++name) {
+    WaitingProposal proposal{"x", 100, [&failed, name](const ProposeResult&) { failed += name; }};
+    ASSERT_TRUE(proposals_.Admit(proposal));
+    Send(ReplicaId(name == 'c' ? 2 : 1));
+  }
+  proposals_.FailSentTo(ReplicaId(1), Fate::kLeaderLost);
+  EXPECT_EQ(failed, "abdefghij");
+}
+
 class ReadsTest : public ::testing::Test {
  protected:
   void Add() {
@@ -160,6 +171,20 @@ TEST_F(ReadsTest, MoreRoundsOverlapOnlyWhileTheLeaderIsDistant) {
   EXPECT_EQ(end_after(begin_all_rounds(), Reads::kSlowRoundNs), Reads::kRoundsMax);
   EXPECT_EQ(end_after(begin_all_rounds(), 0), Reads::kSlowRoundsMax);
   EXPECT_EQ(end_after(begin_all_rounds(), 0), Reads::kRoundsMax);
+}
+
+TEST_F(ReadsTest, BarrierExpiresAtItsDeadlineInEveryStage) {
+  for (int i = 0; i < 3; ++i) {
+    reads_.Add(100, [this](Fate fate) { fates_.push_back(fate); });
+    if (i < 2) reads_.BeginRound(0);
+  }
+  reads_.Ready(ReadId(1), LogIndex(5), 0);
+  reads_.Failed(ReadId(1));  // Ignored, because the round is over.
+  reads_.Expire(99, true, 0);
+  EXPECT_EQ(reads_.size(), 3u);
+  reads_.Expire(100, true, 0);
+  EXPECT_EQ(fates_, std::vector<Fate>(3, Fate::kTimedOut));
+  EXPECT_EQ(reads_.size(), 0u);
 }
 
 TEST_F(ReadsTest, WhenTheStateIsReplacedNoBarrierIsServed) {
