@@ -682,6 +682,22 @@ TEST_F(MemberSnapshotsTest, SnapshotIsRequestedFromAnotherLeaderUntilOneArrives)
   EXPECT_EQ(Deliver(*snapshots, SnapshotOffer{.meta = header.meta, .wanted = true}), "2 refused 77");
 }
 
+TEST_F(MemberSnapshotsTest, ReceivedSnapshotThatFailsToLoadIsRequestedAndAcceptedAgainAtOnce) {
+  const auto snapshots = OpenSnapshots();
+  SetLeader(*snapshots, kPeer);
+  const SnapshotData data{77, 0, true, Bytes(MakeFile({}))};
+  Deliver(*snapshots, SnapshotOffer{MakeHeader().meta});
+  Deliver(*snapshots, data);
+  disk_.FlipBit(SnapshotPath(77), 100, 1);
+  snapshots->Load(MakeHeader().meta, [](const Status& status) { EXPECT_EQ(status.code(), StatusCode::kDataLoss); });
+  Wait();
+  snapshots->Want();
+  EXPECT_EQ(host_.trace.Take(), "2 wanted");
+  snapshots->OnFrame(kPeer, EncodeSnapshotMessage(SnapshotOffer{.meta = MakeHeader().meta, .wanted = true}));
+  EXPECT_EQ(Deliver(*snapshots, data), "2 accept 0, 2 done 544, 2 arrived");
+  EXPECT_TRUE(disk_.Exists(SnapshotPath(77)));
+}
+
 TEST_F(MemberSnapshotsTest, UnknownFeatureLevelStopsTheNode) {
   maker_.check_feature_level = [](std::uint64_t level) { return level < 2 ? Status() : Status::Internal("too new"); };
   const auto snapshots = OpenSnapshots();

@@ -49,6 +49,8 @@ SnapshotReceiver::~SnapshotReceiver() {
 }
 
 void SnapshotReceiver::Want() {
+  // The host cannot use the last snapshot, and may have deleted its file. Forget it, so that it can be sent again.
+  if (incoming_ != nullptr && incoming_->complete) Drop();
   wanted_ = true;
   ScheduleTick();
   AskIfWanted();
