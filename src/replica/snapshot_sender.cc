@@ -231,11 +231,10 @@ void SnapshotSender::Pump(ReplicaId to) {
   if (transfer.sent < transfer.piece.offset || transfer.sent >= piece_end) return Fill(to);
   const std::uint64_t bytes = std::min(options_.frame_bytes, piece_end - transfer.sent);
   if (transfer.sent + bytes > transfer.kept + options_.window_bytes) return;  // goes on with the next word
-  if (host_.IsCongested(to)) {
-    if (Throttled(transfer)) transfer.heard_at_ns = clock_.MonotonicNs();  // The receiver owes no answer.
+  if (host_.IsCongested(to) || !TakeTokens(bytes)) {                          // The next tick tries again.
+    if (Throttled(transfer)) transfer.heard_at_ns = clock_.MonotonicNs();     // The receiver owes no answer.
     return;
   }
-  if (!TakeTokens(bytes)) return;  // goes on with the next tick
   const bool last = transfer.piece.last && transfer.sent + bytes == piece_end;
   SnapshotData data{transfer.meta.id, transfer.sent, last,
                     transfer.piece.bytes.Slice(transfer.sent - transfer.piece.offset, bytes)};

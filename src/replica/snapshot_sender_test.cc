@@ -207,6 +207,8 @@ TEST_F(SnapshotSenderTest, WaitingForTheRateIsNoStall) {
   Accept(0);
   EXPECT_EQ(RunTo(4000), "");  // The bucket began with one second's worth.
   EXPECT_EQ(RunTo(4010), "2 data 0-50");
+  EXPECT_EQ(RunTo(5900), "") << "the receiver has the whole timeout for its reply";
+  EXPECT_EQ(RunTo(6010), "2 failed 1");
 }
 
 TEST_F(SnapshotSenderTest, BurstIsATenthOfTheRate) {
