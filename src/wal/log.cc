@@ -651,6 +651,8 @@ void LogImpl::OnWritten(Status status) {
 void LogImpl::Apply(const Write& write) {
   for (const Write::Moved& moved : write.moved) {
     EntryIndex& index = groups_.at(moved.group).index;
+    // Release may have dropped the entry while the write was in flight. Restoring it would leave a hole after it.
+    if (index.size() == 0 || moved.index < index.first()) continue;
     index.Put(moved.index, {segments_.current(), moved.offset}, moved.bytes);
     NoteHeld(moved.group, index);
     ++stats_.rewritten;

@@ -461,6 +461,25 @@ TEST_F(ReleaseTest, EntryThatChangesWhileItIsReadForRewritingIsNotBroughtBack) {
   EXPECT_THAT(Load(1, 3, kQuiet), ElementsAre(Written(1, 1, kQuiet)[0], MakeEntry(2, "new")));
 }
 
+TEST_F(ReleaseTest, EntryThatIsReleasedWhileItsCopyIsWrittenIsNotBroughtBack) {
+  Open();
+  for (int steps = 0; steps < 8; ++steps) {
+    const GroupId quiet(2 + steps);
+    const std::uint64_t last = lasts_[kGroup].value + 60;
+    PutUpTo(1, 5, quiet);
+    PutUpTo(last);
+    PutUpTo(4, 5, quiet);
+    log_->Release(quiet, MetaAt(3), LogIndex(1));
+    Settle();
+    log_->Release(kGroup, MetaAt(last));
+    for (int i = 0; i < steps; ++i) executor_.RunFirst();
+    log_->Release(quiet, MetaAt(3), LogIndex(4));
+    Settle();
+    EXPECT_EQ(log_->first(quiet), LogIndex(4)) << steps;
+    log_->End(quiet, nullptr);
+  }
+}
+
 TEST_F(ReleaseTest, HardStateSurvivesATornFirstWriteOfASegment) {
   Open();
   PutUpTo(2, 3'000);
