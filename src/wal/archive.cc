@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/log.h"
 #include "wal/group_log.h"
 #include "wal/segment_jobs.h"
 #include "wal/segment_scan.h"
@@ -89,7 +90,7 @@ Status ArchiveReaderImpl::Start() {
     }
     RETURN_IF_ERROR(Scan(at->first));
   }
-  if (number_ == 0) return Status::DataLoss(gap_);
+  if (number_ == 0) return Status::DataLoss(gap_.empty() ? directory_ + ": no write in the log can be read" : gap_);
   FindRanges();
   return Status::Ok();
 }
@@ -120,10 +121,14 @@ Status ArchiveReaderImpl::Scan(SegmentNumber number) {
   }
   std::uint32_t offset = kSegmentHeaderBytes;
   for (;;) {
-    const ParsedWrite write = ParseWrite(*segment, {identity_.cluster, identity_.self, number, offset});
+    const WritePlace place{identity_.cluster, identity_.self, number, offset};
+    const ParsedWrite write = ParseWrite(*segment, place);
     if (write.kind == ParsedWrite::Kind::kEnd) return Status::Ok();
     if (write.kind == ParsedWrite::Kind::kBad) {
       torn_ = path + ": offset " + std::to_string(offset) + ": " + write.reason;
+      if (HasLaterWrite(*segment, place, number_)) {
+        LogWarn(*torn_ + ". The log is damaged: the rest of this segment is skipped, and may hold acknowledged writes");
+      }
       return Status::Ok();
     }
     if (number_ != 0 && write.header.number != number_ + 1) {

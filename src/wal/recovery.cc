@@ -33,12 +33,10 @@ class Recovery {
     RecordPlace place;
     std::string path;
     std::string reason;
-    bool garbage_only = false;  // nothing of it could be read: perhaps no write at all
   };
 
   Status ScanSegment(SegmentContent& segment);
   Status CheckHeader(const SegmentContent& segment) const;
-  bool HasLaterWrite(const SegmentContent& segment, std::size_t from) const;
   Status Accept(const SegmentContent& segment, std::uint32_t offset, const ParsedWrite& write);
   Status Replay(const SegmentContent& segment, std::uint32_t offset, const Record& record);
   Status ReplayState(const SegmentContent& segment, std::uint32_t offset, GroupState state);
@@ -86,18 +84,6 @@ Status Recovery::CheckHeader(const SegmentContent& segment) const {
   return Status::Ok();
 }
 
-bool Recovery::HasLaterWrite(const SegmentContent& segment, std::size_t from) const {
-  const std::string_view content = segment.content;
-  for (std::size_t at = content.find(kWriteMagic, from); at != std::string_view::npos;
-       at = content.find(kWriteMagic, at + 1)) {
-    std::string bytes(content.substr(at, kWriteHeaderBytes));
-    bytes.resize(kWriteHeaderBytes);  // The content lacks its trailing zeros, which may be part of a checksum.
-    const std::optional<WriteHeader> header = DecodeWriteHeader(bytes, PlaceOf(segment, at));
-    if (header && header->number > out_.number) return true;
-  }
-  return false;
-}
-
 Status Recovery::ScanSegment(SegmentContent& segment) {
   RETURN_IF_ERROR(CheckHeader(segment));
   std::uint32_t offset = kSegmentHeaderBytes;
@@ -105,7 +91,7 @@ Status Recovery::ScanSegment(SegmentContent& segment) {
     const ParsedWrite write = ParseWrite(segment, PlaceOf(segment, offset));
     if (write.kind == ParsedWrite::Kind::kEnd) return Status::Ok();
     if (write.kind == ParsedWrite::Kind::kBad) {
-      if (HasLaterWrite(segment, offset + 1)) {
+      if (HasLaterWrite(segment, PlaceOf(segment, offset), out_.number)) {
         if (bad_) return DamageAt(bad_->path, bad_->place.offset, bad_->reason + ", and later writes follow it");
         return DamageAt(segment.path, offset, write.reason + ", and later writes follow it");
       }

@@ -210,10 +210,22 @@ TEST_F(RecoveryTest, ArchiveReadsStopAtHolesAndAtTheByteLimit) {
   EXPECT_TRUE(reader->Read(kId, LogIndex(3), 99).status().message().ends_with("entries 4 to 6 are"));
 }
 
+TEST_F(RecoveryTest, ArchiveWarnsOfDamageInTheNewestSegmentButNotOfATornTail) {
+  for (const bool torn : {false, true}) {
+    std::vector<std::string> writes{Ops({Put(1)}), "not a record"};
+    if (!torn) writes.push_back(Ops({Put(3)}));
+    Segment(1, 1, writes);
+    testing::internal::CaptureStderr();
+    EXPECT_EQ(Archived(), "0:1");
+    const std::string log = testing::internal::GetCapturedStderr();
+    EXPECT_EQ(log.find("may hold acknowledged writes") == std::string::npos, torn) << log;
+  }
+}
+
 TEST_F(RecoveryTest, ArchiveWithoutReadableWritesDoesNotOpen) {
   EXPECT_EQ(ArchiveReader::Open(disk_).status().code(), StatusCode::kNotFound);
   Segment(1, 1, {});
-  EXPECT_EQ(ArchiveReader::Open(disk_).status().code(), StatusCode::kDataLoss);
+  EXPECT_EQ(ArchiveReader::Open(disk_).status(), Status::DataLoss("wal: no write in the log can be read"));
   ASSERT_TRUE(disk_.Remove("wal/" + SegmentName(1)).ok());
   EXPECT_EQ(ArchiveReader::Open(disk_).status().code(), StatusCode::kNotFound);
 }

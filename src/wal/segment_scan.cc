@@ -83,6 +83,19 @@ ParsedWrite ParseWrite(SegmentContent& segment, const WritePlace& place) {
   return write;
 }
 
+bool HasLaterWrite(const SegmentContent& segment, WritePlace place, std::uint64_t last_good) {
+  const std::string_view content = segment.content;
+  for (std::size_t at = content.find(kWriteMagic, place.offset + 1); at != std::string_view::npos;
+       at = content.find(kWriteMagic, at + 1)) {
+    std::string bytes(content.substr(at, kWriteHeaderBytes));
+    bytes.resize(kWriteHeaderBytes);  // The content lacks its trailing zeros, which may be part of a checksum.
+    place.offset = static_cast<std::uint32_t>(at);
+    const std::optional<WriteHeader> header = DecodeWriteHeader(bytes, place);
+    if (header && header->number > last_good) return true;
+  }
+  return false;
+}
+
 Result<std::map<LogIndex, consensus::Entry>> RecordReader::Read(RecordPlace place) {
   std::optional<Record> record = InWindow(place);
   for (std::uint64_t length = kWindowBytes; !record; length *= 8) {

@@ -36,6 +36,9 @@ struct ParsedWrite {
 // The write that begins at place.offset; kEnd: only zeros follow. One of another format version is good without
 // records. The content may grow by zeros: views of earlier writes become invalid.
 ParsedWrite ParseWrite(SegmentContent& segment, const WritePlace& place);
+// Returns whether a write with a number above `last_good` begins after the bad write at `place`. If so, the bad write
+// was damaged after it became durable, and is not a torn tail.
+bool HasLaterWrite(const SegmentContent& segment, WritePlace place, std::uint64_t last_good);
 
 // Reads records back, neighbours with one call to the disk.
 class RecordReader {
