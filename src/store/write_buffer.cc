@@ -297,6 +297,11 @@ void WriteBuffer::Resume() {
   if (writing_ != Writing::kStopped) return;
   writing_ = Writing::kNo;
   WriteNext();
+  if (writing_ != Writing::kNo || (waiters_.empty() && waiting_room_.empty())) return;
+  // The batch that completed during the stop has not notified its waiters, and no other batch is about to.
+  engine_.executor().Post([this, alive = std::weak_ptr<const bool>(alive_)] {
+    if (!alive.expired() && !stopped()) Tell({});
+  });
 }
 
 void WriteBuffer::ForgetOldest() {

@@ -265,6 +265,19 @@ TEST_F(WriteBufferTest, StopOfAnIdleOrFailingBufferCompletesOnceAndCompletesNoFl
   EXPECT_EQ(buffer_->flushed(), LogIndex(1));
 }
 
+TEST_F(WriteBufferTest, ResumeNotifiesTheWaitersOfTheBatchThatCompletedDuringTheStop) {
+  std::string calls;
+  Add(2);
+  buffer_->Flush([&](const Status& status) { calls += status.ok() ? "flushed " : "failed "; });
+  buffer_->WhenBelow(1, [&] { calls += "below"; });
+  buffer_->Stop([] {});
+  executor_.RunFor(kSecond);
+  buffer_->Resume();
+  EXPECT_EQ(calls, "");
+  executor_.RunFor(kSecond);
+  EXPECT_EQ(calls, "flushed below");
+}
+
 TEST_F(WriteBufferTest, StopAndResumeDuringAWriteRepeatNoBatch) {
   for (Revision revision = 2; revision < 8; ++revision) Add(revision);
   buffer_->Stop([] {});
