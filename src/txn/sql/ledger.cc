@@ -261,7 +261,9 @@ bool BeginCall::OnResponse(const StoreResponse& response) {
   std::vector<Entry> entries = ParseEntries(response.values);
   // Recovery has deleted the earlier attempts. Starting over could repeat one that has committed.
   if (entries.empty()) {
-    result_ = Status::FailedPrecondition("transaction " + arguments_.id + " has expired: use another id");
+    result_ =
+        Status::FailedPrecondition("transaction " + arguments_.id +
+                                   " has expired, and may have committed: check its databases before you repeat it");
     return false;
   }
   Entry& last = entries.back();
