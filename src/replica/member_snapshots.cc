@@ -50,7 +50,8 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
     leads_ = leads;
   }
   void Send(ReplicaId to) override { sender_.Send(to, ballot_); }
-  void Want() override { receiver_.Want(); }
+  // If a bad disk damages every snapshot, the growing delay keeps the leader from sending them back to back.
+  void Want() override { receiver_.Want(failed_loads_ < 2 ? 0 : kSecond << std::min(failed_loads_, 9)); }
   void OnLinkDown(ReplicaId peer) override { sender_.OnLinkDown(peer); }
   bool OnFrame(ReplicaId from, const Bytes& payload) override {
     std::optional<SnapshotMessage> message = DecodeSnapshotMessage(payload);
@@ -167,6 +168,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
     });
   }
   void OnLoaded(std::uint64_t id, const Status& status) {
+    failed_loads_ = status.ok() ? 0 : failed_loads_ + 1;
     if (status.code() != StatusCode::kDataLoss && status.code() != StatusCode::kNotFound) return;
     files_.erase(id);
     if (disk_.Exists(SnapshotPath(id, maker_.group))) Remove(id);
@@ -192,6 +194,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   std::unique_ptr<SnapshotLoad> load_;
   std::unique_ptr<SnapshotLoad> finished_load_;  // It refers to the machine, so it must not outlive this object.
   std::uint64_t retry_delay_ns_ = 0;
+  int failed_loads_ = 0;  // Since the last successful load.
   std::shared_ptr<const bool> alive_;
   SnapshotSender sender_;
   SnapshotReceiver receiver_;

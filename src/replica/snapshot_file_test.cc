@@ -698,6 +698,20 @@ TEST_F(MemberSnapshotsTest, ReceivedSnapshotThatFailsToLoadIsRequestedAndAccepte
   EXPECT_TRUE(disk_.Exists(SnapshotPath(77)));
 }
 
+TEST_F(MemberSnapshotsTest, RequestIsDelayedLongerWithEachFailedLoadUntilOneSucceeds) {
+  const auto snapshots = OpenSnapshots();
+  SetLeader(*snapshots, kPeer);
+  for (const auto& [intact, expected_seconds] : {std::pair(false, 0), {false, 4}, {false, 8}, {true, 0}, {false, 0}}) {
+    disk_.Install(SnapshotPath(77), MakeFile({}) + (intact ? "" : "x"));
+    snapshots->Load(MakeHeader().meta, [](const Status&) {});
+    Wait();
+    snapshots->Want();
+    int seconds = 0;
+    for (std::string sent = host_.trace.Take(); sent.empty() && seconds < 20; ++seconds) sent = Wait();
+    EXPECT_EQ(seconds, expected_seconds);
+  }
+}
+
 TEST_F(MemberSnapshotsTest, UnknownFeatureLevelStopsTheNode) {
   maker_.check_feature_level = [](std::uint64_t level) { return level < 2 ? Status() : Status::Internal("too new"); };
   const auto snapshots = OpenSnapshots();

@@ -48,10 +48,11 @@ SnapshotReceiver::~SnapshotReceiver() {
   if (timer_ != 0) executor_.Cancel(timer_);
 }
 
-void SnapshotReceiver::Want() {
+void SnapshotReceiver::Want(std::uint64_t delay_ns) {
   // The host cannot use the last snapshot, and may have deleted its file. Forget it, so that it can be sent again.
   if (incoming_ != nullptr && incoming_->complete) Drop();
   wanted_ = true;
+  first_request_ns_ = clock_.MonotonicNs() + delay_ns;
   ScheduleTick();
   AskIfWanted();
 }
@@ -68,6 +69,7 @@ void SnapshotReceiver::SetLeader(ReplicaId leader) {
 void SnapshotReceiver::AskIfWanted() {
   if (!wanted_ || !leader_) return;
   const std::uint64_t now = clock_.MonotonicNs();
+  if (now < first_request_ns_) return;
   if (incoming_ != nullptr && now - incoming_->heard_at_ns < options_.ask_again_ns) return;
   if (incoming_ != nullptr && (incoming_->syncing || incoming_->complete)) return;
   host_.SendSnapshotMessage(leader_, SnapshotWanted{});

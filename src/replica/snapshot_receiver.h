@@ -66,7 +66,8 @@ class SnapshotReceiver {
   ~SnapshotReceiver();
 
   // Asks for the state at host level, again and again, whoever leads, until OnSnapshotReceived.
-  void Want();
+  // The first request is sent after `delay_ns`.
+  void Want(std::uint64_t delay_ns = 0);
   void StopWanting();
   void SetLeader(ReplicaId leader);  // 0 = none known
   void OnMessage(ReplicaId from, const SnapshotOffer& message);
@@ -98,6 +99,7 @@ class SnapshotReceiver {
   SnapshotReceiverStatus status_;
   std::uint64_t ballot_ = 0;  // the highest that offered
   bool wanted_ = false;
+  std::uint64_t first_request_ns_ = 0;
   ReplicaId leader_;
   std::uint64_t writes_ = 0;  // numbers the writes with a sync; that of one that was given up is passed
   env::TimerId timer_ = 0;
