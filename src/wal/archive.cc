@@ -30,6 +30,7 @@ class ArchiveReaderImpl final : public ArchiveReader {
   const Identity& identity() const override { return identity_; }
   std::map<GroupId, ArchiveRange> ranges() const override { return ranges_; }
   const std::string& gap() const override { return gap_; }
+  const std::string& damage() const override { return damage_; }
   Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
   Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
 
@@ -49,6 +50,7 @@ class ArchiveReaderImpl final : public ArchiveReader {
   std::map<GroupId, GroupLog> groups_;
   std::map<GroupId, ArchiveRange> ranges_;
   std::string gap_;
+  std::string damage_;
   std::uint64_t number_ = 0;         // of the last write; 0 = whatever comes next
   std::optional<std::string> torn_;  // a bad write that nothing has followed so far
   SegmentNumber open_segment_ = 0;
@@ -90,6 +92,7 @@ Status ArchiveReaderImpl::Start() {
     }
     RETURN_IF_ERROR(Scan(at->first));
   }
+  if (!damage_.empty()) LogWarn(damage_ + ". The rest of the log is skipped, and may hold acknowledged writes");
   if (number_ == 0) return Status::DataLoss(gap_.empty() ? directory_ + ": no write in the log can be read" : gap_);
   FindRanges();
   return Status::Ok();
@@ -126,9 +129,7 @@ Status ArchiveReaderImpl::Scan(SegmentNumber number) {
     if (write.kind == ParsedWrite::Kind::kEnd) return Status::Ok();
     if (write.kind == ParsedWrite::Kind::kBad) {
       torn_ = path + ": offset " + std::to_string(offset) + ": " + write.reason;
-      if (HasLaterWrite(*segment, place, number_)) {
-        LogWarn(*torn_ + ". The log is damaged: the rest of this segment is skipped, and may hold acknowledged writes");
-      }
+      if (damage_.empty() && HasLaterWrite(*segment, place, number_)) damage_ = *torn_;
       return Status::Ok();
     }
     if (number_ != 0 && write.header.number != number_ + 1) {
@@ -136,6 +137,7 @@ Status ArchiveReaderImpl::Scan(SegmentNumber number) {
     }
     if (number_ == 0 && offset != kSegmentHeaderBytes) return Status::Ok();  // the next segment begins with all states
     torn_.reset();
+    damage_.clear();  // The history goes on, and gap_ names the damage.
     number_ = write.header.number;
     RETURN_IF_ERROR(ReplayWrite(number, offset, write));
     offset += static_cast<std::uint32_t>(write.bytes.size());

@@ -40,6 +40,9 @@ class ArchiveReader {
   virtual std::map<GroupId, ArchiveRange> ranges() const = 0;
   // What cut the history short, for people: file and reason. Empty: it reaches back to the oldest file that is there.
   virtual const std::string& gap() const = 0;
+  // If damage ends the history before the last write, returns its place and kind. Open also logs a warning then. Damage
+  // to the very last write looks like a torn write, and is not reported.
+  virtual const std::string& damage() const = 0;
   // Entries from `first` on, at most bytes_max of payload but at least one; none behind the last. OUT_OF_RANGE: below
   // the range; the message has the range and the gap. DATA_LOSS: it cannot be read any more.
   virtual Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) = 0;

@@ -219,7 +219,15 @@ TEST_F(RecoveryTest, ArchiveWarnsOfDamageInTheNewestSegmentButNotOfATornTail) {
     EXPECT_EQ(Archived(), "0:1");
     const std::string log = testing::internal::GetCapturedStderr();
     EXPECT_EQ(log.find("may hold acknowledged writes") == std::string::npos, torn) << log;
+    EXPECT_EQ((*ArchiveReader::Open(disk_))->damage().empty(), torn);
   }
+}
+
+TEST_F(RecoveryTest, DamageInAnOlderSegmentIsOnlyAGapOfTheArchive) {
+  Segment(1, 1, {Ops({Put(1)}), "not a record", ""});
+  Segment(2, 4, {State(1, 1), Ops({Put(2)})});
+  EXPECT_THAT(Archived(), HasSubstr("1:2 after wal/0000000001.segment"));
+  EXPECT_EQ((*ArchiveReader::Open(disk_))->damage(), "");
 }
 
 TEST_F(RecoveryTest, ArchiveWithoutReadableWritesDoesNotOpen) {

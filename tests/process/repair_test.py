@@ -147,6 +147,24 @@ def content(directory):
     return {path.relative_to(directory): hash(path.read_bytes()) for path in directory.rglob("*") if path.is_file() and path.name != "lock"}
 
 
+def recovery_and_replay_report_damage_in_the_newest_segment():
+    with Cluster(1) as cluster:
+        member = cluster.members[0]
+        for key in ("before", "damaged-key", "after"):
+            quorate_ok("put", key, "v", at=[member])
+        member.kill()
+        intact = recover(member, "--dry-run")
+        assert intact["log_damage"] == "", intact
+        segment = member.data_dir / "wal/0000000001.segment"
+        segment.write_bytes(segment.read_bytes().replace(b"damaged-key", b"Damaged-key"))
+        report = recover(member, "--dry-run")
+        assert segment.name in report["log_damage"] and report["old_revision"] == intact["old_revision"] - 2, report
+        text = quorate("recover", "--data-dir", member.data_dir, "--dry-run").stdout
+        assert "log is DAMAGED" in text and "very last writes" not in text, text
+        shown = quorate("snapshot", "restore", "--from-data-dir", member.data_dir, "--show-range", "--json")
+        assert "may hold acknowledged writes" in shown.stderr and json.loads(shown.stdout)["log_damage"] == report["log_damage"], shown
+
+
 def after_recovery_from_one_survivor_the_others_must_join_as_new_members():
     with Cluster(3) as cluster:
         write_key(cluster)
@@ -207,4 +225,5 @@ def recover_works_from_the_log_a_snapshot_or_the_keyspace():
 run([peer_host_names_are_resolved_again_after_an_address_change, members_keep_their_ids_when_one_or_all_peer_addresses_change,
      a_wiped_member_rejoins_under_a_new_id_with_its_original_flags, two_wiped_members_form_no_quorum_until_an_original_disk_returns,
      a_wiped_member_that_starts_first_does_not_keep_its_old_id, a_node_with_a_duplicate_name_does_not_replace_a_running_member,
-     after_recovery_from_one_survivor_the_others_must_join_as_new_members, recover_works_from_the_log_a_snapshot_or_the_keyspace])
+     after_recovery_from_one_survivor_the_others_must_join_as_new_members, recover_works_from_the_log_a_snapshot_or_the_keyspace,
+     recovery_and_replay_report_damage_in_the_newest_segment])

@@ -64,6 +64,7 @@ class GroupRecovery {
     report->last_wall_ns = old.header.created_wall_ns;
     report->writes_in_last_minute = last_minute_wall_ns_.size();
     report->unusable_entries = std::max(range_.last, report->last_index).value - report->last_index.value;
+    report->log_damage = log_->damage();
     old.walk = [state = state_](const Visit& visit) { return state->Walk(visit); };
     return old;
   }

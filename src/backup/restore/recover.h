@@ -40,6 +40,7 @@ struct RecoverReport {
   std::int64_t last_wall_ns = 0;            // The time of the last command. Zero if the log has none.
   std::uint64_t writes_in_last_minute = 0;  // In the minute before that command, as far as the log reaches.
   std::uint64_t unusable_entries = 0;       // Entries after a gap in the log.
+  std::string log_damage;                   // Not empty if the replay ended at damage in the log.
   std::vector<std::string> spaces;          // The spaces with a usable replica on this member.
   std::vector<std::string> skipped_spaces;
   // The outcome. Not set in a dry run.

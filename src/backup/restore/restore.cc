@@ -117,6 +117,7 @@ class OldLog {
 
   const wal::ArchiveRange& range() const { return range_; }
   const std::string& gap() const { return reader_->gap(); }
+  const std::string& damage() const { return reader_->damage(); }
   ClusterId cluster() const { return reader_->identity().cluster; }
   LogIndex before_first() const { return range_.first ? range_.first.Prev() : LogIndex(); }
 
@@ -232,6 +233,7 @@ class Replay {
     range.first = log_.range().first;
     range.last = log_.range().last;
     range.gap = log_.gap();
+    range.log_damage = log_.damage();
     range.from_revision = revision();
     RETURN_IF_ERROR(log_.Read(log_.before_first(), [&](const consensus::Entry& entry) -> Result<bool> {
       if (const std::int64_t wall = WallOf(entry); wall != 0) {

@@ -61,7 +61,8 @@ struct RestoreRange {
   std::int64_t first_wall_ns = 0, last_wall_ns = 0;  // of the commands among them
   // Empty: nothing is there that the log could be replayed on.
   std::optional<Revision> from_revision, to_revision;
-  std::string gap;  // why it goes back no further
+  std::string gap;         // why it goes back no further
+  std::string log_damage;  // Not empty if the range ends at damage in the log.
 };
 Result<RestoreRange> ShowRestoreRange(const RestoreOptions& options);
 

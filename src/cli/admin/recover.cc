@@ -32,6 +32,7 @@ void PrintRecoveryAsJson(const server::RecoverReport& report) {
       .Add("last_index", report.last_index.value);
   if (report.last_wall_ns != 0) line.Add("last_write", FormatTime(report.last_wall_ns));
   line.Add("writes_in_last_minute", report.writes_in_last_minute).Add("unusable_entries", report.unusable_entries);
+  line.Add("log_damage", report.log_damage);
   line.Add("answering", report.reachable_peers)
       .Add("majority", report.has_majority)
       .Add("recovered", report.restored.has_value());
@@ -51,8 +52,13 @@ void PrintPossibleDataLoss(const server::RecoverReport& report) {
             std::to_string(report.last_index.value) + ").");
   PrintLine("May be missing: what the others acknowledged after " +
             (has_write_time ? FormatTime(report.last_wall_ns) : "that revision") + ".");
-  PrintLine("  If " + name +
-            " was in contact with them until they failed, only their very last writes can be missing.");
+  if (report.log_damage.empty()) {
+    PrintLine("  If " + name +
+              " was in contact with them until they failed, only their very last writes can be missing.");
+  } else {
+    PrintLine("  Its log is DAMAGED, and the writes after the damage are left out: " + report.log_damage);
+    PrintLine("  If another member's directory has survived, recover that one instead.");
+  }
   if (has_write_time) {
     PrintLine("  If they went on without it, about " + std::to_string(report.writes_in_last_minute) +
               " writes for each minute, going by its last one.");

@@ -50,7 +50,7 @@ void PrintRange(const server::RestoreRange& range, bool json) {
     line.Add("first_index", range.first.value).Add("last_index", range.last.value);
     line.Add("from_revision", range.from_revision.value_or(0)).Add("to_revision", range.to_revision.value_or(0));
     line.Add("from_time", FormatTime(range.first_wall_ns)).Add("to_time", FormatTime(range.last_wall_ns));
-    line.Add("gap", range.gap);
+    line.Add("gap", range.gap).Add("log_damage", range.log_damage);
     std::puts(line.Line().c_str());
     return;
   }
