@@ -24,8 +24,8 @@ std::optional<AccessLevel> LongestPrefix(const std::map<std::string, AccessLevel
   return std::nullopt;
 }
 
-// Only an import can store rules that do not parse. Such rules might have denied anything, so they are replaced by a
-// deny rule for the empty prefix of every resource.
+// Only an import or a newer member can store rules that do not parse. Such rules might have denied anything, so they
+// are replaced by a deny rule for the empty prefix of every resource.
 void AddRules(std::string_view text, Syntax syntax, Rights* rights) {
   const Result<std::vector<Rule>> rules = ParseRules(text, syntax);
   for (Rule rule : rules.ok() ? *rules : ManagementRules()) {
