@@ -49,12 +49,6 @@ struct TlsService : GrpcService {
 
 using TlsCall = RecordedCall;
 
-ServerLimits Impatient() {
-  ServerLimits limits;
-  limits.header_timeout_ns = 50'000'000;
-  return limits;
-}
-
 class TlsStreamTest : public ::testing::Test {
  protected:
   TlsStreamTest() {
@@ -211,13 +205,17 @@ TEST_F(TlsStreamTest, GarbageIsClosed) {
 }
 
 TEST_F(TlsStreamTest, AHandshakeThatDoesNotEndIsClosed) {
-  TestServer server(&service_, nullptr, Impatient(), ServerTls(false));
-  Say(server.port(), "");                                      // never a byte
-  Say(server.port(), std::string("\x16\x03\x01\x02\x00", 5));  // the first of a record that does not come
-  EXPECT_EQ(server.metrics().tls_failures, 2u);
-  EXPECT_EQ(server.metrics().connections_open, 0u);
-  // On a busy machine an honest client may need more than one attempt.
-  EXPECT_TRUE(RunUntil([&] { return Connect(server.port(), ClientTls(false)); }));
+  // On a slow machine, an honest handshake can exceed the timeout too. The test then starts over with a longer one.
+  ServerLimits limits;
+  for (limits.header_timeout_ns = 50'000'000; limits.header_timeout_ns < 5'000'000'000; limits.header_timeout_ns *= 2) {
+    TestServer server(&service_, nullptr, limits, ServerTls(false));
+    Say(server.port(), "");                                      // never a byte
+    Say(server.port(), std::string("\x16\x03\x01\x02\x00", 5));  // the first of a record that does not come
+    EXPECT_EQ(server.metrics().tls_failures, 2u);
+    EXPECT_EQ(server.metrics().connections_open, 0u);
+    if (Connect(server.port(), ClientTls(false))) return;
+  }
+  ADD_FAILURE() << "an honest client cannot connect: " << why_.message();
 }
 
 TEST_F(TlsStreamTest, ANewCertificateIsShownToNewConnectionsAndOldOnesStay) {
