@@ -19,13 +19,13 @@ import threading
 
 from etcd_directory_test import content_of
 from harness.certificates import Ca
-from harness.cluster import ETCDCTL, PATIENCE_SECONDS, PROTOCOL, QUORATE, ROOT, Cluster, Member, free_ports, run, wait_for
+from harness.cluster import ETCDCTL, MUTANT_VARIABLES, PATIENCE_SECONDS, PROTOCOL, QUORATE, ROOT, Cluster, Member, free_ports, run, wait_for
 from harness.etcd.peer import ETCD
 
 sys.path.append(str(ROOT / "tests/process"))
 from harness.failing_calls import KILL, Faults  # noqa: E402
 
-CLEAN = {key: value for key, value in os.environ.items() if not key.startswith(("ETCD", "QUORATE_"))}
+CLEAN = {key: value for key, value in os.environ.items() if not key.startswith(("ETCD", "QUORATE_"))} | MUTANT_VARIABLES
 ETCDUTL = os.environ.get("QUORATE_ETCDUTL", ETCDCTL)
 SLOW_DATABASE = ("--backend-batch-interval", "1h", "--backend-batch-limit", "1000000")
 WAITING = "waiting for a majority of etcd's"

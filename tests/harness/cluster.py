@@ -24,6 +24,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
 ETCDCTL = os.environ.get("QUORATE_ETCDCTL", str(ROOT / "build/peers/usr/bin/etcdctl"))
 PROTOCOL = os.environ.get("QUORATE_PROTOCOL", "raft")
+# tools/mutants selects a fault with these. A suite that gives its servers a clean environment must pass them on.
+MUTANT_VARIABLES = {key: value for key, value in os.environ.items() if key.startswith("QUORATE_MUTANT")}
 OTHER_PROTOCOLS = [protocol for protocol in ("raft", "paxos", "zab") if protocol != PROTOCOL]
 SANITIZER_FLAGS = sanitizers.flags_of(QUORATE)  # empty for an ordinary build
 REPORTS = sanitizers.Reports(ROOT / "tools/tsan.supp") if SANITIZER_FLAGS else None

@@ -7,7 +7,7 @@ import re
 import subprocess
 import tempfile
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, free_ports, wait_for
+from harness.cluster import MUTANT_VARIABLES, PATIENCE_SECONDS, QUORATE, ROOT, free_ports, wait_for
 from harness.daemons import running
 from harness.zookeeper import wire as zk
 from harness.zookeeper.servers import run, same
@@ -33,7 +33,7 @@ class Host:
         return self.folder / name
 
     def environment(self, variables):
-        return {"PATH": f"{self.folder}/bin:{os.environ['PATH']}", **{name: str(value) for name, value in variables.items()}}
+        return {"PATH": f"{self.folder}/bin:{os.environ['PATH']}", **MUTANT_VARIABLES, **{name: str(value) for name, value in variables.items()}}
 
     def run(self, *command, status=0, **variables):
         done = subprocess.run(command, env=self.environment(variables), cwd=self.folder, capture_output=True, text=True, timeout=PATIENCE_SECONDS)

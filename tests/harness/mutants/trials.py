@@ -30,6 +30,7 @@ class Coverage:
 SERVER_SUITES = ("process/metrics process/flags process/service process/tls process/auth process/membership process/snapshot process/damage "
                  "process/rolled_back process/restore_faults")
 SPACES_SUITES = "spaces/lifecycle spaces/routing spaces/moves spaces/offload spaces/isolation spaces/backup spaces/recovery spaces/integrity"
+ZOOKEEPER_SERVER_SUITES = "zookeeper/four_letter_words zookeeper/zoo_cfg zookeeper/server_lines zookeeper/auth zookeeper/deployment"
 SEQUENTIAL_SUITES = ("spaces/offload",)  # Their cases depend on earlier ones, so they run as a whole.
 # Only these paths below src/ get faults. The first row that matches a fault's path applies.
 COVERAGE = {
@@ -39,19 +40,31 @@ COVERAGE = {
     "store/engine_rocksdb/": Coverage("store_rocksdb", "", SERVER_SUITES),
     "store/": Coverage("store store_rocksdb", "all"),
     "coord/txn/": Coverage("coord", "transactions", "transactions/cross_space"),
-    "coord/": Coverage("coord", "all"),
+    "coord/znode/": Coverage("coord zookeeper", "zookeeper", "zookeeper/znode zookeeper/import formats/golden"),
+    "coord/consul/": Coverage("coord consul", "consul", "consul/back_to_back consul/import formats/golden"),
+    "coord/": Coverage("coord host spaces frontend", "all", "process/locks process/auth formats/golden"),
     "host/": Coverage("host", "all", SERVER_SUITES),
-    "node/config/zookeeper/": Coverage("node", "", "zookeeper/four_letter_words zookeeper/zoo_cfg"),
+    "node/config/zoo": Coverage("node", "", ZOOKEEPER_SERVER_SUITES),
+    "node/config/": Coverage("node", "", "process/flags access/require_auth spaces/routing"),
+    "node/membership/server_": Coverage("node", "", "zookeeper/server_lines zookeeper/zoo_cfg"),
+    "node/membership/": Coverage("node", "", "process/membership process/repair"),
     "node/": Coverage("node", "", SERVER_SUITES),
-    "backup/": Coverage("backup", "", SERVER_SUITES),
-    "monitor/": Coverage("monitor", "", SERVER_SUITES),
-    "sql/service/": Coverage("sql", "", "transactions/transactions transactions/recovery"),
-    "server/consul/": Coverage("server", "", "consul/checks consul/dns consul/operating"),
-    "server/zookeeper/": Coverage("server", "", "zookeeper/four_letter_words zookeeper/zoo_cfg"),
-    "server/routing/": Coverage("server", "", "spaces/routing spaces/lifecycle"),
-    "server/services/": Coverage("server", "", "spaces/routing spaces/lifecycle"),
-    "server/": Coverage("server", "", SERVER_SUITES),
-    "frontend/etcd/auth/": Coverage("frontend", "", SERVER_SUITES),
+    "backup/etcd/": Coverage("backup", "", "compat/etcd_snapshot compat/etcd_directory compat/etcd_switch"),
+    "backup/": Coverage("backup", "", "process/snapshot process/restore_faults process/repair compat/etcd_snapshot spaces/recovery"),
+    "monitor/": Coverage("monitor", "", "process/metrics process/doctor"),
+    "sql/service/": Coverage("sql", "", "transactions/transactions transactions/recovery process/drivers"),
+    "server/console/": Coverage("server", "", "access/console"),
+    "server/consul/": Coverage("server", "", "consul/checks consul/dns consul/operating consul/members consul/liveness consul/login "
+                               "consul/large_requests access/console"),
+    "server/etcd_switch/": Coverage("server", "", "compat/etcd_switch"),
+    "server/ports/access_monitor": Coverage("server", "", "access/access access/require_auth"),
+    "server/zookeeper/": Coverage("server", "", ZOOKEEPER_SERVER_SUITES + " zookeeper/quota"),
+    "server/routing/": Coverage("server", "", "spaces/routing spaces/lifecycle spaces/metrics process/drain"),
+    "server/services/backup_": Coverage("server", "", "spaces/backup"),
+    "server/services/cross_space_": Coverage("server", "", "transactions/cross_space"),
+    "server/services/": Coverage("server", "", "spaces/routing spaces/lifecycle spaces/integrity sites/reads sites/standby"),
+    "server/": Coverage("server", "", SERVER_SUITES + " compat/etcd_switch"),
+    "frontend/etcd/auth/": Coverage("frontend", "", "process/auth process/tls spaces/isolation"),
     "frontend/zookeeper/": Coverage("zookeeper server", "zookeeper", "zookeeper/znode zookeeper/watches zookeeper/extensions zookeeper/bad_input "
                                     "zookeeper/auth zookeeper/quota zookeeper/pauses zookeeper/four_letter_words zookeeper/sessions "
                                     "zookeeper/clients process/drain"),
@@ -125,9 +138,10 @@ def _build_of(program: str) -> str:
 def measure(test: Test) -> Test | None:
     """Runs the test without a fault, to find its duration and the faults that it reaches. Returns None if the test fails.
 
-    Results are cached per build of the test's program.
+    Results are cached per build of the test's program, and per version of its script if it has one.
     """
-    key = f"{_build_of(test.program)} {test.name}"
+    files = [test.program, *(word for word in test.command if word.endswith(".py"))]
+    key = " ".join([*map(_build_of, files), test.name])
     known = WORK / "measured" / hashlib.sha256(key.encode()).hexdigest()[:24]
     if known.exists():
         seconds, *reaches = json.loads(known.read_text())
