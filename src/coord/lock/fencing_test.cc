@@ -66,6 +66,14 @@ TEST_F(FencingTest, OnlyCurrentHolderWritesGuardedKeys) {
   ExpectOnAllWritePaths(WithToken(paused.token), Reason::kFenced);
 }
 
+TEST_F(FencingTest, RefusalMentionsSharingOnlyToAReaderOfTheGuardingLock) {
+  const auto mentions_sharing = [this](const Ticket& ticket) {
+    return Apply(Write(), WithToken(ticket.token, "")).status.message().find("only reads") != std::string::npos;
+  };
+  EXPECT_FALSE(mentions_sharing(Acquire("other", 1)));
+  EXPECT_TRUE(mentions_sharing(Acquire("l", 2, LockMode::kShared)));
+}
+
 TEST_F(FencingTest, CompareOnFenceKeyPresentsToken) {
   const Ticket a = Acquire("l", 1, LockMode::kSemaphore), b = Acquire("l", 2, LockMode::kSemaphore);
   const auto succeeds = [this](const TxnRequest& txn) { return std::get<TxnResponse>(Apply(txn).body).succeeded; };

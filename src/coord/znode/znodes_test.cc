@@ -175,6 +175,22 @@ TEST(ZnodesTest, ImportKeepsCountersAndSessionsAndRaisesRevision) {
   EXPECT_FALSE(znodes.Apply(ImportZnodes{true, {}, {}, {}}).status.ok());
 }
 
+TEST(ZnodesTest, ImportNeedsAFinalZxidInRangeBeforeItAddsSessions) {
+  constexpr Revision kMax = Revision{1} << 62;
+  for (const Revision zxid : {Revision{-1}, Revision{0}, Revision{1}, kMax, kMax + 1}) {
+    const Status status = ZnodeHarness(false).Apply(ImportZnodes{true, {}, {}, {{kOwner, 10'000, ""}}, zxid}).status;
+    EXPECT_EQ(status.ok(), zxid == 1 || zxid == kMax) << zxid;
+  }
+}
+
+TEST(ZnodesTest, PathAllowsExactlyZooKeepersCharacterRanges) {
+  for (const char* path : {"/ ", "/~", "/\u00a0", "/\u07ff", "/\u0800", "/\ud7ff", "/\uf900", "/\uffef"})
+    EXPECT_TRUE(IsValidPath(path)) << path;
+  for (const char* path : {"/\x1f", "/\x7f", "/\xc2\x9f", "/\xed\xa0\x80", "/\uf8ff", "/\ufff0", "/\U00010000"})
+    EXPECT_FALSE(IsValidPath(path)) << path;
+  for (const char* malformed : {"/\xa3\xa3", "/\xc3", "/\xc3z", "/\xe0\x9f\xbf"}) EXPECT_FALSE(IsValidPath(malformed));
+}
+
 // Replicas that run different builds must reach the same hash, so a refused import must leave the built-in znodes.
 TEST(ZnodesTest, RefusedImportIntoEmptyTreeLeavesOnlyBuiltInZnodes) {
   ZnodeHarness refused(false), built_in_only(false);

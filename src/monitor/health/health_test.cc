@@ -149,6 +149,7 @@ TEST_F(DiagnosisTest, MixedVersionsAreANoteForADayAndThenAWarning) {
   EXPECT_EQ(AdvisedCommands(), "quorate upgrade check;quorate upgrade finish;");
   reports[2].version = "1.1";
   EXPECT_EQ(FindingHeadings(), "note versions");
+  EXPECT_TRUE(Diagnose(ClusterHealth(reports)).at(0).message.ends_with("n2; 1.1 on n3"));
   reports.pop_back();  // Its version is too old to send reports.
   reports[0].mixed_versions_seconds = kSecondsPerDay + 1;
   EXPECT_EQ(FindingHeadings(), "warning versions");

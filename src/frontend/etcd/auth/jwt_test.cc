@@ -241,7 +241,9 @@ TEST_F(JwtAuthTest, OnlyWhatWasSignedHereIsBelieved) {
         R"({"exp":2000000,"revision":18446744073709551615,"username":"ann"})",
         R"({"exp":2000000,"revision":-1,"username":"ann"})", R"({"exp":2000000,"revision":100,"username":""})",
         R"({"exp":"2000000","revision":100,"username":"ann"})", R"({"exp":5,"revision":100,"username":"ann"})",
-        R"({"exp":2000000,"nbf":1900000,"revision":100,"username":"ann"})", "nonsense", "[]", ""}) {
+        R"({"exp":2000000,"nbf":1900000,"revision":100,"username":"ann"})",
+        R"({"space":2,"revision":100,"username":"ann"})", R"({"space":"x","revision":100,"username":"ann"})",
+        "nonsense", "[]", ""}) {
     EXPECT_EQ(PutAs(Signed(good, bad), "a/1").message(), kBadToken) << bad;
   }
 }
