@@ -237,7 +237,13 @@ Status LogImpl::Start(env::Disk& disk) {
     return identity.status();
   }
   stats_ = {};
-  if (!segments_.has_reserve()) MakeReserve();
+  if (fresh_) {
+    MakeReserve();
+  } else if (!segments_.has_reserve()) {
+    // The disk may be full, and even a failed attempt takes all free space for a moment. The rest of the start goes
+    // first.
+    executor_.Post(Guard([this] { MakeReserve(); }));
+  }
   return Status::Ok();
 }
 
@@ -304,8 +310,13 @@ Status LogImpl::WriteNow(Write write) {
       RETURN_IF_ERROR(QUORATE_BUG(wal_full_disk_adds_segment) ? segments_.PrepareNextNow() : segments_.GiveUpReserve());
     } else if (*room == Room::kHere) {
       break;
+    } else if (*room == Room::kAfterMark) {
+      RETURN_IF_ERROR(WriteNow(EmptyWrite(0)));
     } else {
-      RETURN_IF_ERROR(*room == Room::kAfterMark ? WriteNow(EmptyWrite(0)) : segments_.PrepareNextNow());
+      const Status prepared = segments_.PrepareNextNow();
+      // A disk that has no space for another segment may have enough for this write.
+      const bool full = prepared.code() == StatusCode::kResourceExhausted;
+      RETURN_IF_ERROR(full ? segments_.Extend(write.size() + kWriteHeaderBytes) : prepared);
     }
   }
   const std::string bytes = Assemble(&write);

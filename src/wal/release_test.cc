@@ -326,6 +326,23 @@ TEST_F(ReleaseTest, AStartThatMustExtendASegmentOnAFullDiskUsesTheReserve) {
   EXPECT_EQ(log_->TakeRecovered(kGroup).log.size(), 1u);
 }
 
+TEST_F(ReleaseTest, AStartExtendsAFullSegmentIfTheDiskHasNoSpaceForAnother) {
+  Open();
+  PutUpTo(1);
+  Settle();
+  log_.reset();
+  ASSERT_TRUE(disk_.Remove("wal/reserve").ok());
+  // Each start writes a few bytes, so these fill the segment.
+  for (int start = 0; start < 200; ++start) {
+    disk_.SetCapacity(disk_.used() + options_.segment_bytes / 2);
+    const Status status = Log::Open(disk_, executor_, options_).status();
+    ASSERT_TRUE(status.ok()) << "start " << start << ": " << status.message();
+  }
+  disk_.SetCapacity(0);
+  Open();
+  EXPECT_EQ(log_->TakeRecovered(kGroup).log, Written(1, 1));
+}
+
 TEST_F(ReleaseTest, ReleasedSegmentsAreKeptForAsLongAsAskedAndReadBackAsOneHistory) {
   options_.retention_ns = 3'600 * kSecond;
   Open();
