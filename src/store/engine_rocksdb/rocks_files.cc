@@ -33,6 +33,8 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env,
   options.max_subcompactions = 1;
   options.target_file_size_base = wanted.file_bytes;
   options.max_manifest_file_size = wanted.manifest_bytes;
+  // On ext4, a preallocation that runs out of space keeps all that was free. The next file of the open would then fail.
+  options.manifest_preallocation_size = 0;
   options.max_file_opening_threads = 2;
   options.skip_stats_update_on_db_open = true;
   options.skip_checking_sst_file_sizes_on_db_open = true;
