@@ -11,6 +11,7 @@
 #include "node/directory/data_archive.h"
 #include "node/directory/lineage.h"
 #include "node/directory/sealed_file.h"
+#include "node/directory/start_reserve.h"
 
 namespace quorate::server {
 namespace {
@@ -173,6 +174,7 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   DataDirectory directory(disk);
   directory.path_ = config->data_dir;
   RETURN_IF_ERROR(disk.Lock("lock"));
+  ReleaseStartReserve(disk);
   RETURN_IF_ERROR(FinishRecovery(disk).status());
   if (disk.Exists(kClusterName)) {
     RETURN_IF_ERROR(directory.Load(config));

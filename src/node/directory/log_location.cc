@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "env/posix/posix_disk.h"
+#include "node/directory/start_reserve.h"
 
 namespace quorate::server {
 namespace {
@@ -86,7 +87,10 @@ Status PlaceLog(env::Disk& disk, const ServeConfig& config) {
   }
   std::error_code ignored;
   const fs::path target = fs::read_symlink(fs::path(config.data_dir) / "wal", ignored);
-  return target.parent_path().filename().string().starts_with("quorate-") ? disk.Lock("wal/../lock") : Status::Ok();
+  if (!target.parent_path().filename().string().starts_with("quorate-")) return Status::Ok();
+  RETURN_IF_ERROR(disk.Lock("wal/../lock"));
+  ReleaseStartReserveOfLinkedLog(disk);
+  return Status::Ok();
 }
 
 }  // namespace quorate::server
