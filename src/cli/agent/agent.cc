@@ -124,7 +124,7 @@ class Agent {
     if (leave_requested_) LeaveAfterSignal();
     executor_.RunUntil([this] { return drained_; }, kSecond);
     listener_.Close();
-    return state_.Save();
+    return state_.SaveUnlessDiskIsFull();
   }
 
  private:

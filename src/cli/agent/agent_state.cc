@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/log.h"
 #include "cli/common/json.h"
 #include "env/posix/posix_disk.h"
 #include "frontend/consul/input.h"
@@ -58,7 +59,7 @@ Status AgentState::Open(const std::string& directory, env::Executor& executor) {
   auto journal = disk_->Exists(kJournalFile) ? disk_->Open(kJournalFile) : disk_->Create(kJournalFile);
   RETURN_IF_ERROR(journal.status());
   journal_ = *std::move(journal);
-  if (has_journal_) return WriteSnapshot();
+  if (has_journal_) return CompactJournal();
   RETURN_IF_ERROR(journal_->Truncate(0));  // Its contents belong to a snapshot that was deleted.
   RETURN_IF_ERROR(journal_->Sync());
   return WriteSnapshot();
@@ -82,7 +83,11 @@ Status AgentState::Load() {
     if (end + 1 == journal->size() && !frontend::consul::Input(line).status().ok()) break;
     const Status status = LoadObject(line);
     if (!status.ok()) return Status::DataLoss(std::string(kJournalFile) + ": " + status.message());
+    journal_bytes_ = end + 1;
   }
+  snapshot_bytes_ = snapshot->size();
+  unsaved_.clear();
+  saved_header_ = header;
   return Status::Ok();
 }
 
@@ -134,7 +139,24 @@ Status AgentState::Save() {
   journal_bytes_ += line.size();
   unsaved_.clear();
   saved_header_ = header;
-  return journal_bytes_ > std::max(snapshot_bytes_, kJournalBytesMin) ? WriteSnapshot() : Status::Ok();
+  return journal_bytes_ > std::max(snapshot_bytes_, kJournalBytesMin) ? CompactJournal() : Status::Ok();
+}
+
+Status AgentState::SaveUnlessDiskIsFull() {
+  const bool identity_is_saved = header.node == saved_header_.node && header.node_id == saved_header_.node_id &&
+                                 (saved_header_.adopting || !header.adopting);
+  Status saved = Save();
+  if (saved.code() != StatusCode::kResourceExhausted || !identity_is_saved) return saved;
+  LogDebug("the agent's state is saved later: " + saved.message());
+  return Status::Ok();
+}
+
+// A new snapshot only shortens the journal, so it can wait until the disk has space.
+Status AgentState::CompactJournal() {
+  Status written = WriteSnapshot();
+  if (written.code() != StatusCode::kResourceExhausted) return written;
+  LogWarn("the agent's journal is compacted later: " + written.message());
+  return disk_->Exists(kTempStateFile) ? disk_->Remove(kTempStateFile) : Status::Ok();
 }
 
 Status AgentState::WriteSnapshot() {

@@ -58,6 +58,9 @@ class AgentState {
   Status Open(const std::string& directory, env::Executor& executor);
   // Blocks until all changes are durable. The amortized cost is proportional to the size of the changes.
   Status Save();
+  // Like Save, but if the disk is full, leaves the changes to a later Save. Use it only for changes that the next start
+  // would make again. It still fails if the node's identity is not durable.
+  Status SaveUnlessDiskIsFull();
 
   bool is_new() const { return is_new_; }  // True if the directory held no state.
   const std::map<EntryKey, LocalEntry>& entries() const { return entries_; }
@@ -75,6 +78,7 @@ class AgentState {
   Result<std::string> ReadFile(const char* name);
   std::string Encode(const std::set<EntryKey>& keys) const;
   Status WriteSnapshot();
+  Status CompactJournal();  // REQUIRES: the snapshot and the journal hold all changes.
 
   std::unique_ptr<env::Disk> disk_;
   std::unique_ptr<env::File> journal_;

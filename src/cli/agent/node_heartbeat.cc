@@ -75,7 +75,7 @@ Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_i
   *replaces_id = !existing.id.empty() && coord::consul::Lower(existing.id) != coord::consul::Lower(node->id);
   stored.node = node->name;
   stored.node_id = node->id;
-  return state_.Save();
+  return state_.SaveUnlessDiskIsFull();
 }
 
 Status NodeHeartbeat::Join() {
@@ -90,7 +90,7 @@ Status NodeHeartbeat::Join() {
   if (replaces_id) RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, "")));
   RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, node.id)));
   state_.header.address = node.address;
-  RETURN_IF_ERROR(state_.Save());
+  RETURN_IF_ERROR(state_.SaveUnlessDiskIsFull());
   JsonObject check;
   check.Add("ID", coord::consul::kSerfHealth).Add("Name", "Serf Health Status").Add("Status", coord::consul::kPassing);
   RETURN_IF_ERROR(put("agent/check/register", check.Add("TTL", std::to_string(options_.ttl_ns) + "ns").Line()));

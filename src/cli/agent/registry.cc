@@ -87,7 +87,7 @@ Status Registry::SetFiles(const std::vector<AgentDefinition>& files, const std::
   }
   for (const EntryKey& key : unwanted) Remove(key, std::nullopt, Sync::kPending);
   for (auto& [key, entry] : wanted) PutFromFile(key, std::move(entry));
-  return state_.Save();
+  return state_.SaveUnlessDiskIsFull();
 }
 
 // An unchanged entry is not sent again, because that would restart its TTL and undo a tag override.

@@ -20,9 +20,10 @@ class Registry {
 
   Registry(AgentState& state, LocalChecks& checks);
 
-  // These two are durable when they return. They fail only if AgentState cannot be saved.
+  // The change is durable when this returns. It fails only if AgentState cannot be saved.
   Status Apply(const LocalChange& change, const std::string& token, Sync sync);
-  // Replaces the entries that came from files. A definition without a token uses `fallback_token`.
+  // Replaces the entries that came from files. A definition without a token uses `fallback_token`. If the disk
+  // is full, the entries are saved later, because each start reads the files again.
   Status SetFiles(const std::vector<AgentDefinition>& files, const std::string& fallback_token);
 
   // The caller of these four saves AgentState. Removing a service also removes its checks.

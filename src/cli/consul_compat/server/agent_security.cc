@@ -59,7 +59,10 @@ Result<AgentSecurity> SetUpAgentSecurity(const ConsulConfig& config, env::Disk& 
     const cli::tls::KeyPairPem pem =
         cli::tls::CertificateAuthority::Derive("the encrypt key and datacenter", DeriveSecret(config, "certificate"))
             .pem();
-    RETURN_IF_ERROR(server::WriteWhole(disk, kDerivedCertificateFile, pem.certificate + pem.key));
+    const std::string content = pem.certificate + pem.key;
+    // The same key always gives the same content, so a restart needs no disk space.
+    const Result<std::string> stored = server::ReadWhole(disk, kDerivedCertificateFile);
+    if (!stored.ok() || *stored != content) RETURN_IF_ERROR(server::WriteWhole(disk, kDerivedCertificateFile, content));
     env::TlsOptions options;
     options.ca_file = options.certificate_file = options.key_file = data_dir + "/" + kDerivedCertificateFile;
     options.only_tls13 = true;

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -64,6 +65,17 @@ Status CheckDataDirectory(const ConsulConfig& config, const env::Disk& disk) {
   return Status::Ok();
 }
 
+// A full disk is not an error, because the lock, and not this file, keeps a second agent out of the data directory.
+Status WritePidFile(const std::string& path) {
+  std::ofstream file(path);
+  if (file << ::getpid() << std::flush) return Status::Ok();
+  const Status failure = env::FileFailure(path, "cannot write", errno);
+  if (failure.code() != StatusCode::kResourceExhausted)
+    return Status::InvalidArgument("pid_file: cannot write " + path);
+  LogWarn("this agent runs without its pid_file: " + failure.message());
+  return Status::Ok();
+}
+
 Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
   std::vector<env::HostPort> servers = config.join;
   if (servers.empty()) {
@@ -96,8 +108,7 @@ Status RunConsulAgent(const ConsulConfig& given) {
   RETURN_IF_ERROR(CheckDataDirectory(config, disk));
   RETURN_IF_ERROR(disk.Lock("consul.lock"));
   if (!config.pid_file.empty()) {
-    if (!(std::ofstream(config.pid_file) << ::getpid() << std::flush))
-      return Status::InvalidArgument("pid_file: cannot write " + config.pid_file);
+    RETURN_IF_ERROR(WritePidFile(config.pid_file));
     pid_file.Set(config.pid_file);
   }
   DiscoveryFile file(disk);
