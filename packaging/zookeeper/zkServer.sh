@@ -42,6 +42,8 @@ find_pid_file() {
 # Sets `pid`. After a reboot, the id in the file may belong to an unrelated process.
 is_running() {
   pid=$(cat "$pid_file" 2>/dev/null)
+  # A start on a full disk leaves the file empty. The server's lock file holds the id too.
+  [ -n "$pid" ] || [ ! -f "$pid_file" ] || pid=$(cat "$data_dir/quorate/lock" 2>/dev/null)
   case $pid in '' | *[!0-9]*) return 1 ;; esac
   { tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null | grep -q -e ' --zoo-cfg ' -e QuorumPeerMain
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cli/zookeeper_compat/image_variables.h"
+#include "env/posix/file_bytes.h"
 
 namespace quorate::cli::zookeeper {
 namespace {
@@ -114,18 +115,25 @@ Result<ImageLayout> ChooseImage(const Variables& variables, const std::string& r
   });
 }
 
-// Replaces the file atomically. Only its owner can read it, because it may hold passwords.
+// Replaces the file atomically. Only its owner can read it, because it may hold passwords. If the disk is full, it is
+// enough that the file has this text already.
 Status ReplacePrivateFile(const std::string& path, std::string_view text) {
-  std::error_code ignored;  // mkostemp() reports the cause.
-  std::filesystem::create_directories(std::filesystem::path(path).parent_path(), ignored);
+  std::error_code folder_error;
+  std::filesystem::create_directories(std::filesystem::path(path).parent_path(), folder_error);
   std::string temporary = path + ".XXXXXX";
   const int file = ::mkostemp(temporary.data(), O_CLOEXEC);
+  if (file >= 0) errno = ENOSPC;  // A short write sets no error.
   const bool written = file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text) && ::fsync(file) == 0 &&
                        ::rename(temporary.c_str(), path.c_str()) == 0;
-  const std::string reason = std::generic_category().message(errno);
+  const bool disk_is_full = errno == ENOSPC || errno == EDQUOT;
+  const std::string reason = folder_error ? folder_error.message() : std::generic_category().message(errno);
   if (file >= 0) ::close(file);
   if (written) return Status::Ok();
   if (file >= 0) ::unlink(temporary.c_str());
+  if (disk_is_full) {
+    const Result<std::string> stored = env::ReadFileBytes(path);
+    if (stored.ok() && *stored == text) return Status::Ok();
+  }
   return Status::FailedPrecondition("user " + std::to_string(::geteuid()) + " cannot write " + path + ": " + reason);
 }
 
