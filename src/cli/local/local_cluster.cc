@@ -15,6 +15,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <thread>
 
 #include "base/text.h"
@@ -55,6 +56,15 @@ bool PortIsFree(const std::string& host, int port, int type = SOCK_STREAM) {
 bool UsesPort(const LocalNode& node, int port) {
   return (port >= node.etcd_port && port <= node.admin_port) || port == node.zookeeper_port ||
          port == node.consul_port || port == node.dns_port;
+}
+
+// On a full disk, the nodes cannot write the cause to their logs.
+std::string DescribeStartFailure(const std::string& directory) {
+  constexpr std::uintmax_t kLogSegmentBytes = 16 << 20;
+  std::error_code error;
+  const std::uintmax_t free_bytes = std::filesystem::space(directory, error).available;
+  const bool full = !error && free_bytes < kLogSegmentBytes;
+  return std::string(full ? ", and the disk is full" : "") + "; see the logs in " + directory;
 }
 
 }  // namespace
@@ -177,7 +187,7 @@ Status LocalCluster::WaitUntilHealthy() {
     ReportExits();
     const bool all_running = std::ranges::all_of(nodes_, [](const LocalNode& node) { return node.pid > 0; });
     if (!all_running || std::chrono::steady_clock::now() > deadline)
-      return Status::Unavailable("the cluster did not become healthy; see the logs in " + options_.directory);
+      return Status::Unavailable("the cluster did not become healthy" + DescribeStartFailure(options_.directory));
     std::this_thread::sleep_for(kHealthPollInterval);
   }
   return Status::Ok();
