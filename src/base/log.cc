@@ -4,6 +4,8 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include <atomic>
+#include <cstdlib>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -49,13 +51,23 @@ std::unique_ptr<spdlog::formatter> LineFormat(bool json) {
   return format;
 }
 
+// It is never destroyed, because the BackgroundWriter may be stuck in it while the process exits.
 spdlog::logger& Logger() {
-  static const std::shared_ptr<spdlog::logger> logger = [] {
-    auto made = spdlog::stderr_logger_mt("quorate");
+  static spdlog::logger* const logger = [] {
+    auto* made = new spdlog::logger("quorate", std::make_shared<spdlog::sinks::stderr_sink_mt>());
     made->set_formatter(LineFormat(false));
     return made;
   }();
   return *logger;
+}
+
+std::atomic<BackgroundWriter*> background_writer = nullptr;  // Only a process that calls SetUpLog has one.
+
+void StartBackgroundWriter() {
+  if (background_writer != nullptr) return;
+  background_writer = new BackgroundWriter(
+      [](std::size_t lines) { Logger().warn("{} log lines were dropped, because the output was blocked", lines); });
+  std::atexit(FlushLog);
 }
 
 spdlog::level::level_enum ToSpdlog(LogLevel level) {
@@ -90,18 +102,32 @@ Status SetUpLog(const LogSetup& setup) {
     if (!sink.ok()) return sink.status();
     sinks.push_back(*std::move(sink));
   }
+  FlushLog();
   Logger().sinks() = std::move(sinks);
   Logger().set_formatter(LineFormat(setup.json));
   Logger().flush_on(spdlog::level::trace);  // standard output may be a pipe
   SetLogLevel(setup.level);
+  StartBackgroundWriter();
   return Status::Ok();
+}
+
+void FlushLog() {
+  if (BackgroundWriter* writer = background_writer) writer->Drain(std::chrono::seconds(2));
 }
 
 void SetLogLevel(LogLevel level) {
   Logger().set_level(ToSpdlog(level));
 }
 void LogLine(LogLevel level, std::string_view text) {
-  Logger().log(ToSpdlog(level), "{}", text);
+  if (!Logger().should_log(ToSpdlog(level))) return;
+  auto write = [time = spdlog::log_clock::now(), level, line = std::string(text)] {
+    Logger().log(time, {}, ToSpdlog(level), line);
+  };
+  if (BackgroundWriter* writer = background_writer) {
+    writer->Write(std::move(write));
+  } else {
+    write();
+  }
 }
 
 }  // namespace quorate

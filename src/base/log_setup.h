@@ -32,6 +32,9 @@ struct LogSetup {
 };
 
 // If an output cannot be opened, returns INVALID_ARGUMENT with its name and keeps the previous configuration.
+// From then on, an output that blocks delays no caller for long (base/log_sinks.h).
 Status SetUpLog(const LogSetup& setup);
+// Waits up to two seconds for the lines that a slow output has not taken yet. It also runs when the process exits.
+void FlushLog();
 
 }  // namespace quorate

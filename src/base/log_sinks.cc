@@ -1,6 +1,7 @@
 #include "base/log_sinks.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <spdlog/sinks/base_sink.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -19,6 +20,7 @@
 #include <memory>
 #include <mutex>
 #include <set>
+#include <thread>
 #include <utility>
 
 namespace quorate {
@@ -185,6 +187,51 @@ Result<spdlog::sink_ptr> OpenJournal(const std::string& socket) {
     return status;
   }
   return spdlog::sink_ptr(std::make_shared<JournalSink>(fd));
+}
+
+BackgroundWriter::BackgroundWriter(std::function<void(std::size_t)> on_dropped) : on_dropped_(std::move(on_dropped)) {
+  // The thread inherits this mask. It must not take a signal that the main thread blocks later in order to wait for it.
+  sigset_t all, previous;
+  ::sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &previous);
+  std::thread([this] { Run(); }).detach();
+  ::pthread_sigmask(SIG_SETMASK, &previous, nullptr);
+}
+
+void BackgroundWriter::Write(std::function<void()> write) {
+  constexpr std::chrono::milliseconds kWaitMax(100);  // Well below the election timeout.
+  std::unique_lock lock(mutex_);
+  if (queue_.size() >= kQueuedMax) {
+    ++dropped_;
+    return;
+  }
+  queue_.push_back(std::move(write));
+  changed_.notify_all();
+  if (!behind_ && !changed_.wait_for(lock, kWaitMax, [this] { return queue_.empty(); })) behind_ = true;
+}
+
+bool BackgroundWriter::Drain(std::chrono::milliseconds timeout) {
+  std::unique_lock lock(mutex_);
+  return changed_.wait_for(lock, timeout, [this] { return queue_.empty(); });
+}
+
+void BackgroundWriter::Run() {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    changed_.wait(lock, [this] { return !queue_.empty(); });
+    const std::function<void()> write = std::move(queue_.front());
+    lock.unlock();
+    write();
+    lock.lock();
+    queue_.pop_front();
+    if (!queue_.empty()) continue;
+    if (dropped_ != 0) {
+      queue_.emplace_back([this, dropped = std::exchange(dropped_, 0)] { on_dropped_(dropped); });
+    } else {
+      behind_ = false;
+      changed_.notify_all();
+    }
+  }
 }
 
 }  // namespace quorate

@@ -21,6 +21,7 @@ struct LogTest : ::testing::Test {
   LogTest() { std::remove(path.c_str()); }
   ~LogTest() override { EXPECT_TRUE(SetUpLog({}).ok()); }
   static std::string Read(const std::string& path) {
+    FlushLog();
     std::ifstream file(path);
     return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
   }
@@ -42,6 +43,7 @@ TEST_F(LogTest, RotatedFileIsReopenedOnSighup) {
   const std::string rotated_path = path + ".1";
   ASSERT_EQ(std::rename(path.c_str(), rotated_path.c_str()), 0);
   LogWarn("two");
+  FlushLog();
   ASSERT_EQ(std::raise(SIGHUP), 0);
   LogWarn("three");
   const std::string rotated_content = Read(rotated_path);

@@ -131,6 +131,7 @@ TEST_F(ReportsTest, OnlyALargeApplyBacklogIsLoggedAsBehind) {
   const auto log_with_backlog = [&](std::uint64_t backlog) {
     member.group.current_status.apply_queue_entries = backlog;
     for (const std::uint64_t end = now_ns + 10 * kSecond; now_ns < end; now_ns += kSecond) report.Poll(now_ns);
+    FlushLog();
     std::ifstream file(path);
     return std::string(std::istreambuf_iterator<char>(file), {});
   };
