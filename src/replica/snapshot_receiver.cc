@@ -27,9 +27,9 @@ struct SnapshotReceiver::Incoming {
   SnapshotOffer offer;
   SnapshotReader reader;
   std::unique_ptr<env::File> file;
-  std::string buffer;  // checked, not yet written
-  std::uint64_t written = 0;
-  std::uint64_t unsynced = 0;
+  std::string buffer;      // Checked, but not yet reported to the sender.
+  std::uint64_t kept = 0;  // The number of bytes that were reported.
+  std::string unsynced;    // The last of those bytes, which are not yet written.
   bool syncing = false;
   bool complete = false;  // durable, and under its final name
   std::uint64_t heard_at_ns = 0;
@@ -155,26 +155,31 @@ void SnapshotReceiver::Write() {
   Incoming& incoming = *incoming_;
   if (incoming.syncing) return;
   const bool last = incoming.reader.complete();
-  if (last || incoming.unsynced + incoming.buffer.size() >= options_.sync_bytes) return WriteWithSync(last);
+  if (last || incoming.unsynced.size() + incoming.buffer.size() >= options_.sync_bytes) return WriteWithSync(last);
   if (incoming.buffer.empty()) return;
-  const Status written = incoming.file->Write(incoming.written, incoming.buffer);
-  if (!written.ok()) return Fail(written);
-  incoming.written += incoming.buffer.size();
-  incoming.unsynced += incoming.buffer.size();
+  incoming.kept += incoming.buffer.size();
+  incoming.unsynced += incoming.buffer;
   incoming.buffer.clear();
-  host_.SendSnapshotMessage(incoming.from, SnapshotProgress{incoming.offer.meta.id, incoming.written, false});
+  host_.SendSnapshotMessage(incoming.from, SnapshotProgress{incoming.offer.meta.id, incoming.kept, false});
 }
 
 void SnapshotReceiver::WriteWithSync(bool last) {
   Incoming& incoming = *incoming_;
   incoming.syncing = true;
-  std::string bytes = std::exchange(incoming.buffer, {});
-  const std::uint64_t length = bytes.size();
+  const std::uint64_t offset = incoming.kept - incoming.unsynced.size();
+  const std::uint64_t length = incoming.buffer.size();
+  std::string bytes = std::exchange(incoming.unsynced, {}) + std::exchange(incoming.buffer, {});
   const std::weak_ptr<const bool> alive = alive_;
-  const auto synced = [this, number = ++writes_, length, last, alive](const Status& status) {
-    if (!alive.expired() && number == writes_) OnSynced(status, length, last);
+  const auto synced = [this, number = ++writes_, id = incoming.offer.meta.id, length, last,
+                       alive](const Status& status) {
+    if (alive.expired()) return;
+    if (number == writes_) {
+      OnSynced(status, length, last);
+    } else if (incoming_ == nullptr || incoming_->offer.meta.id != id) {
+      RemovePart(id);
+    }
   };
-  incoming.file->WriteAndSync(incoming.written, std::move(bytes),
+  incoming.file->WriteAndSync(offset, std::move(bytes),
                               [&executor = executor_, alive, synced](const Status& status, const std::string&) {
                                 if (!alive.expired()) executor.Dispatch([synced, status] { synced(status); });
                               });
@@ -185,10 +190,9 @@ void SnapshotReceiver::OnSynced(const Status& status, std::uint64_t bytes, bool 
   Incoming& incoming = *incoming_;
   incoming.syncing = false;
   if (!status.ok()) return Fail(status);
-  incoming.written += bytes;
-  incoming.unsynced = 0;
+  incoming.kept += bytes;
   if (last) return Complete();
-  host_.SendSnapshotMessage(incoming.from, SnapshotProgress{incoming.offer.meta.id, incoming.written, false});
+  host_.SendSnapshotMessage(incoming.from, SnapshotProgress{incoming.offer.meta.id, incoming.kept, false});
   Write();
 }
 
@@ -207,7 +211,7 @@ void SnapshotReceiver::Complete() {
   }
   incoming.complete = true;
   ++status_.received;
-  LogInfo("received a snapshot of " + std::to_string(incoming.written) + " bytes, up to entry " +
+  LogInfo("received a snapshot of " + std::to_string(incoming.kept) + " bytes, up to entry " +
           std::to_string(incoming.offer.meta.last.value));
   SayDone();
   const bool wanted = incoming.offer.wanted;
@@ -216,7 +220,7 @@ void SnapshotReceiver::Complete() {
 }
 
 void SnapshotReceiver::SayDone() {
-  host_.SendSnapshotMessage(incoming_->from, SnapshotProgress{incoming_->offer.meta.id, incoming_->written, true});
+  host_.SendSnapshotMessage(incoming_->from, SnapshotProgress{incoming_->offer.meta.id, incoming_->kept, true});
 }
 
 void SnapshotReceiver::Fail(const Status& why) {
@@ -229,10 +233,14 @@ void SnapshotReceiver::Fail(const Status& why) {
 void SnapshotReceiver::Drop() {
   if (incoming_ == nullptr) return;
   ++writes_;  // a write under way is nobody's any more
-  const bool complete = incoming_->complete;
+  // That write may hang, and a removal would then block this thread. Its completion removes the file.
+  const bool removes_part = !incoming_->complete && !incoming_->syncing;
   const std::uint64_t id = incoming_->offer.meta.id;
   incoming_ = nullptr;
-  if (complete) return;
+  if (removes_part) RemovePart(id);
+}
+
+void SnapshotReceiver::RemovePart(std::uint64_t id) {
   const Status removed = RemoveIfThere(disk_, SnapshotPartPath(id, options_.group));
   if (!removed.ok()) LogWarn(removed.message());
 }
@@ -258,7 +266,7 @@ SnapshotReceiverStatus SnapshotReceiver::status() const {
   SnapshotReceiverStatus status = status_;
   if (incoming_ == nullptr || incoming_->complete) return status;
   status.receiving = true;
-  status.bytes = incoming_->written;
+  status.bytes = incoming_->kept;
   status.bytes_total = incoming_->offer.size_bytes;
   return status;
 }

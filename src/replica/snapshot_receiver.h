@@ -2,14 +2,14 @@
 // whole, verified and durable.
 //
 // Owned by MemberSnapshots. Thread rule: the executor's thread; the host is called from the loop only. Every byte goes
-// through SnapshotReader as it arrives, so damage is found before the core hears of the snapshot. Disk calls are pieces
-// of at most a frame into the page cache, and every sync_bytes an asynchronous write with a sync.
+// through SnapshotReader as it arrives, so damage is found before the core hears of the snapshot. The bytes collect in
+// memory, and every sync_bytes they are written and synced asynchronously, so a disk that hangs blocks no thread here.
 //
 // Invariants:
 //  1. One snapshot at a time. What was received stays when the link goes down, so that the same sender goes on from
 //  there; an offer of another leader or of another snapshot drops it, and so do keep_ns without a byte.
 //  2. A file under its final name is whole, has the right digest, is of this cluster and group, and is durable.
-//  3. Memory: what arrives while a sync is under way, at most buffer_bytes_max, and one chunk in the reader.
+//  3. Memory: sync_bytes, what arrives during a sync (at most buffer_bytes_max), and one chunk in the reader.
 #pragma once
 
 #include <cstdint>
@@ -86,6 +86,7 @@ class SnapshotReceiver {
   void SayDone();
   void Fail(const Status& why);
   void Drop();
+  void RemovePart(std::uint64_t id);
   void AskIfWanted();
   void ScheduleTick();
   void OnTick();

@@ -151,15 +151,24 @@ TEST_F(SnapshotReceiverTest, DiskErrorRefusesTheSnapshotAndLeavesNoFile) {
   disk_.FailOperation(env::DiskOp::kCreate, 1, disk_error_);
   EXPECT_EQ(Offer(), "1 refused 77");
   EXPECT_FALSE(receiver_->status().receiving);
-  Offer();
-  disk_.FailOperation(env::DiskOp::kWrite, 1, disk_error_);
-  EXPECT_EQ(Data(0, 10), "1 refused 77");
-  for (const env::DiskOp op : {env::DiskOp::kSync, env::DiskOp::kRename, env::DiskOp::kSyncDirectory}) {
+  using env::DiskOp;
+  for (const DiskOp op : {DiskOp::kWrite, DiskOp::kSync, DiskOp::kRename, DiskOp::kSyncDirectory}) {
     Offer();
-    disk_.FailOperation(op, op == env::DiskOp::kSync ? 2 : 1, disk_error_);
+    disk_.FailOperation(op, op == DiskOp::kWrite || op == DiskOp::kSync ? 2 : 1, disk_error_);
     EXPECT_EQ(AllData(), "1 refused 77");
     EXPECT_TRUE(HasNoFiles());
   }
+}
+
+TEST_F(SnapshotReceiverTest, PartIsRemovedOnlyAfterItsWriteHasReturned) {
+  disk_.SetLatency([](const std::string&, std::uint64_t) { return kSecond; });
+  Offer();
+  Data(0, 200);
+  Deliver(SnapshotStopped{77, ""});
+  Wait(999);
+  EXPECT_FALSE(HasNoFiles());
+  Wait(1);
+  EXPECT_TRUE(HasNoFiles());
 }
 
 TEST_F(SnapshotReceiverTest, FailedDirectorySyncKeepsAFileThatWasReceivedBefore) {
