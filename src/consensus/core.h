@@ -148,10 +148,15 @@ struct Quiesce {                     // the host sees no work for this group and
   std::vector<ReplicaId> away = {};  // without a link: they do not count, and the host wakes it when they are back
 };
 struct Wake {};  // Restarts the election timer and the quorum check: after Quiesce, or while a peer is busy.
+// From now on, a voter without a leader waits this much longer before it campaigns, so that another voter wins if one
+// can. It votes as usual meanwhile. Zero ends the delay.
+struct DelayCampaigns {
+  std::uint64_t ticks = 0;
+};
 
 using Event = std::variant<Receive, Tick, LinkUp, LinkDown, LinkRefused, Congestion, Persisted, Applied, Propose,
                            ReadBarrier, ChangeMembers, TransferLeadership, SnapshotTaken, SnapshotReceived,
-                           SnapshotSent, LogLoaded, Quiesce, Wake>;
+                           SnapshotSent, LogLoaded, Quiesce, Wake, DelayCampaigns>;
 
 // ---- Everything a core may ask for
 

@@ -409,12 +409,14 @@ std::optional<Ticks> Node::NextDeadline() const {
     }
     if (leader->transfer) ticks = std::min(ticks, left(options.election_ticks, leader->transfer->elapsed_ticks));
   } else if (IsSelfVoter()) {
-    if (!IsOnlyVoter()) ticks = left(timer_.timeout, timer_.elapsed);
+    if (!IsOnlyVoter()) ticks = left(timer_.timeout + timer_.delay, timer_.elapsed);
     if (IsOnlyVoter() && std::holds_alternative<Follower>(role_)) ticks = 1;
     if (timer_.early) ticks = std::min(ticks, std::max<std::uint64_t>(*timer_.early, 1));
     if (const auto* candidate = std::get_if<Candidate>(&role_); candidate != nullptr && !candidate->polling) {
       ticks = std::min(ticks, left(options.heartbeat_ticks, candidate->asked_elapsed));
     }
+  } else if (KnownLeader()) {
+    ticks = left(timer_.timeout, timer_.elapsed);
   }
   if (!forwarded_.empty()) ticks = std::min<std::uint64_t>(ticks, 1);
   if (ticks == UINT64_MAX) return std::nullopt;

@@ -96,6 +96,7 @@ class Node final : public Core {
   struct ElectionTimer {
     std::uint64_t elapsed = 0;           // since the leader was heard from, a promise was given or a poll begun
     std::uint64_t timeout = 0;           // drawn anew with every reset
+    std::uint64_t delay = 0;             // Added to the timeout before a campaign; see DelayCampaigns.
     std::optional<std::uint64_t> early;  // ticks until an early poll begins
     Ballot early_used;                   // the ballot against which the one early poll was spent
     std::uint64_t polls = 0;
@@ -153,6 +154,7 @@ class Node final : public Core {
   void On(LogLoaded event);
   void On(const Quiesce& event);
   void On(const Wake&);
+  void On(const DelayCampaigns& event) { timer_.delay = event.ticks; }
   void GoOn();  // what follows from any event
   void Dispatch(ReplicaId from, Message message);
   // What no member sends has no effect.
@@ -187,6 +189,7 @@ class Node final : public Core {
   std::uint64_t Jitter(std::uint64_t ticks) { return own_.options.jitter ? generator_.UpTo(ticks) : ticks; }
   void ResetElectionTimer();
   void TickElection();
+  void ForgetSilentLeader();
   void TickCandidate(Candidate& candidate);
   void TickLeader(Leader& leader);
   void StartPoll(Campaign campaign);

@@ -22,9 +22,18 @@ void Node::ResetElectionTimer() {
   timer_.early.reset();
 }
 
+// A member that never campaigns would otherwise name its leader forever, although it is cut off.
+void Node::ForgetSilentLeader() {
+  auto* follower = std::get_if<Follower>(&role_);
+  if (follower == nullptr || timer_.elapsed < timer_.timeout) return;
+  follower->leader.reset();
+  FailReads(forwarded_.TakeAll());
+}
+
 void Node::TickElection() {
   if (!IsSelfVoter()) {
     ++timer_.elapsed;  // it is asked by who knows of its promotion before it does (ClingsToLeader)
+    ForgetSilentLeader();
     return;
   }
   // Nobody else could lead, and nobody could be disturbed.
@@ -39,7 +48,7 @@ void Node::TickElection() {
     QUORATE_PROBE(paxos_early_poll);
     return StartPoll(Campaign::kRefused);
   }
-  if (timer_.elapsed >= timer_.timeout) return StartPoll(Campaign::kTimeout);
+  if (timer_.elapsed >= timer_.timeout + timer_.delay) return StartPoll(Campaign::kTimeout);
   if (auto* candidate = std::get_if<Candidate>(&role_)) TickCandidate(*candidate);
 }
 
@@ -55,7 +64,7 @@ void Node::TickCandidate(Candidate& candidate) {
 // only cut says nothing. So only a refusal counts, only acceptors that see it themselves go along (ClingsToLeader), and
 // one attempt per ballot must do; then a live leader whose links are reset again and again is preempted at most once.
 void Node::ConsiderEarlyElection(ReplicaId refused) {
-  if (!IsSelfVoter() || !std::holds_alternative<Follower>(role_)) return;
+  if (!IsSelfVoter() || !std::holds_alternative<Follower>(role_) || timer_.delay != 0) return;
   if (KnownLeader() != refused || timer_.early_used == acceptor_.promised() || timer_.early) return;
   timer_.early = Jitter(own_.options.heartbeat_ticks);
 }

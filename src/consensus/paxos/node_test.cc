@@ -189,8 +189,9 @@ TEST_F(PaxosNodeTest, RefusedLeaderAddressStartsEarlyPollUnlessLeaderReturns) {
 TEST_F(PaxosNodeTest, LearnerNeverCampaignsButGrantsPollsOnceLeaderIsSilent) {
   options_.initial = Members({2}, {}, {1});
   Follow().Hear(2, kOther, TakeOver{});
-  EXPECT_FALSE(To<Phase1a>(2) || one_->core().NextDeadline() || Grants(3));
+  EXPECT_FALSE(To<Phase1a>(2) || Grants(3));
   EXPECT_EQ(TicksUntil<Poll>(2), 0);
+  EXPECT_FALSE(one_->core().NextDeadline());
   EXPECT_TRUE(Grants(3));
 }
 

@@ -79,7 +79,8 @@ std::uint64_t Node::Fingerprint() const {
   h.Add(own_.life).Add(configurations_.Hash()).Add(acceptor_.Hash()).Add(learner_.Hash()).Add(proposer_.Hash());
   h.Add(writes_.Hash());
   const std::uint64_t election_ticks = own_.options.election_ticks;
-  h.Add(timer_.elapsed < timer_.timeout ? timer_.timeout - timer_.elapsed : 0);
+  const std::uint64_t timeout = timer_.timeout + timer_.delay;
+  h.Add(timer_.elapsed < timeout ? timeout - timer_.elapsed : 0).Add(timer_.delay);
   h.Add(timer_.elapsed < election_ticks ? election_ticks - timer_.elapsed : 0);
   h.Add(timer_.early ? *timer_.early + 1 : 0).Add(timer_.early_used == acceptor_.promised() ? 1 : 0);
   h.Add(timer_.highest_round).Add(timer_.polls);

@@ -337,9 +337,11 @@ std::optional<Ticks> Node::NextDeadline() const {
     }
     if (leader->transfer) ticks = std::min(ticks, left(options_.election_ticks, leader->transfer->elapsed_ticks));
   } else if (MayCampaign()) {
-    if (!IsOnlyVoter()) ticks = left(timer_.timeout, timer_.elapsed);
+    if (!IsOnlyVoter()) ticks = left(timer_.timeout + timer_.delay, timer_.elapsed);
     if (IsOnlyVoter() && std::holds_alternative<Follower>(role_)) ticks = 1;
     if (timer_.early) ticks = std::min(ticks, std::max<std::uint64_t>(*timer_.early, 1));
+  } else if (KnownLeader()) {
+    ticks = left(timer_.timeout, timer_.elapsed);
   }
   if (!forwarded_.empty()) ticks = std::min<std::uint64_t>(ticks, 1);
   if (ticks == UINT64_MAX) return std::nullopt;

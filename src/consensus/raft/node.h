@@ -89,6 +89,7 @@ class Node final : public Core {
   struct ElectionTimer {
     std::uint64_t elapsed = 0;           // since the leader was heard from, or a vote was given or asked for
     std::uint64_t timeout = 0;           // drawn anew with every reset
+    std::uint64_t delay = 0;             // Added to the timeout before a campaign; see DelayCampaigns.
     std::optional<std::uint64_t> early;  // ticks until an early election begins
     Term early_used;                     // the term in which the one early pre-vote was spent
   };
@@ -135,6 +136,7 @@ class Node final : public Core {
   void On(LogLoaded event);
   void On(const Quiesce& event);
   void On(const Wake&);
+  void On(const DelayCampaigns& event) { timer_.delay = event.ticks; }
   void Dispatch(ReplicaId from, Message message);
   bool IsPossible(ReplicaId from, const Message& message) const;
   void AnswerStale(ReplicaId from, const Message& message);
@@ -161,6 +163,7 @@ class Node final : public Core {
   std::uint64_t Jitter(std::uint64_t ticks_max) { return options_.jitter ? generator_.UpTo(ticks_max) : ticks_max; }
   void ResetElectionTimer();
   void TickElection();
+  void ForgetSilentLeader();
   void TickLeader(Leader& leader);
   void StartPreVote(Campaign campaign);
   void StartElection(Campaign campaign);

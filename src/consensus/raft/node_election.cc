@@ -24,9 +24,18 @@ bool Node::MayCampaign() const {
   return IsVoter(configurations_.At(latest.Prev()), options_.self);
 }
 
+// A member that never campaigns would otherwise name its leader forever, although it is cut off.
+void Node::ForgetSilentLeader() {
+  auto* follower = std::get_if<Follower>(&role_);
+  if (follower == nullptr || timer_.elapsed < timer_.timeout) return;
+  follower->leader.reset();
+  FailReads(forwarded_.TakeAll());
+}
+
 void Node::TickElection() {
   if (!MayCampaign()) {
     ++timer_.elapsed;  // it is asked for its vote by who knows of its promotion before it does (ClingsToLeader)
+    ForgetSilentLeader();
     return;
   }
   // Nobody else could win, and nobody could be disturbed.
@@ -41,7 +50,7 @@ void Node::TickElection() {
     QUORATE_PROBE(raft_early_election);
     return StartPreVote(Campaign::kRefused);
   }
-  if (timer_.elapsed >= timer_.timeout) StartPreVote(Campaign::kTimeout);
+  if (timer_.elapsed >= timer_.timeout + timer_.delay) StartPreVote(Campaign::kTimeout);
 }
 
 // A refused connection says that the leader's process is gone, long before the election timeout does. A link that is
@@ -50,7 +59,7 @@ void Node::TickElection() {
 // deposed at most once, for afterwards it is not the leader. The jitter, up to a heartbeat interval, keeps the
 // survivors from splitting the vote.
 void Node::ConsiderEarlyElection(ReplicaId refused) {
-  if (!MayCampaign() || !std::holds_alternative<Follower>(role_)) return;
+  if (!MayCampaign() || !std::holds_alternative<Follower>(role_) || timer_.delay != 0) return;
   if (KnownLeader() != refused || timer_.early_used == hard_.term || timer_.early) return;
   timer_.early = Jitter(options_.heartbeat_ticks);
 }

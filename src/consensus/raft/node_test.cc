@@ -220,11 +220,13 @@ TEST_F(RaftNodeTest, ContactWithTheLeaderCancelsAnEarlyElection) {
   }
 }
 
-TEST_F(RaftNodeTest, LearnerIgnoresTimeoutNowAndRunsNoTimer) {
+TEST_F(RaftNodeTest, LearnerIgnoresTimeoutNowAndOnlyForgetsASilentLeader) {
   options_.initial = {{k2, k3}, {}, {k1}};
   Start();
   node_.Deliver(2, 2, TimeoutNow{});
   EXPECT_EQ(node_.leadership(), (Leadership{Role::kLearner, {2, {}}, k2, true}));
+  node_.Tick(static_cast<int>(Deadline()));
+  EXPECT_EQ(node_.leadership(), (Leadership{Role::kLearner, {2, {}}, {}, false}));
   EXPECT_EQ(Deadline(), 0u);
 }
 

@@ -85,7 +85,8 @@ std::uint64_t Node::Fingerprint() const {
   Hasher h;
   h.Add(hard_.term).Add(hard_.vote).Add(hard_.commit).Add(hard_.life).Add(log_.Hash()).Add(writes_.Hash());
   h.Add(configurations_.Hash());
-  h.Add(timer_.elapsed < timer_.timeout ? timer_.timeout - timer_.elapsed : 0);
+  const std::uint64_t timeout = timer_.timeout + timer_.delay;
+  h.Add(timer_.elapsed < timeout ? timeout - timer_.elapsed : 0).Add(timer_.delay);
   h.Add(timer_.elapsed < options_.election_ticks ? options_.election_ticks - timer_.elapsed : 0);
   h.Add(timer_.early ? *timer_.early + 1 : 0).Add(timer_.early_used == hard_.term ? 1 : 0);
   h.Add(generator_.state()).Add(delivery_.emitted).Add(delivery_.applied).Add(forwarded_.Hash());

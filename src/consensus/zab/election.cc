@@ -23,23 +23,38 @@ void AddVote(Hasher& h, const Vote& vote) {
 void Election::Begin(const Vote& initial) {
   ++round_;
   initial_ = vote_ = initial;
+  own_history_.reset();
   votes_.clear();
   settled_.clear();
+}
+
+void Election::BeginAbstaining(const Vote& own) {
+  Begin(Vote());
+  own_history_ = Vote{.epoch = own.epoch, .last = own.last, .nominated = false, .leader = ReplicaId()};
+}
+
+bool Election::StopAbstaining(const Vote& own) {
+  own_history_.reset();
+  initial_ = own;
+  if (vote_.leader) return false;
+  vote_ = own;
+  return true;
 }
 
 Election::Effect Election::OnLooking(ReplicaId from, const Notification& heard) {
   settled_.erase(from);
   if (heard.round < round_) return Effect::kAnswer;
   Effect effect = Effect::kNothing;
+  const bool acceptable = !own_history_ || IsBetter(heard.vote, *own_history_);
   if (heard.round > round_) {
     round_ = heard.round;
     votes_.clear();
-    vote_ = IsBetter(heard.vote, initial_) ? heard.vote : initial_;
+    vote_ = acceptable && IsBetter(heard.vote, initial_) ? heard.vote : initial_;
     effect = Effect::kTell;
-  } else if (IsBetter(heard.vote, vote_)) {
+  } else if (acceptable && IsBetter(heard.vote, vote_)) {
     vote_ = heard.vote;
     effect = Effect::kTell;
-  } else if (IsBetter(vote_, heard.vote)) {
+  } else if (IsBetter(vote_, heard.vote) || (abstains() && !votes_.contains(from))) {
     effect = Effect::kAnswer;  // it was not looking yet when this vote was told to all
   }
   votes_[from] = heard.vote;
@@ -66,6 +81,13 @@ bool Election::HasQuorum(const Membership& members) const {
   if (!vote_.leader) return false;
   return ResultOfVote(members, [this](ReplicaId voter) {
            return AgreesWithMe(voter) ? Answer::kYes : Answer::kMissing;
+         }) == VoteResult::kWon;
+}
+
+bool Election::HasHeardQuorum(const Membership& members) const {
+  return ResultOfVote(members, [this](ReplicaId voter) {
+           const bool heard = voter == self_ || votes_.contains(voter) || settled_.contains(voter);
+           return heard ? Answer::kYes : Answer::kMissing;
          }) == VoteResult::kWon;
 }
 
@@ -101,6 +123,7 @@ std::uint64_t Election::Hash() const {
   h.Add(round_);
   AddVote(h, initial_);
   AddVote(h, vote_);
+  if (own_history_) AddVote(h, *own_history_);
   for (const auto& [from, vote] : votes_) {
     h.Add(from);
     AddVote(h, vote);

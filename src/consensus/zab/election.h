@@ -9,6 +9,9 @@
 // counted. A worse vote is answered too, unlike ZooKeeper's: who gives it may have noticed the leader's end last and
 // so missed the better one, which otherwise is told again only after an election timeout. Answers end, since only the
 // better vote is one.
+//
+// Unlike in ZooKeeper, a member may abstain from proposing itself (node_election.cc says when). It then takes over only
+// votes for a history that is at least as fresh as its own, because discovery would reject any other.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +37,11 @@ class Election {
 
   // A new round, in which `initial` is the own vote.
   void Begin(const Vote& initial);
+  // Begins a new round without proposing this member. `own` is the vote that it would have cast.
+  void BeginAbstaining(const Vote& own);
+  // Proposes this member from the next round on, and in this round unless it has voted. Returns true if its vote
+  // changed.
+  bool StopAbstaining(const Vote& own);
   Effect OnLooking(ReplicaId from, const Notification& heard);
   // From a member that follows or leads.
   void OnSettled(ReplicaId from, const Notification& heard);
@@ -41,6 +49,9 @@ class Election {
 
   std::uint64_t round() const { return round_; }
   const Vote& vote() const { return vote_; }
+  bool abstains() const { return own_history_.has_value(); }
+  // Whether a quorum of `members` has been heard in this round, whatever its votes are.
+  bool HasHeardQuorum(const Membership& members) const;
   // A quorum of `members` votes as this member does.
   bool HasQuorum(const Membership& members) const;
   // So does every voter that is not in `gone`: no better vote can come.
@@ -59,6 +70,7 @@ class Election {
   std::uint64_t round_ = 0;
   Vote initial_;
   Vote vote_;
+  std::optional<Vote> own_history_;            // A vote for nobody. Set while this member abstains.
   std::map<ReplicaId, Vote> votes_;            // of this round
   std::map<ReplicaId, Notification> settled_;  // who follows or leads, whatever its round
 };

@@ -148,6 +148,7 @@ void Node::Dispatch(ReplicaId from, Message message) {
 }
 
 void Node::On(const Tick&) {
+  TickCandidacy();
   if (auto* leading = std::get_if<Leading>(&role_)) {
     TickLeading(*leading);
   } else if (auto* following = std::get_if<Following>(&role_)) {
@@ -379,6 +380,12 @@ std::optional<Ticks> Node::NextDeadline() const {
   } else {
     const Looking& looking = std::get<Looking>(role_);
     ticks = left(looking.notify_interval, looking.silent_ticks);
+    if (MayLead() && !election_.abstains() && !election_.HasHeardQuorum(members())) {
+      ticks = std::min(ticks, left(options_.election_ticks, candidacy_.isolated_ticks));
+    }
+    if (candidacy_.leaderless_ticks < candidacy_.delay_ticks) {
+      ticks = std::min(ticks, candidacy_.delay_ticks - candidacy_.leaderless_ticks);
+    }
     if (election_.HasQuorum(members())) ticks = 1;
   }
   if (!forwarded_.empty()) ticks = std::min<std::uint64_t>(ticks, 1);

@@ -102,6 +102,11 @@ class Node final : public Core {
     std::uint64_t early_elections = 0;
     std::uint64_t broken_sessions = 0;
   };
+  struct Candidacy {                     // Decides whether this member proposes itself; see node_election.cc.
+    std::uint64_t delay_ticks = 0;       // See DelayCampaigns.
+    std::uint64_t leaderless_ticks = 0;  // Since it last had an established leader, up to `delay_ticks`.
+    std::uint64_t isolated_ticks = 0;    // Spent looking without hearing a quorum, up to an election timeout.
+  };
   struct Memory {  // of this life, across roles
     SessionNumber sessions;
     std::optional<SnapshotMeta> offered;  // the last snapshot that arrived
@@ -132,6 +137,7 @@ class Node final : public Core {
   void On(LogLoaded event);
   void On(const Quiesce& event);
   void On(const Wake&);
+  void On(const DelayCampaigns& event) { candidacy_.delay_ticks = event.ticks; }
   bool IsPossible(const Message& message) const;
   void Dispatch(ReplicaId from, Message message);
   // What no member sends has no effect.
@@ -163,6 +169,9 @@ class Node final : public Core {
   void NotifyAll();
   void GoLooking(std::optional<Vote> initial = std::nullopt);
   Vote VoteForSelf() const;
+  bool ShouldAbstain() const;
+  void TickCandidacy();
+  void ReconsiderCandidacy();
   void Conclude();
   void TickLooking(Looking& looking);
   void LeaveRole();
@@ -280,6 +289,7 @@ class Node final : public Core {
   Delivery delivery_;
   ForwardedReads forwarded_;
   Memory memory_;
+  Candidacy candidacy_;
   Ready out_;                    // what events have queued for the next Ready
   std::vector<ReplicaId> away_;  // of the Quiesce that out_ answers
   std::vector<ReplicaId> congested_;

@@ -4,6 +4,11 @@
 // link; a quorum's agreement is waited on for a heartbeat interval, and not at all once nobody else can have a better
 // vote; a member joins a leader that says of itself that it is established, without asking a quorum of followers; a
 // leaving leader names its successor to all its followers.
+//
+// A member also abstains from proposing itself in two cases:
+//  - It has looked for an election timeout without hearing a quorum. Votes are relayed, so a member that does reach a
+//    quorum would otherwise keep electing a member that can never gather one.
+//  - Its campaigns are delayed (DelayCampaigns), and it has not yet been without a leader for that long.
 #include <algorithm>
 #include <utility>
 
@@ -32,6 +37,29 @@ Zxid Node::ConfigZxid() const {
 Vote Node::VoteForSelf() const {
   if (!MayLead()) return {};
   return {.epoch = hard_.current, .last = LastZxid(), .nominated = false, .leader = options_.self};
+}
+
+bool Node::ShouldAbstain() const {
+  const bool only_voter = members().voters == std::vector{options_.self} && members().outgoing.empty();
+  const bool delayed = candidacy_.leaderless_ticks < candidacy_.delay_ticks;
+  const bool isolated = candidacy_.isolated_ticks >= options_.election_ticks;
+  return MayLead() && !only_voter && (delayed || isolated);
+}
+
+void Node::TickCandidacy() {
+  if (CurrentLeadership().established) {
+    candidacy_.leaderless_ticks = 0;
+    candidacy_.isolated_ticks = 0;
+    return;
+  }
+  if (candidacy_.leaderless_ticks < candidacy_.delay_ticks) ++candidacy_.leaderless_ticks;
+  const bool isolated = std::holds_alternative<Looking>(role_) && MayLead() && !election_.HasHeardQuorum(members());
+  if (isolated && candidacy_.isolated_ticks < options_.election_ticks) ++candidacy_.isolated_ticks;
+}
+
+void Node::ReconsiderCandidacy() {
+  if (election_.HasHeardQuorum(members())) candidacy_.isolated_ticks = 0;
+  if (election_.abstains() && !ShouldAbstain() && election_.StopAbstaining(VoteForSelf())) NotifyAll();
 }
 
 Notification Node::OwnNotification() const {
@@ -77,7 +105,11 @@ void Node::GoLooking(std::optional<Vote> initial) {
   if (QUORATE_BUG(zab_uncommitted_tail_kept)) CommitUpto(log_.last());
   ++memory_.counters.elections_started;
   role_ = Looking{.notify_interval = options_.election_ticks};
-  election_.Begin(initial.value_or(VoteForSelf()));
+  if (!initial && ShouldAbstain()) {
+    election_.BeginAbstaining(VoteForSelf());
+  } else {
+    election_.Begin(initial.value_or(VoteForSelf()));
+  }
   NotifyAll();
 }
 
@@ -153,7 +185,9 @@ void Node::HandleSettled(ReplicaId from, const Notification& heard) {
     // configuration differs. Following too early is safe, because discovery verifies the quorum.
     const bool voted_for_sender = election_.vote().leader == from;
     const bool config_may_be_stale = voted_for_sender ? heard.config != ConfigZxid() : heard.config > ConfigZxid();
-    word.established = heard.established || !MayLead() || config_may_be_stale;
+    // A member that abstains may not hear the leader's other followers, so it trusts the leader that it voted for.
+    const bool trusts_own_vote = voted_for_sender && election_.abstains();
+    word.established = heard.established || !MayLead() || config_may_be_stale || trusts_own_vote;
     election_.OnSettled(from, word);
     return Conclude();
   }
@@ -167,6 +201,7 @@ void Node::HandleSettled(ReplicaId from, const Notification& heard) {
 }
 
 void Node::Conclude() {
+  ReconsiderCandidacy();
   if (const std::optional<ReplicaId> leader = election_.FindLeader(members())) {
     if (*leader != options_.self && peers_.links.contains(*leader)) return Follow(*leader);
   }
@@ -179,6 +214,10 @@ void Node::Conclude() {
 }
 
 void Node::TickLooking(Looking& looking) {
+  if (candidacy_.isolated_ticks >= options_.election_ticks && !election_.abstains() && ShouldAbstain()) {
+    GoLooking();  // Only a new round can withdraw a vote.
+    return;
+  }
   looking.agreed_ticks = election_.HasQuorum(members()) ? looking.agreed_ticks + 1 : 0;
   if (++looking.silent_ticks >= looking.notify_interval) {
     looking.notify_interval = std::min(2 * looking.notify_interval, kIntervalMax * options_.election_ticks);

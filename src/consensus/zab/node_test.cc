@@ -122,7 +122,8 @@ TEST_F(ZabNodeTest, NominationFromAnotherEpochIsDropped) {
 
 TEST_F(ZabNodeTest, UnansweredNotificationsBackOffUntilTheVoteChanges) {
   Start();
-  for (const int interval : {10, 20, 40, 80, 160, 160}) {
+  // After the first timeout, the node abstains and begins a new round.
+  for (const int interval : {10, 10, 20, 40, 80, 160, 160}) {
     one_->Forget();
     EXPECT_EQ(Deadline(), interval);
     one_->Ticks(interval - 1);
@@ -130,7 +131,7 @@ TEST_F(ZabNodeTest, UnansweredNotificationsBackOffUntilTheVoteChanges) {
     one_->Ticks(1);
     EXPECT_TRUE(one_->Last<Notification>(2));
   }
-  one_->HearVote(2, {}, 2);
+  one_->HearVote(2, {}, 3);
   EXPECT_EQ(Deadline(), 10);
 }
 
