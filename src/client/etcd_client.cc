@@ -72,6 +72,13 @@ bool KeepsItsText(const net::CallEnd& end) {
   return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 
+// Whether the member has refused the call without running it, because it has no leader or is degraded.
+bool IsSentAway(const Status& status) {
+  return status.code() == StatusCode::kUnavailable &&
+         (status.message() == "etcdserver: no leader" ||
+          status.message().starts_with("quorate: this member is degraded"));
+}
+
 }  // namespace
 
 class EtcdClient::Impl {
@@ -102,6 +109,13 @@ class EtcdClient::Impl {
     current_ = (current_ + 1) % endpoints_.size();
   }
 
+  // Leaves a member that answers but cannot serve. Returns false, and stays, if the call has tried every member.
+  bool TryAnotherMember(std::size_t* refusals) {
+    if (++*refusals % endpoints_.size() == 0) return false;
+    NextEndpoint();
+    return true;
+  }
+
   // A ready channel to some member, each tried at most once; the last failure otherwise.
   Status Connect(std::uint64_t limit_ns) {
     Status last = Status::Unavailable("no time left to connect to " + current().ToString());
@@ -116,6 +130,13 @@ class EtcdClient::Impl {
 
   // After it, calls are made as the user of the options, if there is one.
   Status SignIn(std::uint64_t limit_ns) {
+    for (std::size_t refusals = 0;;) {
+      Status status = SignInHere(limit_ns);
+      if (status.code() != StatusCode::kUnavailable || !TryAnotherMember(&refusals)) return status;
+      RETURN_IF_ERROR(Connect(limit_ns));
+    }
+  }
+  Status SignInHere(std::uint64_t limit_ns) {
     if (options_.user.empty() || signed_in_) return Status::Ok();
     const std::uint64_t now = Reactor::NowNs();
     if (now >= limit_ns) return {StatusCode::kDeadlineExceeded, "context deadline exceeded"};
@@ -205,6 +226,7 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
                                      " vs. " + std::to_string(max) + ")");
   }
   bool again = false;
+  std::size_t refusals = 0;
   for (;;) {
     if (Status connected = impl_->Connect(limit); !connected.ok()) {
       if (impl_->options().patient && impl_->Pause(limit)) continue;
@@ -231,6 +253,7 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
     if (!lost) {
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
       const bool not_run = effect == Effect::kRead || call.end.status.message().starts_with("etcdserver: not ready");
+      if (((unavailable && not_run) || IsSentAway(call.end.status)) && impl_->TryAnotherMember(&refusals)) continue;
       if (impl_->options().patient && unavailable && not_run && impl_->Pause(limit)) continue;
       const bool warn = effect == Effect::kWrite && IsOutcomeUnknown(call.end) && !KeepsItsText(call.end);
       return warn ? Unknown(call.end.status) : call.end.status;
@@ -460,7 +483,7 @@ Status EtcdClient::Snapshot(const std::function<Status(const etcdserverpb::Snaps
     }
     limit = Reactor::NowNs() + impl_->options().timeout_ns;  // Starts now, because on_piece may wait for a pipe.
   };
-  for (;;) {
+  for (std::size_t refusals = 0;;) {
     RETURN_IF_ERROR(impl_->Connect(limit));
     RETURN_IF_ERROR(impl_->SignIn(limit));
     WatchCollector stream(on_message);
@@ -481,6 +504,7 @@ Status EtcdClient::Snapshot(const std::function<Status(const etcdserverpb::Snaps
       impl_->RunUntil(kNoLimit, [&] { return stream.done; });
     }
     if (!verdict.ok()) return verdict;
+    if (!begun && IsSentAway(stream.end.status) && impl_->TryAnotherMember(&refusals)) continue;
     if (stream.end.status.ok() || begun || impl_->channel().state() == ChannelState::kReady) return stream.end.status;
     impl_->NextEndpoint();
     if (!impl_->Pause(limit)) return stream.end.status;
