@@ -51,6 +51,8 @@ class ManualLog final : public wal::Log {
   std::uint64_t queued_bytes() const override { return 0; }
   void Submit(GroupId, consensus::WriteBatch, std::function<void()> done) override { done_.push_back(std::move(done)); }
   void Load(GroupId, consensus::LoadLog, std::function<void(std::vector<Entry>)> done) override { done({}); }
+  bool waits_for_disk() const override { return !done_.empty(); }
+  void Sync(std::function<void()> done) override { done_.push_back(std::move(done)); }
   Status Close() override { return Status::Ok(); }
   void Release(GroupId, const consensus::SnapshotMeta&, LogIndex) override {}
   LogIndex first(GroupId) const override { return LogIndex(1); }

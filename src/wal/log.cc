@@ -64,6 +64,8 @@ class LogImpl final : public Log {
   std::map<GroupId, Bytes> groups() const override;
   std::vector<GroupId> Laggards() const override;
   std::uint64_t queued_bytes() const override { return state_.queued_bytes; }
+  bool waits_for_disk() const override { return state_.writing || queue_.size() > 1 || queue_.front().wants_sync; }
+  void Sync(std::function<void()> done) override;
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override;
   void Load(GroupId group, consensus::LoadLog wanted, LoadDone done) override;
   void Release(GroupId group, const consensus::SnapshotMeta& meta, LogIndex keep_from) override;
@@ -379,6 +381,13 @@ void LogImpl::Submit(GroupId group, consensus::WriteBatch batch, std::function<v
   Enqueue({group, std::move(batch), offset, std::move(done), life.number}, sync);
 }
 
+void LogImpl::Sync(std::function<void()> done) {
+  if (state_.failed || state_.closed) return;
+  queue_.back().wants_sync = true;
+  queue_.back().on_synced.push_back(std::move(done));
+  MaybeStart();
+}
+
 void LogImpl::Enqueue(Write::Member member, bool sync) {
   Write& write = queue_.back();
   state_.queued_bytes += write.buffer.size() - member.offset;
@@ -650,6 +659,10 @@ void LogImpl::OnWritten(Status status) {
   const std::weak_ptr<bool> alive = alive_;
   for (const Write::Member& member : written.members) {
     if (member.done && Lives(member.group, member.life)) member.done();
+    if (alive.expired()) return;
+  }
+  for (const std::function<void()>& done : written.on_synced) {
+    done();
     if (alive.expired()) return;
   }
   for (const Write::Load& load : written.loads) {

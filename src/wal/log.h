@@ -130,6 +130,9 @@ class Log : public Journal {
   // that have begun, what is kept for followers counts too: a thousand of them would keep the log for ever.
   virtual std::vector<GroupId> Laggards() const = 0;
   virtual std::uint64_t queued_bytes() const = 0;  // that wait for the disk, of all groups; from any thread
+  virtual bool waits_for_disk() const = 0;         // Whether a write is in flight, or waits for its segment.
+  // Calls `done` after a write that begins later than this call has been synced. That proves that the disk works.
+  virtual void Sync(std::function<void()> done) = 0;
 
   // The lowest index that Load gives, if the log holds any from there on.
   virtual LogIndex first(GroupId group) const = 0;

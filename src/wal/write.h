@@ -43,7 +43,8 @@ struct Write {
   Writer buffer;
   std::vector<Moved> moved;
   std::vector<Member> members;
-  std::vector<Load> loads;  // to be answered when everything submitted before them is in the index
+  std::vector<Load> loads;                       // to be answered when everything submitted before them is in the index
+  std::vector<std::function<void()>> on_synced;  // The callbacks of Log::Sync.
   bool wants_sync = false;
 
   std::size_t size() const { return head.size() + buffer.size(); }

@@ -40,6 +40,8 @@ class ObservedLog final : public wal::Log {
   std::map<GroupId, Bytes> groups() const override { return log_->groups(); }
   std::vector<GroupId> Laggards() const override { return log_->Laggards(); }
   std::uint64_t queued_bytes() const override { return log_->queued_bytes(); }
+  bool waits_for_disk() const override { return log_->waits_for_disk(); }
+  void Sync(std::function<void()> done) override { log_->Sync(std::move(done)); }
   void Submit(GroupId group, consensus::WriteBatch batch, std::function<void()> done) override {
     std::vector<consensus::LogOp> ops = batch.ops;
     log_->Submit(group, std::move(batch), [this, group, ops = std::move(ops), done = std::move(done)] {
