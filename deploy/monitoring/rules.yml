@@ -242,6 +242,14 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} hangs"
           description: "Check the kernel log on its machine. If the disk is failing: quorate member replace NAME. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateMemberDegraded
+        expr: |-
+          quorate_degraded{job=~".*quorate.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is degraded: its disk hangs or is full"
+          description: "quorate doctor names the cause. The member returns automatically once its disk works. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiskErrors
         expr: |-
           increase(quorate_keyspace_failures_total{job=~".*quorate.*"}[5m]) > 0

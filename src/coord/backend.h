@@ -44,7 +44,10 @@ struct ClusterView {
   std::uint64_t term = 0;  // the ballot's number
   LogIndex commit;
   LogIndex applied;
-  bool self_is_learner = false;   // False for a read replica, which serves clients as a follower does.
+  bool self_is_learner = false;  // False for a read replica, which serves clients as a follower does.
+  // This node is degraded, and other members can serve (replica/step_aside.h). `leader` is then 0, and clients are sent
+  // away without the grace period that an election gets.
+  bool stepped_aside = false;
   std::size_t read_replicas = 0;  // Also counts standbys, and names that have such a role but are no members yet.
   Revision revision = 0;
   bool auth_enabled = false;

@@ -276,6 +276,10 @@ inline Status TimedOut() {
 inline Status NoLeader() {
   return Make(Reason::kNoLeader, StatusCode::kUnavailable, "etcdserver: request timed out");
 }
+// A member that has stepped aside refuses at once, in etcd's words for a member without a leader.
+inline Status SteppedAside() {
+  return Make(Reason::kNoLeader, StatusCode::kUnavailable, "etcdserver: no leader");
+}
 inline Status LeaderLost() {
   return Make(Reason::kLeaderLost, StatusCode::kUnavailable,
               "etcdserver: request timed out, possibly due to previous leader failure");

@@ -135,6 +135,9 @@ class GroupMachine final : public Machine {
   MachineStats stats() const override;
   Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;
+  void PauseClock(std::uint64_t monotonic_ns, std::uint64_t duration_ns) override {
+    state_->cluster_time.Pause(monotonic_ns, duration_ns);
+  }
   bool HasChores() const override { return TimeMatters() || !state_->znodes.reapable_paths().empty(); }
 
  private:

@@ -150,6 +150,8 @@ class Machine : public replica::StateMachine {
   // On the leader, about every 100 ms: what its clocks now ask for (expiries in bounded batches, AdvanceTime). Empty
   // elsewhere.
   virtual std::vector<Command> Due(std::uint64_t monotonic_ns) = 0;
+  // Keeps `duration_ns` of the leader's time from counting against any lease, lock or session.
+  virtual void PauseClock(std::uint64_t monotonic_ns, std::uint64_t duration_ns) = 0;
   virtual bool HasChores() const = 0;  // false: Due gives nothing until another entry was applied
 };
 

@@ -26,6 +26,8 @@ Status FromFate(replica::Fate fate) {
       return coord::errors::TimedOut();
     case replica::Fate::kNoLeader:
       return coord::errors::NoLeader();
+    case replica::Fate::kSteppedAside:
+      return coord::errors::SteppedAside();
     case replica::Fate::kLeaderLost:
       return coord::errors::LeaderLost();
     case replica::Fate::kOverloaded:
@@ -114,6 +116,10 @@ bool GroupBackend::SupportsLevel(std::uint32_t level) const {
 // that needs a higher level waits up to 2 s for that. A membership change also waits until this member has caught up.
 void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left,
                                         Done&& done) {
+  if (group_.stepped_aside()) {
+    executor_.Post([done = std::move(done)] { done(coord::errors::SteppedAside()); });
+    return;
+  }
   if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
   if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
   executor_.After(kLevelPollIntervalNs, lifetime_.Guard([this, deadline_ns, command = std::move(command), polls_left,
@@ -297,6 +303,10 @@ void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::functi
     if (freshness_.AdmitRead(context.max_staleness_ns)) return executor_.Post([done = std::move(done)] { done({}); });
     freshness_.CountReadAfterBarrier();
   }
+  if (group_.stepped_aside()) {
+    executor_.Post([done = std::move(done)] { done(coord::errors::SteppedAside()); });
+    return;
+  }
   group_.ReadBarrier(context.deadline_ns, [this, done = std::move(done), requested_ns = clock_.BootNs(),
                                            alive = lifetime_.token()](replica::Fate fate) {
     if (fate == replica::Fate::kApplied && !alive.expired()) {
@@ -312,7 +322,8 @@ coord::ClusterView GroupBackend::cluster() const {
   coord::ClusterView view;
   view.cluster = cluster_;
   view.self = self_.id;
-  view.leader = leadership.leader.value_or(ReplicaId());
+  view.stepped_aside = group_.stepped_aside();
+  if (!view.stepped_aside) view.leader = leadership.leader.value_or(ReplicaId());
   view.term = leadership.ballot.number;
   view.commit = group_.decided();
   view.applied = machine_.applied();

@@ -14,6 +14,9 @@ constexpr std::uint64_t kTickNs = 100'000'000;
 constexpr std::uint64_t kDozeNs = 60'000'000'000;
 constexpr std::uint64_t kBetweenNs = 500'000;  // from one due command to the next: as long as its work takes, about
 constexpr std::uint64_t kPostponeMaxNs = 30'000'000'000;
+// A wait for a commit counts as ordinary latency up to this length. If all of it paused the clock, nothing would ever
+// expire on slow disks.
+constexpr std::uint64_t kCommitLatencyMaxNs = 500 * kMillisecond;
 
 }  // namespace
 
@@ -25,6 +28,8 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
       phase_ns_(options.group.phase_ns),
       election_ns_(options.group.core.election_ticks * options.group.tick_ns),
       pause_tolerance_ns_(options.group.pause_tolerance_ns),
+      standstill_ns_(2 * options.disk_stall_ns),
+      storage_progress_(options.storage_progress),
       chores_(std::move(chores)),
       backend_(backend),
       present_(present),
@@ -52,7 +57,8 @@ void Housekeeping::OnWake() {
 
 // All groups at the same moments, at which they tick too: the node wakes once.
 void Housekeeping::ScheduleTick() {
-  dozing_ = of_a_space_ && backend_.asleep() && !(backend_.IsLeader() && backend_.machine().HasChores());
+  dozing_ = of_a_space_ && backend_.asleep() && !flushes_at_standstill_ &&
+            !(backend_.IsLeader() && backend_.machine().HasChores());
   const std::uint64_t every_ns = dozing_ ? kDozeNs : kTickNs;
   const std::uint64_t now_ns = clock_.MonotonicNs();
   const std::uint64_t into_ns = (now_ns + phase_ns_ + kBetweenNs) % kTickNs;
@@ -65,6 +71,8 @@ void Housekeeping::Tick() {
   dozing_ = false;
   PumpWatches();  // what a failed read left waiting
   ObserveMembers();
+  PauseClockIfStalled(clock_.MonotonicNs());
+  DetectStandstill(clock_.MonotonicNs());
   ProposeDue();
   Publish();
   chores_();
@@ -76,6 +84,32 @@ void Housekeeping::ObserveMembers() {
   if (!backend_.IsLeader() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
   if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_, pause_tolerance_ns_);
   grace_->Observe(backend_.group(), backend_.LinkedMembers(), clock_.MonotonicNs());
+}
+
+// While the group commits nothing, no client can renew. The leader may refuse because its disk is full, or too many
+// disks may hang. A refusal by another member is not seen here, because its clients can renew elsewhere.
+void Housekeeping::PauseClockIfStalled(std::uint64_t now_ns) {
+  const replica::Group& group = backend_.group();
+  const std::uint64_t added_ns = commit_stall_.Sample(now_ns, group.IsWaitingToCommit(), group.decided().value);
+  if (commit_stall_.stalled_ns() > kCommitLatencyMaxNs) backend_.machine().PauseClock(now_ns, added_ns);
+}
+
+// Under heavy load, applying waits for flushes all the time, also for those of other groups. That is a standstill only
+// if no flush of any group finishes.
+void Housekeeping::DetectStandstill(std::uint64_t now_ns) {
+  const coord::Machine& machine = backend_.machine();
+  if (std::exchange(flushed_, machine.flushed()) != machine.flushed()) ++storage_progress_->flushes;
+  const std::uint64_t flushes = storage_progress_->flushes;
+  const bool holds_proposals = backend_.IsLeader() && machine.backlogged();
+  apply_stall_.Sample(now_ns, backend_.group().IsWaitingForStorage() || holds_proposals,
+                      machine.applied().value + flushes);
+  // A former leader applies again for a while as a follower. Its disk has recovered only when a flush finishes.
+  if (apply_stall_.stalled_ns() >= standstill_ns_) {
+    flushes_at_standstill_ = flushes;
+  } else if (!machine.backlogged() || flushes_at_standstill_ != flushes) {
+    flushes_at_standstill_.reset();
+  }
+  if (flushes_at_standstill_) storage_progress_->standstill_seen_ns = now_ns;
 }
 
 // A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for

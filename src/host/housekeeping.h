@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "env/clock.h"
 #include "env/executor.h"
@@ -14,6 +15,7 @@
 #include "host/membership/catch_up_state.h"
 #include "host/options.h"
 #include "host/session_grace.h"
+#include "host/stall_tracker.h"
 
 namespace quorate::host {
 
@@ -35,6 +37,8 @@ class Housekeeping {
   void ScheduleTick();
   void Tick();
   void ObserveMembers();
+  void PauseClockIfStalled(std::uint64_t now_ns);
+  void DetectStandstill(std::uint64_t now_ns);
   bool UpdateStallWait(std::uint64_t now_ns);  // Returns whether due commands must still wait.
   void ProposeDue();
   void Publish();
@@ -46,12 +50,18 @@ class Housekeeping {
   const std::uint64_t phase_ns_;
   const std::uint64_t election_ns_;
   const std::uint64_t pause_tolerance_ns_;
+  const std::uint64_t standstill_ns_;
+  const std::shared_ptr<StorageProgress> storage_progress_;
   const std::function<void()> chores_;
   GroupBackend& backend_;
   const members::CatchUpState& present_;
   env::Executor& executor_;
   const env::Clock& clock_;
   std::unique_ptr<SessionGrace> grace_;  // null unless this member leads a group with ZooKeeper sessions
+  StallTracker commit_stall_;
+  StallTracker apply_stall_;
+  LogIndex flushed_;
+  std::optional<std::uint64_t> flushes_at_standstill_;  // Set while applying is at a standstill.
   env::TimerId timer_ = 0;
   std::uint64_t tick_due_ns_ = 0;
   std::uint64_t waiting_since_ns_ = 0;

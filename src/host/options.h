@@ -2,6 +2,7 @@
 // node (HostHooks). The hooks are called on the group's executor.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,6 +12,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/machine.h"
 #include "env/clock.h"
@@ -26,6 +28,12 @@
 #include "wal/log.h"
 
 namespace quorate::host {
+
+// All groups of a node share this, to tell a disk that hangs from one that is busy (host/housekeeping.cc).
+struct StorageProgress {
+  std::atomic<std::uint64_t> flushes = 0;             // Grows when a group sees that a flush has finished.
+  std::atomic<std::uint64_t> standstill_seen_ns = 0;  // When a group last found its applying at a standstill, or zero.
+};
 
 struct HostOptions {
   ClusterId cluster;
@@ -43,6 +51,8 @@ struct HostOptions {
   replica::SnapshotSenderOptions sender;
   replica::SnapshotReceiverOptions receiver;
   std::shared_ptr<BoundedReadCounts> bounded_reads = std::make_shared<BoundedReadCounts>();  // Shared by all groups.
+  std::uint64_t disk_stall_ns = kSecond;  // A write or sync of the log is overdue after this long.
+  std::shared_ptr<StorageProgress> storage_progress = std::make_shared<StorageProgress>();
 
   // A space's group has no member table and does not choose its own feature level (spaces/replicas/reconciler.h).
   bool is_space_group() const { return group.group != GroupId(1); }

@@ -33,7 +33,8 @@ void SessionGrace::RecordStall(std::uint64_t begin_ns, std::uint64_t end_ns) {
 // A leader with sessions regularly proposes the cluster time, so it always notices a quorum that does not answer.
 void SessionGrace::ObserveCommits(const replica::Group& group, std::uint64_t now_ns) {
   if (proposing_ns_ && recent_commits_.back() == group.decided()) RecordStall(*proposing_ns_, now_ns);
-  proposing_ns_ = group.status().proposals_pending > 0 ? std::optional(now_ns) : std::nullopt;
+  const bool waiting = group.status().proposals_pending > 0 || group.IsWaitingToCommit();
+  proposing_ns_ = waiting ? std::optional(now_ns) : std::nullopt;
   recent_commits_.push_back(group.decided());
   if (recent_commits_.size() > kTicksToAcknowledge + 1) recent_commits_.erase(recent_commits_.begin());
 }

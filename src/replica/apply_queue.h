@@ -44,6 +44,7 @@ class ApplyQueue {
   void Block(LogIndex upto);
   void Unblock();
   bool blocked() const { return blocked_; }
+  bool waiting() const { return waiting_; }  // Whether the first entry waits for StateMachine::Prepare.
 
   LogIndex decided() const { return decided_; }
   std::uint64_t bytes() const { return bytes_; }

@@ -63,6 +63,8 @@ void Driver::ReportCongestion() {
 void Driver::Act(consensus::Ready ready) {
   listener_.OnReady(ready.may_quiesce);
   if (ready.leadership) {
+    if (!leads_) last_written_ = LogIndex();
+    leads_ = ready.leadership->role == consensus::Role::kLeader;
     env_.machine.OnLeadership(*ready.leadership, env_.clock.MonotonicNs());
     listener_.OnLeadership(*ready.leadership);
   }
@@ -84,7 +86,10 @@ void Driver::Submit(consensus::WriteBatch batch) {
   const PersistSeq seq = batch.seq;
   std::uint64_t& bytes = unsynced_.batches.emplace_back(seq, 0).second;
   for (const consensus::LogOp& op : batch.ops) {
-    if (const auto* put = std::get_if<consensus::PutEntry>(&op)) bytes += put->entry.payload.size();
+    if (const auto* put = std::get_if<consensus::PutEntry>(&op)) {
+      bytes += put->entry.payload.size();
+      last_written_ = std::max(last_written_, put->entry.index);
+    }
     const auto* install = std::get_if<consensus::InstallSnapshot>(&op);
     if (install == nullptr) continue;
     installer_.Submitted(seq, install->meta);

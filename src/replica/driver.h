@@ -79,6 +79,8 @@ class Driver {
   const ApplyQueue& queue() const { return apply_; }
   std::uint64_t unsynced_bytes() const { return unsynced_.bytes; }  // of entries, given to the log and not yet durable
   const Installer& installer() const { return installer_; }
+  // The highest index that this member has written as the current leader. Zero unless it leads.
+  LogIndex last_proposed() const { return leads_ ? last_written_ : LogIndex(); }
 
  private:
   using Queue = std::deque<consensus::Outbound>;  // `after` never falls along a queue
@@ -105,6 +107,8 @@ class Driver {
     std::uint64_t bytes = 0;
   } unsynced_;
   LogIndex applied_told_;
+  LogIndex last_written_;  // Since this member last became leader.
+  bool leads_ = false;
   ApplyQueue apply_;
   Installer installer_;
   std::map<ReplicaId, Queue> held_;  // outbound that waits for its batch, per peer, in the core's order

@@ -25,6 +25,10 @@ namespace {
 constexpr std::uint64_t kTicksBetweenSweeps = 10;  // deadlines are seconds; looking every 100 ms is close enough
 // Heartbeats, votes and acknowledgements are smaller, appends that carry anything are larger.
 constexpr std::size_t kSmallMessageBytes = 256;
+// A degraded node campaigns this many election timeouts late. The healthy voters need at most two to begin.
+constexpr std::uint64_t kDegradedCampaignDelay = 3;
+// A replica that was aside has caught up when it passes a read barrier within this many election timeouts.
+constexpr std::uint64_t kCaughtUpElectionTimeouts = 3;
 
 bool Contains(const std::vector<ReplicaId>& ids, ReplicaId id) {
   return std::find(ids.begin(), ids.end(), id) != ids.end();
@@ -86,6 +90,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   // ---- Group: what this member's clients ask for
   void Propose(std::string command, std::uint64_t deadline_ns, std::function<void(ProposeResult)> done) override {
+    if (stepped_aside()) {
+      Answer(std::move(done), Fate::kSteppedAside);
+      return;
+    }
     if (const std::optional<Fate> refused = quarantined_ ? Fate::kNotReady : WhyRefuse()) {
       Answer(std::move(done), *refused);
       return;
@@ -114,7 +122,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       at_once = Fate::kNoLeader;
     } else if (to == options_.core.self) {
       at_once = Fate::kApplied;
-    } else if (transfer_ || !Contains(standing_.in_force.voters, to)) {
+    } else if (transfer_ || !Contains(standing_.in_force.voters, to) || (IsDegraded(to) && !step_aside_.degraded())) {
       at_once = Fate::kRefused;
     }
     if (at_once) {
@@ -147,6 +155,22 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     sleep_.Wake();
   }
   bool quarantined() const override { return quarantined_; }
+
+  void SetDiskHealth(DiskHealth health) override {
+    const bool was_degraded = step_aside_.degraded();
+    step_aside_.SetHealth(std::move(health));
+    if (step_aside_.degraded() != was_degraded) {
+      const std::uint64_t delay_ticks = was_degraded ? 0 : kDegradedCampaignDelay * options_.core.election_ticks;
+      driver_.Step(consensus::DelayCampaigns{delay_ticks});
+    }
+    StepAsideIfNeeded();
+  }
+  bool stepped_aside() const override { return step_aside_.stepped_aside() || IsCatchingUp(); }
+  bool IsWaitingToCommit() const override {
+    return Leads() && (driver_.last_proposed() > driver_.decided() || WhyRefuse() || IsHeld());
+  }
+  bool IsWaitingForStorage() const override { return !installing() && driver_.queue().waiting(); }
+
   std::vector<HashPoint> StateHashes() const override {
     if (installing()) return {};
     return hashes_.Points({env_.machine.applied(), env_.machine.StateHash()});
@@ -184,12 +208,13 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   std::optional<ReplicaId> Successor() const override {
     std::optional<ReplicaId> best;
-    LogIndex furthest;
+    std::pair<bool, LogIndex> best_rank;
     for (const auto& [id, progress] : progress()) {
       if (!driver_.linked(id) || !Contains(standing_.in_force.voters, id)) continue;
-      if (best && progress.match <= furthest) continue;
+      const std::pair rank(!IsDegraded(id), progress.match);
+      if (best && rank <= best_rank) continue;
       best = id;
-      furthest = progress.match;
+      best_rank = rank;
     }
     return best;
   }
@@ -465,7 +490,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // is being refused. So they get an election's time to be met, and later ones stay behind them. Those of a leader that
   // fell silent are given up at once, for their clients have waited as long already.
   bool IsLeaderWell() const {
-    if (leadership_.role == consensus::Role::kLeader) return transfer_.has_value();
+    if (leadership_.role == consensus::Role::kLeader) return transfer_ || step_aside_.yields_leadership();
     return leadership_.leader && 2 * dispatch_.leader_silent_ticks <= options_.core.election_ticks;
   }
   bool AwaitsFormerLeader() const { return dispatch_.grace_ends_ns != 0 && proposals_.has_sent(); }
@@ -542,6 +567,36 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       options_.on_removed();
     }
   }
+  bool IsDegraded(ReplicaId peer) const {
+    return step_aside_.health().of_peer(peer).degraded && !QUORATE_BUG(degraded_node_gets_leadership_back);
+  }
+  void StepAsideIfNeeded() {
+    const bool was_aside = stepped_aside();
+    step_aside_.Evaluate(standing_.in_force);
+    if (stepped_aside() && !was_aside) {
+      proposals_.FailAllSent(Fate::kLeaderLost);
+      proposals_.FailAllWaiting(Fate::kSteppedAside);
+      reads_.FailAll(Fate::kSteppedAside);
+    }
+    if (step_aside_.yields_leadership() && Leads()) {
+      sleep_.Wake();
+      TransferToNextVoter();
+    }
+    if (IsCatchingUp()) CheckCaughtUp();
+  }
+  // Without a leader, there is nothing to catch up with, and the clients are told "no leader" anyway.
+  bool IsCatchingUp() const { return step_aside_.catching_up() && leadership_.leader.has_value(); }
+  // A barrier that took long proves little, because the leader has moved on meanwhile.
+  void CheckCaughtUp() {
+    if (installing() || quarantined_ || std::exchange(checks_caught_up_, true)) return;
+    sleep_.Wake();
+    const std::uint64_t lag_max_ns = kCaughtUpElectionTimeouts * options_.core.election_ticks * options_.tick_ns;
+    reads_.Add(env_.clock.MonotonicNs() + lag_max_ns, [this](Fate fate) {
+      checks_caught_up_ = false;
+      if (fate == Fate::kApplied) step_aside_.OnCaughtUp();
+    });
+    driver_.SchedulePump();
+  }
   void EndTransfer(Fate fate) {
     const Transfer transfer = *std::exchange(transfer_, std::nullopt);
     transfer.done(fate);
@@ -570,6 +625,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   bool LogFollows(LogIndex last) const override { return last >= release_.start(); }
   std::string WhyNot(LogIndex last, bool wanted) const override {
     if (WaitsForSpace()) return "the disk is full";
+    if (step_aside_.health().blocks) return "the disk hangs";  // Creating the file would block this thread.
     const LogIndex need = driver_.installer().wanted();
     if (need) return last >= need ? "" : "the log begins later";
     if (installing()) return "another one is being installed";
@@ -600,7 +656,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
     return slowest;
   }
-  bool MayRelease() const { return snapshots_ != nullptr && !installing() && !MayBeginInstalling(); }
+  // A release may remove snapshot files, which would block this thread while the disk hangs.
+  bool MayRelease() const {
+    return snapshots_ != nullptr && !installing() && !MayBeginInstalling() && !step_aside_.health().blocks;
+  }
 
   void ReleaseLog() {
     if (!MayRelease()) return;
@@ -633,7 +692,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   bool IsIdle() const override {
     return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ && !installing() &&
-           !(quarantined_ && Leads()) && (!options_.may_sleep || options_.may_sleep());
+           !((quarantined_ || step_aside_.yields_leadership()) && Leads()) && !IsCatchingUp() &&
+           (!options_.may_sleep || options_.may_sleep());
   }
 
   void OnSleep(bool asleep) override {
@@ -665,6 +725,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
 
   void Sweep(std::uint64_t now) {
+    // The new leader may have committed these proposals already. This member finds out only when its disk returns.
+    if (AwaitsFormerLeader() && step_aside_.health().blocks) {
+      dispatch_.grace_ends_ns = now + options_.core.election_ticks * options_.tick_ns;
+    }
     if (AwaitsFormerLeader() && dispatch_.grace_ends_ns <= now) proposals_.FailAllSent(Fate::kLeaderLost);
     proposals_.Expire(now);
     dispatch_.forwarded.Expire(now, options_.request_timeout_ns);
@@ -675,15 +739,23 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     // Such a leader cannot send a snapshot either, which a Zab leader may have to do before it becomes established.
     const bool synchronizing = leadership_.role == consensus::Role::kLeader && !was_established_;
     if ((lacks_snapshot || WaitsForSpace() || quarantined_) && (Leads() || synchronizing)) TransferToNextVoter();
+    if (step_aside_.degraded() || IsCatchingUp()) StepAsideIfNeeded();
     ReleaseLog();
   }
 
-  // Each attempt picks another voter. A voter may be unable to take over, or may have the same problem and transfer
-  // back.
+  // Each attempt picks another of the voters with the best disks. A voter may be unable to take over, or may have the
+  // same problem and transfer back. Each group starts at another voter, so that a node's groups spread over its peers.
   void TransferToNextVoter() {
     std::vector<ReplicaId> voters = standing_.in_force.voters;
     std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });
-    if (!voters.empty()) driver_.Step(consensus::TransferLeadership{voters[++transfer_attempts_ % voters.size()]});
+    if (voters.empty()) return;
+    const auto rank = [this](ReplicaId voter) {
+      return std::pair(step_aside_.health().of_peer(voter).proven, !IsDegraded(voter));
+    };
+    const auto best_rank = rank(std::ranges::max(voters, {}, rank));
+    std::erase_if(voters, [&](ReplicaId voter) { return rank(voter) < best_rank; });
+    const std::uint64_t turn = options_.group.value + transfer_attempts_++;
+    driver_.Step(consensus::TransferLeadership{voters[turn % voters.size()]});
   }
 
   const GroupOptions options_;
@@ -702,7 +774,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   LogIndex applied_seen_;
   HashHistory hashes_;
   bool quarantined_ = false;
-  bool was_established_ = false;  // In this term. Unlike leadership_.established, it stays set during a transfer.
+  StepAsideRule step_aside_{options_.core.self};
+  bool checks_caught_up_ = false;  // The read barrier of CheckCaughtUp is in flight.
+  bool was_established_ = false;   // In this term. Unlike leadership_.established, it stays set during a transfer.
   std::uint64_t transfer_attempts_ = 0;
   std::uint64_t messages_dropped_ = 0;
   std::uint64_t read_barriers_ = 0;

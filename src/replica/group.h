@@ -31,20 +31,22 @@
 #include "env/transport.h"
 #include "replica/hash_history.h"
 #include "replica/state_machine.h"
+#include "replica/step_aside.h"
 #include "wal/log.h"
 
 namespace quorate::replica {
 
 enum class Fate : std::uint8_t {
-  kApplied = 1,     // decided and executed here; `outcome` has the result
-  kTimedOut = 2,    // the deadline passed; it may still be decided
-  kLeaderLost = 3,  // the leader it was sent to is gone; it may still be decided
-  kNoLeader = 4,    // the deadline passed and it was sent to nobody: certainly not decided
-  kOverloaded = 5,  // over a bound: certainly not decided
-  kNotReady = 6,    // this member's state is being replaced by a snapshot: nothing was read
-  kNoRoom = 7,      // the disk is nearly full: certainly not decided
-  kRefused = 8,     // a change of members, or a transfer, that is not legal now: certainly not decided
-  kNotCapable = 9,  // the leader's build does not understand the command: certainly not decided
+  kApplied = 1,        // decided and executed here; `outcome` has the result
+  kTimedOut = 2,       // the deadline passed; it may still be decided
+  kLeaderLost = 3,     // the leader it was sent to is gone; it may still be decided
+  kNoLeader = 4,       // the deadline passed and it was sent to nobody: certainly not decided
+  kOverloaded = 5,     // over a bound: certainly not decided
+  kNotReady = 6,       // this member's state is being replaced by a snapshot: nothing was read
+  kNoRoom = 7,         // the disk is nearly full: certainly not decided
+  kRefused = 8,        // a change of members, or a transfer, that is not legal now: certainly not decided
+  kNotCapable = 9,     // the leader's build does not understand the command: certainly not decided
+  kSteppedAside = 10,  // This node is degraded (replica/step_aside.h). The request had no effect.
 };
 
 struct ProposeResult {
@@ -145,7 +147,8 @@ class Group : public env::TransportListener {
   // configuration is left. kRefused: another change is under way, or this one is not legal.
   virtual void ChangeMembers(consensus::Membership target, std::uint64_t deadline_ns,
                              std::function<void(Fate)> done) = 0;
-  // kApplied: `to` leads. kNoLeader: this member does not lead. kRefused: `to` is no voter, or a transfer is under way.
+  // kApplied: `to` leads. kNoLeader: this member does not lead. kRefused: `to` is no voter, is degraded although
+  // this node is not, or a transfer is under way.
   // kLeaderLost: a third one leads. kTimedOut: at the deadline this member still leads, or nobody is known to.
   virtual void TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, std::function<void(Fate)> done) = 0;
   virtual void Wake() = 0;
@@ -157,6 +160,15 @@ class Group : public env::TransportListener {
   // its own clients' proposals and read barriers with kNotReady, sends no snapshot, and transfers leadership away.
   virtual void Quarantine() = 0;
   virtual bool quarantined() const = 0;
+  // Replaces what the group knows about the disks of the nodes. See replica/step_aside.h.
+  virtual void SetDiskHealth(DiskHealth health) = 0;
+  // Whether clients must go to another replica. Proposals then fail with kSteppedAside. Read barriers are still taken,
+  // because the node's own tasks need them.
+  virtual bool stepped_aside() const = 0;
+  // Whether this member leads, and either refuses or holds new proposals, or waits for earlier ones to commit.
+  virtual bool IsWaitingToCommit() const = 0;
+  // Whether the state machine must read or flush before it takes more entries. False while a snapshot is installed.
+  virtual bool IsWaitingForStorage() const = 0;
   // The state hash at the applied index and at some earlier ones, newest first. Empty while a snapshot is installed.
   virtual std::vector<HashPoint> StateHashes() const = 0;
 
@@ -168,7 +180,8 @@ class Group : public env::TransportListener {
   virtual bool installing() const = 0;
   virtual const consensus::Membership& membership() const = 0;     // in force: as of the newest entry in the log
   virtual std::map<ReplicaId, PeerProgress> progress() const = 0;  // of the others; empty unless this member leads
-  // The voter that a leader had best hand over to: live, and the furthest. Empty unless this member leads.
+  // The voter that a leader had best hand over to: live, if possible not degraded, and the furthest. Empty unless
+  // this member leads.
   virtual std::optional<ReplicaId> Successor() const = 0;
   // Returns the ballot and the members as of the applied index. Returns nullopt if the replica is quarantined, is
   // installing a snapshot, or is about to install one. Unlike Core::MetaAt, it is safe to call at any time.

@@ -22,6 +22,10 @@ class IdleGroup : public Group {
   void Abandon() override {}
   void Quarantine() override {}
   bool quarantined() const override { return false; }
+  void SetDiskHealth(DiskHealth) override {}
+  bool stepped_aside() const override { return false; }
+  bool IsWaitingToCommit() const override { return false; }
+  bool IsWaitingForStorage() const override { return false; }
   std::vector<HashPoint> StateHashes() const override { return {}; }
   GroupStatus status() const override { return current_status; }
   const consensus::Leadership& leadership() const override { return current_status.leadership; }

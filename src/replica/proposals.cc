@@ -94,6 +94,10 @@ void Proposals::FailSentTo(ReplicaId leader, Fate fate) {
   for (const ProposalId id : SentThatAre([&](const Sent& sent) { return sent.leader == leader; })) Fail(id, fate);
 }
 
+void Proposals::FailAllWaiting(Fate fate) {
+  for (WaitingProposal& proposal : std::exchange(waiting_, {})) Answer(proposal, fate);
+}
+
 void Proposals::Expire(std::uint64_t now_ns) {
   const auto late = [&](const Sent& sent) { return sent.proposal.deadline_ns <= now_ns; };
   for (const ProposalId id : SentThatAre(late)) Fail(id, Fate::kTimedOut);

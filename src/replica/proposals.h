@@ -62,6 +62,7 @@ class Proposals {
   bool IsSentToAnother(ProposalId id, ReplicaId than) const;
   void FailAllSent(Fate fate);  // the leader they were sent to is gone
   void FailSentTo(ReplicaId leader, Fate fate);
+  void FailAllWaiting(Fate fate);
   void Expire(std::uint64_t now_ns);
 
   std::size_t size() const { return waiting_.size() + sent_.size(); }

@@ -29,6 +29,7 @@
 #include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
 #include "node/directory/log_location.h"
+#include "node/directory/start_reserve.h"
 #include "node/membership/join.h"
 #include "node/membership/join_handler.h"
 #include "node/membership/member_replacer.h"
@@ -230,6 +231,8 @@ class Node {
     options.directory = directory_->id();
     options.known_directories = directory_->peers();
     options.remember_directory = [this](ReplicaId peer, std::uint64_t directory) {
+      // Writing the file would block the main thread. The new peer dials again.
+      if (spaces_ && spaces_->manager().disk_state().blocks()) return Status::Unavailable("the disk hangs");
       return directory_->RememberPeer(peer, directory);
     };
     options.on_forgotten = [this] { OnForgotten(); };
@@ -378,6 +381,7 @@ class Node {
       return engine.status();
     }
     engine_ = *std::move(engine);
+    FillStartReserves(*disk_);  // Before the executor runs, because the log and the keyspace would take the space.
     coord::MachineOptions options;
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
     options.buffer = options.buffer.ScaledFor(config_.memory_bytes);
@@ -435,6 +439,7 @@ class Node {
     options.feature_level_max = config_.feature_level_max;
     options.feature_level_delay_ns = kWayBackNs;
     options.auto_compaction = config_.auto_compaction;
+    options.disk_stall_ns = config_.disk_stall_ns;
     options.sender.rate_bytes = config_.snapshot_rate_bytes;
     options.sender.allowance = std::make_shared<replica::SnapshotAllowance>();
     const host::NodeServices services{*log_, links(), *disk_, executor_, clock_};
@@ -478,8 +483,8 @@ class Node {
     options.log_release_step_bytes =
         std::min(options.log_release_step_bytes, config_.log_keep_bytes / kReleaseStepsOfKeeping);
     options.refuse = [this]() -> std::optional<replica::Fate> {
-      if (log_->queued_bytes() > kQueuedBytesMax) return replica::Fate::kOverloaded;
-      return OutOfRoom() ? std::optional(replica::Fate::kNoRoom) : std::nullopt;
+      if (OutOfRoom()) return replica::Fate::kNoRoom;
+      return log_->queued_bytes() > kQueuedBytesMax ? std::optional(replica::Fate::kOverloaded) : std::nullopt;
     };
     options.on_removed = [this] {
       const std::vector<ReplicaId> removed = machine().removed_members();
@@ -506,6 +511,8 @@ class Node {
     around.problems = [this] {
       std::vector<std::string> all = set_back_->Problems();
       std::ranges::move(serving_.Problems(), std::back_inserter(all));
+      if (const spaces::DiskFault reason = spaces_->manager().disk_state().reason(); reason != spaces::DiskFault::kNone)
+        all.push_back("this member is degraded because " + std::string(spaces::DescriptionOf(reason)));
       if (server_list_ && !server_list_->problem().empty()) all.push_back(server_list_->problem());
       return all;
     };
@@ -539,6 +546,7 @@ class Node {
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->PersistIfChanged();
+      RefillStartReserves(*disk_);
     }
     transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
   }

@@ -154,7 +154,9 @@ void SpaceBackends::Resolve(const std::string& name, std::function<void(Result<G
   space_context.system_group.backend().ReadBarrier(
       context, impl_->context.lifetime.Guard([lookup, usable, done = std::move(done)](const Status& status) {
         const Result<GroupId> group = lookup();
-        done(status.ok() || usable(group) ? group : coord::errors::NoLeader());
+        const bool sent_away = status.message() == coord::errors::SteppedAside().message();
+        const Status refusal = sent_away ? status : coord::errors::NoLeader();
+        done(status.ok() || usable(group) ? group : refusal);
       }));
 }
 

@@ -144,7 +144,8 @@ def recover(member, *flags):
 
 
 def content(directory):
-    return {path.relative_to(directory): hash(path.read_bytes()) for path in directory.rglob("*") if path.is_file() and path.name != "lock"}
+    files = [path for path in directory.rglob("*") if path.is_file() and path.name not in ("lock", "start-reserve")]  # These two hold no data.
+    return {path.relative_to(directory): hash(path.read_bytes()) for path in files}
 
 
 def recovery_and_replay_report_damage_in_the_newest_segment():

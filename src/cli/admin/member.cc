@@ -14,6 +14,7 @@
 #include "cli/admin/commands.h"
 #include "cli/common/blocking_http.h"
 #include "cli/common/connection.h"
+#include "cli/common/connection_report.h"
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/common/program_name.h"
@@ -57,6 +58,14 @@ Result<etcdserverpb::MemberListResponse> AskMembers(client::EtcdClient& client) 
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   return client.MemberList(request);
+}
+
+// A degraded member serves no linearizable read. Its own list still tells the operator which other members to use.
+Result<etcdserverpb::MemberListResponse> AskMembersEvenIfDegraded(client::EtcdClient& client) {
+  Result<etcdserverpb::MemberListResponse> current = AskMembers(client);
+  if (current.ok() || !HasSteppedAside(client.current())) return current;
+  std::fputs("This member is degraded: this is its own view, and it may be stale.\n", stderr);
+  return client.MemberList({});
 }
 
 // A name is looked for first: one that looks like an id must be one.
@@ -334,7 +343,7 @@ int ListAsEtcdctl(const etcdserverpb::MemberListResponse& response) {
 int List(const MemberArguments& arguments) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   if (!client.ok()) return FailToRun("member list", client.status().message());
-  const Result<etcdserverpb::MemberListResponse> response = AskMembers(**client);
+  const Result<etcdserverpb::MemberListResponse> response = AskMembersEvenIfDegraded(**client);
   if (!response.ok()) return FailMember("member list", response.status());
   if (PrintMessage(*response, arguments)) return kExitGood;
   if (FormatOf(arguments) == Format::kSimple) return ListAsEtcdctl(*response);

@@ -17,7 +17,15 @@ constexpr double kProbeTimeoutSeconds = 1;
 
 struct EndpointProbe {
   // The states are ordered by how far a request gets. The advice is that of the best endpoint.
-  enum class State : std::uint8_t { kSilent, kOtherProtocol, kTlsFails, kNoLeader, kSpaceHasNoLeader, kHasLeader };
+  enum class State : std::uint8_t {
+    kSilent,
+    kOtherProtocol,
+    kTlsFails,
+    kDegraded,
+    kNoLeader,
+    kSpaceHasNoLeader,
+    kHasLeader
+  };
   std::string endpoint;
   State state = State::kSilent;
   std::string description;
@@ -42,6 +50,7 @@ bool SelectsSpace(const client::Endpoint& endpoint) {
 }
 
 EndpointProbe LeaderlessProbe(const client::Endpoint& endpoint) {
+  if (HasSteppedAside(endpoint)) return {endpoint.ToString(), ProbeState::kDegraded, "answers, but is degraded"};
   if (!SelectsSpace(endpoint)) return {endpoint.ToString(), ProbeState::kNoLeader, "answers, but has no leader"};
   return {endpoint.ToString(), ProbeState::kSpaceHasNoLeader, "answers, but has no leader in this space"};
 }
@@ -116,6 +125,10 @@ std::string AdviceForProbes(const std::vector<EndpointProbe>& probes, bool throu
              "(--listen-etcd), not a ZooKeeper or peer port. If the member has none, administer it with --data-dir.";
     case ProbeState::kTlsFails:
       return "The server is running. Check --cacert, --cert and --key, and whether that port uses TLS.";
+    case ProbeState::kDegraded:
+      return "The member's disk hangs or is full, and the cluster works without it: use another member. `quorate "
+             "member "
+             "list` shows their addresses, and `quorate doctor` shows the cause.";
     case ProbeState::kNoLeader:
       return "Without a leader, the cluster accepts no writes and serves only --serializable reads. More than half of "
              "the members must be running and able to reach each other: start the members that are down. `quorate "
@@ -126,13 +139,18 @@ std::string AdviceForProbes(const std::vector<EndpointProbe>& probes, bool throu
     case ProbeState::kHasLeader:
       break;
   }
-  return worst < ProbeState::kNoLeader
+  return worst < ProbeState::kDegraded
              ? "The cluster has a leader: try again without the endpoints that do not answer."
              : "The cluster has a leader: try again, with a longer --timeout if it is busy. `quorate doctor` finds "
                "slow disks and members that are behind.";
 }
 
 }  // namespace
+
+bool HasSteppedAside(const client::Endpoint& endpoint) {
+  const Result<net::HttpReply> metrics = GetPage(endpoint, "/metrics");
+  return metrics.ok() && ContainsText(metrics->body, "\nquorate_stepped_aside 1\n");
+}
 
 std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& connections) {
   std::vector<std::future<EndpointProbe>> pending_probes;

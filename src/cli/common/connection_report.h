@@ -15,6 +15,9 @@ std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& co
 // Returns a line of advice for an error that a server has returned, or an empty string if the error needs none.
 std::string AdviceForError(const Status& error, const std::vector<ConnectionArguments>& connections);
 
+// Whether the member at `endpoint` is degraded and sends its clients away. It asks a page that needs no leader or user.
+bool HasSteppedAside(const client::Endpoint& endpoint);
+
 // Whether a connection error says that the server accepted the connection and then closed it.
 bool IsClosedByServer(const std::string& error);
 

@@ -113,4 +113,10 @@ std::uint64_t ClusterTime::Stamp(std::uint64_t monotonic_ns) {
   return now;
 }
 
+void ClusterTime::Pause(std::uint64_t monotonic_ns, std::uint64_t duration_ns) {
+  if (!leads_) return;
+  Stamp(monotonic_ns);
+  base_monotonic_ns_ += duration_ns;
+}
+
 }  // namespace quorate::coord

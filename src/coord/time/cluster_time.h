@@ -53,6 +53,8 @@ class ClusterTime {
   // What a stamp made now would say. Not advancing where this member does not lead.
   std::uint64_t Project(std::uint64_t monotonic_ns) const;
   std::uint64_t Stamp(std::uint64_t monotonic_ns);
+  // Stops a leader's clock for `duration_ns`, from now or from the end of an earlier pause.
+  void Pause(std::uint64_t monotonic_ns, std::uint64_t duration_ns);
   // What a stamp says of its leader.
   consensus::Ballot stamps_as() const { return stamps_as_; }
   std::uint64_t last_stamp_monotonic_ns() const { return base_monotonic_ns_; }

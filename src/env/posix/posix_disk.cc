@@ -152,7 +152,6 @@ class PosixFile final : public File {
                      done = std::move(done)]() mutable {
       Status status = WriteFully(file->fd(), path, offset, data);
       if (status.ok()) {
-        BeginSync();
         const auto began = std::chrono::steady_clock::now();
         status = SyncData(file->fd(), path);
         RecordSync(

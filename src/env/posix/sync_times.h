@@ -8,10 +8,7 @@
 
 namespace quorate::env {
 
-void BeginSync();
 void RecordSync(std::uint64_t ns);
 TimeHistogram ReadSyncTimes();
-// How long ago the sync began that is not recorded yet; 0 if there is none.
-std::uint64_t SyncUnderWayNs();
 
 }  // namespace quorate::env

@@ -5,6 +5,7 @@
 
 #include "base/time_units.h"
 #include "coord/auth/certificate_scope.h"
+#include "coord/backend.h"
 #include "frontend/consul/call.h"
 #include "frontend/etcd/http/query.h"
 
@@ -108,7 +109,7 @@ std::uint64_t Api::leaderless_ns() const {
 }
 
 bool Api::isolated() const {
-  return leaderless_ns() > kIsolationTimeoutNs;
+  return leaderless_ns() > kIsolationTimeoutNs || group_.backend.cluster().stepped_aside;
 }
 
 // Returns true if `path` counts as a cache hit. The local replica serves as the cache for ?cached requests: the first

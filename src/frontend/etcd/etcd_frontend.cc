@@ -61,7 +61,9 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
     return refuse(ServerStopped());
   const coord::ClusterView view = services_->wiring.backend.cluster();
   if (view.self_is_learner && !method->Has(RpcMethod::kOnLearner)) return refuse(NotSupportedForLearner());
-  if (!view.leader && LeaderMonitor::Requires(call)) return refuse(NoLeader());
+  if (!view.leader && LeaderMonitor::Requires(call)) return refuse(WithoutEffect(NoLeader()));
+  const bool awaits_changes = method->Has(RpcMethod::kOpenEnded) && !method->Has(RpcMethod::kOnLearner);
+  if (view.stepped_aside && awaits_changes) return refuse(WithoutEffect(MemberDegraded()));
   return services_->gate.Pass(method->rule, view.auth_enabled, call,
                               [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
                                 return OpenPassed(*services_, *method, open, std::move(who));

@@ -290,8 +290,11 @@ TEST_F(GatewayTest, ADeadlineEndsTheCall) {
 
 TEST_F(GatewayTest, WhatNeedsALeaderIsRefusedWithoutOne) {
   backend_.view()->leader = ReplicaId();
-  ExpectError(Ask("/v3/watch", R"({"create_request":{"key":"Zm9v"}})", {{"grpc-metadata-hasleader", "true"}}), 503,
-              "etcdserver: no leader", 14);
+  const net::HttpResponse response =
+      Ask("/v3/watch", R"({"create_request":{"key":"Zm9v"}})", {{"grpc-metadata-hasleader", "true"}});
+  EXPECT_EQ(response.status, 503);
+  EXPECT_EQ(response.body, R"({"error":"etcdserver: no leader","message":"etcdserver: no leader","code":14,)"
+                           R"("may_have_happened":false})");
 }
 
 TEST_F(GatewayTest, AnswersAreForPagesOfAnyOrigin) {

@@ -166,9 +166,10 @@ void Service::MaintainWaitingReads() {
 
 void Service::UpdateMode() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
-  if (context_.backend.cluster().leader) serves_until_ns_ = now_ns + options_.leaderless_grace_ns;
+  const coord::ClusterView view = context_.backend.cluster();
+  if (view.leader) serves_until_ns_ = now_ns + options_.leaderless_grace_ns;
   Mode mode = options_.read_only_mode ? Mode::kReadOnly : Mode::kDown;
-  if (now_ns <= serves_until_ns_) mode = Mode::kServing;
+  if (now_ns <= serves_until_ns_ && !view.stepped_aside) mode = Mode::kServing;
   if (context_.feed.tree().importing() || (hooks_.refuses_clients && hooks_.refuses_clients())) mode = Mode::kDown;
   if (std::exchange(mode_, mode) == mode) return;
   for (const auto& [id, connection] : connections_) {

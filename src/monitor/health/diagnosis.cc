@@ -15,8 +15,12 @@ ClusterHealth::ClusterHealth(std::vector<HealthReport> reports) : reports_(std::
     const bool lost_quorum = report.leader == report.id && 2 * report.ReachableVoterCount() <= report.VoterCount();
     if (lost_quorum || (leader != nullptr && !leader->reachable)) report.leader = {};
   }
+  // Only voters notice that the quorum is lost, so a member without a vote is believed last.
   const auto rank = [](const HealthReport& candidate) {
-    return std::tuple(candidate.leader ? candidate.term : -1, candidate.leader == candidate.id, candidate.commit);
+    const MemberStatus* self = candidate.FindMember(candidate.id);
+    const bool never_votes = self != nullptr && self->NeverVotes();
+    return std::tuple(!never_votes, candidate.leader ? candidate.term : -1, candidate.leader == candidate.id,
+                      candidate.commit);
   };
   std::stable_sort(reports_.begin(), reports_.end(), [&](const HealthReport& a, const HealthReport& b) {
     return rank(a) != rank(b) ? rank(a) > rank(b) : a.name < b.name;

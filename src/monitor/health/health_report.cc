@@ -70,6 +70,13 @@ void ForEachField(Is<DiskSpace> auto& record, auto visit) {
   visit("size_bytes", record.size_bytes);
 }
 
+void ForEachField(Is<Degradation> auto& record, auto visit) {
+  visit("reason", record.reason);
+  visit("description", record.description);
+  visit("recovering", record.recovering);
+  visit("stepped_aside", record.stepped_aside);
+}
+
 void ForEachField(Is<Divergence> auto& record, auto visit) {
   visit("space", record.space);
   visit("quarantined", record.quarantined);
@@ -131,6 +138,7 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("syncs", record.syncs);
   visit("sync_mean_us", record.sync_mean_us);
   visit("sync_waits_ms", record.sync_in_flight_ms);
+  visit("degradation", record.degradation);
   visit("set_aside", record.archive_folder);
   visit("open_files_max", record.open_files_max);
   visit("connections", record.connections);

@@ -59,6 +59,14 @@ struct DiskSpace {
   std::int64_t size_bytes = 0;  // Zero if unknown.
 };
 
+// Whether a member is degraded (spaces/health/disk_state.h). An older version reports nothing.
+struct Degradation {
+  std::string reason;          // A short name, such as "disk-full". Empty if the member is healthy.
+  std::string description;     // Completes the sentence "It is degraded because".
+  bool recovering = false;     // The fault has ended, and the member waits before it returns.
+  bool stepped_aside = false;  // It sends the clients of the space `default` to other members.
+};
+
 // A local replica whose state hash differs from that of other replicas.
 struct Divergence {
   std::string space;
@@ -125,8 +133,9 @@ struct HealthReport {
   bool disk_full = false;  // Writes are refused.
   std::int64_t syncs = 0;  // Log syncs in the last minute.
   std::int64_t sync_mean_us = 0;
-  std::int64_t sync_in_flight_ms = 0;  // How long the current sync has been running.
-  std::string archive_folder;          // The folder with this member's data from before a rollback, if any.
+  std::int64_t sync_in_flight_ms = 0;  // How long the current write or sync of the log has been running.
+  Degradation degradation;
+  std::string archive_folder;  // The folder with this member's data from before a rollback, if any.
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;

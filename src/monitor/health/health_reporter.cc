@@ -204,13 +204,12 @@ HealthReport HealthReporter::LocalReport() const {
   report.in_doubt_seconds = static_cast<std::int64_t>(sources_.recovery.OldestPreparedAgeSeconds());
   report.recovery_problem = sources_.recovery.RecoveryProblem();
   report.database_problems = Abridge(sources_.recovery.DatabaseProblems(), 20, "databases");
-  report.disk_full = sources_.is_disk_full();
+  sources_.fill_disk_state(&report);
   report.syncs = syncs_.back().count - syncs_.front().count;
   if (report.syncs > 0) {
     report.sync_mean_us =
         static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / report.syncs;
   }
-  report.sync_in_flight_ms = NsToMs(env::SyncUnderWayNs());
   for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
     report.connections += thread.metrics.connections_open;
   report.access = sources_.access;

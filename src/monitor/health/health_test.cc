@@ -57,6 +57,24 @@ TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(FindingsPastLimit(n1.size_bytes, 799, 800), "warning quota");
 }
 
+TEST_F(DiagnosisTest, DegradedMemberIsReportedInsteadOfItsLag) {
+  reports[1].lag_seconds = 60;
+  reports[1].degradation = {"log-overdue", "a write or sync of its log is overdue", false, true};
+  EXPECT_EQ(FindingHeadings(), "critical degraded n2");
+  reports[1].degradation.recovering = true;
+  EXPECT_EQ(FindingHeadings(), "warning degraded n2");
+}
+
+TEST_F(DiagnosisTest, VotersAreBelievedBeforeAReplicaThatStillNamesALeader) {
+  reports = HealthyMembers(4);
+  for (HealthReport& report : reports) {
+    report.members[3].is_voter = false;
+    report.members[3].role = "standby";
+    if (report.name != "n4") report.leader = {};
+  }
+  EXPECT_FALSE(ClusterHealth(reports).best_report().leader);
+}
+
 TEST_F(DiagnosisTest, FullQuotaAdvisesCompactionOrDeletionDependingOnUsage) {
   reports[0].alarm_no_space = true;
   reports[0].size_bytes = 1000;

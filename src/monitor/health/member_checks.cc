@@ -33,10 +33,12 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
                            member.disk_full ? ", and it refuses writes: " : ": ", free_space),
                     {free_up_space}};
     if (disk.free_bytes > needed_bytes) finding.message += ", so its user's quota or the inodes are used up";
+    // A member leads in spite of a full disk if it or its peers run an older version, or if too few of them are
+    // healthy.
     if (member.leader && member.leader == member.id && member.VoterCount() > 2) {
       finding.fixes.push_back(
-          {"It is the leader, so all writes fail. Meanwhile, transfer leadership to a member with free disk space",
-           "quorate move-leader NAME"});
+          {"It still leads, so writes fail. If a majority of the members is up and has free space, stop this one with "
+           "SIGTERM, which transfers the leadership of all its spaces"});
     }
     out->push_back(std::move(finding));
   } else if (size_known && disk.free_bytes < needed_bytes) {
@@ -49,12 +51,42 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
   }
 }
 
+void CheckDegraded(const HealthReport& member, Findings* out) {
+  const Degradation& degradation = member.degradation;
+  if (degradation.reason.empty()) return;
+  if (degradation.recovering) {
+    out->push_back({Severity::kWarning,
+                    Check::kDegraded,
+                    member.name,
+                    Concat(member.name, " is recovering after it was degraded (", degradation.reason, ")"),
+                    {{"Wait: it returns automatically, and takes longer after each relapse. To find the cause, check "
+                      "the kernel log on its machine",
+                      "dmesg --level err,warn"}}});
+    return;
+  }
+  Finding finding{Severity::kCritical,
+                  Check::kDegraded,
+                  member.name,
+                  Concat(member.name, " is degraded because ", degradation.description),
+                  {{"Repair its disk. The member then returns automatically, in all spaces"}}};
+  if (degradation.stepped_aside) {
+    finding.message += ". It leads nothing, and sends its clients to other members";
+    finding.fixes.push_back(ReplaceRemedy("If the disk is failing", member.name));
+  } else if (member.VoterCount() > 2) {
+    finding.fixes.push_back(
+        {"It steps aside only for a majority of healthy members of this version. Repair or start "
+         "the other members, and do not stop any of them",
+         "quorate status"});
+  }
+  out->push_back(std::move(finding));
+}
+
 void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
   if (member.sync_in_flight_ms >= kHangingSyncMs) {
     out->push_back({Severity::kCritical,
                     Check::kSlowDisk,
                     member.name,
-                    Concat("the disk of ", member.name, " hangs: a sync has not returned for ",
+                    Concat("the disk of ", member.name, " hangs: a write or sync has not returned for ",
                            FormatSeconds(member.sync_in_flight_ms / 1000)),
                     {{"Check the kernel log on its machine", "dmesg --level err,warn"},
                      ReplaceRemedy("If the disk is failing", member.name)}});
@@ -74,7 +106,7 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
          member.name,
          Concat(member.name, " is loading a snapshot from the leader, and serves no reads until it has finished"),
          {{"Wait, and do not stop another member meanwhile; the leader's --snapshot-rate limits the speed"}}});
-  } else if (member.lag_seconds >= kBehindSeconds) {
+  } else if (member.lag_seconds >= kBehindSeconds && member.degradation.reason.empty()) {
     out->push_back(
         {Severity::kWarning,
          Check::kBehind,
@@ -152,6 +184,7 @@ void CheckPorts(const HealthReport& member, Findings* out) {
 
 void CheckMember(const HealthReport& member, Findings* out) {
   CheckDiskSpace(member, out);
+  CheckDegraded(member, out);
   CheckSyncLatencyAndLag(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
   CheckDescriptors(member, out);

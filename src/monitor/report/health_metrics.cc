@@ -18,8 +18,12 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
   gauge("quorate_auto_compaction", "1 if automatic compaction is enabled", report.auto_compaction);
   gauge("quorate_connections_max", "maximum number of client connections", report.connections_max);
   gauge("quorate_disk_full", "1 while writes are refused because the disk is full", report.disk_full);
-  gauge("quorate_disk_sync_waiting_seconds", "how long the current disk sync has been running",
+  gauge("quorate_disk_sync_waiting_seconds", "how long the current write or sync of the log has been running",
         report.sync_in_flight_ms / 1e3);
+  gauge("quorate_degraded", "1 while this member's disk hangs or is full, and until the member has recovered",
+        !report.degradation.reason.empty());
+  gauge("quorate_stepped_aside", "1 while this degraded member sends the clients of `default` to other members",
+        report.degradation.stepped_aside);
   gauge("quorate_replicas_quarantined", "local replicas that serve no client because a majority has another state",
         report.integrity.quarantined);
   gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",

@@ -568,6 +568,16 @@ std::string InMs(std::uint64_t ns) {
 }
 
 // Of the two, the one that is not given goes with the one that is.
+Status SetDiskStallTimeout(const ServeFlags& flags, ServeConfig* config) {
+  constexpr std::uint64_t kStallMinNs = 200 * kMillisecond;  // The disk is sampled every 100 ms.
+  constexpr std::uint64_t kStallMaxNs = 720 * kHour;
+  const Result<std::uint64_t> stall = TimeOf("disk-stall-timeout", flags.disk_stall_timeout);
+  if (!stall.ok()) return stall.status();
+  if (*stall < kStallMinNs || *stall > kStallMaxNs) return FlagError("disk-stall-timeout", "from 200ms to 720h");
+  config->disk_stall_ns = *stall;
+  return Status::Ok();
+}
+
 Status SetTiming(const ServeFlags& flags, ServeConfig* config) {
   if (!flags.heartbeat_interval.empty()) {
     const Result<std::uint64_t> heartbeat = TimeOf("heartbeat-interval", flags.heartbeat_interval, kMillisecond);
@@ -756,6 +766,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   RETURN_IF_ERROR(SetMembershipRules(flags, &config));
   RETURN_IF_ERROR(SetAuth(flags, &config));
   RETURN_IF_ERROR(SetTiming(flags, &config));
+  RETURN_IF_ERROR(SetDiskStallTimeout(flags, &config));
   RETURN_IF_ERROR(SetLog(flags, &config));
   return config;
 }

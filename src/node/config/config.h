@@ -107,6 +107,7 @@ struct ServeFlags {
   std::string snapshot_rate;
   std::string log_retention;
   std::string log_keep;
+  std::string disk_stall_timeout = "1s";
   std::string memory;
   std::string initial_cluster_state;
   std::string auth_token = "simple";
@@ -235,7 +236,8 @@ struct ServeConfig {
   std::uint64_t snapshot_rate_bytes = 0;                // Bytes per second for outgoing snapshots. Zero means no limit.
   std::uint64_t log_retention_ns = 0;                   // How long released log segments are kept. Zero keeps none.
   std::uint64_t log_keep_bytes = kDefaultLogKeepBytes;  // Log kept for a connected follower that lags.
-  std::string auth_token;                               // "simple", or "jwt" and its options.
+  std::uint64_t disk_stall_ns = kSecond;
+  std::string auth_token;  // "simple", or "jwt" and its options.
   std::uint64_t auth_token_ttl_ms = 0;
   int bcrypt_cost = 0;
   std::uint64_t memory_bytes = 0;  // The keyspace's budget: index, cache, unflushed writes and storage engine.

@@ -185,6 +185,9 @@ const std::vector<FlagSpec>& StorageFlags() {
       {"wal-dir", &Flags::wal_dir, Kind::kText, Group::kStorage, "DIR", "", "",
        "directory for the log, such as a dedicated disk; a data directory that has been used keeps its log where it "
        "is"},
+      {"disk-stall-timeout", &Flags::disk_stall_timeout, Kind::kTime, Group::kStorage, "TIME", "1s", "",
+       "time after which a write or sync of the log is overdue, at least 200ms; the node then transfers its "
+       "leaderships, and after twice this time it sends its clients to other members"},
       {"log-keep", &Flags::log_keep, Kind::kSize, Group::kStorage, "SIZE", "256MiB", "bytes",
        "amount of log to keep for lagging members; a member that is further behind gets a snapshot"},
       {"log-retention", &Flags::log_retention, Kind::kTime, Group::kStorage, "TIME", "0", "",

@@ -77,4 +77,12 @@ void FillStartReserves(env::Disk& disk) {
   if (!filled.ok()) LogDebug("the disk space for the next start is not fully reserved: " + filled.message());
 }
 
+void RefillStartReserves(env::Disk& disk) {
+  const auto fill = [&disk] {
+    FillStartReserves(disk);
+    return Status::Ok();
+  };
+  disk.InBackground(fill, [](const Status&) {});
+}
+
 }  // namespace quorate::server

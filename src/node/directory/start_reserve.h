@@ -10,7 +10,7 @@
 // It is the fallback if the start reserve is too small: after an upgrade, after a failed start, or if another process
 // took the space during a start.
 //
-// The file's content is never read, so a failure is only logged. The functions block, and may be called on any thread.
+// The file's content is never read, so a failure is only logged. All but the last function block.
 #pragma once
 
 #include "env/disk.h"
@@ -22,7 +22,10 @@ void ReleaseStartReserve(env::Disk& disk);
 // Does the same for a log on another disk (log_location.h), which has a start reserve of its own.
 void ReleaseStartReserveOfLinkedLog(env::Disk& disk);
 // Grows the reserves to their full size, or as far as the free space allows. Call it as soon as RocksDB is open, before
-// other writers can take the space, and periodically after that.
+// other writers can take the space.
 void FillStartReserves(env::Disk& disk);
+// Does the same in the background, where a disk that hangs stops no client. Call it periodically, because the start may
+// have found too little space.
+void RefillStartReserves(env::Disk& disk);
 
 }  // namespace quorate::server

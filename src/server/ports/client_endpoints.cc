@@ -291,12 +291,23 @@ void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {
   if (!config_.uses_etcd_flags) admin_socket_->Open();
 }
 
+void ClientEndpoints::FillDiskState(health::HealthReport* report) const {
+  const spaces::DiskState& state = deps_->spaces.manager().disk_state();
+  report->disk_full = deps_->is_disk_full();
+  report->sync_in_flight_ms = report->disk_full ? 0 : NsToMs(state.log_stalled_ns());
+  report->degradation = {.reason = std::string(spaces::NameOf(state.reason())),
+                         .description = std::string(spaces::DescriptionOf(state.reason())),
+                         .recovering = state.stage() == replica::DiskStage::kRecovering,
+                         .stepped_aside = deps_->host.group().stepped_aside()};
+}
+
 void ClientEndpoints::StartHealthReporter() {
   health_reporter_.emplace(health::HealthReporter::Sources{
       config_, deps_->host.group(), deps_->host.backend(), deps_->transport, deps_->node.transport, deps_->peer_memory,
       deps_->node.disk, clock_, *reactors_, backup_wall_ns_, *recovery_, descriptors_.client_connections,
-      deps_->is_disk_full, [this] { return Problems(); }, [this] { return deps_->spaces.integrity().Report(); },
-      access_->report(), [this] { return space_endpoints_->services().BlockedChecks(consul_.get()); }});
+      [this](health::HealthReport* report) { FillDiskState(report); }, [this] { return Problems(); },
+      [this] { return deps_->spaces.integrity().Report(); }, access_->report(),
+      [this] { return space_endpoints_->services().BlockedChecks(consul_.get()); }});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
     return health::EncodeHealthReports(health_reporter_->AllReports());

@@ -97,6 +97,7 @@ class ClientEndpoints {
   std::size_t ZooKeeperDescriptors() const;
   std::size_t ConsulDescriptors() const;
   void StartHealthReporter();
+  void FillDiskState(health::HealthReport* report) const;
   void StartConsole(const frontend::etcd::Options& options);
   void OpenAdminSocket(const frontend::etcd::Options& options);
   void TickTraffic();

@@ -71,6 +71,7 @@ const char* RoleOfReplica(const coord::Space& space, ReplicaId replica, const sp
                           const spaces::NodeInfo* node) {
   if (std::ranges::binary_search(space.leaving, replica)) return "leaving";
   if (report == nullptr) return node != nullptr && node->reachable ? "arriving" : "unreachable";
+  if (report->problem == spaces::kSteppedAsideProblem) return "degraded";
   if (!report->problem.empty()) return "broken";
   if (!report->is_serving) return "arriving";
   return std::ranges::binary_search(space.readers, replica) ? "read replica" : "follower";

@@ -76,7 +76,8 @@ Status StandbyService::CheckPromotion(const v1::PromoteStandbyRequest& request) 
 }
 
 std::string StandbyService::ReachableLeader() const {
-  const ReplicaId leader = context_.system_group.backend().cluster().leader;
+  // A degraded standby hides the leader from its clients, although the first site is alive.
+  const ReplicaId leader = context_.system_group.group().leadership().leader.value_or(ReplicaId());
   return leader && context_.IsReachable(leader) ? NameOfNode(manager_.repairer().Members(), leader) : "";
 }
 

@@ -109,12 +109,34 @@ std::vector<SeededBug> SiteBugs() {
   };
 }
 
+std::vector<SeededBug> DegradedNodeBugs() {
+  return {
+      {"degraded_node_keeps_leading",
+       "a leader whose disk hangs or is full does not transfer its leadership",
+       "replica/step_aside.h",
+       {"liveness", "lease"}},
+      {"degraded_node_gets_leadership_back",
+       "an orderly stop, a balancer or a leader zone transfers leadership to a degraded node",
+       "replica/step_aside.h",
+       {"placement", "liveness"}},
+      {"degraded_node_keeps_clients",
+       "a node whose disk hangs keeps its clients, and their watches fall silent",
+       "replica/step_aside.h",
+       {"watch", "liveness"}},
+      {"degraded_node_keeps_forwarders",
+       "nodes without a replica keep forwarding to a degraded one",
+       "spaces/forwarding/space_backend.h",
+       {"liveness", "watch", "lease"}},
+  };
+}
+
 }  // namespace
 
 std::vector<SeededBug> FleetBugs() {
   std::vector<SeededBug> bugs = ReplicaBugs();
   for (SeededBug& bug : ForwardingBugs()) bugs.push_back(std::move(bug));
   for (SeededBug& bug : SiteBugs()) bugs.push_back(std::move(bug));
+  for (SeededBug& bug : DegradedNodeBugs()) bugs.push_back(std::move(bug));
   return bugs;
 }
 

@@ -324,7 +324,7 @@ void SpaceBackend::UpdateWatchProgress() {
 bool SpaceBackend::TrySkipTick() {
   const Replica* replica = route_.local_replica();
   if ((ticks_ + 1) % kQuiescedTickInterval == 0 || replica == nullptr || replica->active() || !calls_.empty() ||
-      !server_.idle())
+      !server_.idle() || replica->host().group().stepped_aside())
     return false;
   ++ticks_;
   return true;

@@ -1,5 +1,6 @@
 // SpaceManager owns the components that run spaces on one node: the local replicas, their resource budget, replica
-// repair, leader placement, status collection and administration. The server and the simulator both use it.
+// repair, leader placement, disk health, status collection and administration. The server and the simulator both use
+// it.
 //
 // Runs on the main thread. Destroy it after all observers of its replicas, and before the system group, the store and
 // the log.
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "spaces/health/disk_monitor.h"
 #include "spaces/placement/leader_placer.h"
 #include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/space_admin.h"
@@ -40,6 +42,7 @@ class SpaceManager {
     const coord::PlacementPolicy& policy = context_.table().policy();
     const bool places_leaders = !policy.roles.empty() || !policy.leader_zones.empty();
     if (!context_.table().all().empty() || !replicas_.all().empty() || places_leaders) context_.router.TickHeartbeats();
+    disk_monitor_.Tick();
     replicas_.SyncWithTable();
     repairer_.Tick();
     leader_placer_.Tick();
@@ -54,15 +57,18 @@ class SpaceManager {
   SpaceAdmin& admin() { return admin_; }
   const LeaderPlacer& leader_placer() const { return leader_placer_; }
   const StandbyMonitor& standby_monitor() const { return standby_monitor_; }
+  const DiskState& disk_state() const { return disk_monitor_.state(); }
 
  private:
   static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
     constexpr std::uint64_t kHeartbeatNs = 100 * kMillisecond;
-    return 2 + group.core.election_ticks * group.tick_ns / kHeartbeatNs;
+    // With a limit of two, a peer whose clock is slightly slower would seem silent again and again.
+    return 2 + std::max<std::uint64_t>(1, group.core.election_ticks * group.tick_ns / kHeartbeatNs);
   }
 
   SpaceContext context_;
   ReplicaSet replicas_{context_};
+  DiskMonitor disk_monitor_{context_, replicas_};
   ResourceBudget budget_{context_, replicas_};
   ReplicaRepairer repairer_{context_};
   StatusCollector status_collector_{context_, replicas_};

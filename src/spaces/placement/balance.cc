@@ -100,7 +100,8 @@ void SpreadLeaders(std::vector<WeightedSpace>& weighted, const Nodes& nodes, std
       if (from == nullptr) continue;
       const NodeInfo* to =
           ShiftWeight(entry.leader_weight, entry.leader, nodes, node_weights, [&](const NodeInfo& node) {
-            return node.reachable && !node.draining && coord::ReplicaOnNode(node.id, entry.space.desired) &&
+            return node.reachable && !node.degraded && !node.draining &&
+                   coord::ReplicaOnNode(node.id, entry.space.desired) &&
                    LeaderRank(node, entry.space.leader_zones) <= LeaderRank(*from, entry.space.leader_zones);
           });
       if (to == nullptr) continue;

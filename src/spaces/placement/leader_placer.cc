@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/bug.h"
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/time_units.h"
@@ -78,7 +79,9 @@ void LeaderPlacer::RankNodes(GroupId group, const std::vector<ReplicaId>& voters
 
 void LeaderPlacer::TrackContacts() {
   for (const auto& [tag, peer] : context_.router.peers()) {
-    if (!context_.router.IsReachable(tag) || context_.quarantined_nodes.contains(peer.node)) {
+    const bool degraded =
+        context_.degraded_nodes.contains(peer.node) && !QUORATE_BUG(degraded_node_gets_leadership_back);
+    if (!context_.router.IsReachable(tag) || context_.quarantined_nodes.contains(peer.node) || degraded) {
       contacts_.erase(peer.node);
     } else if (Contact& contact = contacts_[peer.node]; contact.link != peer.link) {
       contact = {peer.link, context_.now_ns()};

@@ -4,7 +4,7 @@
 //
 // A transfer delays writes for a round trip or two, and for an election timeout if its target fails. So it starts only
 // when all of these hold:
-//  - This node has led, and the target has been reachable over one link, for two seconds. That time doubles with each
+//  - This node has led, and the target has been healthy on one link, for two seconds. That time doubles with each
 //    recent transfer of the group, so a node that keeps failing gets the leadership ever more rarely. A tie-breaker
 //    does not wait, because it may be too small to lead.
 //  - The target has just reported that it serves the group, and has applied what this node had applied half a
@@ -65,7 +65,7 @@ class LeaderPlacer {
   std::pair<std::uint64_t, std::uint64_t> tables_read_at_;  // The change counts of the space and member tables.
   bool is_tie_breaker_ = false;
   std::map<GroupId, GroupState> groups_;  // Those in which another voter ranks better than this node.
-  std::map<NodeId, Contact> contacts_;    // The reachable peers.
+  std::map<NodeId, Contact> contacts_;    // The healthy peers.
   std::uint64_t transfers_ = 0;
   std::size_t misplaced_ = 0;
   LifetimeGuard lifetime_;

@@ -39,7 +39,7 @@ std::string_view RejectionReason(const coord::Space& space, const NodeInfo& node
 // Prefers distinct zones even if the space does not require them.
 const NodeInfo* BestNode(const coord::Space& space, ReplicaId replaced, const Nodes& nodes) {
   const auto rank = [&](const NodeInfo& node) {
-    return std::tuple(!node.reachable || node.quarantined, ReplicasInZone(space, node.zone, replaced, nodes),
+    return std::tuple(!node.healthy(), ReplicasInZone(space, node.zone, replaced, nodes),
                       node.role == coord::NodeRole::kTieBreaker, node.replica_count, Shuffled(space.group, node.id));
   };
   const NodeInfo* best = nullptr;
@@ -72,8 +72,7 @@ bool KeepLeavingReplica(coord::Space& space, ReplicaId replica, const Nodes& nod
   if (const NodeInfo* node = FindNode(nodes, replica); node != nullptr && !node->dead) return false;
   const auto kept = std::ranges::find_if(space.leaving, [&](ReplicaId leaving) {
     const NodeInfo* node = FindNode(nodes, leaving);
-    return node != nullptr && node->reachable && !node->quarantined &&
-           RejectionReason(space, *node, replica, nodes).empty();
+    return node != nullptr && node->healthy() && RejectionReason(space, *node, replica, nodes).empty();
   });
   if (kept == space.leaving.end()) return false;
   InsertSorted(space.desired, *kept);
@@ -84,7 +83,7 @@ bool KeepLeavingReplica(coord::Space& space, ReplicaId replica, const Nodes& nod
 ReplicaId ChooseReplicaToRemove(const coord::Space& space, const Nodes& nodes) {
   return *std::ranges::max_element(space.desired, {}, [&](ReplicaId replica) {
     const NodeInfo* node = FindNode(nodes, replica);
-    return std::tuple(IsMisplaced(space, replica, nodes), node == nullptr || !node->reachable,
+    return std::tuple(IsMisplaced(space, replica, nodes), node == nullptr || !node->reachable || node->degraded,
                       !std::ranges::binary_search(space.voters, replica), node == nullptr ? 0 : node->replica_count);
   });
 }
@@ -115,8 +114,7 @@ void FixReaders(coord::Space& space, const Nodes& nodes) {
     return node == nullptr || !WantsReader(space, *node);
   });
   for (const NodeInfo& node : nodes) {
-    if (WantsReader(space, node) && node.reachable && !node.quarantined &&
-        !coord::ReplicaOnNode(node.id, space.placed()))
+    if (WantsReader(space, node) && node.healthy() && !coord::ReplicaOnNode(node.id, space.placed()))
       InsertSorted(space.readers, coord::MakeReplicaId(node.id, space.generation + 1));
   }
 }
@@ -163,6 +161,7 @@ std::size_t LeaderRank(const NodeInfo& node, const std::vector<std::string>& lea
 
 Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes) {
   std::string_view rejection = RejectionReason(space, node, replaced, nodes);
+  if (node.degraded) rejection = "is degraded";
   if (node.quarantined) rejection = "is quarantined";
   if (!node.reachable) rejection = "cannot be reached";
   if (coord::ReplicaOnNode(node.id, space.placed())) rejection = "has a copy already";
@@ -191,7 +190,7 @@ bool FixPlacement(coord::Space& space, Nodes& nodes) {
   const std::vector<ReplicaId> before = space.desired, readers_before = space.readers;
   const auto add = [&](ReplicaId replaced) {
     const NodeInfo* node = BestNode(space, replaced, nodes);
-    if (node == nullptr || !node->reachable || node->quarantined) return false;
+    if (node == nullptr || !node->healthy()) return false;
     InsertSorted(space.desired, coord::MakeReplicaId(node->id, space.generation + 1));
     return true;
   };

@@ -2,7 +2,7 @@
 //
 // Invariants:
 //  1. A replica is removed only together with adding its replacement, or because fewer replicas were requested.
-//  2. A new replica goes to an eligible node. Reachable nodes are preferred, then zones with fewer replicas of the
+//  2. A new replica goes to an eligible node. Healthy nodes are preferred, then zones with fewer replicas of the
 //     space, then nodes with fewer replicas overall. A tie-breaker is the last choice within its rank of zones.
 //  3. A node whose role never votes has only read replicas, and no other node has any.
 #pragma once
@@ -27,6 +27,9 @@ struct NodeInfo {
   bool quarantined = false;         // Its system group replica is quarantined, so it starts no new replica.
   coord::NodeRole role = coord::NodeRole::kRegular;
   bool is_learner = false;  // It does not vote in the system group.
+  bool degraded = false;    // Its disk hangs or is full; see DiskMonitor.
+
+  bool healthy() const { return reachable && !quarantined && !degraded; }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 using Nodes = std::vector<NodeInfo>;

@@ -47,12 +47,13 @@ ReplicaReport SystemGroupReport(const SpaceContext& context) {
   return {.group = coord::kSystemGroup,
           .replica = view.self,
           .is_leader = view.leader == view.self,
-          .is_serving = !view.self_is_learner && !context.system_group.group().installing(),
+          .is_serving = !view.self_is_learner && !view.stepped_aside && !context.system_group.group().installing(),
           .alarmed = !machine.alarms().empty(),
           .term = view.term,
           .applied = view.applied,
           .revision = machine.revision(),
           .size_bytes = machine.size_bytes(),
+          .problem = view.stepped_aside ? kSteppedAsideProblem : "",
           .contents = machine.contents()};
 }
 

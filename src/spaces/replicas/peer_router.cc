@@ -131,12 +131,11 @@ void PeerRouter::OnFrame(ReplicaId peer, LinkId link, Bytes frame) {
   const std::string_view bytes = frame.view();
   if (bytes.size() >= kHeaderBytes && bytes[0] == kChannelMark) {
     const auto channel = static_cast<Channel>(bytes[1]);
-    if (channel == Channel::kHeartbeat) {
-      if (bytes.substr(kHeaderBytes) == kBusyBody) ++std::atomic_ref(from.busy_notices);
-      return;
-    }
+    const std::string_view body = bytes.substr(kHeaderBytes);
+    if (channel == Channel::kHeartbeat && body == kBusyBody) ++std::atomic_ref(from.busy_notices);
     const auto found = listeners_.find(channel);
-    if (found != listeners_.end()) return found->second->OnFrame(node, frame.SliceOf(bytes.substr(kHeaderBytes)));
+    if (found != listeners_.end()) return found->second->OnFrame(node, frame.SliceOf(body));
+    if (channel == Channel::kHeartbeat) return;
   }
   if (replica::GroupOfPeerMessage(bytes) == coord::kSystemGroup) from.has_system_traffic = true;
   system_group_->OnFrame(peer, link, std::move(frame));  // The system group counts unusable frames.

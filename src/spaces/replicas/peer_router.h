@@ -11,7 +11,7 @@
 // methods to look up peers and their reachability.
 //
 // Invariants:
-//  1. A node without spaces sends an older build only busy notices and the first frame of ReplicaAuditor on each link.
+//  1. A node without spaces sends an older build only heartbeats and the first frame of ReplicaAuditor on each link.
 //  2. A peer's link and reachability change only after the hook from SetBeforeChangeHook has run.
 #pragma once
 
@@ -30,7 +30,7 @@ namespace quorate::spaces {
 
 // These values are sent on the wire. Never reuse one.
 enum class Channel : std::uint8_t {
-  kHeartbeat = 1,
+  kHeartbeat = 1,  // Older builds ignore its body, so it also carries busy notices and those of DiskMonitor.
   kReplicas = 2,
   kStatus = 3,
   kForwarding = 4,

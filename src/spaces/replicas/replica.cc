@@ -145,7 +145,9 @@ bool Replica::is_reader() const {
 }
 
 bool Replica::is_serving() const {
-  return (is_voter() || is_reader()) && !host_->group().installing() && withdrawal_ == Withdrawal::kNone;
+  const bool stepped_aside = host_->group().stepped_aside() && !QUORATE_BUG(degraded_node_keeps_forwarders);
+  return (is_voter() || is_reader()) && !host_->group().installing() && withdrawal_ == Withdrawal::kNone &&
+         !stepped_aside;
 }
 
 void Replica::Withdraw(Withdrawal reason) {
@@ -161,6 +163,7 @@ coord::ClusterView Replica::view() const {
   coord::ClusterView view = host_->backend().cluster();
   view.leader = MemberIdOf(context_.NodeOf(view.leader));
   view.self_is_learner = false;
+  view.stepped_aside = false;  // The clients of a space stay, because their route moves to another replica.
   return view;
 }
 
@@ -219,6 +222,11 @@ std::uint64_t RequestCount(host::GroupHost& host) {
   return RequestCountFromStatus(host.group().status());
 }
 
+std::string Replica::DescribeProblem() const {
+  if (withdrawal_ == Withdrawal::kDiverged) return "its state has diverged; run quorate doctor";
+  return host_->group().stepped_aside() ? kSteppedAsideProblem : "";
+}
+
 Replica::Stats Replica::CollectStats() const {
   const replica::GroupStatus status = host().group().status();
   const coord::Machine& machine = host_->machine();
@@ -232,7 +240,7 @@ Replica::Stats Replica::CollectStats() const {
            .applied = status.applied,
            .revision = machine.revision(),
            .size_bytes = machine.size_bytes(),
-           .problem = withdrawal_ == Withdrawal::kDiverged ? "its state has diverged; run quorate doctor" : "",
+           .problem = DescribeProblem(),
            .contents = machine.contents()},
           strand_->offloaded() ? LocalHashesOf(host_->group()) : LocalHashes(),
           host_->catch_up_state().caught_up(),

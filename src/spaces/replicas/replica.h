@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "base/lifetime_guard.h"
 #include "spaces/replicas/hash_comparison.h"
@@ -57,7 +58,7 @@ class Replica {
 
   bool is_voter() const;    // According to its own membership. False for a new replica that is catching up.
   bool is_reader() const;   // It is a read replica, and has applied the entry that says so.
-  bool is_serving() const;  // It is a voter or a reader, is not loading a snapshot, and is not withdrawn.
+  bool is_serving() const;  // It is a voter or a reader, is not loading a snapshot, withdrawn or stepped aside.
   bool is_leader() const;
   // Returns the view for clients: the group appears as the cluster, and members are identified by node id.
   coord::ClusterView view() const;
@@ -105,6 +106,7 @@ class Replica {
   void MarkActive();
   void LinkMembers();
   bool IsMajorityReachable() const;
+  std::string DescribeProblem() const;  // See ReplicaReport::problem.
 
   SpaceContext& context_;
   const ReplicaSpec spec_;

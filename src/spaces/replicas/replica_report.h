@@ -12,6 +12,9 @@
 
 namespace quorate::spaces {
 
+// The ReplicaReport::problem of a replica that has stepped aside (replica/step_aside.h).
+inline constexpr const char* kSteppedAsideProblem = "its node is degraded; run quorate doctor";
+
 struct ReplicaReport {
   GroupId group;
   ReplicaId replica;

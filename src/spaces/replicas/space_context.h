@@ -39,6 +39,8 @@ struct SpaceManagerOptions {
   std::uint64_t log_queue_bytes_max = 512 << 20;
   std::function<void(NodeId)> close_link = [](NodeId) {};  // Closes the link to a peer after the call has returned.
   OffloadOptions offload;
+  unsigned recovery_doublings_max = 5;   // Limits the growth of a degraded node's recovery time; see DiskState.
+  std::uint64_t probe_bytes = 16 << 20;  // A disk has free space if a file of this size fits: one log segment.
   host::OpenEtcdFile open_etcd_file;
   // Saves the state of a deleted space. The replica stays alive until `done` is called.
   std::function<void(Replica& replica, Done done)> save_final_snapshot = [](Replica&, const Done& done) { done({}); };
@@ -61,6 +63,7 @@ struct SpaceContext {
   std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
   std::size_t strands_after_sweep = 0;      // The size of `strands` after expired entries were last removed.
   std::set<NodeId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
+  std::set<NodeId> degraded_nodes = {};     // May include this node. Set by DiskMonitor.
 
   std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // The space's replica and backend share this strand.
 

@@ -37,7 +37,8 @@ Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
     if (move.leader() ? space->leader() == move.to() : space->state() == "serving" || space->state() == "degraded")
       return Status::Ok();
     if (move.leader()) RETURN_IF_ERROR(BeginMove(move, spaces));
-    stalled_polls = space->state() == "moving" && target->role() != "unreachable" && target->role() != "broken"
+    stalled_polls = space->state() == "moving" && target->role() != "unreachable" && target->role() != "broken" &&
+                            target->role() != "degraded"
                         ? 0
                         : stalled_polls + 1;
   }

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "cli/common/connection_report.h"
 #include "coord/space/errors.h"
 #include "coord/space/types.h"
 #include "env/posix/pem_file.h"
@@ -64,10 +65,13 @@ Result<v1::ListSpacesResponse> SpacesClient::List() {
   const Result<etcdserverpb::StatusResponse> member = client_.MemberStatus();
   if (!member.ok()) return member.status();
   v1::ListSpacesRequest request;
+  v1::ListSpacesResponse response;
+  // A degraded member refuses at once, and the client then asks its other endpoints.
+  if (member->leader() == 0 && HasSteppedAside(client_.current()) && Read("List", request, &response).ok())
+    return response;
   request.set_serializable(member->leader() == 0);
   if (request.serializable())
-    std::fputs("The cluster has no leader: this is one member's view, and it may be stale.\n", stderr);
-  v1::ListSpacesResponse response;
+    std::fputs("This member has no leader: this is its own view, and it may be stale.\n", stderr);
   RETURN_IF_ERROR(Read("List", request, &response));
   return response;
 }

@@ -75,7 +75,7 @@ std::string EtcdFlagsPage() {
       "server exit with status 1, and the error says what to do instead. Use environment variables for the settings "
       "that only Quorate has: `QUORATE_PROTOCOL`, `QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, "
       "`QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, `QUORATE_SNAPSHOT_RATE`, "
-      "`QUORATE_REQUIRE_AUTH`, `QUORATE_ETCD_VERSION`, `QUORATE_DRAIN_TIMEOUT` "
+      "`QUORATE_REQUIRE_AUTH`, `QUORATE_ETCD_VERSION`, `QUORATE_DRAIN_TIMEOUT`, `QUORATE_DISK_STALL_TIMEOUT` "
       "([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | in Quorate |\n|---|---|---|\n";

@@ -13,19 +13,11 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kEtcdEnvPrefix = "ETCD_";
-constexpr std::array<std::string_view, 13> kQuorateOnlyFlags{"protocol",
-                                                             "memory",
-                                                             "snapshot-rate",
-                                                             "log-retention",
-                                                             "log-keep",
-                                                             "listen-admin",
-                                                             "insecure-admin-gateway",
-                                                             "require-auth",
-                                                             "etcd-version",
-                                                             "drain-timeout",
-                                                             "zone",
-                                                             "role",
-                                                             "max-staleness"};
+constexpr std::array<std::string_view, 14> kQuorateOnlyFlags{
+    "protocol",     "memory",        "snapshot-rate",          "log-retention",
+    "log-keep",     "listen-admin",  "insecure-admin-gateway", "require-auth",
+    "etcd-version", "drain-timeout", "disk-stall-timeout",     "zone",
+    "role",         "max-staleness"};
 
 std::string EtcdEnvVariableName(std::string_view flag, std::string_view prefix = kEtcdEnvPrefix) {
   std::string variable(prefix);

@@ -1,11 +1,14 @@
 #include "frontend/etcd/calls/leader_monitor.h"
 
-#include <utility>
+#include <vector>
+
+#include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
 namespace {
 
-constexpr int kLooksWithoutLeaderMax = 3;
+constexpr int kLooksPerElectionTimeout = 4;
+constexpr int kLooksWithoutLeaderMax = 3 * kLooksPerElectionTimeout;
 
 }  // namespace
 
@@ -17,12 +20,8 @@ bool LeaderMonitor::Requires(const net::ServerCall& call) {
   return call.metadata("hasleader") == "true";
 }
 
-bool LeaderMonitor::has_leader() const {
-  return static_cast<bool>(wiring_.backend.cluster().leader);
-}
-
-void LeaderMonitor::Add(LeaderDependent* stream) {
-  streams_.insert(stream);
+void LeaderMonitor::Add(LeaderDependent* stream, bool requires_leader) {
+  streams_[stream] = requires_leader;
   if (timer_ == 0) {
     looks_without_leader_ = 0;
     Arm();
@@ -34,15 +33,25 @@ void LeaderMonitor::Remove(LeaderDependent* stream) {
 }
 
 void LeaderMonitor::Arm() {
-  timer_ = wiring_.executor.After(wiring_.options.election_timeout_ns, [this] { Look(); });
+  timer_ = wiring_.executor.After(wiring_.options.election_timeout_ns / kLooksPerElectionTimeout, [this] { Look(); });
 }
 
 void LeaderMonitor::Look() {
   timer_ = 0;
   if (streams_.empty()) return;
-  looks_without_leader_ = has_leader() ? 0 : looks_without_leader_ + 1;
-  if (looks_without_leader_ < kLooksWithoutLeaderMax) return Arm();
-  for (LeaderDependent* stream : std::exchange(streams_, {})) stream->OnNoLeader();
+  Arm();
+  const coord::ClusterView view = wiring_.backend.cluster();
+  looks_without_leader_ = view.leader ? 0 : looks_without_leader_ + 1;
+  if (looks_without_leader_ < kLooksWithoutLeaderMax && !view.stepped_aside) return;
+  looks_without_leader_ = 0;
+  std::vector<LeaderDependent*> ending;
+  for (const auto& [stream, requires_leader] : streams_) {
+    if (requires_leader || view.stepped_aside) ending.push_back(stream);
+  }
+  for (LeaderDependent* stream : ending) {
+    // Ending one stream may close another.
+    if (const auto entry = streams_.extract(stream)) stream->OnNoLeader(entry.mapped() ? NoLeader() : MemberDegraded());
+  }
 }
 
 }  // namespace quorate::frontend::etcd

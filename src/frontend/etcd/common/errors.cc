@@ -17,6 +17,10 @@ Status NoLeader() {
   return Status::Unavailable("etcdserver: no leader");
 }
 
+Status MemberDegraded() {
+  return Status::Unavailable("quorate: this member is degraded: use another one");
+}
+
 Status ServerStopped() {
   return Status::Unavailable("etcdserver: server stopped");
 }
@@ -57,6 +61,10 @@ Status MissingRequest() {
 
 Status NotAvailable(std::string_view what) {
   return {StatusCode::kUnimplemented, "quorate: " + std::string(what)};
+}
+
+Status WithoutEffect(const Status& refusal) {
+  return coord::errors::Make(coord::Reason::kNoLeader, refusal.code(), refusal.message());
 }
 
 std::optional<bool> MayHaveRun(const Status& failed) {

@@ -14,6 +14,8 @@ namespace quorate::frontend::etcd {
 Status RequestTooLarge();
 Status TooManyRequests();
 Status NoLeader();
+// Ends a stream that does not require a leader. etcd's client would give up after NoLeader, but reconnects after this.
+Status MemberDegraded();
 Status ServerStopped();
 Status NotSupportedForLearner();
 Status PermissionNotGiven();
@@ -21,6 +23,8 @@ Status UserWithoutPassword();
 // Of a request that failed: whether it may have been executed all the same. Nothing: the code says so (a refusal), or
 // nobody can say.
 std::optional<bool> MayHaveRun(const Status& failed);
+// Marks the refusal of a call that has not begun, so that MayHaveRun returns false for it.
+Status WithoutEffect(const Status& refusal);
 // Whether it can be hashed.
 Status CheckPassword(std::string_view password);
 Status BadMemberUrls();

@@ -24,7 +24,7 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
         leader_monitor_(leader_monitor),
         who_(std::move(who)),
         call_(std::make_shared<net::ServerCall*>(&call)) {
-    if (LeaderMonitor::Requires(call)) leader_monitor_.Add(this);
+    leader_monitor_.Add(this, LeaderMonitor::Requires(call));
   }
   ~KeepAliveStream() override { Close(); }
 
@@ -42,7 +42,7 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
     EndWhenAnswered();
   }
   void OnDone() override { Close(); }
-  void OnNoLeader() override { End(NoLeader()); }
+  void OnNoLeader(const Status& status) override { End(status); }
 
  private:
   bool open() const { return *call_ != nullptr; }

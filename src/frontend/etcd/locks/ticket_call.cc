@@ -58,11 +58,15 @@ void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::
 
 void TicketCall::SetRequireLeader(bool required) {
   LeaderMonitor& monitor = service_context_.lock()->leader_monitor;
-  required ? monitor.Add(this) : monitor.Remove(this);
+  if (required) {
+    monitor.Add(this, /*requires_leader=*/true);
+  } else {
+    monitor.Remove(this);
+  }
 }
 
-void TicketCall::OnNoLeader() {
-  if (open()) Finish(NoLeader());
+void TicketCall::OnNoLeader(const Status& status) {
+  if (open()) Finish(status);
 }
 
 void TicketCall::Finish(const Status& status) {

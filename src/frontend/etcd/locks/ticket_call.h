@@ -54,7 +54,7 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
  private:
   class Handler;
 
-  void OnNoLeader() override;
+  void OnNoLeader(const Status& status) override;
   void Close();
 
   const std::weak_ptr<const LocksService::Context> service_context_;

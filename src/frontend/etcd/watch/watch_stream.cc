@@ -52,7 +52,7 @@ bool IsEmptyRange(const coord::WatchRequest& request) {
 WatchStream::WatchStream(const Wiring& wiring, LeaderMonitor& leader_monitor, net::ServerCall& call,
                          std::shared_ptr<CallAuth> who)
     : wiring_(wiring), leader_monitor_(leader_monitor), who_(std::move(who)), call_(&call) {
-  if (LeaderMonitor::Requires(call)) leader_monitor_.Add(this);
+  leader_monitor_.Add(this, LeaderMonitor::Requires(call));
 }
 
 void WatchStream::OnMessage(std::string_view message) {
@@ -295,8 +295,8 @@ void WatchStream::ScheduleCapacityPoll() const {
   });
 }
 
-void WatchStream::OnNoLeader() {
-  End(NoLeader());
+void WatchStream::OnNoLeader(const Status& status) {
+  End(status);
 }
 
 void WatchStream::Send(const etcdserverpb::WatchResponse& response) {

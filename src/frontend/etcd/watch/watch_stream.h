@@ -47,7 +47,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   void OnCompacted(std::int64_t id, Revision compact_revision) override;
   bool CanTake() const override;
 
-  void OnNoLeader() override;
+  void OnNoLeader(const Status& status) override;
 
  private:
   struct Watch {

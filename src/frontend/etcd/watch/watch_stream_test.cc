@@ -429,6 +429,20 @@ TEST_F(WatchStreamTest, AStreamThatRequiresALeaderEndsAfterThreeElectionTimeouts
   EXPECT_EQ(backend_.machine().watches().size(), 1u);
 }
 
+TEST_F(WatchStreamTest, AllStreamsEndSoonAfterTheMemberHasSteppedAside) {
+  Stream with_leader(frontend_, executor_, true);
+  Stream plain(frontend_, executor_, false);
+  with_leader.Create(Default);
+  plain.Create(Default);
+  backend_.view()->leader = ReplicaId();
+  backend_.view()->stepped_aside = true;
+  executor_.Advance(Options().election_timeout_ns / 2);
+  ASSERT_TRUE(with_leader.call().finished.has_value() && plain.call().finished.has_value());
+  ExpectError(*with_leader.call().finished, StatusCode::kUnavailable, "etcdserver: no leader");
+  ExpectError(*plain.call().finished, StatusCode::kUnavailable, "quorate: this member is degraded: use another one");
+  EXPECT_EQ(backend_.machine().watches().size(), 0u);
+}
+
 TEST_F(WatchStreamTest, AMalformedRequestEndsTheStreamAndAnEmptyOneDoesNot) {
   Stream stream(frontend_, executor_);
   stream.Send(WatchRequest());

@@ -43,7 +43,8 @@ function members(reports, findings) {
         : report.lag_entries ? `${count(report.lag_entries)} entries\n${duration(report.lag_seconds)}` : "none") : unknown,
       styled(reach ?? (member.round_trip_us >= 0 && severity("round-trip") === "warning" ? "warning" : undefined), contact,
         member.round_trip_us >= 0 && `\nround trip ${(member.round_trip_us / 1000).toFixed(1)} ms`),
-      report ? styled(severity("disk-full", "room", "slow-disk"), report.disk_full ? "full" : `${size(report.disk.free_bytes)} free`,
+      report ? styled(severity("degraded", "disk-full", "room", "slow-disk"), report.disk_full ? "full" : `${size(report.disk.free_bytes)} free`,
+        report.degradation?.reason && (report.degradation.recovering ? "\nrecovering" : "\ndegraded"),
         report.syncs > 0 && `\nsync ${(report.sync_mean_us / 1000).toFixed(1)} ms`) : unknown,
       report ? styled(severity("quota", "alarm"), report.quota_bytes
         ? `${Math.floor(100 * report.size_bytes / report.quota_bytes)} % of ${size(report.quota_bytes)}` : "none") : unknown,

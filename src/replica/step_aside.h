@@ -1,0 +1,73 @@
+// StepAsideRule decides what one group does while the disk of its node is degraded.
+//
+// Problem: a node whose disk hangs or is full still answers heartbeats, so no election replaces it. As a leader, it
+// refuses all writes or expires no session. As a follower, it keeps its clients, whose requests and watches then hang.
+//
+// Rule: spaces::DiskMonitor tells every group of the node how bad the fault is, and how the disks of the peers are.
+//  - While a fault lasts (kFaulty), the group transfers its leadership.
+//  - If the fault is severe, the group also steps aside: it refuses its clients, as if it had no leader.
+//  - Both steps need a quorum of other voters that have proven their disks after the fault began. If shared storage
+//    stalls, no voter has such a proof, so nothing moves and no client is sent away.
+//  - The group stays aside until the node is healthy again, but only while a quorum of other voters can serve. After
+//    the fault has ended (kRecovering), voters that are recovering themselves do not count. Otherwise all replicas
+//    could stay aside together.
+//  - A replica may be far behind after a long fault. So it also stays aside until it has caught up with its leader.
+//  - A degraded node delays its campaigns, and is the last choice as the target of a leadership transfer.
+//
+// Why it is safe: the rule only refuses requests, transfers leadership and delays elections. The node still votes,
+// acknowledges and applies only what it has synced. A wrong decision can cost availability, but never correctness.
+//
+// Runs on the group's executor.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "base/ids.h"
+#include "consensus/core.h"
+
+namespace quorate::replica {
+
+// The stages are ordered from best to worst. A node is degraded in every stage but kHealthy.
+enum class DiskStage : std::uint8_t { kHealthy, kRecovering, kFaulty, kSevere };
+
+// What is known about the disk of another node. All fields are false for a node that runs an older version.
+struct PeerDisk {
+  bool degraded = false;
+  bool working = false;  // The node answers, and has had no fault lately. Known only while either node is degraded.
+  bool proven = false;   // It is working, and has synced a write that began after the current fault of this node.
+  friend bool operator==(const PeerDisk&, const PeerDisk&) = default;
+};
+
+struct DiskHealth {
+  DiskStage stage = DiskStage::kHealthy;
+  bool blocks = false;  // File operations on this node may not return.
+  std::function<PeerDisk(ReplicaId)> of_peer = [](ReplicaId) { return PeerDisk(); };
+};
+
+class StepAsideRule {
+ public:
+  explicit StepAsideRule(ReplicaId self) : self_(self) {}
+
+  void SetHealth(DiskHealth health) { health_ = std::move(health); }
+  // Call this after the health or the membership has changed.
+  void Evaluate(const consensus::Membership& members);
+
+  void OnCaughtUp() { catching_up_ = false; }
+
+  const DiskHealth& health() const { return health_; }
+  bool degraded() const { return health_.stage != DiskStage::kHealthy; }
+  bool yields_leadership() const { return yields_leadership_; }
+  bool stepped_aside() const { return stepped_aside_; }
+  bool catching_up() const { return catching_up_; }  // From the end of the time aside until OnCaughtUp.
+
+ private:
+  const ReplicaId self_;
+  DiskHealth health_;
+  bool yields_leadership_ = false;
+  bool stepped_aside_ = false;
+  bool catching_up_ = false;
+};
+
+}  // namespace quorate::replica
