@@ -100,6 +100,8 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   }
   if (scenario.zookeeper.high != 0) cluster.storage.machine.reap_znodes_every_ns = kSecond;
   cluster.older_permille = scenario.older_permille;
+  if (scenario.lasting)
+    cluster.storage.machine.buffer.backlog_bytes = 512 << 10;  // So that a hung flush stops applying.
   cluster.core.phase1_quorum = scenario.phase1_quorum;
   cluster.core.phase2_quorum = scenario.phase2_quorum;
   Set(cluster.core.alpha, scenario.alpha);

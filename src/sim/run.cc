@@ -22,6 +22,7 @@
 #include "sim/workloads/consul/clients.h"
 #include "sim/workloads/lock_clients.h"
 #include "sim/workloads/session_clients.h"
+#include "sim/workloads/sites/lasting_fault.h"
 #include "sim/workloads/sites/site_workload.h"
 #include "sim/workloads/spaces/space_workload.h"
 #include "sim/workloads/txn/clients.h"
@@ -64,6 +65,7 @@ class Simulation {
         consul_(options.seed, options.scenario, cluster_),
         transactions_(options.seed, options.scenario, cluster_),
         sites_(options.seed, options.scenario, cluster_),
+        lasting_(options.seed, cluster_),
         churn_(options.seed, cluster_),
         nemesis_(DrawNemesis(options, random_), cluster_, churn_) {}
 
@@ -85,6 +87,7 @@ class Simulation {
     const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && sites_.AwaitLeaders() &&
                       tenants_.AwaitConvergence() && transactions_.StopAndCheck() && Settle() && Rest();
     if (calm) Judge();
+    if (options_.scenario.lasting && !cluster_.monitor().violated()) lasting_fault_ = lasting_.Run();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
   }
@@ -356,6 +359,7 @@ class Simulation {
     report.snapshots = cluster_.monitor().snapshots_loaded();
     report.faults = nemesis_.faults();
     report.faults_by_kind = nemesis_.faults_by_kind();
+    if (!lasting_fault_.empty()) ++report.faults_by_kind[lasting_fault_];
     report.probes = ProbesReached();
     report.entries = cluster_.monitor().entries();
     report.frames = cluster_.network().frames_delivered();
@@ -385,6 +389,8 @@ class Simulation {
   consul::Clients consul_;
   cross_space::Clients transactions_;
   SiteWorkload sites_;
+  LastingFault lasting_;
+  std::string lasting_fault_;  // Its name, if the run ended with one.
   Churn churn_;
   Nemesis nemesis_;
   std::uint64_t extra_turns_ = 0;

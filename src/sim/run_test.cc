@@ -97,6 +97,16 @@ TEST_P(RunProtocol, EveryScenarioReplaysExactlyAndIsGood) {
   }
 }
 
+TEST_P(RunProtocol, AFaultThatNeverHealsCostsNoClientMoreThanThreeSeconds) {
+  constexpr std::uint64_t kSeedsPerProtocol = 4;
+  const std::uint64_t first = static_cast<std::uint64_t>(GetParam()) * kSeedsPerProtocol;
+  for (std::uint64_t seed = first; seed < first + kSeedsPerProtocol; ++seed) {
+    const Report report =
+        RunSeedApart(Pinned({.name = "", .protocol = GetParam(), .seed = seed, .scenario = "lasting", .note = ""}));
+    EXPECT_TRUE(report.ok()) << "seed " << seed << " " << Why(report);
+  }
+}
+
 TEST_P(RunProtocol, APlanOfAllStrikesIsTheRunItself) {
   RunOptions options = Seed(4, GetParam());
   const Report drawn = RunSeedApart(options);

@@ -18,7 +18,7 @@ namespace {
 constexpr std::uint64_t kWeightMax = 3;
 // For scenarios that name them; seeds without one do not draw them.
 const std::set<std::string> kOnlyAsked = {"clock-jump",   "move",     "disk-refill", "mending-links",
-                                          "easing-flush", "set-back", "zone-loss"};
+                                          "easing-flush", "set-back", "zone-loss",   "hung-disk"};
 constexpr std::uint64_t kStormGapMinNs = 2 * kMillisecond;
 constexpr std::uint64_t kStormFaultMaxNs = 700 * kMillisecond;  // how long one fault of a storm lasts
 constexpr std::uint64_t kCalmMinNs = 3 * kSecond;               // after a storm
@@ -82,6 +82,7 @@ const std::vector<Nemesis::Fault>& Nemesis::AllFaults() {
       {"easing-flush", 0, &Nemesis::EaseFlush},
       {"set-back", 0, &Nemesis::SetBack},
       {"zone-loss", 0, &Nemesis::LoseZone},
+      {"hung-disk", 0, &Nemesis::HangDisks},
   };
   return all;
 }
@@ -433,6 +434,15 @@ void Nemesis::SlowDisk() {
   if (victim == nullptr) return;
   victim->set_slow_disk(random_.Between(10 * kMillisecond, 500 * kMillisecond));
   After(DrawDuration(500 * kMillisecond, 5 * kSecond), [victim] { victim->set_slow_disk(0); });
+}
+
+// The disk of one member hangs for a while, or the storage that all members share.
+void Nemesis::HangDisks() {
+  const std::uint64_t until_ns = cluster_.scheduler().now() + DrawDuration(500 * kMillisecond, 6 * kSecond);
+  const Member* victim = random_.Chance(800) ? Victim() : nullptr;
+  for (Member* member : Present()) {
+    if (victim == nullptr || member == victim) member->HangDiskUntil(until_ns);
+  }
 }
 
 void Nemesis::SlowNetwork() {

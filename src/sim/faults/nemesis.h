@@ -72,6 +72,7 @@ class Nemesis {
   void Flap();
   void ResetLinks();
   void SlowDisk();
+  void HangDisks();
   void SlowNetwork();
   void PauseOne();
   void Transfer();

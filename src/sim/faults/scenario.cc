@@ -51,6 +51,7 @@ const std::vector<Field>& Fields() {
       {"cluster.members", 1, 4, 1, 7, 1, [](S s, N n) { s.members = n; }},
       {"cluster.by_table", 1, 1, 0, 1, 1, [](S s, N n) { s.by_table = n[0] == 1; }},
       {"cluster.sites", 1, 1, 0, 1, 1, [](S s, N n) { s.sites = n[0] == 1; }},
+      {"nemesis.lasting", 1, 1, 0, 1, 1, [](S s, N n) { s.lasting = n[0] == 1; }},
       {"cluster.small_steps", 1, 1, 0, 1, 1, [](S s, N n) { s.small_steps = n[0] == 1; }},
       {"cluster.quota_kib", 1, 2, 16, 1'048'576, 1, [](S s, N n) { s.quota_kib = ToSpan(n); }},
       {"cluster.older_builds", 1, 1, 0, 1, 1'000, [](S s, N n) { s.older_permille = n[0]; }},

@@ -76,6 +76,7 @@ Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Mo
       disk_(std::make_unique<env::MemoryDisk>(*disk_executor_, random_.Next())) {
   probe_.set_appetite(options_.storage.watch_appetite);
   disk_->SetLatency([this](const std::string&, std::uint64_t) {
+    if (faults_.disk_hangs_until_ns > scheduler_.now()) return faults_.disk_hangs_until_ns - scheduler_.now();
     std::uint64_t latency = random_.Between(options_.storage.sync_min_ns, options_.storage.sync_max_ns);
     if (faults_.slow_disk_max_ns != 0) latency += random_.Below(faults_.slow_disk_max_ns);
     return latency;
@@ -141,6 +142,12 @@ void Member::Pause(std::uint64_t until) {
 
 void Member::LimitDisk(std::uint64_t more_bytes) {
   disk_->SetCapacity(disk_->used() + more_bytes);
+  faults_.disk_limited = true;
+}
+
+// The capacity is below what is used, so removing files makes no space either.
+void Member::FillDiskPermanently() {
+  disk_->SetCapacity(1);
   faults_.disk_limited = true;
 }
 
@@ -350,6 +357,7 @@ std::unique_ptr<coord::Machine> Member::OpenMachine() {
 store::MemoryEngineHooks Member::Hooks() {
   store::MemoryEngineHooks hooks;
   hooks.write_delay_ns = [this](const store::EngineBatch&) {
+    if (faults_.flushes_hang_until_ns > scheduler_.now()) return faults_.flushes_hang_until_ns - scheduler_.now();
     return random_.Below(options_.storage.flush_max_ns + faults_.slow_flush_max_ns + 1);
   };
   hooks.read_delay_ns = [this] { return random_.Below(kMillisecond + faults_.slow_flush_max_ns / 8); };

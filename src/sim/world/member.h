@@ -109,6 +109,10 @@ class Member {
   // So many bytes more fit on the disk.
   void LimitDisk(std::uint64_t more_bytes);
   void UnlimitDisk();
+  // A sync of the log, or a flush of the keyspace, that begins before `until_ns` returns only then.
+  void HangDiskUntil(std::uint64_t until_ns) { faults_.disk_hangs_until_ns = until_ns; }
+  void HangFlushesUntil(std::uint64_t until_ns) { faults_.flushes_hang_until_ns = until_ns; }
+  void FillDiskPermanently();
   // It met something that it must not go on with: the process ends.
   bool failed() const { return failed_; }
 
@@ -164,6 +168,8 @@ class Member {
     std::uint64_t slow_flush_max_ns = 0;
     std::uint64_t failing_flush_permille = 0;
     bool disk_limited = false;
+    std::uint64_t disk_hangs_until_ns = 0;
+    std::uint64_t flushes_hang_until_ns = 0;
   };
   struct Damage {
     bool log = false;

@@ -32,6 +32,8 @@ spaces::SpaceManagerOptions SpaceRuntime::MakeOptions(const host::HostOptions& s
   options.backlog_bytes = kBacklogBatches * storage.machine.buffer.batch_bytes;
   options.cache_bytes = storage.machine.memory_bytes;
   options.has_workers = context_.reactors != 0;
+  options.probe_bytes = storage.segment_bytes;
+  options.recovery_doublings_max = 2;  // A run waits only 20 s for every member to serve again.
   // The thresholds are low because simulated clients produce little load.
   options.offload = {.node_load_min = 0, .space_load_min = 4, .share_percent_max = 100, .cooldown_ticks = 1};
   options.observe = [this](const spaces::ReplicaSpec& spec, coord::Machine& machine) {
