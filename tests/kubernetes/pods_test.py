@@ -175,6 +175,22 @@ def restarted_pods_keep_their_ids_and_an_empty_pod_0_joins():
         assert changed(members, deployment.wait_settled(3)) == [PODS[0]] and record()["cluster"] == cluster
 
 
+def pod_restarts_on_a_full_volume():
+    with installed(0) as deployment, contextlib.ExitStack() as stack:
+        volume = deployment.volume(PODS[0])
+        volume.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", volume], check=True)
+        stack.callback(subprocess.run, ["umount", "--lazy", volume])
+        members = deployment.scale_and_wait(1)
+        for _ in range(3):
+            with deployment.down(PODS[0]):
+                subprocess.run(["dd", "if=/dev/zero", f"of={volume}/filler", "bs=1M", "oflag=append", "conv=notrunc"], capture_output=True)
+            assert wait_for("a probe", lambda: deployment.failures or deployment.pods()[PODS[0]].probe_succeeds("readinessProbe")) is True
+            assert deployment.retry(PODS[0], "kv/range", key=encoded("load/"), range_end=encoded("load0"))["kvs"]
+        (volume / "filler").unlink()
+        assert deployment.wait_settled(1) == members
+
+
 def a_lost_majority_waits_and_is_restored_from_a_survivor():
     with installed(3) as deployment:
         members, cluster, restore = deployment.wait_settled(3), record()["cluster"], deployment.job("quorate-restore")
@@ -413,7 +429,7 @@ def chart_installs_upgrades_and_serves_every_protocol_with_tls():
 
 
 SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replicas_and_old_volumes_join_as_new_members,
-         restarted_pods_keep_their_ids_and_an_empty_pod_0_joins]
+         restarted_pods_keep_their_ids_and_an_empty_pod_0_joins, pod_restarts_on_a_full_volume]
 LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
         membership_converges_when_pods_are_killed_during_scaling, membership_survives_killing_or_deleting_all_pods_at_once,
         leaving_pod_waits_while_the_quorum_depends_on_it, pod_that_could_not_leave_is_removed_later_or_requested_back,
