@@ -55,6 +55,12 @@ quorate_protocol_test(process.upgrade raft process/upgrade_test.py)
 quorate_labelled_test(process.snapshot_rate matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/snapshot_rate_test.py)
 quorate_protocol_test(process.snapshot raft process/snapshot_test.py)
 quorate_protocol_test(process.full_disk raft process/full_disk_test.py)
+quorate_protocol_command(process.degraded raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/process/degraded_test.py)
+foreach(protocol raft ${QUORATE_OTHER_PROTOCOLS})
+  quorate_labelled_test(process.degraded_slow.${protocol} matrix ${protocol} /usr/bin/python3
+                        ${CMAKE_CURRENT_SOURCE_DIR}/process/degraded_test.py --slow)
+endforeach()
+quorate_protocol_test(process.full_disk_start raft process/full_disk_start_test.py)
 quorate_process_test(process.disk_faults process/disk_faults_test.py a_disk_fault_at_startup_loses_no_data_and_any_exit_names_the_error)
 quorate_labelled_test(process.disk_faults_load matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/disk_faults_test.py
                       after_a_disk_fault_under_load_the_server_resumes_or_exits_with_the_error)
@@ -162,4 +168,5 @@ foreach(name compat.kube compat.kube.paxos compat.kube.zab compat.npm compat.npm
 endforeach()
 
 # Starts the longest suites first, so that none of them runs alone at the end.
-set_tests_properties(compat.etcdctl process.membership process.tls process.kill process.kill.paxos process.damage_matrix transactions PROPERTIES COST 100)
+set_tests_properties(compat.etcdctl process.membership process.tls process.kill process.kill.paxos process.damage_matrix process.degraded transactions
+                     PROPERTIES COST 100)

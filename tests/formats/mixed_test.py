@@ -10,6 +10,7 @@ import signal
 import subprocess
 import types
 
+from harness import degraded
 from harness.catch_up import FLAGS, leave_behind
 from harness.cluster import QUORATE, Cluster, CommandFailed, run, wait_for
 from harness.formats import consul_rows, spaces, znodes
@@ -21,6 +22,7 @@ LOAD_SECONDS = 4
 # A cluster can also go back to these, when the new members stay at their feature level.
 RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
             "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11, "4f43e3dcb584": 11, "7def72c573f5": 11}
+LAST_WITHOUT_DEGRADED_STATE = "7def72c573f5"
 LOCKS_LEVEL, ZNODES_LEVEL, CONSUL_AND_SPACES_LEVEL = 6, 7, 10  # The level of the first release that has each.
 TABLE_CONSUL, TABLE_LOCK = 4, 7
 FIRST_LEVEL_OF_TABLE = {TABLE_LOCK: LOCKS_LEVEL, znodes.TABLE_ZNODE: ZNODES_LEVEL, TABLE_CONSUL: CONSUL_AND_SPACES_LEVEL}
@@ -238,12 +240,29 @@ def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, prot
                     wait_equal_rows(old, new, space)
 
 
+def an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it(commit, protocol):
+    cluster = degraded.FaultyCluster(protocol=protocol)
+    victim, old, _ = cluster.members
+    old.binary = binary_of(commit)
+    with cluster:
+        cluster.make_leader(old)
+        degraded.hang_syncs(victim)
+        cluster.write_until("the fault to be severe", lambda: victim.metric("quorate_disk_sync_waiting_seconds") > 3, old)
+        degraded.check_abandoned_sessions_expire(cluster, old)
+        assert victim.metric("quorate_degraded") and not victim.metric("quorate_stepped_aside")
+        victim.faults.heal()
+        cluster.wait_equal_hashes()
+        assert old.metric("quorate_peer_messages_dropped_total") == 0
+
+
 def tests_for(commit):
     yield from (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member)
     if commit in RELEASED:
         yield a_cluster_is_taken_over_in_any_order_and_back
     if RELEASED.get(commit, 0) >= LOCKS_LEVEL:
         yield both_builds_store_the_same_locks_znodes_consul_state_and_spaces
+    if commit == LAST_WITHOUT_DEGRADED_STATE:
+        yield an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it
 
 
 if __name__ == "__main__":

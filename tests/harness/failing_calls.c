@@ -1,5 +1,6 @@
 // Loaded before libc into a server under test (LD_PRELOAD): calls of files fail as the mapped file that FAILING_CALLS names
-// says. Its text is "CALL ERRNO TIMES PART": calls of that name, of paths that hold PART, as often as TIMES (-1: always).
+// says. Its text is "CALLS ERRNO TIMES PART": calls of those names, of paths that hold PART, as often as TIMES (-1: always).
+// If ERRNO is 0, the calls block instead: for TIMES milliseconds, or with -1 until the text is cleared.
 // A negative ERRNO kills the process instead, before call number TIMES.
 // How many did stands as a 64-bit number at offset 2048. failing_calls.py writes it.
 #define _GNU_SOURCE
@@ -30,13 +31,18 @@ __attribute__((constructor)) static void map_control(void) {
 }
 
 static int fails(const char *call, const char *path) {
-  char name[32], part[256];
+  char name[96], part[256];
   int error;
   long times;
   if (!control || !control[0] || !path) return 0;
-  if (sscanf(control, "%31s %d %ld %255s", name, &error, &times, part) != 4) return 0;
-  if (strcmp(name, call) != 0 || !strstr(path, part)) return 0;
+  if (sscanf(control, "%95s %d %ld %255s", name, &error, &times, part) != 4) return 0;
+  if (!strstr(name, call) || !strstr(path, part)) return 0;
   atomic_long *hits = (atomic_long *)(control + 2048);
+  if (error == 0) {
+    atomic_fetch_add(hits, 1);
+    for (long waited = 0; *(volatile char *)control && (times < 0 || waited < times); waited += 10) usleep(10000);
+    return 0;
+  }
   if (error < 0) {
     if (atomic_fetch_add(hits, 1) + 1 == times) raise(SIGKILL);
     return 0;

@@ -36,6 +36,10 @@ class Faults:
         self.control[1:len(text)] = text[1:]
         self.control[0:1] = text[0:1]
 
+    def block(self, calls, part, milliseconds=-1):
+        """Makes each of the comma-separated `calls` take that long, or by default blocks them until `heal`."""
+        self.fail(calls, 0, part, milliseconds)
+
     def heal(self):
         self.control[0:1] = b"\0"
 

@@ -43,10 +43,10 @@ class SpacesCluster(Cluster):
     def node(self, name):
         return next(member for member in self.members if member.name == name)
 
-    def quorate(self, *arguments, at=None, check=True, stdin=""):
+    def quorate(self, *arguments, at=None, check=True, stdin="", timeout=30):
         endpoints = at.etcd if at else ",".join(member.etcd for member in self.running())
-        done = subprocess.run([QUORATE, *map(str, arguments), "--endpoints", endpoints, "--timeout", "30"], input=stdin, text=True,
-                              capture_output=True, timeout=5 * PATIENCE_SECONDS)
+        done = subprocess.run([QUORATE, *map(str, arguments), "--endpoints", endpoints, "--timeout", str(timeout)], input=stdin,
+                              text=True, capture_output=True, timeout=5 * PATIENCE_SECONDS)
         if check and done.returncode != 0:
             raise CommandFailed(f"quorate {' '.join(map(str, arguments))}: {done.stderr.strip()}")
         return done
