@@ -13,7 +13,7 @@ help:
 	@echo "make test           everything that CI runs (docs/dev/testing.md)"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
-	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes docs/reference/performance.md's tables"
+	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes the tables in docs/reference"
 	@echo "make test-sanitize  unit tests and real processes under asan+ubsan and under tsan; PART=name: one part"
 	@echo "make fuzz           hostile bytes for every decoder until Ctrl-C; FUZZ_SECONDS=600 make fuzz: so long for each"
 	@echo "make sim-long       the simulator until Ctrl-C; a report in build/sim-long, and failure if a rare branch was never reached"
@@ -84,7 +84,7 @@ check: packages-build packages-check packages-npm
 format: packages-check
 	@git ls-files 'src/*.h' 'src/*.cc' 'tests/*.cc' 'bench/*.cc' | xargs clang-format-16 -i
 
-bench: build packages-newest-peers
+bench: build packages-newest-peers packages-failures
 	@ninja -C build/release echo_server conformance_driver
 	@tools/run-bench
 	@bench/protocols.py
@@ -97,6 +97,7 @@ bench: build packages-newest-peers
 	@bench/cross_space.py
 	@bench/sites.py
 	@bench/cores.py
+	@bench/failures.py --write
 
 fuzz: packages-build packages-fuzz
 	@tools/fuzz $(if $(FUZZ_SECONDS),--seconds $(FUZZ_SECONDS))
