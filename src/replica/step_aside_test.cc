@@ -164,6 +164,16 @@ TEST_P(LastingFaultTest, DegradedVoterIsNoSuccessorAndNoTargetOfATransfer) {
   EXPECT_EQ(transferred, Fate::kRefused);
 }
 
+TEST_P(LastingFaultTest, LeaderOutlastsAStallOfAllDisks) {
+  Begin(3);
+  MakeLeader(1);
+  const consensus::Leadership before = Of(1).group().leadership();
+  for (const std::uint64_t id : {1, 2, 3})
+    Of(id).disk.SetLatency([](const std::string&, std::uint64_t) { return 3 * kSecond; });
+  EXPECT_EQ(Put(Of(1), "stalled"), Fate::kApplied);
+  EXPECT_EQ(Of(1).group().leadership(), before);
+}
+
 TEST_P(LastingFaultTest, RecoveredReplicaStaysAsideUntilItHasCaughtUp) {
   Begin(3);
   MakeLeader(2);

@@ -203,7 +203,9 @@ void Node::TickLeading(Leading& leading) {
 }
 
 // A leader that no quorum answers gives up, so that its clients look for another. Answers wait behind acknowledgements
-// that wait for a sync: an established leader waits twice as long.
+// that wait for a sync: an established leader waits twice as long. If its own sync has hung for all that time too, the
+// storage is probably shared, and no other leader would do better. It then stays for as long as it has links to a
+// quorum.
 void Node::CheckQuorum(Leading& leading) {
   const std::uint64_t patience = (leading.secured() ? 2 : 1) * options_.election_ticks;
   if (++leading.quorum_elapsed < patience) return;
@@ -211,7 +213,11 @@ void Node::CheckQuorum(Leading& leading) {
   leading.caught_up_from = std::max(leading.history_end, hard_.commit);
   const bool heard = HasQuorum(leading, true, [](const Session& session) { return session.heard; });
   for (auto& [id, session] : leading.sessions) session.heard = false;
-  if (!heard) GoLooking();
+  const bool own_sync_hangs = writes_.durable() < std::exchange(leading.last_at_quorum_check, log_.last());
+  const bool shares_stall =
+      own_sync_hangs && leading.established() &&
+      HasQuorum(leading, true, [](const Session& session) { return session.stage == Stage::kActive; });
+  if (!heard && !shares_stall) GoLooking();
 }
 
 }  // namespace quorate::consensus::zab

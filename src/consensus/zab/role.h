@@ -78,6 +78,7 @@ struct Leading {
   Vote vote;  // by which it was elected
   std::uint64_t heartbeat_elapsed = 0;
   std::uint64_t quorum_elapsed = 0;
+  LogIndex last_at_quorum_check;
   std::uint64_t uncommitted_bytes = 0;  // payload above the commit index
   std::optional<Transfer> transfer;
   LogIndex settled;         // the latest configuration known to be committed, and what follows from that was done

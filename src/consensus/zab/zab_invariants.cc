@@ -117,6 +117,7 @@ std::uint64_t Node::Fingerprint() const {
     h.Add(leading->own_promise <= writes_.persisted() ? 1 : 0).Add(leading->own_ack <= writes_.persisted() ? 1 : 0);
     h.Add(left(options_.heartbeat_ticks, leading->heartbeat_elapsed));
     h.Add(left(2 * options_.election_ticks, leading->quorum_elapsed));
+    if (writes_.durable() < leading->last_at_quorum_check) h.Add(leading->last_at_quorum_check);
     h.Add(leading->settled).Add(leading->caught_up_from).Add(leading->reads.Hash());
     h.Add(leading->vote.epoch).Add(leading->vote.last.epoch).Add(leading->vote.last.index).Add(leading->vote.leader);
     h.Add(leading->vote.nominated ? 1 : 0);
