@@ -72,13 +72,6 @@ bool KeepsItsText(const net::CallEnd& end) {
   return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 
-// Whether the member has refused the call without running it, because it has no leader or is degraded.
-bool IsSentAway(const Status& status) {
-  return status.code() == StatusCode::kUnavailable &&
-         (status.message() == "etcdserver: no leader" ||
-          status.message().starts_with("quorate: this member is degraded"));
-}
-
 }  // namespace
 
 class EtcdClient::Impl {
@@ -253,7 +246,8 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
     if (!lost) {
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
       const bool not_run = effect == Effect::kRead || call.end.status.message().starts_with("etcdserver: not ready");
-      if (((unavailable && not_run) || IsSentAway(call.end.status)) && impl_->TryAnotherMember(&refusals)) continue;
+      const bool had_no_effect = not_run || (call.end.told && !call.end.may_have_run);
+      if (unavailable && had_no_effect && impl_->TryAnotherMember(&refusals)) continue;
       if (impl_->options().patient && unavailable && not_run && impl_->Pause(limit)) continue;
       const bool warn = effect == Effect::kWrite && IsOutcomeUnknown(call.end) && !KeepsItsText(call.end);
       return warn ? Unknown(call.end.status) : call.end.status;
@@ -504,7 +498,8 @@ Status EtcdClient::Snapshot(const std::function<Status(const etcdserverpb::Snaps
       impl_->RunUntil(kNoLimit, [&] { return stream.done; });
     }
     if (!verdict.ok()) return verdict;
-    if (!begun && IsSentAway(stream.end.status) && impl_->TryAnotherMember(&refusals)) continue;
+    const bool refused = !begun && stream.end.status.code() == StatusCode::kUnavailable && stream.end.has_grpc_status;
+    if (refused && impl_->TryAnotherMember(&refusals)) continue;
     if (stream.end.status.ok() || begun || impl_->channel().state() == ChannelState::kReady) return stream.end.status;
     impl_->NextEndpoint();
     if (!impl_->Pause(limit)) return stream.end.status;
