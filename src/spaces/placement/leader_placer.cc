@@ -11,6 +11,9 @@ namespace quorate::spaces {
 namespace {
 
 constexpr std::uint64_t kStableNs = 2 * kSecond;
+// Even a tie-breaker waits this long for a new contact, because a restarted node finds out only then if its disk is
+// full.
+constexpr std::uint64_t kContactMinNs = kSecond;
 constexpr unsigned kDoublingsMax = 4;
 // A transfer stops counting as recent this long after the wait that it caused has ended.
 constexpr std::uint64_t kRecentNs = 20 * kSecond;
@@ -109,7 +112,8 @@ std::vector<NodeId> LeaderPlacer::StableTargets(GroupState& state) const {
   std::vector<NodeId> targets = state.better_nodes;
   std::erase_if(targets, [&](NodeId node) {
     const auto contact = contacts_.find(node);
-    return contact == contacts_.end() || now_ns < std::max(contact->second.since_ns, leading_since_ns) + wait_ns;
+    if (contact == contacts_.end() || now_ns < contact->second.since_ns + kContactMinNs) return true;
+    return now_ns < std::max(contact->second.since_ns, leading_since_ns) + wait_ns;
   });
   return targets;
 }

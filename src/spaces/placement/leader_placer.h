@@ -6,7 +6,7 @@
 // when all of these hold:
 //  - This node has led, and the target has been healthy on one link, for two seconds. That time doubles with each
 //    recent transfer of the group, so a node that keeps failing gets the leadership ever more rarely. A tie-breaker
-//    does not wait, because it may be too small to lead.
+//    may be too small to lead, so it waits only until the target has been healthy for one second.
 //  - The target has just reported that it serves the group, and has applied what this node had applied half a
 //    second earlier.
 //

@@ -159,9 +159,9 @@ TEST_F(ScriptedPlacerTest, DrainingNodeOrLearnerIsNoBetterLeader) {
   EXPECT_EQ(placer_.misplaced(), 0U);
 }
 
-TEST_F(ScriptedPlacerTest, TieBreakerGivesUpEveryGroupWithoutWaiting) {
+TEST_F(ScriptedPlacerTest, TieBreakerGivesUpEveryGroupOnceItHasKnownTheOthersForASecond) {
   EditPolicy([](auto& policy) { policy.SetRole("n1", coord::NodeRole::kTieBreaker); });
-  EXPECT_EQ(Tick(0, {Ready(2), Ready(5)}), Times{0});
+  EXPECT_EQ(Tick(1'000, {Ready(2), Ready(5)}), Times{1'000});
   EXPECT_EQ(placer_.misplaced(), 2U);
   EXPECT_EQ(Tick(1'900), Times{1'900}) << "the transfers have timed out";
   Answer({Ready(2), Ready(5)});
