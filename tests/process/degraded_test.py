@@ -290,7 +290,9 @@ def a_frozen_member_that_falls_behind_the_log_keeps_answering_probes():
         cluster.make_leader(leader)
         freeze_volume(victim)
         cluster.wait_until_aside(victim)
-        cluster.write_until("a refused snapshot", lambda: "the disk hangs" in leader.log_text(), leader, LARGE)
+        cluster.fill(48, leader.etcd)
+        if cluster.protocol != "zab":  # Zab offers a snapshot only after the follower has synced a promise.
+            cluster.write_until("a refused snapshot", lambda: "the disk hangs" in leader.log_text(), leader, LARGE)
         assert http(f"http://{victim.admin}/livez")[0] == 200
         victim.faults.heal()
         check_returns(cluster, victim)
