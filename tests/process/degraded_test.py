@@ -180,7 +180,7 @@ def check_fault_of_all_disks(cluster, inject, heal, value_bytes):
         with nothing_moves(cluster, leader, LiveSessions.TTL_SECONDS + 2, heal):
             inject()
             cluster.write_until("the leader to notice", lambda: leader.metric("quorate_degraded"), leader, value_bytes)
-        time.sleep(1)  # A session that had run out would end now.
+        check_abandoned_sessions_expire(cluster, leader)  # A live session that had run out would end before these.
         live.check(leader)
 
 
