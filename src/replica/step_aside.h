@@ -32,7 +32,7 @@ namespace quorate::replica {
 // The stages are ordered from best to worst. A node is degraded in every stage but kHealthy.
 enum class DiskStage : std::uint8_t { kHealthy, kRecovering, kFaulty, kSevere };
 
-// What is known about the disk of another node. All fields are false for a node that runs an older version.
+// PeerDisk holds the state of another node's disk. All fields are false if that node runs an older version.
 struct PeerDisk {
   bool degraded = false;
   bool working = false;  // The node answers, and has had no fault lately. Known only while either node is degraded.
@@ -60,7 +60,7 @@ class StepAsideRule {
   bool degraded() const { return health_.stage != DiskStage::kHealthy; }
   bool yields_leadership() const { return yields_leadership_; }
   bool stepped_aside() const { return stepped_aside_; }
-  bool catching_up() const { return catching_up_; }  // From the end of the time aside until OnCaughtUp.
+  bool catching_up() const { return catching_up_; }  // True after recovery, until OnCaughtUp is called.
 
  private:
   const ReplicaId self_;

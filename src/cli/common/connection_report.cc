@@ -126,9 +126,8 @@ std::string AdviceForProbes(const std::vector<EndpointProbe>& probes, bool throu
     case ProbeState::kTlsFails:
       return "The server is running. Check --cacert, --cert and --key, and whether that port uses TLS.";
     case ProbeState::kDegraded:
-      return "The member's disk hangs or is full, and the cluster works without it: use another member. `quorate "
-             "member "
-             "list` shows their addresses, and `quorate doctor` shows the cause.";
+      return "The member's disk hangs or is full, and the cluster works without it: use another member. "
+             "`quorate member list` shows their addresses, and `quorate doctor` shows the cause.";
     case ProbeState::kNoLeader:
       return "Without a leader, the cluster accepts no writes and serves only --serializable reads. More than half of "
              "the members must be running and able to reach each other: start the members that are down. `quorate "

@@ -10,7 +10,7 @@
 // It is the fallback if the start reserve is too small: after an upgrade, after a failed start, or if another process
 // took the space during a start.
 //
-// The file's content is never read, so a failure is only logged. All but the last function block.
+// The file's content is never read, so a failure is only logged. Only RefillStartReserves does not block.
 #pragma once
 
 #include "env/disk.h"

@@ -71,7 +71,7 @@ class DiskMonitor final : private ChannelListener, private ReplicaSetObserver {
   std::map<NodeId, Peer> peers_;  // Those that have sent a notice on their current link.
   std::uint64_t probes_count_from_ns_ = 0;
   replica::DiskHealth health_;  // As last passed to the groups.
-  PeerDisks peer_disks_;        // The same.
+  PeerDisks peer_disks_;        // The peers' states in `health_`.
   LifetimeGuard lifetime_;
 };
 
