@@ -273,6 +273,7 @@ def start_fails_with_the_cause():
         (former.data_dir / "raft").mkdir(parents=True)
         (former.data_dir / "raft/raft.db").touch()
         blocked = hosts.server("blocked", bootstrap=True)
+        taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # An earlier case may have left a connection in TIME_WAIT here.
         taken.bind((blocked.ip, hosts.ports["http"]))
         taken.listen()
         for host, message in ((former, "quorate import consul"), (blocked, "in use")):
