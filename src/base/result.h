@@ -5,8 +5,10 @@
 #pragma once
 
 #include <cstdint>
+#include <new>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -42,14 +44,19 @@ class [[nodiscard]] Status {
       : code_(code), reason_(reason), message_(std::move(message)) {}
 
   static Status Ok() { return {}; }
-  static Status InvalidArgument(std::string m) { return {StatusCode::kInvalidArgument, std::move(m)}; }
-  static Status NotFound(std::string m) { return {StatusCode::kNotFound, std::move(m)}; }
-  static Status FailedPrecondition(std::string m) { return {StatusCode::kFailedPrecondition, std::move(m)}; }
-  static Status OutOfRange(std::string m) { return {StatusCode::kOutOfRange, std::move(m)}; }
-  static Status ResourceExhausted(std::string m) { return {StatusCode::kResourceExhausted, std::move(m)}; }
-  static Status Unavailable(std::string m) { return {StatusCode::kUnavailable, std::move(m)}; }
-  static Status DataLoss(std::string m) { return {StatusCode::kDataLoss, std::move(m)}; }
-  static Status Internal(std::string m) { return {StatusCode::kInternal, std::move(m)}; }
+  // `cold` keeps the compiler from inlining the code that builds the message.
+  [[gnu::cold]] static Status InvalidArgument(std::string m) { return {StatusCode::kInvalidArgument, std::move(m)}; }
+  [[gnu::cold]] static Status NotFound(std::string m) { return {StatusCode::kNotFound, std::move(m)}; }
+  [[gnu::cold]] static Status FailedPrecondition(std::string m) {
+    return {StatusCode::kFailedPrecondition, std::move(m)};
+  }
+  [[gnu::cold]] static Status OutOfRange(std::string m) { return {StatusCode::kOutOfRange, std::move(m)}; }
+  [[gnu::cold]] static Status ResourceExhausted(std::string m) {
+    return {StatusCode::kResourceExhausted, std::move(m)};
+  }
+  [[gnu::cold]] static Status Unavailable(std::string m) { return {StatusCode::kUnavailable, std::move(m)}; }
+  [[gnu::cold]] static Status DataLoss(std::string m) { return {StatusCode::kDataLoss, std::move(m)}; }
+  [[gnu::cold]] static Status Internal(std::string m) { return {StatusCode::kInternal, std::move(m)}; }
 
   bool ok() const { return code_ == StatusCode::kOk; }
   StatusCode code() const { return code_; }
@@ -65,30 +72,47 @@ class [[nodiscard]] Status {
   std::string message_;
 };
 
+namespace internal {
+[[noreturn, gnu::noinline]] inline void FailToReadValue(const Status& status) {
+  CheckFailure(__FILE__, __LINE__, "ok()") << status.message();
+}
+}  // namespace internal
+
 // A value or the Status that says why there is none. Reading value() of a failure is a CHECK.
+//
+// This is a plain union, because std::variant makes the compiler generate about a hundred functions for each T.
 template <class T>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : state_(std::move(value)) {}        // NOLINT(google-explicit-constructor): `return value;`
-  Result(Status status) : state_(std::move(status)) {  // NOLINT(google-explicit-constructor): `return status;`
-    CHECK(!std::get<Status>(state_).ok());
+  // NOLINTNEXTLINE(google-explicit-constructor): `return value;`
+  Result(T value) : value_(std::move(value)), ok_(true) {}
+  // NOLINTNEXTLINE(google-explicit-constructor): `return status;`
+  Result(Status status) : status_(std::move(status)), ok_(false) { CHECK(!status_.ok()); }
+  Result(const Result& other)
+    requires std::is_copy_constructible_v<T>
+  {
+    ConstructFrom(other);
   }
+  Result(Result&& other) noexcept { ConstructFrom(std::move(other)); }
+  Result& operator=(Result other) noexcept {
+    Destroy();
+    ConstructFrom(std::move(other));
+    return *this;
+  }
+  ~Result() { Destroy(); }
 
-  bool ok() const { return std::holds_alternative<T>(state_); }
-  Status status() const { return ok() ? Status::Ok() : std::get<Status>(state_); }
+  bool ok() const { return ok_; }
+  Status status() const { return ok_ ? Status::Ok() : status_; }
 
   T& value() & {
-    CHECK(ok()) << status().message();
-    return std::get<T>(state_);
+    if (!ok_) internal::FailToReadValue(status_);
+    return value_;
   }
   const T& value() const& {
-    CHECK(ok()) << status().message();
-    return std::get<T>(state_);
+    if (!ok_) internal::FailToReadValue(status_);
+    return value_;
   }
-  T&& value() && {
-    CHECK(ok()) << status().message();
-    return std::get<T>(std::move(state_));
-  }
+  T&& value() && { return std::move(value()); }
   T* operator->() { return &value(); }
   const T* operator->() const { return &value(); }
   T& operator*() & { return value(); }
@@ -96,7 +120,28 @@ class [[nodiscard]] Result {
   const T& operator*() const& { return value(); }
 
  private:
-  std::variant<Status, T> state_;
+  template <class Other>
+  void ConstructFrom(Other&& other) {
+    ok_ = other.ok_;
+    if (ok_) {
+      ::new (&value_) T(std::forward<Other>(other).value_);
+    } else {
+      ::new (&status_) Status(std::forward<Other>(other).status_);
+    }
+  }
+  void Destroy() {
+    if (ok_) {
+      value_.~T();
+    } else {
+      status_.~Status();
+    }
+  }
+
+  union {
+    T value_;
+    Status status_;
+  };
+  bool ok_;
 };
 
 }  // namespace quorate
@@ -107,3 +152,14 @@ class [[nodiscard]] Result {
     ::quorate::Status return_if_error_status_ = (expr);                \
     if (!return_if_error_status_.ok()) return return_if_error_status_; \
   } while (false)
+
+// Evaluates `expr`, which is a Result. If it has failed, returns its Status from the current function. Otherwise moves
+// its value into `target`, which may be a declaration: ASSIGN_OR_RETURN(const int port, ParsePort(text)).
+#define ASSIGN_OR_RETURN(target, ...) QUORATE_ASSIGN_OR_RETURN(QUORATE_NUMBERED(result_, __LINE__), target, __VA_ARGS__)
+
+#define QUORATE_ASSIGN_OR_RETURN(result, target, ...) \
+  auto result = (__VA_ARGS__);                        \
+  if (!result.ok()) return result.status();           \
+  target = *std::move(result)
+#define QUORATE_NUMBERED(name, number) QUORATE_PASTE(name, number)
+#define QUORATE_PASTE(name, number) name##number

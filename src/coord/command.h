@@ -18,6 +18,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "coord/command_families.h"
+#include "coord/large_variant.h"
 #include "replica/state_machine.h"
 
 namespace quorate::coord {
@@ -62,7 +63,7 @@ struct Envelope {
   friend bool operator==(const Envelope&, const Envelope&) = default;
 };
 
-using CommandBody = AllKinds::Bodies;
+using CommandBody = LargeVariant<AllKinds::Bodies>;
 // By the kind that is asked about; a look-up.
 inline const KindRules& RulesOf(const CommandBody& body) {
   return AllKinds::kRules[body.index()];
@@ -87,7 +88,7 @@ std::string_view KeyOfPut(std::string_view encoded);
 void StampCommand(std::string& encoded, std::uint64_t cluster_time_ns, std::int64_t wall_time_ns,
                   consensus::Ballot leader = {});
 
-using ResponseBody = AllKinds::Responses;  // and std::monostate
+using ResponseBody = LargeVariant<AllKinds::Responses>;  // and std::monostate
 struct CommandOutcome final : replica::Outcome {
   std::size_t kind = std::variant_npos;  // the index in CommandBody of what was executed; npos = no whole command
   Status status;                         // why it was refused; texts are etcd's
@@ -97,3 +98,6 @@ struct CommandOutcome final : replica::Outcome {
 };
 
 }  // namespace quorate::coord
+
+extern template class quorate::coord::LargeVariant<quorate::coord::AllKinds::Bodies>;
+extern template class quorate::coord::LargeVariant<quorate::coord::AllKinds::Responses>;

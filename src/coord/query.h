@@ -19,6 +19,7 @@
 #include "coord/command.h"
 #include "coord/contents.h"
 #include "coord/kv/types.h"
+#include "coord/large_variant.h"
 #include "coord/lock/types.h"
 #include "coord/session/types.h"
 
@@ -127,16 +128,21 @@ struct PasswordInfo {
   std::optional<UserRecord> user;
 };
 
-using Query = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
-                           StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                           TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, NodeCall, PartQuery>;
-using AnswerBody =
+using QueryKinds = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
+                                StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
+                                TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, NodeCall, PartQuery>;
+using AnswerKinds =
     std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,
                  LockList, TicketState, std::string, PartReply>;
+using Query = LargeVariant<QueryKinds>;
+using AnswerBody = LargeVariant<AnswerKinds>;
 struct Answer {
   Revision revision = 0;  // The store's revision at the time of the read, for the response header.
   AnswerBody body;
 };
 
 }  // namespace quorate::coord
+
+extern template class quorate::coord::LargeVariant<quorate::coord::QueryKinds>;
+extern template class quorate::coord::LargeVariant<quorate::coord::AnswerKinds>;

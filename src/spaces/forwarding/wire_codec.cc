@@ -318,7 +318,7 @@ constexpr auto EmptyAnswerFactories(TypeTag<std::variant<Each...>>) {
 }  // namespace
 
 coord::Answer EmptyAnswerFor(std::size_t query_index) {
-  static constexpr auto kFactories = EmptyAnswerFactories(TypeTag<coord::Query>());
+  static constexpr auto kFactories = EmptyAnswerFactories(TypeTag<coord::QueryKinds>());
   return {0, kFactories.at(query_index)()};
 }
 
