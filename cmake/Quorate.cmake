@@ -1,6 +1,8 @@
 # The settings and functions that every folder's CMakeLists.txt uses.
 #   quorate_library(NAME DEPS target...)   Builds the folder's *.cc files, except *_test.cc, as the target quorate_NAME. Includes subfolders
 #                                          that have no CMakeLists.txt. DEPS follow the dependencies in docs/dev/architecture.md.
+#                                          Put COLD regex... before DEPS to name the files that no client request passes through. They
+#                                          are optimized less. A regex matches the start of a path within the folder, and "." matches all.
 #   quorate_tests(NAME DEPS target...)     Builds the folder's *_test.cc files as the executable NAME_test, and registers it with ctest. Put
 #                                          OPTIMIZED before DEPS if the tests take longer to run than to compile.
 # Each folder has only one test executable, because linking dominates the build time on a small machine.
@@ -17,7 +19,9 @@ option(QUORATE_UNITS "compile a folder's files in a few units (tools/compile_uni
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
+  # ccache needs this sloppiness for precompiled headers. The depend mode saves it a run of the preprocessor for each unit.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=pch_defines,time_macros
+                                  CCACHE_DEPEND=1 ${CCACHE})
 endif()
 
 # Finds Abseil, and redirects its targets from Debian's shared libraries to the static ones next to them, so that the server is a single
@@ -83,12 +87,39 @@ math(EXPR mib_a_core ${machine})
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND mib_a_core GREATER 3500)
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
-# Options for tests and for commands that mostly wait for a server. Compile time matters there, and -Og compiles faster than -O0.
+# Options for tests and for code that no client request passes through. Compile time matters there, and -Og compiles faster than -O0.
 # With -Og, the data-flow warnings of g++ 12 are mostly false.
 set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-format-truncation)
+set(QUORATE_TEST_LINK_OPTIONS -fuse-ld=gold)  # gold links a test program in a third of the time.
 if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)
 endif()
+
+# Compiles a precompiled header, as the target quorate_precompiled_NAME. Its users must have the same OPTIONS.
+function(quorate_precompiled_header name)
+  cmake_parse_arguments(ARG "" "" "HEADERS;OPTIONS" ${ARGN})
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
+  add_library(quorate_precompiled_${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cc)
+  target_link_libraries(quorate_precompiled_${name} PRIVATE quorate_options)
+  target_compile_options(quorate_precompiled_${name} PRIVATE ${ARG_OPTIONS})
+  target_precompile_headers(quorate_precompiled_${name} PRIVATE ${CMAKE_SOURCE_DIR}/cmake/precompiled_standard.h ${ARG_HEADERS})
+endfunction()
+if(NOT QUORATE_UNITS OR QUORATE_FUZZ)  # The `debug` preset has to reveal missing includes.
+  set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
+endif()
+set(state_machine ${CMAKE_SOURCE_DIR}/src/coord/backend.h)
+quorate_precompiled_header(standard)
+quorate_precompiled_header(server HEADERS ${state_machine})
+quorate_precompiled_header(cold HEADERS ${state_machine} OPTIONS ${QUORATE_TEST_OPTIONS})
+quorate_precompiled_header(test HEADERS ${state_machine} <gmock/gmock.h> <gtest/gtest.h> OPTIONS ${QUORATE_TEST_OPTIONS})
+# These libraries do not include the state machine's headers, so a change there must not rebuild them.
+set(QUORATE_BELOW_STATE_MACHINE base txn env consensus wal replica store store_rocksdb net dns client client_library ledger_client load)
+
+# Gives a test program, or a target of cold code, the options that compile fastest. `header` is test or cold.
+function(quorate_compile_quickly target header)
+  target_compile_options(${target} PRIVATE ${QUORATE_TEST_OPTIONS})
+  target_precompile_headers(${target} REUSE_FROM quorate_precompiled_${header})
+endfunction()
 
 # Sets `out` to the sources to compile: `files` themselves, or their units in a unity build. An optional fourth argument is the include root
 # (default: src). The grouping depends on the names that the files declare, so editing a file reruns CMake.
@@ -124,15 +155,34 @@ function(quorate_sources out tests)
 endfunction()
 
 function(quorate_library name)
-  cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "COLD;DEPS" ${ARGN})
   quorate_sources(files FALSE)
-  quorate_units(sources "${files}" units)
-  if(sources)
-    add_library(quorate_${name} STATIC ${sources})
-    target_link_libraries(quorate_${name} PUBLIC quorate_options ${ARG_DEPS})
-  else()
-    add_library(quorate_${name} INTERFACE)
-    target_link_libraries(quorate_${name} INTERFACE quorate_options ${ARG_DEPS})
+  add_library(quorate_${name} STATIC)
+  target_link_libraries(quorate_${name} PUBLIC quorate_options ${ARG_DEPS})
+  if(ARG_COLD)
+    list(JOIN ARG_COLD "|" cold_paths)
+    set(cold_files "")
+    foreach(file ${files})
+      file(RELATIVE_PATH path ${CMAKE_CURRENT_SOURCE_DIR} ${file})
+      if(path MATCHES "^(${cold_paths})")
+        list(APPEND cold_files ${file})
+      endif()
+    endforeach()
+    list(REMOVE_ITEM files ${cold_files})
+    quorate_units(cold_sources "${cold_files}" cold_units)
+    add_library(quorate_${name}_cold OBJECT ${cold_sources})
+    target_link_libraries(quorate_${name}_cold PRIVATE quorate_options ${ARG_DEPS})
+    quorate_compile_quickly(quorate_${name}_cold cold)
+    target_sources(quorate_${name} PRIVATE $<TARGET_OBJECTS:quorate_${name}_cold>)
+  endif()
+  if(files)
+    quorate_units(sources "${files}" units)
+    target_sources(quorate_${name} PRIVATE ${sources})
+    if(name IN_LIST QUORATE_BELOW_STATE_MACHINE)
+      target_precompile_headers(quorate_${name} REUSE_FROM quorate_precompiled_standard)
+    else()
+      target_precompile_headers(quorate_${name} REUSE_FROM quorate_precompiled_server)
+    endif()
   endif()
 endfunction()
 
@@ -171,7 +221,12 @@ function(quorate_tests name)
   if(sources)
     add_executable(${name}_test ${sources})
     target_link_libraries(${name}_test PRIVATE quorate_${name} ${ARG_DEPS} gtest gmock gtest_main Threads::Threads)
-    target_compile_options(${name}_test PRIVATE ${QUORATE_TEST_OPTIONS} $<$<BOOL:${ARG_OPTIMIZED}>:-O1>)
+    target_link_options(${name}_test PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
+    if(ARG_OPTIMIZED)
+      target_compile_options(${name}_test PRIVATE ${QUORATE_TEST_OPTIONS} -O1)
+    else()
+      quorate_compile_quickly(${name}_test test)
+    endif()
     quorate_claim_test_name(${name})
     add_test(NAME ${name} COMMAND ${name}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     if(rapidcheck IN_LIST ARG_DEPS)  # Fixes RapidCheck's seed. A seed in the caller's RC_PARAMS comes later and overrides it.

@@ -20,7 +20,18 @@ foreach(proto ${protos})
   list(APPEND generated ${outputs})
 endforeach()
 
-add_library(quorate_proto STATIC ${generated})
+# Only a few of the files hold the messages of frequent requests. The others are optimized less.
+set(cold ${generated})
+list(FILTER cold EXCLUDE REGEX "/(kv|rpc|locks|transactions|v3lock|stored_request)\\.pb\\.")
+list(REMOVE_ITEM generated ${cold})
+add_custom_target(quorate_protoc DEPENDS ${generated} ${cold})
+add_library(quorate_proto_cold OBJECT ${cold})
+add_dependencies(quorate_proto_cold quorate_protoc)
+target_include_directories(quorate_proto_cold SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR} ${Protobuf_INCLUDE_DIRS})
+target_compile_options(quorate_proto_cold PRIVATE -Og -w)
+
+add_library(quorate_proto STATIC ${generated} $<TARGET_OBJECTS:quorate_proto_cold>)
+add_dependencies(quorate_proto quorate_protoc)
 target_include_directories(quorate_proto SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR} ${Protobuf_INCLUDE_DIRS})
 target_link_libraries(quorate_proto PUBLIC ${QUORATE_PROTOBUF_ARCHIVE} Threads::Threads)
 # Disables warnings in generated code.

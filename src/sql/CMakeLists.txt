@@ -1,3 +1,3 @@
-quorate_library(sql DEPS quorate_node quorate_monitor)
+quorate_library(sql COLD . DEPS quorate_node quorate_monitor)
 quorate_tests(sql)
 add_subdirectory(drivers)
