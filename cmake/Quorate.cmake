@@ -113,7 +113,8 @@ quorate_precompiled_header(server HEADERS ${state_machine})
 quorate_precompiled_header(cold HEADERS ${state_machine} OPTIONS ${QUORATE_TEST_OPTIONS})
 quorate_precompiled_header(test HEADERS ${state_machine} <gmock/gmock.h> <gtest/gtest.h> OPTIONS ${QUORATE_TEST_OPTIONS})
 # These libraries do not include the state machine's headers, so a change there must not rebuild them.
-set(QUORATE_BELOW_STATE_MACHINE base txn env consensus wal replica store store_rocksdb net dns client client_library ledger_client load)
+set(QUORATE_BELOW_STATE_MACHINE base txn env consensus wal replica store store_rocksdb ledger_proto net dns client client_library
+                                ledger_client load)
 
 # Gives a test program, or a target of cold code, the options that compile fastest. `header` is test or cold.
 function(quorate_compile_quickly target header)

@@ -14,7 +14,7 @@ add_library(quorate_cli STATIC ${cli_units})
 quorate_compile_quickly(quorate_cli cold)
 target_link_libraries(quorate_cli PRIVATE quorate_load)
 find_library(YAML_STATIC libyaml.a REQUIRED)
-target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_ledger_client PRIVATE ${YAML_STATIC})
+target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_sql_steps PRIVATE ${YAML_STATIC})
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices ${notices} VERBATIM
                    DEPENDS ${PROJECT_SOURCE_DIR}/tools/make-notices ${PROJECT_SOURCE_DIR}/packaging/linked.txt ${PROJECT_SOURCE_DIR}/LICENSE)

@@ -1,2 +1,2 @@
-quorate_library(monitor COLD health/ report/ status/ metrics/recovery_report DEPS quorate_node quorate_dtx)
+quorate_library(monitor COLD health/ report/ status/ metrics/recovery_report DEPS quorate_node)
 quorate_tests(monitor)

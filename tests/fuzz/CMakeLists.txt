@@ -54,7 +54,7 @@ endfunction()
 fuzz_rest_of(consensus consensus consensus/factory consensus/raft consensus/paxos consensus/zab)
 fuzz_rest_of(replica wal replica)
 fuzz_rest_of(coord coord coord/* store store/engine_memory)
-fuzz_rest_of(frontend frontend/etcd frontend/etcd/* dtx txn/*)
+fuzz_rest_of(frontend frontend/etcd frontend/etcd/* txn/*)
 fuzz_rest_of(dns frontend/dns)
 fuzz_rest_of(host host host/membership)
 fuzz_rest_of(zookeeper frontend/zookeeper)
@@ -62,7 +62,8 @@ fuzz_rest_of(consul frontend/consul frontend/consul/routes)
 fuzz_rest_of(login frontend/consul/login)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
-add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc version.cc)
+add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc
+            ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
 target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
 
 # For the targets that reach into server/, cli/ and the spaces.

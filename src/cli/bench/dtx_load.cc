@@ -16,7 +16,8 @@
 #include "cli/bench/call_pump.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/bench/load.h"
-#include "dtx/system_util.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
 #include "quorate/transactions.pb.h"
 #include "txn/sql/names.h"
 
@@ -101,7 +102,7 @@ class DtxLoad {
     std::string value = std::to_string(sequence_);
     value.resize(kDtxValueBytes, '.');
     request_.Clear();
-    if (!options_.read_only) request_.set_id(txn::MakeTransactionId(dtx::WallMs(), sequence_));
+    if (!options_.read_only) request_.set_id(txn::MakeTransactionId(env::WallMs(), sequence_));
     request_.set_classic(options_.commit == "classic");
     for (const std::string& space : spaces_) {
       v1::Part& part = *request_.add_parts();
@@ -122,7 +123,7 @@ class DtxLoad {
     threads.reserve(options_.clients);
     for (std::size_t i = 0; i < options_.clients; ++i) {
       threads.emplace_back([this, i](const std::stop_token& stop) {
-        std::mt19937_64 random(dtx::Random());
+        std::mt19937_64 random(env::OsRandom().Next());
         while (!stop.stop_requested()) Transfer(clients_[i % clients_.size()], random, stop);
       });
     }
@@ -175,7 +176,7 @@ class DtxLoad {
   const DtxLoadOptions& options_;
   std::vector<std::string> spaces_;
   std::deque<quorate::Client> clients_;  // Each client tries a different endpoint first.
-  std::uint64_t sequence_ = dtx::Random();
+  std::uint64_t sequence_ = env::OsRandom().Next();
   const std::string prefix_ = "bench/" + std::to_string(sequence_ % 1'000'000) + "/";  // Specific to this run.
   v1::RunRequest request_;
   std::atomic<bool> measuring_ = false;

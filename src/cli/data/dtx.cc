@@ -17,7 +17,7 @@
 #include "cli/data/dtx_spaces.h"
 #include "cli/data/endpoint_print.h"
 #include "client/ledger/ledger_client.h"
-#include "dtx/system_util.h"
+#include "env/posix/posix_clock.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {
@@ -132,7 +132,7 @@ int ResolveTransaction(const DtxArguments& arguments) {
        .attempt = arguments.attempt == 0 ? last_attempt : arguments.attempt,
        .requested = arguments.outcome == "commit" ? txn::Outcome::kCommit : txn::Outcome::kAbort,
        .reason = std::string(user == nullptr ? "somebody" : user) + ": " + arguments.reason,
-       .now_ms = dtx::WallMs(),
+       .now_ms = env::WallMs(),
        .by_operator = true});
   if (!decision.ok()) return Fail("dtx resolve", decision.status());
   std::printf("%s%s\n", std::string(txn::OutcomeName(decision->outcome)).c_str(),

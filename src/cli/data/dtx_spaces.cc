@@ -8,9 +8,10 @@
 #include "cli/common/json.h"
 #include "cli/common/output.h"
 #include "cli/data/endpoint_print.h"
-#include "client/ledger/space_txn_client.h"
-#include "dtx/config_files.h"
-#include "dtx/system_util.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
+#include "sql/steps/config_files.h"
+#include "sql/steps/space_txn_client.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {
@@ -70,7 +71,8 @@ void PrintReadResults(const v1::PartResponse& part, bool json) {
 }
 
 int RunSpaceSteps(client::SpaceTxnClient& spaces, const DtxRunArguments& arguments) {
-  const std::string id = arguments.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : arguments.id;
+  const std::string id =
+      arguments.id.empty() ? txn::MakeTransactionId(env::WallMs(), env::OsRandom().Next()) : arguments.id;
   if (!arguments.json) PrintLine("transaction " + Printable(id));
   std::fflush(stdout);
   const Result<v1::RunResponse> response = spaces.Run(id, arguments.commit_protocol == "classic");

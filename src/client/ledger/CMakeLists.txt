@@ -1,1 +1,1 @@
-quorate_library(ledger_client DEPS quorate_client quorate_dtx)
+quorate_library(ledger_client DEPS quorate_client quorate_ledger_proto)

@@ -4,8 +4,8 @@
 #include <iterator>
 #include <utility>
 
-#include "dtx/ledger_proto.h"
-#include "dtx/system_util.h"
+#include "env/posix/os_random.h"
+#include "txn/proto/ledger_proto.h"
 
 namespace quorate::client {
 namespace {
@@ -28,7 +28,7 @@ Status LedgerClient::Run(txn::LedgerCall* call, const quorate::v1::DecideRequest
 
 Result<txn::LedgerIdentity> LedgerClient::Identify() {
   if (identity_) return *identity_;
-  txn::IdentifyCall identify(dtx::Random());
+  txn::IdentifyCall identify(env::OsRandom().Next());
   // The identity usually exists already. Try a read first, because it adds nothing to the store's log.
   const Result<txn::StoreResponse> read = ReadKeys(identify.next_request().reads.front(), 0);
   if (!read.ok()) return read.status();

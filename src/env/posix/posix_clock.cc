@@ -2,6 +2,8 @@
 
 #include <time.h>
 
+#include "base/time_units.h"
+
 namespace quorate::env {
 namespace {
 
@@ -23,6 +25,14 @@ std::int64_t PosixClock::WallNs() const {
 }
 std::uint64_t PosixClock::BootNs() const {
   return static_cast<std::uint64_t>(Read(CLOCK_BOOTTIME));
+}
+
+std::uint64_t WallMs() {
+  return NsToMs(static_cast<std::uint64_t>(PosixClock().WallNs()));
+}
+
+std::uint64_t MonotonicMs() {
+  return NsToMs(PosixClock().MonotonicNs());
 }
 
 }  // namespace quorate::env

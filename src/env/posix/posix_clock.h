@@ -12,4 +12,7 @@ class PosixClock final : public Clock {
   std::uint64_t BootNs() const override;
 };
 
+std::uint64_t WallMs();       // Returns the milliseconds since the Unix epoch.
+std::uint64_t MonotonicMs();  // Returns a time for measuring durations.
+
 }  // namespace quorate::env

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "dtx/system_util.h"
+#include "env/posix/posix_clock.h"
 #include "txn/sql/ledger.h"
 
 namespace quorate::server {
@@ -53,7 +53,7 @@ class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinde
  private:
   void Examine(const StoredValues& open, const Done& done) {
     cursor_ = open[0].key;
-    if (std::exchange(tracked_key_, cursor_) != cursor_) first_seen_ms_ = dtx::MonotonicMs();
+    if (std::exchange(tracked_key_, cursor_) != cursor_) first_seen_ms_ = env::MonotonicMs();
     const auto names = txn::ParseOpenKeys(open);
     if (names.empty()) return Skip(done);
     ReadLedgerKeys(machine_, txn::EntryRangeOf(names[0].first), 0,
@@ -69,7 +69,7 @@ class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinde
   }
 
   std::string MakeReport(const txn::Entry& entry) const {
-    if (entry.begin_ms + (dtx::MonotonicMs() - first_seen_ms_) <= entry.deadline_ms) return {};
+    if (entry.begin_ms + (env::MonotonicMs() - first_seen_ms_) <= entry.deadline_ms) return {};
     const std::string problem = "no recovery is running, and transaction " + entry.id +
                                 " is past its limit; start the members with --databases";
     txn::RecoveryReport report;
@@ -112,19 +112,19 @@ RecoveryReport::ReadFunction RecoveryReport::MakeLocalReader(coord::Machine& mac
 
 void RecoveryReport::ExpectRecovery(std::function<std::string()> drivers_problem) {
   drivers_problem_ = std::move(drivers_problem);
-  reported_ms_ = dtx::MonotonicMs();
+  reported_ms_ = env::MonotonicMs();
 }
 
 const txn::RecoveryReport& RecoveryReport::Refresh() {
   read_(lifetime_.Guard([this](std::string_view value) { last_report_ = txn::ParseReport(value); }));
-  if (!last_report_.reporter.empty()) reported_ms_ = dtx::MonotonicMs();
+  if (!last_report_.reporter.empty()) reported_ms_ = env::MonotonicMs();
   return last_report_;
 }
 
 std::string RecoveryReport::RecoveryProblem() const {
   if (!drivers_problem_) return {};
   if (std::string problem = drivers_problem_(); !problem.empty()) return problem;
-  const bool absent = last_report_.reporter.empty() && dtx::MonotonicMs() > reported_ms_ + kRecoveryTakeoverMs;
+  const bool absent = last_report_.reporter.empty() && env::MonotonicMs() > reported_ms_ + kRecoveryTakeoverMs;
   return absent ? "quorate-drivers runs, but no recovery has reported for 30 s" : "";
 }
 
@@ -138,7 +138,7 @@ std::vector<std::string> RecoveryReport::DatabaseProblems() const {
 
 double RecoveryReport::OldestPreparedAgeSeconds() {
   const std::uint64_t oldest = last_report_.oldest_ms();
-  const std::uint64_t now = dtx::WallMs();
+  const std::uint64_t now = env::WallMs();
   return oldest == 0 || oldest >= now ? 0 : static_cast<double>(now - oldest) / 1e3;
 }
 

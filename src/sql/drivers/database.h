@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "dtx/database_types.h"
+#include "sql/steps/database_types.h"
 #include "txn/sql/names.h"
 #include "txn/sql/recovery.h"
 

@@ -13,10 +13,10 @@
 #include <utility>
 
 #include "client/etcd_client.h"
-#include "dtx/config_files.h"
 #include "env/posix/tls_context.h"
 #include "sql/drivers/recovery_runner.h"
 #include "sql/drivers/step_runner.h"
+#include "sql/steps/config_files.h"
 
 namespace quorate::drivers {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "base/log.h"
 #include "client/ledger/ledger_client.h"
-#include "dtx/system_util.h"
+#include "env/posix/posix_clock.h"
 #include "txn/sql/recovery.h"
 #include "txn/sql/report.h"
 
@@ -111,10 +111,10 @@ class DatabaseWorker {
     return *prepared;
   }
   void CheckConfigIfDue() {
-    if (dtx::MonotonicMs() < next_check_ms_) return;
+    if (env::MonotonicMs() < next_check_ms_) return;
     const Result<std::vector<std::string>> problems = database_->FindConfigProblems();
     if (!problems.ok()) return;  // ListPrepared will fail too, and report the error.
-    next_check_ms_ = dtx::MonotonicMs() + kCheckIntervalMs;
+    next_check_ms_ = env::MonotonicMs() + kCheckIntervalMs;
     for (const std::string& problem : *problems) LogWarn(name_ + " cannot take part in transactions: " + problem);
     const std::lock_guard lock(mutex_);
     config_problem_ = problems->empty() ? "" : problems->front();
@@ -146,8 +146,8 @@ class RecoveryLock {
   }
   // Returns whether this process holds the lock. Contacts the store only if a renewal or a new attempt is due.
   bool AcquireOrRenew() {
-    if (dtx::MonotonicMs() < last_renew_ms_ + kLockRenewIntervalMs && lease_ != 0) return held_;
-    last_renew_ms_ = dtx::MonotonicMs();
+    if (env::MonotonicMs() < last_renew_ms_ + kLockRenewIntervalMs && lease_ != 0) return held_;
+    last_renew_ms_ = env::MonotonicMs();
     if (lease_ != 0) {
       const auto renewed = store_.LeaseKeepAliveOnce(lease_);
       if (!renewed.ok() || renewed->ttl() <= 0) lease_ = 0;
@@ -240,14 +240,14 @@ txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::R
                                         .attempt = expire->attempt,
                                         .requested = txn::Outcome::kAbort,
                                         .reason = "its limit was over",
-                                        .now_ms = dtx::WallMs()});
+                                        .now_ms = env::WallMs()});
     if (!decided.ok()) return decided.status();
     if (!decided->repeated) LogInfo("aborted " + expire->id + ": its time limit has passed");
     return decided->outcome;
   }
   std::vector<txn::StoreTransaction> writes;
   if (const auto* note = std::get_if<txn::RecordEndedRequest>(&operation))
-    writes.push_back(txn::RecordEnded(note->entry, dtx::WallMs()));
+    writes.push_back(txn::RecordEnded(note->entry, env::WallMs()));
   if (const auto* close = std::get_if<txn::CloseEntryRequest>(&operation))
     writes.push_back(txn::CloseEntry(close->entry));
   if (const auto* forget = std::get_if<txn::ForgetEntriesRequest>(&operation)) {
@@ -275,8 +275,8 @@ class ProblemLogger {
       if (!report.refusal.empty())
         problems.insert(name + " refuses to commit or roll back a branch: " + report.refusal);
     }
-    if (dtx::MonotonicMs() >= last_repeat_ms_ + kCheckIntervalMs) {
-      last_repeat_ms_ = dtx::MonotonicMs();
+    if (env::MonotonicMs() >= last_repeat_ms_ + kCheckIntervalMs) {
+      last_repeat_ms_ = env::MonotonicMs();
       for (const std::string& line : problems) logged_.erase(line);
     }
     for (const auto& [name, report] : reports) {
@@ -337,7 +337,7 @@ void RunRecovery(client::EtcdClient& store, const std::string& name, const std::
       std::this_thread::sleep_for(milliseconds(500));
       continue;
     }
-    if (!recovery || dtx::MonotonicMs() > last_identify_ms + options.interval_ms) {
+    if (!recovery || env::MonotonicMs() > last_identify_ms + options.interval_ms) {
       ledger.InvalidateIdentity();
       const Result<txn::LedgerIdentity> identity = ledger.Identify();
       if (!identity.ok()) {
@@ -347,9 +347,9 @@ void RunRecovery(client::EtcdClient& store, const std::string& name, const std::
       }
       if (!recovery) recovery.emplace(identity->service, identity->restore_revision, names, options);
       recovery->SetRestoreRevision(identity->restore_revision);
-      last_identify_ms = dtx::MonotonicMs();
+      last_identify_ms = env::MonotonicMs();
     }
-    for (txn::RecoveryRequest& request : recovery->TakeRequests(dtx::MonotonicMs())) {
+    for (txn::RecoveryRequest& request : recovery->TakeRequests(env::MonotonicMs())) {
       const auto* list = std::get_if<txn::ListPreparedRequest>(&request.body);
       const auto* end = std::get_if<txn::EndBranchRequest>(&request.body);
       if (list == nullptr && end == nullptr) {
@@ -359,10 +359,10 @@ void RunRecovery(client::EtcdClient& store, const std::string& name, const std::
       }
     }
     if (std::optional<Completion> completion = completions.Pop(milliseconds(200))) {
-      recovery->OnResponse(completion->ticket, completion->answer, dtx::MonotonicMs(), dtx::WallMs());
+      recovery->OnResponse(completion->ticket, completion->answer, env::MonotonicMs(), env::WallMs());
     }
-    if (dtx::MonotonicMs() < last_report_ms + kReportIntervalMs) continue;
-    last_report_ms = dtx::MonotonicMs();
+    if (env::MonotonicMs() < last_report_ms + kReportIntervalMs) continue;
+    last_report_ms = env::MonotonicMs();
     problem_logger.LogProblems(recovery->reports());
     txn::RecoveryReport report = txn::MakeReport(name, recovery->reports());
     for (txn::DatabaseSummary& line : report.databases) {

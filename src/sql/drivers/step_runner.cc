@@ -7,9 +7,10 @@
 #include <utility>
 
 #include "client/ledger/ledger_client.h"
-#include "dtx/ledger_proto.h"
-#include "dtx/system_util.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
 #include "sql/drivers/recovery_runner.h"
+#include "txn/proto/ledger_proto.h"
 #include "txn/sql/retention.h"
 #include "txn/sql/two_phase_commit.h"
 
@@ -80,7 +81,7 @@ class StepRunner {
         spaces_(store, steps.spaces, options.limit_ms),
         steps_(steps),
         options_(options),
-        start_ms_(dtx::MonotonicMs()) {
+        start_ms_(env::MonotonicMs()) {
     for (const Steps::DatabaseSteps& entry : steps.databases) {
       Participant& participant = participants_[entry.database];
       participant.steps = &entry;
@@ -90,7 +91,7 @@ class StepRunner {
       database_names_.push_back(entry.database);
     }
     std::sort(database_names_.begin(), database_names_.end());
-    id_ = options.id.empty() ? txn::MakeTransactionId(dtx::WallMs(), dtx::Random()) : options.id;
+    id_ = options.id.empty() ? txn::MakeTransactionId(env::WallMs(), env::OsRandom().Next()) : options.id;
   }
 
   int Run() {
@@ -115,7 +116,7 @@ class StepRunner {
           ExecuteOnLedger(order, &protocol);
         }
       }
-      if (dtx::MonotonicMs() > start_ms_ + 2 * options_.limit_ms) protocol.GiveUp();
+      if (env::MonotonicMs() > start_ms_ + 2 * options_.limit_ms) protocol.GiveUp();
     }
     return PrintOutcome(protocol.outcome());
   }
@@ -181,7 +182,7 @@ class StepRunner {
   }
 
   Result<txn::Entry> Begin() {
-    const std::uint64_t now_ms = dtx::WallMs();
+    const std::uint64_t now_ms = env::WallMs();
     RETURN_IF_ERROR(txn::CheckIdAge(id_, now_ms));
     Result<txn::Entry> entry =
         ledger_.Begin({id_, database_names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
@@ -216,7 +217,7 @@ class StepRunner {
                                    .reason = commit                  ? ""
                                              : spaces_error_.empty() ? "a database said no"
                                                                      : "a space said no",
-                                   .now_ms = dtx::WallMs()};
+                                   .now_ms = env::WallMs()};
     const auto decided = ledger_.Decide(arguments, commit ? &steps_.keys : nullptr);
     if (decided.ok()) {
       if (decided->compares_failed) error_ = "a compare does not hold";

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "client/ledger/space_txn_client.h"
-#include "dtx/config_files.h"
 #include "sql/drivers/database.h"
+#include "sql/steps/config_files.h"
+#include "sql/steps/space_txn_client.h"
 
 namespace quorate::drivers {
 

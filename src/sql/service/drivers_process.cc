@@ -19,7 +19,7 @@
 #include "base/lifetime_guard.h"
 #include "base/log.h"
 #include "base/time_units.h"
-#include "dtx/system_util.h"
+#include "env/posix/posix_clock.h"
 
 namespace quorate::server {
 namespace {
@@ -107,11 +107,11 @@ void DriversProcess::Stop() {
 }
 
 std::string DriversProcess::problem() const {
-  return pid_ != 0 && dtx::MonotonicMs() >= started_ms_ + kSteadyRunMs ? "" : problem_;
+  return pid_ != 0 && env::MonotonicMs() >= started_ms_ + kSteadyRunMs ? "" : problem_;
 }
 
 void DriversProcess::Start() {
-  started_ms_ = dtx::MonotonicMs();
+  started_ms_ = env::MonotonicMs();
   std::array<int, 2> pipe{};
   if (pipe2(pipe.data(), O_CLOEXEC) != 0) {
     problem_ = std::string("no pipe to quorate-drivers: ") + std::strerror(errno);
@@ -165,7 +165,7 @@ void DriversProcess::OnOutputClosed() {
     return;
   }
   pid_ = 0;
-  if (dtx::MonotonicMs() >= started_ms_ + NsToMs(kMaxBackoffNs)) backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
+  if (env::MonotonicMs() >= started_ms_ + NsToMs(kMaxBackoffNs)) backoff_ns_ = kInitialBackoffNs;  // Not a crash loop.
   problem_ = "quorate-drivers has exited";
   ScheduleRestart();
 }

@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "dtx/ledger_proto.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/errors.h"
 #include "quorate/transactions.pb.h"
+#include "txn/proto/ledger_proto.h"
 #include "txn/sql/names.h"
 #include "txn/sql/retention.h"
 

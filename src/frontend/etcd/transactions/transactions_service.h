@@ -15,8 +15,8 @@
 #include <optional>
 #include <string_view>
 
-#include "dtx/system_util.h"
 #include "env/executor.h"
+#include "env/posix/posix_clock.h"
 #include "env/random.h"
 #include "frontend/etcd/calls/local_call.h"
 #include "net/http/grpc_server.h"
@@ -29,7 +29,7 @@ inline constexpr std::uint64_t kTransactionLimitMs = 30'000;  // The default for
 class TransactionsService {
  public:
   TransactionsService(env::Executor& executor, env::Random& random, OpenCall open,
-                      std::function<std::uint64_t()> wall_ms = dtx::WallMs);
+                      std::function<std::uint64_t()> wall_ms = env::WallMs);
 
   // Opens a method by its path, such as "/quorate.v1.Transactions/Begin". Returns null for an unknown method.
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call);

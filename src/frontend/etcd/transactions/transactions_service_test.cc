@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "env/posix/posix_clock.h"
 #include "frontend/etcd/testing/auth_fixture.h"
 #include "quorate/transactions.pb.h"
 #include "txn/sql/names.h"
@@ -56,7 +57,7 @@ class Transactions : public Fixture {
     request.add_success()->mutable_request_range()->set_key(key);
     return request;
   }
-  std::string FreshId(std::uint64_t age_ms = 0) { return txn::MakeTransactionId(dtx::WallMs() - age_ms, ++ids_made_); }
+  std::string FreshId(std::uint64_t age_ms = 0) { return txn::MakeTransactionId(env::WallMs() - age_ms, ++ids_made_); }
 
  private:
   std::uint64_t ids_made_ = 0;

@@ -13,8 +13,8 @@
 
 #include "base/result.h"
 #include "client/etcd_client.h"
-#include "dtx/config_files.h"
 #include "quorate/transactions.pb.h"
+#include "sql/steps/config_files.h"
 
 namespace quorate::client {
 

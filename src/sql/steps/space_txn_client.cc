@@ -1,4 +1,4 @@
-#include "client/ledger/space_txn_client.h"
+#include "sql/steps/space_txn_client.h"
 
 #include <algorithm>
 #include <chrono>

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/result.h"
-#include "dtx/database_types.h"
 #include "quorate/transactions.pb.h"
+#include "sql/steps/database_types.h"
 
 namespace quorate::dtx {
 

@@ -1,4 +1,4 @@
-#include "dtx/sql_guard.h"
+#include "sql/steps/sql_guard.h"
 
 #include <algorithm>
 #include <cctype>

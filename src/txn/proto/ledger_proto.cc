@@ -1,4 +1,4 @@
-#include "dtx/ledger_proto.h"
+#include "txn/proto/ledger_proto.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "dtx/config_files.h"
+#include "sql/steps/config_files.h"
 
 #include <toml++/toml.h>
 
@@ -10,9 +10,9 @@
 
 #include "base/prefix.h"
 #include "base/text.h"
-#include "dtx/sql_guard.h"
 #include "env/posix/file_bytes.h"
 #include "env/posix/host_port.h"
+#include "sql/steps/sql_guard.h"
 #include "txn/sql/ledger.h"
 #include "txn/sql/names.h"
 
