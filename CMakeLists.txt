@@ -30,7 +30,7 @@ foreach(folder base txn env consensus wal replica store coord host worker spaces
 endforeach()
 if(NOT QUORATE_SIM_ONLY)
   add_subdirectory(proto)
-  foreach(folder txn/proto net frontend frontend/dns client node backup monitor sql server cli)
+  foreach(folder txn/proto net frontend frontend/dns client node backup monitor sql server toolkit agent import pod load cli)
     add_subdirectory(src/${folder})
   endforeach()
   if(NOT CMAKE_CROSSCOMPILING)  # The suites in tests/arm64 belong to the native build, and run the cross-built programs.

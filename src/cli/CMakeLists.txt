@@ -1,20 +1,12 @@
 # Builds the main executable, build/<preset>/quorate. Everything except main() is a library, so that tests can link it.
 quorate_sources(cli_sources FALSE)
 list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random|without_sim)\\.cc$")
-# Commands mostly wait for a server, so they use the options that compile fastest. The load generator is fully optimized.
-set(load_sources ${cli_sources})
-list(FILTER load_sources INCLUDE REGEX "/cli/bench/[^/]*$")
-list(FILTER load_sources EXCLUDE REGEX "_commands?\\.cc$")
-list(REMOVE_ITEM cli_sources ${load_sources})
 quorate_units(cli_units "${cli_sources}" units)
-quorate_units(load_units "${load_sources}" load_units)
-add_library(quorate_load STATIC ${load_units})
-target_link_libraries(quorate_load PUBLIC quorate_cli)
 add_library(quorate_cli STATIC ${cli_units})
-quorate_compile_quickly(quorate_cli cold)
-target_link_libraries(quorate_cli PRIVATE quorate_load)
+quorate_compile_quickly(quorate_cli cold)  # Commands mostly wait for a server.
 find_library(YAML_STATIC libyaml.a REQUIRED)
-target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_client quorate_client_library quorate_sql_steps PRIVATE ${YAML_STATIC})
+target_link_libraries(quorate_cli PUBLIC quorate_options quorate_agent quorate_import quorate_pod quorate_load quorate_sql_steps
+                      PRIVATE ${YAML_STATIC})
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices ${notices} VERBATIM
                    DEPENDS ${PROJECT_SOURCE_DIR}/tools/make-notices ${PROJECT_SOURCE_DIR}/packaging/linked.txt ${PROJECT_SOURCE_DIR}/LICENSE)

@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "cli/common/settings.h"
 #include "node/config/config.h"
+#include "toolkit/settings.h"
 
 namespace quorate::cli {
 namespace {

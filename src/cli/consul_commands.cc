@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "cli/agent/agent.h"
-#include "cli/import/consul/import.h"
+#include "agent/agent.h"
+#include "import/consul/import.h"
 
 namespace quorate::cli::consul {
 namespace {

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string_view>
 
-#include "cli/common/settings.h"
 #include "cli/flag_kinds.h"
+#include "toolkit/settings.h"
 
 namespace quorate::cli {
 namespace {

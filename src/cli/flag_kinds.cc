@@ -7,8 +7,9 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/connection.h"
+#include "cli/common/connection_flags.h"
 #include "cli/flag_info.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 namespace {

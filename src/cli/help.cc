@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/common/program_name.h"
 #include "cli/flag_info.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli {
 namespace {

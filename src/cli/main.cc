@@ -10,7 +10,6 @@
 
 #include "base/closest_match.h"
 #include "cli/commands.h"
-#include "cli/common/program_name.h"
 #include "cli/consul_compat/consul_main.h"
 #include "cli/etcd_compat/etcd/etcd_main.h"
 #include "cli/etcd_compat/etcdctl/etcdctl_main.h"
@@ -19,6 +18,7 @@
 #include "cli/words.h"
 #include "node/config/config.h"
 #include "sim/sim_command.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli {
 namespace {

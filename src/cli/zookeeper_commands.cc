@@ -5,10 +5,11 @@
 #include <memory>
 #include <string>
 
+#include "cli/common/connection_flags.h"
 #include "cli/data/znode.h"
-#include "cli/import/zookeeper/import.h"
 #include "cli/zookeeper_compat/configure.h"
 #include "cli/zookeeper_compat/probe.h"
+#include "import/zookeeper/import.h"
 
 namespace quorate::cli::zookeeper {
 namespace {

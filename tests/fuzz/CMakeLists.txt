@@ -66,11 +66,11 @@ add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_di
             ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
 target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
 
-# For the targets that reach into server/, cli/ and the spaces.
+# For the targets that reach into server/, import/ and the spaces.
 set(rest_units "")
 fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
-    cli/import/zookeeper/formats.cc cli/import/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
+    import/zookeeper/formats.cc import/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
     node/directory/data_directory.cc node/directory/sealed_file.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc

@@ -16,7 +16,7 @@ foreach(target ${targets})
   add_executable(${name}_fuzz ${target})
   target_link_libraries(${name}_fuzz PRIVATE fuzz_mutate)
   if(name STREQUAL formats)
-    target_link_libraries(${name}_fuzz PRIVATE quorate_cli)
+    target_link_libraries(${name}_fuzz PRIVATE quorate_import quorate_client_library)
   endif()
   target_compile_options(${name}_fuzz PRIVATE ${QUORATE_TEST_OPTIONS} -w)  # The `fuzz` preset reports their warnings.
   add_test(NAME fuzz.${name} COMMAND ${name}_fuzz ${count} ${CMAKE_CURRENT_LIST_DIR}/regressions/${name})

@@ -10,9 +10,10 @@
 #include <vector>
 
 #include "cli/admin/commands.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
+#include "cli/common/connection_flags.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -17,11 +17,12 @@
 
 #include "base/prefix.h"
 #include "cli/admin/commands.h"
-#include "cli/common/blocking_http.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
+#include "cli/common/connection_flags.h"
 #include "cli/data/kv_requests.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 

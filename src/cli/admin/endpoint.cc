@@ -10,12 +10,13 @@
 
 #include "cli/admin/commands.h"
 #include "cli/admin/status.h"
-#include "cli/common/connection.h"
-#include "cli/common/fields.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/table.h"
+#include "cli/common/connection_flags.h"
 #include "cli/data/endpoint_print.h"
+#include "toolkit/connection.h"
+#include "toolkit/fields.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli {
 namespace {

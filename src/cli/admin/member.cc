@@ -12,17 +12,18 @@
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
-#include "cli/common/blocking_http.h"
-#include "cli/common/connection.h"
-#include "cli/common/connection_report.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/start_command.h"
-#include "cli/common/table.h"
 #include "coord/space/types.h"
 #include "monitor/health/health_report.h"
 #include "quorate/spaces.pb.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/connection.h"
+#include "toolkit/connection_report.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli {
 namespace {

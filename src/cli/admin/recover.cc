@@ -9,12 +9,12 @@
 #include "backup/restore/restore_spaces.h"
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
 #include "cli/common/start_command.h"
 #include "node/config/zoo_cfg.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli {
 namespace {

@@ -11,10 +11,10 @@
 
 #include "base/closest_match.h"
 #include "cli/admin/commands.h"
-#include "cli/common/program_name.h"
-#include "cli/common/settings.h"
 #include "node/config/config.h"
 #include "server/node.h"
+#include "toolkit/program_name.h"
+#include "toolkit/settings.h"
 
 namespace quorate::cli {
 namespace {

@@ -13,14 +13,15 @@
 #include <vector>
 
 #include "cli/admin/commands.h"
-#include "cli/common/blocking_http.h"
-#include "cli/common/connection.h"
-#include "cli/common/connection_report.h"
-#include "cli/common/json.h"
-#include "cli/common/program_name.h"
-#include "cli/common/table.h"
+#include "cli/common/connection_flags.h"
 #include "monitor/health/diagnosis.h"
 #include "quorate/spaces.pb.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/connection.h"
+#include "toolkit/connection_report.h"
+#include "toolkit/json.h"
+#include "toolkit/program_name.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli {
 namespace {

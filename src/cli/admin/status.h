@@ -1,7 +1,7 @@
 // What `quorate status` does, for `quorate endpoint status` too. Thread rule: blocks.
 #pragma once
 
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 

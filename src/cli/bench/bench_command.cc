@@ -7,16 +7,17 @@
 #include <utility>
 #include <vector>
 
-#include "cli/bench/availability.h"
 #include "cli/bench/commands.h"
-#include "cli/bench/compare.h"
-#include "cli/bench/fill.h"
-#include "cli/bench/load.h"
-#include "cli/bench/process_usage.h"
-#include "cli/bench/report.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/table.h"
+#include "cli/common/connection_flags.h"
+#include "load/availability.h"
+#include "load/compare.h"
+#include "load/fill.h"
+#include "load/load.h"
+#include "load/process_usage.h"
+#include "load/report.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/table.h"
 
 // jemalloc's, where it is linked in.
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* value, std::size_t size)

@@ -6,15 +6,17 @@
 #include <string>
 #include <utility>
 
-#include "cli/bench/dtx_load.h"
-#include "cli/bench/fan_out.h"
-#include "cli/bench/kubernetes_load.h"
-#include "cli/bench/lease_storm.h"
-#include "cli/bench/lock_load.h"
-#include "cli/bench/range_load.h"
-#include "cli/bench/report.h"
-#include "cli/common/connection.h"
-#include "cli/common/output.h"
+#include "cli/bench/commands.h"
+#include "cli/common/connection_flags.h"
+#include "load/dtx_load.h"
+#include "load/fan_out.h"
+#include "load/kubernetes_load.h"
+#include "load/lease_storm.h"
+#include "load/lock_load.h"
+#include "load/range_load.h"
+#include "load/report.h"
+#include "toolkit/connection.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

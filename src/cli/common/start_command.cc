@@ -1,8 +1,8 @@
 #include "cli/common/start_command.h"
 
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
 #include "monitor/health/finding.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli {
 

@@ -3,11 +3,11 @@
 #include <cstdlib>
 #include <utility>
 
-#include "cli/common/blocking_http.h"
-#include "cli/common/go_text.h"
-#include "cli/common/json.h"
-#include "cli/consul_compat/config/ca_directory.h"
+#include "agent/config/ca_directory.h"
 #include "env/posix/text_file.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/go_text.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli::consul {
 namespace {

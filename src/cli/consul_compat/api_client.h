@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "agent/config/go_flags.h"
 #include "base/result.h"
-#include "cli/consul_compat/config/go_flags.h"
 #include "net/http/http_server.h"
 
 namespace quorate::cli::consul {

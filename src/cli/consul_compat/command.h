@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/consul_compat/config/go_flags.h"
+#include "agent/config/go_flags.h"
 
 namespace quorate::cli::consul {
 

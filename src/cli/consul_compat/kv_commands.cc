@@ -2,16 +2,16 @@
 #include <algorithm>
 
 #include "base/base64.h"
-#include "cli/common/fields.h"
-#include "cli/common/go_text.h"
-#include "cli/common/input.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
 #include "cli/consul_compat/api_client.h"
 #include "cli/consul_compat/command.h"
 #include "env/posix/file_bytes.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
+#include "toolkit/fields.h"
+#include "toolkit/go_text.h"
+#include "toolkit/input.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli::consul {
 namespace {

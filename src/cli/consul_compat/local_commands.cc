@@ -1,10 +1,10 @@
 // Implements the commands of `consul` that contact no agent.
+#include "agent/config/agent_flags.h"
+#include "agent/config/load_config.h"
+#include "agent/server/run_agent.h"
 #include "base/version.h"
-#include "cli/common/output.h"
 #include "cli/consul_compat/command.h"
-#include "cli/consul_compat/config/agent_flags.h"
-#include "cli/consul_compat/config/load_config.h"
-#include "cli/consul_compat/server/run_agent.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli::consul {
 namespace {

@@ -2,13 +2,13 @@
 #include <algorithm>
 #include <map>
 
-#include "cli/common/output.h"
-#include "cli/common/table.h"
 #include "cli/consul_compat/api_client.h"
 #include "cli/consul_compat/command.h"
 #include "env/posix/host_port.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/pattern.h"
+#include "toolkit/output.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli::consul {
 namespace {

@@ -9,15 +9,16 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
+#include "cli/common/connection_flags.h"
 #include "cli/data/commands.h"
 #include "cli/data/dtx_drivers.h"
 #include "cli/data/dtx_spaces.h"
 #include "cli/data/endpoint_print.h"
 #include "client/ledger/ledger_client.h"
 #include "env/posix/posix_clock.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {

@@ -10,10 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "cli/common/connection.h"
+#include "cli/common/connection_flags.h"
 #include "cli/data/dtx_spaces.h"
 #include "sql/service/drivers_process.h"
 #include "sql/service/ledger_server.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 namespace {

@@ -5,13 +5,13 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
 #include "cli/data/endpoint_print.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "sql/steps/config_files.h"
 #include "sql/steps/space_txn_client.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 #include "txn/sql/names.h"
 
 namespace quorate::cli {

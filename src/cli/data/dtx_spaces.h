@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 

@@ -4,8 +4,8 @@
 #include <cmath>
 #include <cstdio>
 
-#include "cli/common/fields.h"
-#include "cli/common/json.h"
+#include "toolkit/fields.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 namespace {

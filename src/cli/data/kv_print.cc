@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/common/output.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

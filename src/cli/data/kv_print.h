@@ -1,8 +1,8 @@
 // The answers of kv commands as etcdctl prints them, and as one line of JSON. Thread rule: writes to standard output.
 #pragma once
 
-#include "cli/common/json.h"
 #include "etcd/rpc.pb.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 

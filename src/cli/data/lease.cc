@@ -9,13 +9,14 @@
 #include <vector>
 
 #include "base/hex.h"
-#include "cli/common/connection.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/lease_id.h"
-#include "cli/common/output.h"
 #include "cli/data/commands.h"
 #include "cli/data/lease_print.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,9 +1,9 @@
 #include "cli/data/lease_print.h"
 
 #include "base/hex.h"
-#include "cli/common/json.h"
 #include "cli/common/lease_id.h"
-#include "cli/common/output.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -12,14 +12,15 @@
 #include <string>
 #include <vector>
 
-#include "cli/common/connection.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/subprocess.h"
 #include "cli/data/commands.h"
 #include "cli/data/kv_print.h"
 #include "cli/data/session.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

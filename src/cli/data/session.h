@@ -19,7 +19,7 @@
 #include <thread>
 
 #include "base/result.h"
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 

@@ -15,15 +15,16 @@
 #include <utility>
 #include <vector>
 
-#include "cli/common/connection.h"
-#include "cli/common/input.h"
-#include "cli/common/output.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/subprocess.h"
 #include "cli/data/commands.h"
 #include "cli/data/kv_print.h"
 #include "cli/data/kv_requests.h"
 #include "cli/data/txn_text.h"
 #include "cli/data/watch_print.h"
+#include "toolkit/connection.h"
+#include "toolkit/input.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,7 +1,7 @@
 #include "cli/data/watch_print.h"
 
-#include "cli/common/fields.h"
-#include "cli/common/output.h"
+#include "toolkit/fields.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 

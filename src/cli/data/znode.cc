@@ -9,12 +9,12 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/input.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/zookeeper/client.h"
 #include "coord/znode/paths.h"
+#include "toolkit/input.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/zookeeper/client.h"
 
 namespace quorate::cli::zookeeper {
 namespace {

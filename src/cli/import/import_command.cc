@@ -1,14 +1,16 @@
-// `quorate import etcd`.
+// `quorate import etcd` and `quorate make-mirror`.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
 #include <string>
 
-#include "cli/common/connection.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
+#include "cli/common/connection_flags.h"
 #include "cli/import/commands.h"
-#include "cli/import/importer.h"
+#include "import/importer.h"
+#include "import/mirror.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 namespace {
@@ -111,6 +113,33 @@ void AddImport(CLI::App& app, Action* action) {
   etcd->callback([arguments, action] {
     arguments->from.timeout_seconds = arguments->to.timeout_seconds;
     *action = [arguments] { return RunImport(*arguments); };
+  });
+}
+
+void AddMirror(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<MirrorArguments>();
+  CLI::App* command = app.add_subcommand("make-mirror", "Copy keys to another cluster, and keep mirroring changes.");
+  command->add_option("DESTINATION", arguments->to.endpoints, "members of the destination cluster: host:port,...")
+      ->required();
+  command->add_option("--prefix", arguments->prefix, "copy only the keys with this prefix");
+  command->add_option("--dest-prefix", arguments->to_prefix, "replace --prefix with this prefix in the destination");
+  command->add_flag("--no-dest-prefix", arguments->strip_prefix, "remove --prefix from the keys in the destination");
+  command->add_option("--rev", arguments->revision, "copy only changes from this revision on; 0 = copy all keys first")
+      ->check(CLI::Range(std::int64_t{0}, std::int64_t{INT64_MAX}));
+  AddConnectionOptions(*command, &arguments->from);
+  AddSpaceOption(*command, "dest-", &arguments->to);
+  AddSecurityOptions(*command, "dest-", &arguments->to);
+  command->footer(
+      "Runs until Ctrl-C, and prints the number of keys written every 30 seconds.\n"
+      "Leases are not copied: keys stay in the destination until they are deleted in\n"
+      "the source. `quorate import etcd` also copies leases, and compares both sides at\n"
+      "the end.\n"
+      "Examples:\n"
+      "  quorate make-mirror --prefix /config/ 10.0.1.1:2379\n"
+      "  quorate make-mirror --prefix /config/ --dest-prefix /paris/config/ 10.0.1.1:2379");
+  command->callback([arguments, action] {
+    arguments->to.timeout_seconds = arguments->from.timeout_seconds;
+    *action = [arguments] { return RunMirror(*arguments); };
   });
 }
 

@@ -6,9 +6,9 @@
 #include <cstdio>
 #include <thread>
 
-#include "cli/common/interrupt.h"
-#include "cli/common/output.h"
 #include "client/fence_metadata.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli::demo {
 namespace {

@@ -7,12 +7,12 @@
 #include <cstring>
 #include <filesystem>
 
-#include "cli/common/connection.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
 #include "cli/local/commands.h"
 #include "cli/local/demo.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli {
 namespace {

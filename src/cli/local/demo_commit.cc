@@ -5,10 +5,10 @@
 #include <csignal>
 #include <future>
 
-#include "cli/common/interrupt.h"
 #include "cli/local/demo.h"
 #include "quorate/spaces.pb.h"
 #include "quorate/transactions.pb.h"
+#include "toolkit/interrupt.h"
 
 namespace quorate::cli::demo {
 namespace {

@@ -1,7 +1,7 @@
 // The demo's scenario for the three client protocols.
-#include "cli/common/blocking_http.h"
-#include "cli/common/zookeeper/client.h"
 #include "cli/local/demo.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/zookeeper/client.h"
 
 namespace quorate::cli::demo {
 namespace {

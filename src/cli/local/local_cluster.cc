@@ -20,8 +20,8 @@
 
 #include "base/text.h"
 #include "cli/common/action.h"
-#include "cli/common/blocking_http.h"
-#include "cli/common/interrupt.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/interrupt.h"
 
 namespace quorate::cli {
 namespace {

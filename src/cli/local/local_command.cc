@@ -6,13 +6,13 @@
 #include <string>
 #include <thread>
 
-#include "cli/common/connection.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
 #include "cli/local/commands.h"
 #include "cli/local/local_cluster.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli {
 namespace {

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "base/quantities.h"
-#include "cli/common/settings.h"
-#include "cli/common/zookeeper/connection.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/jvm_flags.h"
 #include "node/config/zookeeper/server_lines.h"
+#include "toolkit/settings.h"
+#include "toolkit/zookeeper/connection.h"
 
 namespace quorate::cli::zookeeper {
 namespace {

@@ -6,7 +6,8 @@
 
 #include "cli/admin/auth/auth_call.h"
 #include "cli/admin/commands.h"
-#include "cli/common/json.h"
+#include "cli/common/connection_flags.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 namespace {

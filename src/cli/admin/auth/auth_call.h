@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "cli/common/connection.h"
-#include "cli/common/output.h"
+#include "toolkit/connection.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 

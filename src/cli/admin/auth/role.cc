@@ -9,8 +9,9 @@
 #include "cli/admin/auth/auth_call.h"
 #include "cli/admin/auth/role_print.h"
 #include "cli/admin/commands.h"
-#include "cli/common/json.h"
+#include "cli/common/connection_flags.h"
 #include "cli/data/kv_requests.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 namespace {

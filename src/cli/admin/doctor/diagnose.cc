@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "cli/common/connection_report.h"
-#include "cli/common/json.h"
+#include "toolkit/connection_report.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli::doctor {
 namespace {

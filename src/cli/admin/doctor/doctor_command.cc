@@ -12,11 +12,12 @@
 #include "cli/admin/commands.h"
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/doctor/print.h"
-#include "cli/common/blocking_http.h"
-#include "cli/common/settings.h"
+#include "cli/common/connection_flags.h"
 #include "env/posix/posix_clock.h"
 #include "monitor/health/host_probes.h"
 #include "node/config/zoo_cfg.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/settings.h"
 
 namespace quorate::cli {
 namespace doctor {

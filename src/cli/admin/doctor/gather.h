@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cli/admin/doctor/facts.h"
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli::doctor {
 

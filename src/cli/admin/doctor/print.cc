@@ -2,9 +2,9 @@
 
 #include <vector>
 
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
 
 namespace quorate::cli::doctor {
 

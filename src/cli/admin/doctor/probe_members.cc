@@ -6,7 +6,7 @@
 
 #include "base/quantities.h"
 #include "cli/admin/doctor/gather.h"
-#include "cli/common/blocking_http.h"
+#include "toolkit/blocking_http.h"
 
 namespace quorate::cli::doctor {
 namespace {

@@ -12,11 +12,11 @@
 
 #include "base/quantities.h"
 #include "cli/admin/snapshot/backup_program.h"
-#include "cli/common/connection.h"
-#include "cli/common/interrupt.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
 
 namespace quorate::cli {
 namespace {

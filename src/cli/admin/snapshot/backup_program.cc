@@ -5,8 +5,8 @@
 #include <string_view>
 #include <thread>
 
-#include "cli/common/interrupt.h"
 #include "cli/common/subprocess.h"
+#include "toolkit/interrupt.h"
 
 namespace quorate::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "backup/restore/content_counts.h"
-#include "cli/common/json.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 

@@ -19,13 +19,13 @@
 #include "cli/admin/commands.h"
 #include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/table.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
 #include "store/engine.h"
 #include "store/record.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli {
 namespace {

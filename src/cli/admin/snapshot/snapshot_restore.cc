@@ -17,10 +17,10 @@
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
 #include "cli/common/action.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
 #include "cli/common/start_command.h"
 #include "node/config/config.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 namespace {

@@ -16,14 +16,15 @@
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
 #include "cli/admin/space/transfer.h"
-#include "cli/common/connection.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/incoming_file.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
 #include "coord/space/rows.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
 #include "store/engine.h"
+#include "toolkit/connection.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli {
 namespace {

@@ -12,9 +12,9 @@
 #include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -12,8 +12,8 @@
 
 #include "backup/restore/progress.h"
 #include "backup/restore/scratch_directory.h"
-#include "cli/common/interrupt.h"
 #include "env/posix/os_random.h"
+#include "toolkit/interrupt.h"
 
 namespace quorate::cli {
 namespace {

@@ -19,13 +19,14 @@
 #include "cli/admin/space/space_print.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/admin/space/transfer.h"
-#include "cli/common/interrupt.h"
-#include "cli/common/json.h"
-#include "cli/common/table.h"
+#include "cli/common/connection_flags.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "server/services/space_messages.h"
 #include "spaces/manager/space_restorer.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli::space {
 namespace {

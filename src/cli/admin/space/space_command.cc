@@ -7,7 +7,7 @@
 #include "base/quantities.h"
 #include "cli/admin/space/space_print.h"
 #include "cli/admin/space/spaces_client.h"
-#include "cli/common/input.h"
+#include "toolkit/input.h"
 
 namespace quorate::cli::space {
 namespace {

@@ -4,12 +4,12 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/table.h"
 #include "coord/space/types.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/pem_file.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli::space {
 namespace {

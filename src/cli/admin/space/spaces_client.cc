@@ -7,11 +7,12 @@
 #include <thread>
 #include <utility>
 
-#include "cli/common/connection_report.h"
+#include "cli/common/connection_flags.h"
 #include "coord/space/errors.h"
 #include "coord/space/types.h"
 #include "env/posix/pem_file.h"
 #include "frontend/json/writer.h"
+#include "toolkit/connection_report.h"
 
 namespace quorate::cli::space {
 namespace {

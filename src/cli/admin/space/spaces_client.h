@@ -7,8 +7,8 @@
 #include <string>
 
 #include "cli/common/action.h"
-#include "cli/common/connection.h"
 #include "quorate/spaces.pb.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli::space {
 

@@ -11,10 +11,10 @@
 #include "base/time_units.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/spaces_client.h"
-#include "cli/common/input.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
-#include "cli/common/table.h"
+#include "toolkit/input.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli::space {
 namespace {

@@ -9,8 +9,8 @@
 #include "backup/restore/progress.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/incoming_file.h"
-#include "cli/common/interrupt.h"
-#include "cli/import/pages.h"
+#include "import/pages.h"
+#include "toolkit/interrupt.h"
 
 namespace quorate::cli::space {
 namespace {

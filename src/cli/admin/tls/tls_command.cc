@@ -15,9 +15,9 @@
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
-#include "cli/admin/tls/certificate_authority.h"
-#include "cli/common/connection.h"
-#include "cli/common/output.h"
+#include "toolkit/certificate_authority.h"
+#include "toolkit/connection.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace tls {

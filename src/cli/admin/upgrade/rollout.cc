@@ -6,12 +6,12 @@
 #include <memory>
 #include <tuple>
 
-#include "cli/common/blocking_http.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
 #include "monitor/health/health_report.h"
 #include "node/config/config.h"
 #include "quorate/spaces.pb.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 

@@ -13,13 +13,14 @@
 #include "base/time_units.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/upgrade/rollout.h"
-#include "cli/common/json.h"
-#include "cli/common/output.h"
-#include "cli/common/program_name.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
-#include "cli/common/table.h"
 #include "env/posix/posix_clock.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/program_name.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli {
 namespace {

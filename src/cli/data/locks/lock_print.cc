@@ -9,13 +9,13 @@
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/json.h"
 #include "cli/common/lease_id.h"
-#include "cli/common/output.h"
-#include "cli/common/table.h"
 #include "cli/data/endpoint_print.h"
 #include "coord/consul/locks.h"
 #include "coord/znode/paths.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+#include "toolkit/table.h"
 
 namespace quorate::cli {
 namespace {

@@ -11,15 +11,16 @@
 #include <vector>
 
 #include "base/hex.h"
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
+#include "cli/common/connection_flags.h"
 #include "cli/common/lease_id.h"
-#include "cli/common/output.h"
 #include "cli/data/commands.h"
 #include "cli/data/locks/lock_print.h"
 #include "cli/data/locks/run.h"
 #include "coord/consul/locks.h"
 #include "coord/znode/paths.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

@@ -12,10 +12,10 @@
 #include <future>
 #include <utility>
 
-#include "cli/common/output.h"
 #include "cli/data/locks/lock_print.h"
 #include "cli/data/locks/supervisor.h"
 #include "client/boot_time.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {

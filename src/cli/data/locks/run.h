@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/common/connection.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 

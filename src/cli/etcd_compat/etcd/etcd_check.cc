@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "cli/common/connection.h"
-#include "cli/common/json.h"
-#include "cli/common/settings.h"
 #include "cli/etcd_compat/etcd/etcd_member.h"
+#include "toolkit/connection.h"
+#include "toolkit/json.h"
+#include "toolkit/settings.h"
 
 namespace quorate::cli {
 namespace {

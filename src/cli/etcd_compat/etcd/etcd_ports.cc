@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "toolkit/default_route.h"
+
 namespace quorate::cli {
 namespace {
 

@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "cli/common/fields.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
+#include "toolkit/fields.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,13 +1,8 @@
 #include "cli/etcd_compat/etcd/etcd_urls.h"
 
 #include <arpa/inet.h>
-#include <ifaddrs.h>
 
 #include <algorithm>
-#include <array>
-#include <fstream>
-#include <memory>
-#include <sstream>
 #include <utility>
 
 #include "base/quantities.h"
@@ -50,20 +45,6 @@ bool IsIpAddress(const std::string& host) {
 }  // namespace
 
 // The default route has a zero destination and mask in the kernel's routing table.
-std::string DefaultInterface() {
-  std::ifstream routes("/proc/net/route");
-  std::string line;
-  while (std::getline(routes, line)) {
-    std::istringstream fields(line);
-    std::string name, destination, skipped, mask;
-    fields >> name >> destination;
-    for (int i = 0; i < 5; ++i) fields >> skipped;
-    fields >> mask;
-    if (destination == "00000000" && mask == "00000000") return name;
-  }
-  return {};
-}
-
 Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list) {
   std::vector<EtcdUrl> urls;
   if (Trim(list).empty()) return urls;
@@ -92,20 +73,6 @@ std::string JoinUrls(const std::vector<EtcdUrl>& urls) {
   std::string list;
   for (const EtcdUrl& url : urls) list += (list.empty() ? "" : ",") + url.text;
   return list;
-}
-
-std::string DefaultHost() {
-  const std::string interface = DefaultInterface();
-  ifaddrs* first = nullptr;
-  if (interface.empty() || getifaddrs(&first) != 0) return {};
-  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> addresses(first, freeifaddrs);
-  for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
-    if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != AF_INET || interface != entry->ifa_name) continue;
-    std::array<char, INET_ADDRSTRLEN> text{};
-    const auto* const address = reinterpret_cast<const sockaddr_in*>(entry->ifa_addr);
-    if (inet_ntop(AF_INET, &address->sin_addr, text.data(), text.size()) != nullptr) return text.data();
-  }
-  return {};
 }
 
 }  // namespace quorate::cli

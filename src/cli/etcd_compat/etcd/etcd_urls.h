@@ -25,9 +25,4 @@ Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list);
 Status CheckBindUrls(const std::vector<EtcdUrl>& urls);
 std::string JoinUrls(const std::vector<EtcdUrl>& urls);
 
-// Returns the name of the interface that has the default route, or an empty string if there is none.
-std::string DefaultInterface();
-// Returns the IPv4 address of the interface that has the default route, or an empty string if there is none.
-std::string DefaultHost();
-
 }  // namespace quorate::cli

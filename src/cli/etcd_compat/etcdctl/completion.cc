@@ -2,9 +2,9 @@
 #include <string>
 #include <vector>
 
-#include "cli/common/output.h"
 #include "cli/etcd_compat/etcdctl/errors.h"
 #include "cli/etcd_compat/etcdctl/program.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

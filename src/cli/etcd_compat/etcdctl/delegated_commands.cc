@@ -6,7 +6,7 @@
 #include "cli/data/lock.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/show.h"
-#include "cli/import/mirror.h"
+#include "import/mirror.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/common/connection.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/errors.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 namespace etcdctl {

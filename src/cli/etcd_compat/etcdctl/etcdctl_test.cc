@@ -7,9 +7,9 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/go_text.h"
 #include "cli/etcd_compat/etcdctl/flags.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
+#include "toolkit/go_text.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

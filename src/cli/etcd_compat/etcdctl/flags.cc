@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "cli/common/fields.h"
-#include "cli/common/go_text.h"
+#include "toolkit/fields.h"
+#include "toolkit/go_text.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

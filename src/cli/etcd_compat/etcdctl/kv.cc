@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "base/prefix.h"
-#include "cli/common/fields.h"
-#include "cli/common/go_text.h"
-#include "cli/common/input.h"
 #include "cli/data/kv_print.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/fields.h"
+#include "toolkit/go_text.h"
+#include "toolkit/input.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

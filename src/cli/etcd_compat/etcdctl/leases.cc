@@ -5,11 +5,11 @@
 #include <thread>
 
 #include "base/hex.h"
-#include "cli/common/go_text.h"
 #include "cli/common/lease_id.h"
 #include "cli/data/lease_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/go_text.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -3,13 +3,13 @@
 #include <vector>
 
 #include "base/quantities.h"
-#include "cli/common/fields.h"
-#include "cli/common/go_text.h"
-#include "cli/common/json.h"
 #include "cli/data/endpoint_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/fields.h"
+#include "toolkit/go_text.h"
+#include "toolkit/json.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

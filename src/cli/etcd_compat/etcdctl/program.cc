@@ -6,8 +6,8 @@
 #include <numeric>
 #include <utility>
 
-#include "cli/common/fields.h"
 #include "cli/etcd_compat/etcdctl/errors.h"
+#include "toolkit/fields.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

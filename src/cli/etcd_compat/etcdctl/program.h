@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/common/connection.h"
 #include "cli/etcd_compat/etcdctl/flags.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli::etcdctl {
 

@@ -6,8 +6,8 @@
 #include <cstdlib>
 
 #include "base/quantities.h"
-#include "cli/common/fields.h"
-#include "cli/common/password.h"
+#include "toolkit/fields.h"
+#include "toolkit/password.h"
 
 extern char** environ;
 

@@ -16,10 +16,10 @@
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
-#include "cli/common/fields.h"
 #include "cli/data/endpoint_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/fields.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "base/quantities.h"
-#include "cli/common/fields.h"
-#include "cli/common/go_text.h"
-#include "cli/common/input.h"
 #include "cli/data/kv_print.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/fields.h"
+#include "toolkit/go_text.h"
+#include "toolkit/input.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -3,9 +3,9 @@
 #include <string>
 #include <utility>
 
-#include "cli/common/fields.h"
 #include "cli/etcd_compat/etcdctl/program.h"
 #include "frontend/etcd/common/wiring.h"
+#include "toolkit/fields.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

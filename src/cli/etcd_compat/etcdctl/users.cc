@@ -7,9 +7,9 @@
 #include "cli/admin/alarm.h"
 #include "cli/admin/auth/auth_call.h"
 #include "cli/admin/auth/role_print.h"
-#include "cli/common/password.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/password.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

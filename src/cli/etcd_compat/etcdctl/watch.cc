@@ -14,13 +14,13 @@
 #include <vector>
 
 #include "base/prefix.h"
-#include "cli/common/fields.h"
-#include "cli/common/input.h"
 #include "cli/common/subprocess.h"
 #include "cli/data/kv_print.h"
 #include "cli/data/watch_print.h"
 #include "cli/etcd_compat/etcdctl/kv.h"
 #include "cli/etcd_compat/etcdctl/show.h"
+#include "toolkit/fields.h"
+#include "toolkit/input.h"
 
 namespace quorate::cli::etcdctl {
 namespace {

@@ -1,0 +1,308 @@
+#include "agent/agent.h"
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <csignal>
+#include <utility>
+
+#include "agent/dns_forwarder.h"
+#include "agent/local_node.h"
+#include "agent/node_heartbeat.h"
+#include "agent/proxy.h"
+#include "base/log.h"
+#include "base/time_units.h"
+#include "frontend/consul/options.h"
+#include "frontend/consul/request.h"
+#include "net/server/listener.h"
+#include "node/process/descriptors.h"
+#include "node/process/service_manager.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr std::uint64_t kAgentTickNs = 250 * kMillisecond;
+
+// The settings that are derived from the flags and the files they name.
+struct AgentConfig {
+  coord::consul::Node node;
+  std::vector<net::IpNetwork> networks;
+  AgentTokens tokens;
+  std::vector<AgentDefinition> file_definitions, inherited_checks;
+};
+
+Result<std::vector<AgentDefinition>> LoadFileDefinitions(const AgentArguments& arguments) {
+  auto files = arguments.load_definitions ? arguments.load_definitions() : ReadDefinitions(arguments.definitions);
+  if (!files.ok() || arguments.enable_local_script_checks) return files;
+  for (const AgentDefinition& definition : *files) {
+    const auto script = std::ranges::find(definition.checks, "script", &coord::consul::Check::type);
+    if (script == definition.checks.end()) continue;
+    return Status::InvalidArgument(definition.file + ": the check " + script->id +
+                                   " is a script, which needs --enable-local-script-checks");
+  }
+  return files;
+}
+
+Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
+  if (arguments.servers.connection.endpoints.empty()) return Status::InvalidArgument("--servers is required");
+  if (arguments.data_dir.empty()) return Status::InvalidArgument("--data-dir is required");
+  const auto node = DescribeLocalNode(arguments);
+  const auto networks = net::ParseNetworks(arguments.check_networks);
+  const auto tokens = AgentTokens::Load(arguments);
+  const auto files = LoadFileDefinitions(arguments);
+  const auto inherited =
+      arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
+  for (const Status& status : {inherited.status(), node.status(), networks.status(), tokens.status(), files.status()}) {
+    RETURN_IF_ERROR(status);
+  }
+  return AgentConfig{*node, *networks, *tokens, *files, *inherited};
+}
+
+// Each client connection may need a second descriptor for a server. The last third is for checks and heartbeats.
+net::ServerLimits AgentServerLimits(const AgentArguments& arguments) {
+  net::ServerLimits limits;
+  limits.http_filter = arguments.http_filter;
+  limits.max_connections = std::min<std::size_t>(limits.max_connections, server::RaiseDescriptorLimit() / 3);
+  limits.max_unfinished_message_bytes = frontend::consul::kJsonBytesMax;
+  limits.http1_body_bytes = frontend::consul::kBodyBytesMax;
+  return limits;
+}
+
+class Agent {
+ public:
+  Agent(const AgentArguments& arguments, AgentConfig config, env::AsioExecutor& executor, AgentState& state)
+      : arguments_(arguments),
+        config_(std::move(config)),
+        executor_(executor),
+        state_(state),
+        reactor_(executor.context()),
+        signals_(executor.context(), SIGHUP),
+        servers_(executor, reactor_),
+        link_(executor, servers_, [this] { return IsStopping(); }),
+        rights_(link_, state),
+        heartbeat_(
+            executor, link_, state,
+            {config_.node, arguments.servers.connection, static_cast<std::uint64_t>(arguments.ttl_seconds * kSecond),
+             [this] { anti_entropy_.RequestComparison(); }}),
+        checks_(reactor_, executor, config_.networks, link_, state, [this] { anti_entropy_.RequestComparison(); }),
+        registry_(state, checks_),
+        anti_entropy_(link_, state, checks_, registry_,
+                      {config_.node.name, static_cast<std::uint64_t>(arguments.sync_seconds * kSecond),
+                       config_.inherited_checks, [this](const coord::consul::Node& node) { return VerifyNode(node); }}),
+        proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.tokens,
+                [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
+                [this](const EntryToken& token) { return Leave(token); },
+                [this](const std::string& kind, const std::string& token) { return SetToken(kind, token); },
+                arguments.describe_alone}),
+        dns_(executor, reactor_, link_, state, config_.tokens),
+        listener_(reactor_, AgentServerLimits(arguments), nullptr, &proxy_) {}
+
+  // `service_manager` is null for an embedded agent.
+  Status Run(server::ServiceManager* service_manager) {
+    RETURN_IF_ERROR(Start());
+    Status status = Reconcile();  // Register the node first, because a client's session requires it.
+    listener_.Accept();
+    LogInfo("serving Consul's API on " + arguments_.listen +
+            (arguments_.listen_https.empty() ? "" : ", and with TLS on " + arguments_.listen_https));
+    if (arguments_.embedding && arguments_.embedding->ready) arguments_.embedding->ready();
+    if (service_manager != nullptr) {
+      service_manager->NotifyReady();
+      service_manager->StartWatchdog(executor_);
+    }
+    while (status.code() != StatusCode::kAlreadyExists && !IsStopping()) {
+      executor_.RunUntil([this] { return IsStopping() || link_.has_queued() || !pending_reloads_.empty(); },
+                         kAgentTickNs);
+      link_.RunQueued();
+      if (!IsStopping()) status = pending_reloads_.empty() ? Reconcile() : Reload();
+    }
+    if (status.code() == StatusCode::kAlreadyExists) return status;
+    if (service_manager != nullptr) service_manager->NotifyStopping();
+    listener_.Drain([this] { drained_ = true; });
+    link_.RunQueued();
+    if (leave_requested_) LeaveAfterSignal();
+    executor_.RunUntil([this] { return drained_; }, kSecond);
+    listener_.Close();
+    return state_.SaveUnlessDiskIsFull();
+  }
+
+ private:
+  Status Start() {
+    if (state_.is_new() && (arguments_.adopts_entries || !arguments_.from_dir.empty())) state_.header.adopting = true;
+    if (arguments_.embedding) state_.header.address = config_.node.address;
+    if (arguments_.acls_disabled && state_.is_new()) state_.header.acls_disabled = true;
+    RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
+    servers_.set_token(config_.tokens.for_agent());
+    RETURN_IF_ERROR(Bind(arguments_.listen, nullptr));
+    if (!arguments_.listen_https.empty()) {
+      env::TlsOptions options = arguments_.https;
+      options.http = true;
+      if (!options.enabled()) return Status::InvalidArgument("HTTPS needs a certificate and its key");
+      const Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(options);
+      RETURN_IF_ERROR(tls.ok() ? Bind(arguments_.listen_https, *tls) : tls.status());
+    }
+    RETURN_IF_ERROR(dns_.Listen(arguments_));
+    if (!arguments_.embedding) {
+      signals_.add(SIGINT);
+      signals_.add(SIGTERM);
+    }
+    AwaitSignal();
+    return registry_.SetFiles(config_.file_definitions, config_.tokens.for_files());
+  }
+
+  Status Bind(const std::string& addresses, const std::shared_ptr<env::TlsContext>& tls) {
+    if (addresses.empty()) return Status::Ok();
+    for (const std::string_view text : SplitList(addresses)) {
+      const auto address =
+          text.starts_with(env::kSocketFileScheme) ? env::ParseSocketFile(text) : env::ParseHostPort(text);
+      RETURN_IF_ERROR(address.ok() ? listener_.Bind(address->host, address->port, tls).status() : address.status());
+      if (const std::string path = env::SocketPathOf(address->host); !path.empty() && arguments_.on_socket_file)
+        RETURN_IF_ERROR(arguments_.on_socket_file(path));
+    }
+    return Status::Ok();
+  }
+
+  void AwaitSignal() {
+    signals_.async_wait([this](const boost::system::error_code& error, int signal) {
+      if (error) return;
+      if (signal == SIGHUP) pending_reloads_.emplace_back([](const net::HttpResponse&) {});
+      stop_requested_ = stop_requested_ || signal != SIGHUP;
+      leave_requested_ = leave_requested_ || (signal == SIGTERM && arguments_.leave_on_terminate) ||
+                         (signal == SIGINT && arguments_.leave_on_interrupt);
+      AwaitSignal();
+    });
+  }
+
+  bool IsStopping() const { return stop_requested_ || (arguments_.embedding && arguments_.embedding->stopping()); }
+
+  bool VerifyNode(const coord::consul::Node& in_catalog) {
+    return arguments_.embedding ? !in_catalog.name.empty() : heartbeat_.Verify(in_catalog);
+  }
+
+  // Performs all outstanding work: registers the node, and updates its entries in the catalog.
+  Status Reconcile() {
+    if (!arguments_.embedding && !heartbeat_.joined()) {
+      if (net::Reactor::NowNs() < next_join_ns_) return Status::Ok();
+      const Status joined = heartbeat_.Join();
+      next_join_ns_ = net::Reactor::NowNs() + kSecond;
+      if (joined.code() == StatusCode::kUnavailable) link_.SetOffline();
+      if (!joined.ok()) return LogOnce({joined.code(), "the node cannot be registered: " + joined.message()});
+      anti_entropy_.OnJoined();
+      last_logged_error_.clear();
+    }
+    if (!link_.offline()) rights_.VerifyOld();
+    const Status status = anti_entropy_.Run();
+    return status.code() == StatusCode::kAborted ? status : LogOnce(status);  // AntiEntropy logs rejected entries.
+  }
+
+  Status LogOnce(const Status& status) {
+    if (!status.ok() && !IsStopping() && std::exchange(last_logged_error_, status.message()) != status.message())
+      LogWarn(status.message());
+    return status;
+  }
+
+  Status Reload() {
+    const std::vector<Proxy::ResponseCallback> callbacks = std::exchange(pending_reloads_, {});
+    const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments_);
+    Status status = files.ok() ? registry_.SetFiles(*files, config_.tokens.for_files())
+                               : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
+    if (files.ok()) config_.file_definitions = *files;
+    if (!status.ok()) LogWarn(status.message());
+    anti_entropy_.RetryRejected();
+    if (status.ok()) status = Reconcile();
+    if (status.code() == StatusCode::kUnavailable) status = Status::Ok();  // The definitions are sent later.
+    if (status.ok()) LogInfo("reloaded the config files");
+    for (const Proxy::ResponseCallback& respond : callbacks)
+      respond({.status = status.ok() ? 200 : 500, .body = status.message()});
+    return status;
+  }
+
+  // What the previous token was denied is tried again.
+  Status SetToken(const std::string& kind, const std::string& token) {
+    const std::string former_for_files = config_.tokens.for_files();
+    RETURN_IF_ERROR(config_.tokens.Set(kind, token, executor_));
+    servers_.set_token(config_.tokens.for_agent());
+    next_join_ns_ = 0;
+    anti_entropy_.RequestComparison();
+    if (config_.tokens.for_files() == former_for_files) return Status::Ok();
+    return registry_.SetFiles(config_.file_definitions, config_.tokens.for_files());
+  }
+
+  // The local entries stay, so the next start registers them again.
+  Status Leave(const EntryToken& token) {
+    Status status;
+    if (arguments_.embedding) {
+      status = token ? frontend::consul::Denied() : arguments_.embedding->leave();
+    } else {
+      const std::string body = JsonObject().Add("Node", config_.node.name).Line();
+      status = StatusOfReply(link_.Call(link_.MakePut("catalog/deregister", body, token)));
+      if (status.code() == StatusCode::kUnavailable && !token) {
+        LogWarn("the node stays in the catalog until it is reaped: " + std::exchange(status, Status::Ok()).message());
+      }
+    }
+    if (!status.ok()) return status;
+    heartbeat_.Stop();
+    stop_requested_ = true;
+    LogInfo("leaving the cluster");
+    return status;
+  }
+
+  void LeaveAfterSignal() {
+    if (!heartbeat_.joined()) return;  // The name may belong to another host.
+    stop_requested_ = false;           // Another signal ends the wait.
+    const Status status = Leave(std::nullopt);
+    if (!status.ok()) LogWarn("the node cannot be deregistered: " + status.message());
+  }
+
+  const AgentArguments& arguments_;
+  AgentConfig config_;
+  bool stop_requested_ = false, leave_requested_ = false, drained_ = false;
+  std::uint64_t next_join_ns_ = 0;
+  std::string last_logged_error_;
+  std::vector<Proxy::ResponseCallback> pending_reloads_;
+  env::AsioExecutor& executor_;
+  AgentState& state_;
+  net::Reactor reactor_;
+  boost::asio::signal_set signals_;
+  ServerPool servers_;
+  ServerLink link_;
+  TokenRights rights_;
+  NodeHeartbeat heartbeat_;
+  LocalChecks checks_;
+  Registry registry_;
+  AntiEntropy anti_entropy_;
+  Proxy proxy_;
+  DnsForwarder dns_;
+  net::Listener listener_;
+};
+
+Status ServeAsAgent(const AgentArguments& arguments) {
+  // ServiceManager changes the environment, which is unsafe while a member's threads run.
+  const auto service_manager = arguments.embedding ? nullptr : std::make_unique<server::ServiceManager>();
+  Result<AgentConfig> config = LoadAgentConfig(arguments);
+  RETURN_IF_ERROR(config.status());
+  env::AsioExecutor executor;
+  AgentState state;
+  RETURN_IF_ERROR(state.Open(arguments.data_dir, executor));
+  return Agent(arguments, *std::move(config), executor, state).Run(service_manager.get());
+}
+
+Status ListDefinitions(const AgentArguments& arguments) {
+  const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments);
+  RETURN_IF_ERROR(files.status());
+  for (const AgentDefinition& definition : *files) {
+    if (definition.kind == "service") PrintLine("service " + Printable(definition.id));
+    for (const coord::consul::Check& check : definition.checks) PrintLine(check.type + " check " + Printable(check.id));
+  }
+  return Status::Ok();
+}
+
+}  // namespace
+
+int RunAgent(const AgentArguments& arguments) {
+  const Status status = arguments.validate ? ListDefinitions(arguments) : ServeAsAgent(arguments);
+  return status.ok() ? kExitGood : FailToRun("agent", Printable(status.message()));
+}
+
+}  // namespace quorate::cli::consul

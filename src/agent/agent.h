@@ -1,0 +1,66 @@
+// Implements `quorate agent` (docs/guide/discovery.md). The agent serves Consul's API and DNS on a host, owns the
+// host's services and checks, runs those checks, and sends the host's heartbeat. It forwards other requests to the
+// servers and does not cache their state. It runs on the calling thread.
+//
+// By default, the agent deregisters nothing when it exits, so no session is lost if it restarts within its TTL.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "env/posix/tls_context.h"
+#include "net/http/http_filter.h"
+#include "toolkit/consul/definitions.h"
+#include "toolkit/consul/server_pool.h"
+
+namespace quorate::cli::consul {
+
+struct AgentArguments {
+  ServerPoolArguments servers;
+  std::string listen = "127.0.0.1:8500";
+  std::string node, advertise;  // Detected automatically if empty.
+  std::vector<std::string> node_meta, definitions;
+  std::string data_dir, from_dir, default_token_file;
+  std::string check_networks = "0.0.0.0/0,::/0,127.0.0.0/8,::1,0.0.0.0";
+  double ttl_seconds = 10;
+  double sync_seconds = 30;  // How often the agent compares its services and checks with the catalog.
+  bool validate = false;
+
+  std::string listen_https, listen_dns;  // Lists like `listen`. An empty list closes the port.
+  env::TlsOptions https;
+  net::HttpFilter http_filter;
+  std::function<Status(const std::string& path)> on_socket_file;  // If set, called after each socket file is bound.
+  std::string dns;  // The DNS settings, in the syntax of `quorate serve --dns`.
+  std::vector<std::string> recursors;
+  std::string node_id;                    // If empty, the agent keeps a generated id in its data directory.
+  coord::consul::Pairs tagged_addresses;  // These replace or add to the defaults, which repeat the node's address.
+  bool adopts_entries = false;  // At its first start, the agent keeps the entries that its node has in the catalog.
+
+  std::string agent_token, default_token;  // Each is used if its file is not given.
+  std::string dns_token;           // Used for lookups instead of the default token, unless `dns` names a token file.
+  std::string registration_token;  // For the definitions in files that have no token of their own.
+  bool default_token_is_fallback = false;  // The default token stands in for a missing agent or registration token.
+  std::string token_directory;             // If set, tokens that are set through the API are persisted there.
+  bool acls_disabled = false;              // Lets a new agent accept registrations before it has ever reached a server.
+  bool enable_local_script_checks = false;
+  bool leave_on_terminate = false, leave_on_interrupt = false;
+
+  // If set, it may return the JSON for a GET of `path` while no server answers. It must need no ACL rights.
+  std::function<std::optional<std::string>(const std::string& path)> describe_alone;
+  // If set, replaces `definitions`. It is called at the start and for each reload.
+  std::function<Result<std::vector<AgentDefinition>>()> load_definitions;
+  // The agent runs on a thread of the member named `node`, which registers the node and its serfHealth check itself.
+  // The agent then neither handles SIGTERM and SIGINT nor notifies the service manager.
+  struct Embedding {
+    std::function<void()> ready;     // Called once, when the agent listens on all its addresses.
+    std::function<bool()> stopping;  // Polled. The agent exits once it returns true.
+    std::function<Status()> leave;   // Blocks. Replaces the node's deregistration, after the request is authorized.
+  };
+  std::optional<Embedding> embedding;
+};
+
+int RunAgent(const AgentArguments& arguments);  // Returns the exit status.
+
+}  // namespace quorate::cli::consul

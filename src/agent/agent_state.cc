@@ -1,0 +1,212 @@
+#include "agent/agent_state.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "env/posix/posix_disk.h"
+#include "frontend/consul/input.h"
+#include "toolkit/json.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr char kStateFile[] = "agent.json", kTempStateFile[] = "agent.json.part", kJournalFile[] = "agent.journal";
+constexpr int kStateFormat = 2;
+constexpr std::uint64_t kJournalBytesMin = 64 << 10;
+
+EntryToken ReadEntryToken(frontend::consul::Value json) {
+  return json ? EntryToken(json.Base64()) : std::nullopt;
+}
+
+template <class Record>
+Status ReadStoredRecord(frontend::consul::Value stored, Record* record) {
+  std::optional<Record> unpacked = coord::consul::Unpack<Record>({Record::kKind, stored["record"].Base64()});
+  if (!unpacked) return Status::DataLoss("a record is damaged");
+  *record = *std::move(unpacked);
+  return Status::Ok();
+}
+
+// Format 1 has only the checks that the agent runs, and the names of the entries that came from files.
+Status LoadFormat1(frontend::consul::Input& input, AgentState* state) {
+  for (const frontend::consul::Value& stored : input["checks"].Items()) {
+    LocalEntry entry;
+    RETURN_IF_ERROR(ReadStoredRecord(stored, &entry.check));
+    if (const std::string token = stored["token"].Base64(); !token.empty()) entry.token = token;
+    state->Put(EntryKey::OfCheck(entry.check.id), entry);
+  }
+  for (const frontend::consul::Value& stored : input["files"].Items()) {
+    const std::string name = stored["name"].Text(), id = name.substr(name.find('/') + 1);
+    const EntryKey key = name.starts_with("check/") ? EntryKey::OfCheck(id) : EntryKey::OfService(id);
+    state->Put(key, {.service = {.id = id}, .check = {.id = id}, .from_file = true, .removed = true});
+  }
+  state->header.adopting = true;
+  return input.status("");
+}
+
+}  // namespace
+
+Status AgentState::Open(const std::string& directory, env::Executor& executor) {
+  Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory, executor);
+  RETURN_IF_ERROR(disk.status());
+  disk_ = *std::move(disk);
+  RETURN_IF_ERROR(disk_->Lock("agent.lock"));
+  is_new_ = !disk_->Exists(kStateFile);
+  if (const Status loaded = is_new_ ? Status::Ok() : Load(); !loaded.ok()) {
+    return Status::DataLoss(
+        directory + "/" + kStateFile + ": " + loaded.message() +
+        ". If you delete this file, services and checks that are not in a config file must be registered again");
+  }
+  auto journal = disk_->Exists(kJournalFile) ? disk_->Open(kJournalFile) : disk_->Create(kJournalFile);
+  RETURN_IF_ERROR(journal.status());
+  journal_ = *std::move(journal);
+  if (has_journal_) return CompactJournal();
+  RETURN_IF_ERROR(journal_->Truncate(0));  // Its contents belong to a snapshot that was deleted.
+  RETURN_IF_ERROR(journal_->Sync());
+  return WriteSnapshot();
+}
+
+Result<std::string> AgentState::ReadFile(const char* name) {
+  if (!disk_->Exists(name)) return std::string();
+  const Result<std::unique_ptr<env::File>> file = disk_->Open(name);
+  const Result<std::uint64_t> size = file.ok() ? (*file)->Size() : file.status();
+  return size.ok() ? (*file)->Read(0, *size) : size.status();
+}
+
+Status AgentState::Load() {
+  const Result<std::string> snapshot = ReadFile(kStateFile), journal = ReadFile(kJournalFile);
+  RETURN_IF_ERROR(snapshot.ok() ? journal.status() : snapshot.status());
+  RETURN_IF_ERROR(LoadObject(*snapshot));
+  for (std::size_t at = 0, end = 0; has_journal_ && (end = journal->find('\n', at)) != std::string::npos;
+       at = end + 1) {
+    const std::string_view line = std::string_view(*journal).substr(at, end - at);
+    // A crash may have torn the last line, whose change was never acknowledged.
+    if (end + 1 == journal->size() && !frontend::consul::Input(line).status().ok()) break;
+    const Status status = LoadObject(line);
+    if (!status.ok()) return Status::DataLoss(std::string(kJournalFile) + ": " + status.message());
+    journal_bytes_ = end + 1;
+  }
+  snapshot_bytes_ = snapshot->size();
+  unsaved_.clear();
+  saved_header_ = header;
+  return Status::Ok();
+}
+
+Status AgentState::LoadObject(std::string_view text) {
+  frontend::consul::Input input(text);
+  if (input["format"].Number() == 1) return LoadFormat1(input, this);
+  if (input["format"].Number() != kStateFormat) input.root().Fail("its format is unknown");
+  has_journal_ = true;
+  header = {input["node"].Text(), input["NodeID"].Text(), input["address"].Text(), input["adopting"].Bool(),
+            input["ACLsDisabled"].Bool()};
+  for (const frontend::consul::Value& stored : input["entries"].Items()) {
+    const EntryKey key{stored["kind"].Text() == "check", stored["id"].Base64()};
+    Erase(key);
+    if (!stored["record"]) continue;
+    LocalEntry entry{.token = ReadEntryToken(stored["token"]),
+                     .from_file = stored["FromFile"].Bool(),
+                     .foreign = stored["foreign"].Bool(),
+                     .removed = stored["removed"].Bool(),
+                     .removal_token = ReadEntryToken(stored["RemovalToken"])};
+    RETURN_IF_ERROR(key.is_check ? ReadStoredRecord(stored, &entry.check) : ReadStoredRecord(stored, &entry.service));
+    Put(key, std::move(entry));
+  }
+  return input.status("");
+}
+
+std::string AgentState::Encode(const std::set<EntryKey>& keys) const {
+  std::vector<JsonObject> items;
+  for (const EntryKey& key : keys) {
+    JsonObject& item = items.emplace_back().Add("kind", key.is_check ? "check" : "service").Add("id", Base64(key.id));
+    const LocalEntry* entry = Find(key);
+    if (entry == nullptr) continue;
+    item.Add("record", Base64((key.is_check ? Pack(entry->check) : Pack(entry->service)).bytes));
+    if (entry->token) item.Add("token", Base64(*entry->token));
+    item.Add("from_file", entry->from_file).Add("foreign", entry->foreign).Add("removed", entry->removed);
+    if (entry->removal_token) item.Add("removal_token", Base64(*entry->removal_token));
+  }
+  JsonObject object;
+  object.Add("format", kStateFormat).Add("node", header.node).Add("node_id", header.node_id);
+  object.Add("address", header.address).Add("adopting", header.adopting).Add("acls_disabled", header.acls_disabled);
+  return object.Add("entries", items).Line() + "\n";
+}
+
+Status AgentState::Save() {
+  if (unsaved_.empty() && header == saved_header_) return Status::Ok();
+  const std::string line = Encode(unsaved_);
+  RETURN_IF_ERROR(journal_->Truncate(journal_bytes_));  // Drops what a failed attempt has left.
+  RETURN_IF_ERROR(journal_->Write(journal_bytes_, line));
+  RETURN_IF_ERROR(journal_->Sync());
+  journal_bytes_ += line.size();
+  unsaved_.clear();
+  saved_header_ = header;
+  return journal_bytes_ > std::max(snapshot_bytes_, kJournalBytesMin) ? CompactJournal() : Status::Ok();
+}
+
+Status AgentState::SaveUnlessDiskIsFull() {
+  const bool identity_is_saved = header.node == saved_header_.node && header.node_id == saved_header_.node_id &&
+                                 (saved_header_.adopting || !header.adopting);
+  Status saved = Save();
+  if (saved.code() != StatusCode::kResourceExhausted || !identity_is_saved) return saved;
+  LogDebug("the agent's state is saved later: " + saved.message());
+  return Status::Ok();
+}
+
+// A new snapshot only shortens the journal, so it can wait until the disk has space.
+Status AgentState::CompactJournal() {
+  Status written = WriteSnapshot();
+  if (written.code() != StatusCode::kResourceExhausted) return written;
+  LogWarn("the agent's journal is compacted later: " + written.message());
+  return disk_->Exists(kTempStateFile) ? disk_->Remove(kTempStateFile) : Status::Ok();
+}
+
+Status AgentState::WriteSnapshot() {
+  std::set<EntryKey> keys;
+  for (const auto& entry : entries_) keys.insert(keys.end(), entry.first);
+  const std::string text = Encode(keys);
+  if (disk_->Exists(kTempStateFile)) RETURN_IF_ERROR(disk_->Remove(kTempStateFile));
+  const Result<std::unique_ptr<env::File>> file = disk_->Create(kTempStateFile);
+  RETURN_IF_ERROR(file.status());
+  RETURN_IF_ERROR((*file)->Write(0, text));
+  RETURN_IF_ERROR((*file)->Sync());
+  RETURN_IF_ERROR(disk_->Rename(kTempStateFile, kStateFile));
+  RETURN_IF_ERROR(disk_->SyncDirectory("."));
+  snapshot_bytes_ = text.size();
+  unsaved_.clear();
+  saved_header_ = header;
+  RETURN_IF_ERROR(journal_->Truncate(0));
+  journal_bytes_ = 0;
+  return journal_->Sync();
+}
+
+const LocalEntry* AgentState::Find(const EntryKey& key) const {
+  const auto found = entries_.find(key);
+  return found == entries_.end() ? nullptr : &found->second;
+}
+
+const LocalEntry* AgentState::FindLive(const EntryKey& key) const {
+  const LocalEntry* entry = Find(key);
+  return entry == nullptr || entry->removed ? nullptr : entry;
+}
+
+std::vector<EntryKey> AgentState::ChecksOf(const EntryKey& service) const {
+  std::vector<EntryKey> keys;
+  auto at = checks_by_service_.lower_bound({service, {}});
+  for (; at != checks_by_service_.end() && at->first == service; ++at) keys.push_back(at->second);
+  return keys;
+}
+
+void AgentState::Put(const EntryKey& key, LocalEntry entry) {
+  Erase(key);
+  if (!entry.check.service_id.empty()) checks_by_service_.emplace(EntryKey::OfService(entry.check.service_id), key);
+  entries_.emplace(key, std::move(entry));
+  unsaved_.insert(key);
+}
+
+void AgentState::Erase(const EntryKey& key) {
+  const auto old = entries_.extract(key);
+  if (!old) return;
+  checks_by_service_.erase({EntryKey::OfService(old.mapped().check.service_id), key});
+  unsaved_.insert(key);
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,65 @@
+#include "agent/agent_tokens.h"
+
+#include <filesystem>
+#include <memory>
+
+#include "env/posix/posix_disk.h"
+#include "env/posix/text_file.h"
+#include "frontend/consul/input.h"
+#include "node/directory/sealed_file.h"
+#include "toolkit/json.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr char kPersistedTokensFile[] = "acl-tokens.json";
+
+Result<std::string> TokenFromFileOr(const std::string& file, const std::string& token) {
+  return file.empty() ? token : env::ReadTokenFile(file);
+}
+
+}  // namespace
+
+Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
+  const Result<std::string> own = TokenFromFileOr(arguments.servers.token_file, arguments.agent_token);
+  const Result<std::string> for_clients = TokenFromFileOr(arguments.default_token_file, arguments.default_token);
+  RETURN_IF_ERROR(own.ok() ? for_clients.status() : own.status());
+  AgentTokens tokens;
+  tokens.directory_ = arguments.token_directory;
+  tokens.default_is_fallback_ = arguments.default_token_is_fallback;
+  tokens.tokens_ = {{"agent", *own},
+                    {"default", *for_clients},
+                    {"dns", arguments.dns_token},
+                    {"config_file_service_registration", arguments.registration_token}};
+  const std::string path = tokens.directory_ + "/" + kPersistedTokensFile;
+  if (std::error_code ignored; tokens.directory_.empty() || !std::filesystem::exists(path, ignored)) return tokens;
+  const Result<std::string> text = env::ReadTextFile(path);
+  RETURN_IF_ERROR(text.status());
+  frontend::consul::Input input(*text);
+  for (const auto& [kind, token] : input.root().Map()) {
+    if (!token.empty()) tokens.tokens_[kind] = tokens.persisted_[kind] = token;
+  }
+  RETURN_IF_ERROR(input.status((path + ": ").c_str()));
+  return tokens;
+}
+
+const std::string& AgentTokens::Find(const std::string& kind, bool may_use_default) const {
+  const std::string& token = tokens_.at(kind);
+  return token.empty() && may_use_default ? tokens_.at("default") : token;
+}
+
+Status AgentTokens::Set(std::string kind, const std::string& token, env::Executor& executor) {
+  if (kind == "acl_token") kind = "default";  // These are the names before Consul 1.4.3.
+  if (kind == "acl_agent_token") kind = "agent";
+  if (!directory_.empty()) {
+    persisted_[kind] = token;
+    JsonObject json;
+    for (const auto& [name, value] : persisted_) json.Add(name, value);
+    const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory_, executor);
+    RETURN_IF_ERROR(disk.ok() ? server::WriteWhole(**disk, kPersistedTokensFile, json.Line()) : disk.status());
+  }
+  tokens_[kind] = token;
+  return Status::Ok();
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,35 @@
+// AgentTokens holds the ACL tokens of the agent, which `PUT /v1/agent/token/KIND` may replace while it runs. If they
+// are persisted, they are in the file acl-tokens.json, in Consul's format. It runs on the agent's thread.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "agent/agent.h"
+#include "base/result.h"
+#include "env/executor.h"
+
+namespace quorate::cli::consul {
+
+class AgentTokens {
+ public:
+  // Reads the token files. A persisted token overrides a configured one, as in Consul.
+  static Result<AgentTokens> Load(const AgentArguments& arguments);
+
+  const std::string& for_clients() const { return Find("default", false); }  // For requests that have no token.
+  const std::string& for_agent() const { return Find("agent", default_is_fallback_); }
+  const std::string& for_dns() const { return Find("dns", true); }
+  const std::string& for_files() const { return Find("config_file_service_registration", default_is_fallback_); }
+
+  // `kind` is the end of the request's path. Blocks until a persisted token is durable.
+  Status Set(std::string kind, const std::string& token, env::Executor& executor);
+
+ private:
+  const std::string& Find(const std::string& kind, bool may_use_default) const;
+
+  std::string directory_;  // Empty if tokens are not persisted.
+  bool default_is_fallback_ = false;
+  std::map<std::string, std::string> tokens_, persisted_;  // By kind.
+};
+
+}  // namespace quorate::cli::consul

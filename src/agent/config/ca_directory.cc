@@ -1,0 +1,32 @@
+#include "agent/config/ca_directory.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include "env/posix/text_file.h"
+#include "toolkit/consul/config_tree.h"
+
+namespace quorate::cli::consul {
+
+Result<std::string> BundleCaDirectory(const std::string& directory) {
+  const Result<std::vector<std::string>> files = ListConfigDirectory(directory);
+  RETURN_IF_ERROR(files.status());
+  std::string bundle;
+  for (const std::string& file : *files) {
+    if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) continue;
+    const Result<std::string> text = env::ReadTextFile(file);
+    RETURN_IF_ERROR(text.status());
+    if (text->find("-----BEGIN CERTIFICATE-----") != std::string::npos) bundle.append(*text) += '\n';
+  }
+  if (bundle.empty()) return Status::InvalidArgument(directory + " contains no certificate");
+  const int descriptor = memfd_create("ca_path", MFD_CLOEXEC);
+  if (descriptor < 0 || write(descriptor, bundle.data(), bundle.size()) != std::ssize(bundle))
+    return Status::Internal("the certificates in " + directory + " cannot be copied: " + std::strerror(errno));
+  return "/proc/self/fd/" + std::to_string(descriptor);
+}
+
+}  // namespace quorate::cli::consul

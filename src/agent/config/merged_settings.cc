@@ -1,0 +1,178 @@
+#include "agent/config/merged_settings.h"
+
+#include <algorithm>
+#include <charconv>
+#include <span>
+#include <utility>
+
+#include "base/check.h"
+#include "base/closest_match.h"
+#include "frontend/consul/text_util.h"
+#include "toolkit/consul/definitions.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+using ValueKind = ConfigValue::Kind;
+
+Status UnknownKeyError(const ConfigSource& source, std::size_t line, const std::string& path) {
+  std::vector<std::string_view> known{"service", "services", "check", "checks"};
+  for (const auto& entry : ConsulSettingTypes()) known.emplace_back(entry.first);
+  const std::string nearest(ClosestMatch(path, known));
+  const std::string hint = nearest == path ? "; write it as a block" : "; did you mean " + nearest + "?";
+  return source.ErrorAt(line, "invalid config key " + path + (nearest.empty() ? "" : hint));
+}
+
+// A block or a map may be written as a list of objects, which is how tools that convert HCL to JSON write it.
+std::span<const ConfigValue> PartsOf(const ConfigValue& value) {
+  return value.kind == ValueKind::kList ? std::span(value.children) : std::span(&value, 1);
+}
+
+Status ExpectValueKind(const ConfigValue& value, ValueKind kind) {
+  constexpr const char* kNames[] = {"null", "true or false", "a number", "a string", "a list", "a block"};
+  if (value.kind == kind) return Status::Ok();
+  return Status::InvalidArgument(std::string("expected ") + kNames[static_cast<std::size_t>(kind)] + ", but found " +
+                                 kNames[static_cast<std::size_t>(value.kind)]);
+}
+
+}  // namespace
+
+Status MergedSettings::Store(SettingType type, const ConfigValue& value, Setting* setting) {
+  if (type == SettingType::kOpaque) return Status::Ok();
+  if (type == SettingType::kList) {
+    RETURN_IF_ERROR(ExpectValueKind(value, ValueKind::kList));
+    setting->list.clear();
+    for (const ConfigValue& item : value.children) {
+      if (item.kind == ValueKind::kNull) continue;
+      RETURN_IF_ERROR(ExpectValueKind(item.Single(), ValueKind::kString));
+      setting->list.push_back(item.Single().text);
+    }
+    return Status::Ok();
+  }
+  if (type == SettingType::kMap) {
+    for (const ConfigValue& part : PartsOf(value)) {
+      RETURN_IF_ERROR(ExpectValueKind(part, ValueKind::kObject));
+      for (const ConfigValue& entry : part.children) {
+        if (entry.kind != ValueKind::kNull) RETURN_IF_ERROR(ExpectValueKind(entry.Single(), ValueKind::kString));
+        setting->map[entry.key] = entry.kind == ValueKind::kNull ? "" : entry.Single().text;
+      }
+    }
+    return Status::Ok();
+  }
+  setting->text = value.Single().text;
+  if (type == SettingType::kBool) return ExpectValueKind(value.Single(), ValueKind::kBool);
+  const bool is_number = type == SettingType::kInteger || type == SettingType::kFloat;
+  RETURN_IF_ERROR(ExpectValueKind(value.Single(), is_number ? ValueKind::kNumber : ValueKind::kString));
+  return type == SettingType::kDuration ? frontend::consul::ParseGoDuration(setting->text).status() : Status::Ok();
+}
+
+Status MergedSettings::Collect(const ConfigSource& source, const std::string& block, const ConfigValue& member,
+                               SettingsByPath* settings) {
+  const std::string path = block + coord::consul::Lower(member.key);
+  const SettingTypes& types = ConsulSettingTypes();
+  const auto known = types.find(path);
+  // A key such as "ports.http" is not a path, although one key of `telemetry` does contain a dot.
+  const std::size_t dot = path.find('.', block.size());
+  if (known == types.end() || (dot != std::string::npos && types.contains(path.substr(0, dot))))
+    return UnknownKeyError(source, member.line, path);
+  if (member.kind == ValueKind::kNull) return Status::Ok();
+  if (known->second != SettingType::kBlock) {
+    Setting& setting = settings->try_emplace(path, Setting{path, source.Place(member.line)}).first->second;
+    const Status status = Store(known->second, member, &setting);
+    return status.ok() ? status : source.ErrorAt(member.line, path + ": " + status.message());
+  }
+  for (const ConfigValue& part : PartsOf(member)) {
+    const Status status = ExpectValueKind(part, ValueKind::kObject);
+    if (!status.ok()) return source.ErrorAt(part.line, path + ": " + status.message());
+    for (const ConfigValue& child : part.children) RETURN_IF_ERROR(Collect(source, path + ".", child, settings));
+  }
+  return Status::Ok();
+}
+
+Status MergedSettings::Merge(const ConfigSource& source) {
+  SettingsByPath added;
+  for (const ConfigValue& member : source.root.children) {
+    if (DefinitionKindOf(member.key).empty()) RETURN_IF_ERROR(Collect(source, "", member, &added));
+  }
+  // Before Consul had `acl.enabled`, naming the authoritative datacenter enabled ACLs.
+  if (const auto legacy = added.find("acl_datacenter"); legacy != added.end())
+    added["acl.enabled"] = {legacy->first, legacy->second.place, "true"};
+  for (const RenamedSetting& name : RenamedConsulSettings()) {
+    const auto former = added.find(name.former);
+    if (former == added.end()) continue;
+    added.try_emplace(std::string(name.current), former->second);
+    added.erase(former);
+  }
+  for (auto& [path, setting] : added) {
+    Setting& merged = settings_[path];
+    setting.list.insert(setting.list.begin(), merged.list.begin(), merged.list.end());
+    setting.map.merge(merged.map);
+    merged = std::move(setting);
+  }
+  return Status::Ok();
+}
+
+bool MergedSettings::Has(std::string_view path) const {
+  CHECK(ConsulSettingTypes().contains(path)) << path;
+  return settings_.contains(path);
+}
+
+const MergedSettings::Setting* MergedSettings::Read(std::string_view path, SettingType type) {
+  if (!Has(path)) return nullptr;
+  CHECK(ConsulSettingTypes().find(path)->second == type) << path;
+  Setting& setting = settings_.find(path)->second;
+  setting.read = true;
+  return &setting;
+}
+
+bool MergedSettings::Bool(std::string_view path, bool fallback) {
+  const Setting* setting = Read(path, SettingType::kBool);
+  return setting == nullptr ? fallback : setting->text == "true";
+}
+
+std::int64_t MergedSettings::Integer(std::string_view path, std::int64_t fallback) {
+  const Setting* setting = Read(path, SettingType::kInteger);
+  if (setting == nullptr) return fallback;
+  double number = 0;  // Consul drops a fraction.
+  std::from_chars(setting->text.data(), setting->text.data() + setting->text.size(), number);
+  return static_cast<std::int64_t>(std::clamp(number, -9e18, 9e18));
+}
+
+std::uint64_t MergedSettings::Duration(std::string_view path, std::uint64_t fallback_ns) {
+  const Setting* setting = Read(path, SettingType::kDuration);
+  if (setting == nullptr) return fallback_ns;
+  return std::max<std::int64_t>(*frontend::consul::ParseGoDuration(setting->text), 0);
+}
+
+std::string MergedSettings::Text(std::string_view path, const std::string& fallback) {
+  const Setting* setting = Read(path, SettingType::kString);
+  return setting == nullptr ? fallback : setting->text;
+}
+
+std::vector<std::string> MergedSettings::List(std::string_view path) {
+  const Setting* setting = Read(path, SettingType::kList);
+  return setting == nullptr ? std::vector<std::string>() : setting->list;
+}
+
+MergedSettings::StringMap MergedSettings::Map(std::string_view path) {
+  const Setting* setting = Read(path, SettingType::kMap);
+  return setting == nullptr ? StringMap() : setting->map;
+}
+
+void MergedSettings::Fail(std::string_view path, const std::string& reason) {
+  if (!status_.ok()) return;
+  const auto found = settings_.find(path);
+  const std::string name =
+      found == settings_.end() ? std::string(path) : found->second.place + ": " + found->second.name;
+  status_ = Status::InvalidArgument(name + " " + reason);
+}
+
+std::vector<std::string> MergedSettings::UnreadNames() const {
+  std::vector<std::string> names;
+  for (const auto& [path, setting] : settings_) {
+    if (!setting.read) names.push_back(setting.name);
+  }
+  return names;
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,124 @@
+#include "agent/dns_forwarder.h"
+
+#include <utility>
+
+#include "agent/external_alias.h"
+#include "base/log.h"
+#include "env/posix/os_random.h"
+#include "frontend/consul/text_util.h"
+#include "frontend/dns/names.h"
+#include "net/http/header_fields.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr std::size_t kDnsQueriesInFlightMax = 512, kDnsConnectionsMax = 256;
+constexpr std::size_t kOwnResponseUdpBytes = 1232;
+constexpr std::uint64_t kDnsTimeoutNs = 2 * kSecond;
+constexpr char kRecursionAvailable = '\x80';  // A flag in the fourth byte of a message, which also holds the code.
+
+bool IsLoopbackAddress(const net::IpAddress& address) {
+  return address.v4() ? address.bytes()[0] == 127 : address == net::IpAddress::Parse("::1");
+}
+
+}  // namespace
+
+DnsForwarder::DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, ServerLink& link,
+                           const AgentState& state, const AgentTokens& tokens)
+    : reactor_(reactor),
+      link_(link),
+      state_(state),
+      tokens_(tokens),
+      limiter_(settings_, env::OsRandom().Next()),
+      recursors_(executor),
+      pacer_(executor, clock_) {}
+
+Status DnsForwarder::Listen(const AgentArguments& arguments) {
+  if (arguments.listen_dns.empty()) return Status::Ok();
+  Result<frontend::dns::Settings> settings = frontend::dns::ParseSettings(arguments.dns);
+  if (!settings.ok()) return Status::InvalidArgument("--dns: " + settings.status().message());
+  settings_ = *std::move(settings);
+  settings_text_ = arguments.dns;
+  RETURN_IF_ERROR(recursors_.Open(arguments.recursors));
+  const auto handler = [this](bool over_tcp) {
+    return [this, over_tcp](std::string_view query, const net::IpAddress& from, const Reply& reply) {
+      Answer(std::string(query), from, over_tcp, reply);
+    };
+  };
+  for (const std::string_view text : SplitList(arguments.listen_dns)) {
+    const Result<env::HostPort> address = env::ParseHostPort(text);
+    if (!address.ok()) return Status::InvalidArgument("--listen-dns: " + address.status().message());
+    RETURN_IF_ERROR(
+        tcp_servers_.emplace_back(reactor_, handler(true), pacer_, kDnsConnectionsMax).Listen(*address).status());
+    RETURN_IF_ERROR(udp_servers_.emplace_back(reactor_, handler(false)).Listen(*address));
+  }
+  LogInfo("serving DNS on " + arguments.listen_dns);
+  return Status::Ok();
+}
+
+void DnsForwarder::Answer(const std::string& message, const net::IpAddress& from, bool over_tcp, const Reply& reply) {
+  using frontend::dns::Code;
+  using Kind = frontend::dns::ParsedName::Kind;
+  const std::optional<frontend::dns::Query> query = frontend::dns::ParseQuery(message);
+  if (!query) return reply("");
+  if (query->refusal != Code::kNoError) return reply(MakeEmptyResponse(message, {query->refusal}));
+  const Kind kind = frontend::dns::ParseName(net::LowerCase(query->name), settings_, "").kind;
+  if (kind == Kind::kOutOfZone && recursors_.empty()) return reply(MakeEmptyResponse(message, {Code::kRefused}));
+  if (in_flight_ == kDnsQueriesInFlightMax) return reply(MakeEmptyResponse(message, {Code::kServerFailure}));
+  ++in_flight_;
+  const Recursors::Done finish = [=, this](std::string response) {
+    --in_flight_;
+    const std::uint64_t now_ns = net::Reactor::NowNs();
+    if (response.size() < frontend::dns::kHeaderBytes) return reply(MakeEmptyResponse(message, {Code::kServerFailure}));
+    if (!over_tcp && !limiter_.Allows(from, now_ns)) return reply(MakeEmptyResponse(message, {.truncated = true}));
+    if (!over_tcp && response.size() > message.size()) limiter_.Charge(from, response.size() - message.size(), now_ns);
+    if (!recursors_.empty()) response[3] |= kRecursionAvailable;
+    reply(response);
+  };
+  if (kind == Kind::kOutOfZone) return recursors_.Resolve(message, over_tcp, finish);
+  if (recursors_.empty()) return AskServers(message, from, over_tcp, finish);
+  AskServers(message, from, over_tcp,
+             [=, this](const std::string& response) { CompleteWithRecursors(message, response, over_tcp, finish); });
+}
+
+void DnsForwarder::CompleteWithRecursors(const std::string& message, const std::string& response, bool over_tcp,
+                                         const Recursors::Done& done) {
+  const frontend::dns::Query query = *frontend::dns::ParseQuery(message);
+  const bool found =
+      response.size() >= frontend::dns::kHeaderBytes && frontend::dns::Read16(response.substr(6, 2)) != 0;
+  if (!found && net::LowerCase(query.name).ends_with(std::string_view("\4arpa\0", 6)))
+    return recursors_.Resolve(message, over_tcp, done);
+  const std::optional<std::string> alias_query = MakeQueryForAlias(query, response);
+  if (!alias_query) return done(response);
+  const std::size_t bytes_max = over_tcp ? frontend::dns::kMessageBytesMax : frontend::dns::kPlainUdpBytes;
+  recursors_.Resolve(*alias_query, over_tcp,
+                     [=](const std::string& resolved) { done(AddAliasAddresses(response, resolved, bytes_max)); });
+}
+
+void DnsForwarder::AskServers(const std::string& message, const net::IpAddress& from, bool over_tcp,
+                              Recursors::Done done) {
+  using frontend::consul::EscapeUrl;
+  // The client's address selects a subset of a large service, which must differ from host to host.
+  const net::IpAddress client =
+      IsLoopbackAddress(from) ? net::IpAddress::Parse(state_.header.address).value_or(from) : from;
+  const std::string path = "internal/agent/dns?settings=" + EscapeUrl(settings_text_) +
+                           "&client=" + EscapeUrl(client.ToString()) + (over_tcp ? "&tcp" : "");
+  ServerRequest request = link_.MakePut(path, message, settings_.token.empty() ? tokens_.for_dns() : settings_.token);
+  request.timeout_ns = kDnsTimeoutNs;
+  request.needs_quorum = false;
+  link_.servers().Send(std::move(request), [done = std::move(done)](Result<net::HttpReply> reply) {
+    done(reply.ok() && reply->status == 200 ? std::move(reply->body) : "");
+  });
+}
+
+std::string DnsForwarder::MakeEmptyResponse(const std::string& message,
+                                            const frontend::dns::ResponseSummary& summary) const {
+  const frontend::dns::Query query = *frontend::dns::ParseQuery(message);
+  std::string response;
+  frontend::dns::BeginResponse(query, &response);
+  frontend::dns::EndResponse(query, summary, kOwnResponseUdpBytes, &response);
+  if (!recursors_.empty()) response[3] |= kRecursionAvailable;
+  return response;
+}
+
+}  // namespace quorate::cli::consul

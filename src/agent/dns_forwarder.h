@@ -1,0 +1,54 @@
+// DnsForwarder serves the agent's DNS ports, over UDP and TCP. It runs on the agent's thread.
+//
+// A query in Consul's domain goes to a server, together with the agent's settings and token
+// (server/consul/dns/forwarded_queries.h). The recursors resolve other names, reverse names that the catalog does not
+// know, and the targets of CNAME records. If nobody answers, the response is SERVFAIL.
+#pragma once
+
+#include <cstddef>
+#include <list>
+#include <string>
+
+#include "agent/agent_tokens.h"
+#include "agent/recursors.h"
+#include "agent/server_link.h"
+#include "env/pacer.h"
+#include "env/posix/posix_clock.h"
+#include "frontend/dns/amplification_limiter.h"
+#include "server/consul/dns/tcp_server.h"
+#include "server/consul/dns/udp_server.h"
+
+namespace quorate::cli::consul {
+
+class DnsForwarder {
+ public:
+  DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, ServerLink& link, const AgentState& state,
+               const AgentTokens& tokens);
+
+  Status Listen(const AgentArguments& arguments);  // Call once.
+
+ private:
+  using Reply = server::consul::DnsUdpServer::Reply;
+
+  void Answer(const std::string& message, const net::IpAddress& from, bool over_tcp, const Reply& reply);
+  void AskServers(const std::string& message, const net::IpAddress& from, bool over_tcp, Recursors::Done done);
+  void CompleteWithRecursors(const std::string& message, const std::string& response, bool over_tcp,
+                             const Recursors::Done& done);
+  std::string MakeEmptyResponse(const std::string& message, const frontend::dns::ResponseSummary& summary) const;
+
+  net::Reactor& reactor_;
+  ServerLink& link_;
+  const AgentState& state_;
+  const AgentTokens& tokens_;
+  frontend::dns::Settings settings_;
+  std::string settings_text_;
+  frontend::dns::AmplificationLimiter limiter_;
+  Recursors recursors_;
+  env::PosixClock clock_;
+  env::Pacer pacer_;
+  std::size_t in_flight_ = 0;
+  std::list<server::consul::DnsTcpServer> tcp_servers_;
+  std::list<server::consul::DnsUdpServer> udp_servers_;
+};
+
+}  // namespace quorate::cli::consul

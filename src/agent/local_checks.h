@@ -1,0 +1,80 @@
+// LocalChecks runs the agent's HTTP, TCP, gRPC and script checks, keeps the latest result of every check of the node,
+// and reports results to the servers. It runs on the agent's thread.
+//
+// Invariants:
+// 1. It runs only checks that were registered on this host, so a server cannot make the agent connect to an address.
+//    It runs a script only if a file has defined it since the agent started.
+// 2. A changed result is sent until a server answers. An unchanged result is not sent.
+// 3. The servers expire TTL checks. LocalChecks tracks their expiry only to answer during an outage, and to restore
+//    them with a true status.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/script_runner.h"
+#include "agent/server_link.h"
+#include "server/consul/checks/probe_scheduler.h"
+
+namespace quorate::cli::consul {
+
+using server::consul::CheckResult;
+
+ServerRequest MakeCheckUpdate(const ServerLink& link, const std::string& check, const CheckResult& result,
+                              const EntryToken& token = {});
+bool IsUnknownCheckError(const std::string& message);  // Takes the error text of a rejected check update.
+
+class LocalChecks {
+ public:
+  // Calls `on_unknown` if the servers do not know a check, or if the agent no longer knows the check's result.
+  LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerLink& link,
+              const AgentState& state, std::function<void()> on_unknown);
+
+  // Call these when a check becomes live in AgentState or changes, and when it stops being live. The other methods
+  // require a tracked check.
+  void Track(const EntryKey& key);
+  void Untrack(const EntryKey& key);
+
+  CheckResult ResultOf(const EntryKey& key) const;
+  // Returns the result of the last probe. Returns null if there is none, or if the check is not tracked.
+  const CheckResult* LatestProbe(const EntryKey& key) const { return schedule_.LatestResult(key.id); }
+  // Returns true if the check has been critical for its DeregisterCriticalServiceAfter.
+  bool IsCriticalForTooLong(const EntryKey& key) const;
+
+  // Records a result that did not come from a probe. Unless the servers have accepted it already, it is sent.
+  // If a client has supplied it, it is sent with that client's token, and dropped if the servers deny the token.
+  void SetResult(const EntryKey& key, CheckResult result, bool accepted, EntryToken client = {});
+  // Reports the local result if the catalog's differs. If there is no local result yet, takes the catalog's.
+  void Reconcile(const EntryKey& key, const coord::consul::Check& in_catalog);
+  void Resend(const EntryKey& key);
+  void SendPending();  // Sends the reports that an outage has delayed.
+
+ private:
+  struct Tracked {
+    CheckResult result, sent;
+    bool authoritative = false;  // The result came from a probe or a client, rather than a definition or the catalog.
+    EntryToken client;           // Of a result that the servers have yet to accept.
+    std::uint64_t updated_ns = 0, critical_since_ns = 0;
+    ServerPool::Id in_flight = 0;
+    std::string last_logged_error;
+  };
+
+  static void Update(Tracked& tracked, CheckResult result);
+  std::uint64_t ExpiryOf(const EntryKey& key) const;
+  void Report(const EntryKey& key);
+  void OnReported(const EntryKey& key, const CheckResult& result, const Status& status);
+
+  ServerLink& link_;
+  const AgentState& state_;
+  const std::function<void()> on_unknown_;
+  ScriptRunner scripts_;
+  server::consul::ProbeScheduler schedule_;
+  std::map<EntryKey, Tracked> tracked_;
+  std::set<EntryKey> pending_;
+};
+
+}  // namespace quorate::cli::consul

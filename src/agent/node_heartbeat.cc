@@ -1,0 +1,141 @@
+#include "agent/node_heartbeat.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/local_checks.h"
+#include "agent/local_node.h"
+#include "base/log.h"
+#include "base/time_units.h"
+#include "env/posix/os_random.h"
+#include "frontend/consul/output.h"
+#include "frontend/consul/parse.h"
+#include "frontend/consul/text_util.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr std::uint64_t kHeartbeatsPerTtl = 5;
+// Heartbeats also detect an unresponsive server for the proxied requests, so they stay frequent even with a long TTL.
+constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kSecond;
+
+std::string NodeRegistration(const coord::consul::Node& node, const std::string& id) {
+  frontend::consul::Output out;
+  out.Object().Text("ID", id).Text("Node", node.name).Text("Address", node.address);
+  return out.Map("TaggedAddresses", node.tagged_addresses).Map("NodeMeta", node.meta).Take();
+}
+
+}  // namespace
+
+NodeHeartbeat::NodeHeartbeat(env::Executor& executor, ServerLink& link, AgentState& state, Options options)
+    : link_(link),
+      state_(state),
+      options_(std::move(options)),
+      interval_ns_(std::min(options_.ttl_ns / kHeartbeatsPerTtl, kHeartbeatIntervalMaxNs)),
+      timer_(executor) {}
+
+Result<std::string> NodeHeartbeat::Read(const std::string& path) {
+  ServerRequest request = link_.servers().MakeGet(path + frontend::consul::EscapeUrl(options_.node.name));
+  request.timeout_ns = interval_ns_;  // After a restart, the previous TTL is still running.
+  Result<net::HttpReply> reply = link_.Call(std::move(request));
+  RETURN_IF_ERROR(StatusOfReply(reply));
+  return std::move(reply->body);
+}
+
+Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_id) {
+  const Result<std::string> node_json = Read("catalog/node/");
+  RETURN_IF_ERROR(node_json.status());
+  frontend::consul::Input catalog(*node_json);
+  if (catalog["Services"]["consul"])
+    return {StatusCode::kAlreadyExists, node->name + " is the name of a member: give the agent another with --node"};
+  const Result<std::string> checks_json = Read("health/node/");
+  RETURN_IF_ERROR(checks_json.status());
+  frontend::consul::Input checks(*checks_json);
+  coord::consul::Check serf;
+  for (const frontend::consul::Value& check : checks.root().Items()) {
+    if (check["CheckID"].Text() == coord::consul::kSerfHealth) serf = frontend::consul::ParseCheck(check);
+  }
+  const coord::consul::Node existing = frontend::consul::ParseNode(catalog["Node"]);
+  const bool of_agent = serf.type == "ttl";
+  AgentState::Header& stored = state_.header;
+  // A copy of the directory on a host with another name must not rename the original's node.
+  if (coord::consul::Lower(stored.node) != coord::consul::Lower(node->name)) stored.node_id = stored.address = "";
+  if (of_agent && serf.status == coord::consul::kPassing && !existing.id.empty() && existing.address != node->address &&
+      existing.address != stored.address) {
+    return Status::Unavailable("a live agent at " + Printable(existing.address) + " has the name " + node->name);
+  }
+  if (stored.node_id.empty() && !existing.name.empty() && !of_agent) stored.adopting = true;
+  env::OsRandom random;
+  for (const std::string& id :
+       {of_agent ? "" : existing.id, stored.node_id, existing.id, frontend::consul::NewUuid(random)}) {
+    if (node->id.empty()) node->id = id;
+  }
+  *replaces_id = !existing.id.empty() && coord::consul::Lower(existing.id) != coord::consul::Lower(node->id);
+  stored.node = node->name;
+  stored.node_id = node->id;
+  return state_.SaveUnlessDiskIsFull();
+}
+
+Status NodeHeartbeat::Join() {
+  coord::consul::Node node = options_.node;
+  bool replaces_id = false;
+  RETURN_IF_ERROR(AddAddresses(options_.servers, &node));
+  RETURN_IF_ERROR(ChooseIdentity(&node, &replaces_id));
+  const auto put = [this](const char* path, std::string body) {
+    return StatusOfReply(link_.Call(link_.servers().MakePut(path, std::move(body))));
+  };
+  // The servers let a healthy node change its id only by way of an empty one.
+  if (replaces_id) RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, "")));
+  RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, node.id)));
+  state_.header.address = node.address;
+  RETURN_IF_ERROR(state_.SaveUnlessDiskIsFull());
+  JsonObject check;
+  check.Add("ID", coord::consul::kSerfHealth).Add("Name", "Serf Health Status").Add("Status", coord::consul::kPassing);
+  RETURN_IF_ERROR(put("agent/check/register", check.Add("TTL", std::to_string(options_.ttl_ns) + "ns").Line()));
+  RETURN_IF_ERROR(StatusOfReply(link_.Call(MakeHeartbeat())));
+  LogInfo("registered as the node " + node.name + " at " + node.address);
+  registered_ = std::move(node);
+  joined_ = last_heartbeat_ok_ = true;
+  ScheduleHeartbeat();
+  return Status::Ok();
+}
+
+bool NodeHeartbeat::Verify(const coord::consul::Node& in_catalog) {
+  if (NodeRegistration(in_catalog, in_catalog.id) != NodeRegistration(registered_, registered_.id)) Stop();
+  return joined_;
+}
+
+void NodeHeartbeat::Stop() {
+  joined_ = false;
+  timer_.Cancel();
+  link_.servers().Cancel(in_flight_);
+}
+
+ServerRequest NodeHeartbeat::MakeHeartbeat() const {
+  ServerRequest request =
+      MakeCheckUpdate(link_, coord::consul::kSerfHealth, {coord::consul::kPassing, "Agent alive and reachable"});
+  request.timeout_ns = interval_ns_;
+  return request;
+}
+
+void NodeHeartbeat::ScheduleHeartbeat() {
+  timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl, [this] {
+    in_flight_ =
+        link_.servers().Send(MakeHeartbeat(), [this](const auto& reply) { OnHeartbeatReply(StatusOfReply(reply)); });
+  });
+}
+
+void NodeHeartbeat::OnHeartbeatReply(const Status& status) {
+  if (std::exchange(last_heartbeat_ok_, status.ok()) != status.ok()) {
+    last_heartbeat_ok_ ? LogInfo("the servers accept this agent's heartbeats again")
+                       : LogWarn("no server accepts the heartbeat: " + status.message());
+    if (last_heartbeat_ok_) options_.on_recovery();
+  }
+  if (status.code() == StatusCode::kUnavailable) link_.SetOffline();
+  joined_ = !IsUnknownCheckError(status.message());
+  if (joined_) ScheduleHeartbeat();
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,278 @@
+#include "agent/proxy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/time_units.h"
+#include "frontend/consul/parse.h"
+#include "net/http/grpc.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr std::uint64_t kForwardTimeoutNs = 60 * kSecond;
+constexpr std::uint64_t kFallbackTimeoutNs = 4 * kSecond;         // For requests that the agent can answer itself.
+constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kSecond;  // The longest blocking query, plus its jitter.
+constexpr std::size_t kTtlOutputBytesMax = 4'096;
+constexpr char kSelfPath[] = "/v1/agent/self";
+constexpr std::string_view kTokenPath = "/v1/agent/token/";
+constexpr std::string_view kHopByHopHeaders[] = {
+    "connection", "content-length",    "expect",  "host",          "keep-alive",
+    "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
+// Each path is followed by a check id. An empty status is in the body.
+constexpr std::pair<std::string_view, std::string_view> kCheckUpdatePaths[] = {
+    {"/v1/agent/check/pass/", coord::consul::kPassing},
+    {"/v1/agent/check/warn/", coord::consul::kWarning},
+    {"/v1/agent/check/fail/", coord::consul::kCritical},
+    {"/v1/agent/check/update/", ""}};
+
+bool IsHopByHopHeader(std::string_view header) {
+  return std::ranges::find(kHopByHopHeaders, header) != std::end(kHopByHopHeaders);
+}
+
+net::HttpResponse ToClientResponse(Result<net::HttpReply> reply) {
+  if (!reply.ok()) return {.status = 500, .body = "rpc error making call: " + reply.status().message()};
+  net::HttpResponse response{reply->status, "", std::move(reply->body)};
+  for (std::size_t i = 0; i < reply->headers.size(); ++i) {
+    if (!IsHopByHopHeader(reply->headers[i].first))
+      response.headers.emplace_back(reply->raw_header_names[i], reply->headers[i].second);
+  }
+  return response;
+}
+
+net::HttpResponse ResponseFor(const Status& status) {
+  if (status.ok()) return {200, ""};
+  int code = 500;
+  if (status.code() == StatusCode::kInvalidArgument) code = 400;
+  if (status.code() == StatusCode::kPermissionDenied) code = 403;
+  if (status.code() == StatusCode::kNotFound) code = 404;
+  return {.status = code, .body = status.message(), .headers = {{"X-Content-Type-Options", "nosniff"}}};
+}
+
+// Returns true if a server has rejected a request only because the catalog lacks one of the agent's entries.
+bool IsCatalogBehind(const Result<net::HttpReply>& reply) {
+  if (!reply.ok() || (reply->status != 500 && reply->status != 404)) return false;
+  return reply->body.starts_with("Missing node registration") || reply->body.starts_with("ServiceID ") ||
+         reply->body.starts_with("No service registered") || IsUnknownCheckError(reply->body);
+}
+
+class ForwardedRead final : public net::HttpHandler {
+ public:
+  ForwardedRead(ServerPool& servers, ServerPool::Id id) : servers_(servers), id_(id) {}
+  void OnDone() override { servers_.Cancel(id_); }
+
+ private:
+  ServerPool& servers_;
+  const ServerPool::Id id_;
+};
+
+}  // namespace
+
+Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback done) const {
+  auto request = std::make_shared<ClientRequest>(ClientRequest{.upstream = {http}, .done = std::move(done)});
+  frontend::consul::Request& parsed = request->parsed;
+  const std::string_view target = http.target, path = target.substr(0, target.find('?'));
+  const bool valid = parsed.Parse(target.substr(std::min(target.size(), path.size() + 1)), http.headers).ok();
+  if (valid && http.body.size() <= frontend::consul::kJsonBytesMax) request->path = net::PercentDecode(path);
+  if (request->path.starts_with("/v1/agent/")) parsed.body = http.body;
+  if (parsed.token.empty()) parsed.token = context_.tokens.for_clients();
+  net::HttpHeaders& headers = request->upstream.http.headers;
+  std::erase_if(headers,
+                [](const auto& header) { return IsHopByHopHeader(header.first) || header.first == "x-consul-token"; });
+  headers.emplace_back("x-consul-token", parsed.token);
+  const bool is_read = http.method == "GET";
+  const bool is_blocking = is_read && (parsed.Has("index") || parsed.Has("hash"));
+  request->upstream.timeout_ns = is_blocking ? kBlockingQueryTimeoutNs : kForwardTimeoutNs;
+  request->upstream.needs_quorum = !is_read || is_blocking || !parsed.Has("stale");
+  // Losing a renewal can expire a session, so it is retried on another server.
+  request->upstream.idempotent = is_read || target.starts_with("/v1/session/renew/");
+  return request;
+}
+
+// ---- Reads
+
+std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::HttpExchange& exchange) {
+  if (http.method != "GET") return nullptr;
+  ServerPool& servers = context_.link.servers();
+  const RequestPtr request =
+      Prepare(http, [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
+  if (LocalReads::Serves(request->path) && !request->parsed.Has("hash")) {
+    const bool catalog_is_behind =
+        context_.link.offline() || !context_.registry.pending().empty() || context_.anti_entropy.has_rejected();
+    if (auto response = catalog_is_behind ? ReadLocally(*request) : std::nullopt) {
+      exchange.Respond(*std::move(response));
+      return std::make_unique<ForwardedRead>(servers, 0);
+    }
+    if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
+  }
+  const auto on_reply = [this, request](Result<net::HttpReply> reply) { OnReadReply(*request, std::move(reply)); };
+  return std::make_unique<ForwardedRead>(servers, servers.Send(std::move(request->upstream), on_reply));
+}
+
+std::optional<net::HttpResponse> Proxy::ReadLocally(const ClientRequest& request) const {
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  if (rights == nullptr) return std::nullopt;
+  if (request.path == kSelfPath)
+    return rights->CanRead(frontend::consul::Resource::kAgent, context_.node) ? last_self_ : std::nullopt;
+  if (!LocalReads::Serves(request.path) || request.parsed.Has("hash") || context_.state.header.adopting)
+    return std::nullopt;
+  Result<std::string> json = reads_.Read(request.path, request.parsed, *rights);
+  return json.ok() ? net::HttpResponse{200, "application/json", *std::move(json)} : ResponseFor(json.status());
+}
+
+void Proxy::OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply) {
+  context_.rights.OnReply(request.parsed.token, reply);
+  if (auto response = IsOutage(reply) ? ReadLocally(request) : std::nullopt) return request.done(*std::move(response));
+  if (auto json = IsOutage(reply) && context_.describe_alone ? context_.describe_alone(request.path) : std::nullopt)
+    return request.done({200, "application/json", *std::move(json)});
+  net::HttpResponse response = ToClientResponse(std::move(reply));
+  if (response.status == 200 && request.path == "/v1/agent/checks")
+    response.body = reads_.WithLatestProbes(response.body);
+  if (response.status == 200 && request.path == kSelfPath) last_self_ = response;
+  request.done(std::move(response));
+}
+
+// ---- Writes
+
+void Proxy::Handle(const net::HttpRequest& http, ResponseCallback done) {
+  const RequestPtr request = Prepare(http, std::move(done));
+  const std::string path = http.method == "PUT" ? request->path : "";
+  if (path.starts_with(kTokenPath)) return context_.link.Enqueue([this, request] { SetToken(*request); });
+  if (path == "/v1/agent/reload") return Reload(request);
+  if (path == "/v1/agent/leave") return context_.link.Enqueue([this, request] { Leave(*request); });
+  const Result<std::optional<LocalChange>> change = ParseChange(path, request->parsed);
+  if (!change.ok()) return request->done(ResponseFor(change.status()));
+  if (*change) return StartChange(request, **change);
+  for (const auto& [prefix, status] : kCheckUpdatePaths) {
+    if (!path.starts_with(prefix)) continue;
+    frontend::consul::Input input(request->parsed.body);
+    CheckResult result = status.empty() ? CheckResult{input["Status"].Text(), input["Output"].Text()}
+                                        : CheckResult{std::string(status), request->parsed["note"]};
+    result.output.resize(std::min(result.output.size(), kTtlOutputBytesMax));
+    if (frontend::consul::IsValidCheckStatus(result.status))
+      return UpdateCheck(request, EntryKey::OfCheck(path.substr(prefix.size())), result);
+  }
+  context_.link.servers().Send(std::move(request->upstream), [this, request](Result<net::HttpReply> reply) {
+    context_.rights.OnReply(request->parsed.token, reply);
+    request->done(ToClientResponse(std::move(reply)));
+  });
+}
+
+void Proxy::StartChange(const RequestPtr& request, const LocalChange& change) {
+  if (auto response = context_.link.offline() ? ChangeLocally(*request, change) : std::nullopt)
+    return request->done(*std::move(response));
+  const auto forward = [this, request, change] { ForwardChange(*request, change); };
+  if (context_.rights.acls_disabled()) return context_.link.Enqueue(forward);
+  context_.rights.Verify(request->parsed.token, [this, request, change, forward](Result<net::HttpReply> reply) {
+    // A server that cannot describe rights returns 404. It then authorizes the change alone.
+    if (reply.ok() && (reply->status == 200 || reply->status == 404)) return context_.link.Enqueue(forward);
+    if (IsOutage(reply)) context_.link.SetOffline();
+    auto response = IsOutage(reply) ? ChangeLocally(*request, change) : std::nullopt;
+    request->done(response ? *std::move(response) : ToClientResponse(std::move(reply)));
+  });
+}
+
+void Proxy::ForwardChange(const ClientRequest& request, const LocalChange& change) {
+  const std::string& token = request.parsed.token;
+  if (auto response = context_.link.offline() ? ChangeLocally(request, change) : std::nullopt)
+    return request.done(*std::move(response));
+  const frontend::consul::Rights* rights = context_.rights.Find(token);
+  Status status = rights == nullptr ? Status() : AuthorizeLocalChange(change, *rights, context_.state, context_.node);
+  if (status.ok() && !context_.state.header.adopting) status = RequireServiceOfCheck(change, context_.state);
+  if (!status.ok()) return request.done(ResponseFor(status));
+  ServerRequest upstream = request.upstream;
+  upstream.idempotent = true;
+  Result<net::HttpReply> reply = context_.link.Call(std::move(upstream));
+  context_.rights.OnReply(token, reply);
+  if (IsCatalogBehind(reply)) context_.anti_entropy.RequestComparison();
+  if (auto response = IsOutage(reply) || IsCatalogBehind(reply) ? ChangeLocally(request, change) : std::nullopt)
+    return request.done(*std::move(response));
+  if (reply.ok() && reply->status == 200) {
+    status = context_.registry.Apply(change, token, Registry::Sync::kInCatalog);
+    if (change.service) context_.anti_entropy.RetryRejected();
+  }
+  request.done(status.ok() ? ToClientResponse(std::move(reply)) : ResponseFor(Status::Internal(status.message())));
+}
+
+// Returns nullopt if only a server can decide.
+std::optional<net::HttpResponse> Proxy::ChangeLocally(const ClientRequest& request, const LocalChange& change) {
+  const AgentState& state = context_.state;
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  if (rights == nullptr || request.parsed.Has("fence")) return std::nullopt;
+  const Status has_service = RequireServiceOfCheck(change, state);
+  if (state.header.adopting && (change.removed || !has_service.ok())) return std::nullopt;
+  const Status allowed = has_service.ok() ? AuthorizeLocalChange(change, *rights, state, context_.node) : has_service;
+  if (!allowed.ok()) return ResponseFor(allowed);
+  const Status saved = context_.registry.Apply(change, request.parsed.token, Registry::Sync::kPending);
+  return ResponseFor(saved.ok() ? saved : Status::Internal(saved.message()));
+}
+
+void Proxy::UpdateCheck(const RequestPtr& request, const EntryKey& key, const CheckResult& result) {
+  const auto ttl_check = [this, key]() -> const coord::consul::Check* {
+    const LocalEntry* entry = context_.state.FindLive(key);
+    return entry != nullptr && !entry->foreign && entry->check.type == "ttl" ? &entry->check : nullptr;
+  };
+  const auto update_locally = [=, this] {
+    const frontend::consul::Rights* rights = context_.rights.Find(request->parsed.token);
+    if (rights == nullptr || ttl_check() == nullptr || request->parsed.Has("fence")) return false;
+    const Status allowed = AuthorizeCheck(*ttl_check(), *rights, context_.state, context_.node);
+    if (allowed.ok()) {
+      context_.checks.SetResult(key, result, /*accepted=*/false, request->parsed.token);
+      context_.checks.Resend(key);  // Even an unchanged result must restart the servers' TTL.
+    }
+    request->done(ResponseFor(allowed));
+    return true;
+  };
+  if (context_.link.offline() && update_locally()) return;
+  request->upstream.idempotent = true;  // Losing an update can expire the check.
+  if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
+  context_.link.servers().Send(std::move(request->upstream), [=, this](Result<net::HttpReply> reply) {
+    context_.rights.OnReply(request->parsed.token, reply);
+    if (IsOutage(reply)) context_.link.SetOffline();
+    if ((IsOutage(reply) || IsCatalogBehind(reply)) && update_locally()) return;
+    if (reply.ok() && reply->status == 200 && ttl_check() != nullptr)
+      context_.checks.SetResult(key, result, /*accepted=*/true);
+    request->done(ToClientResponse(std::move(reply)));
+  });
+}
+
+// A server only authorizes the request.
+void Proxy::Reload(const RequestPtr& request) {
+  request->upstream.idempotent = true;
+  context_.link.servers().Send(std::move(request->upstream), [this, request](Result<net::HttpReply> reply) {
+    const frontend::consul::Rights* rights = IsOutage(reply) ? context_.rights.Find(request->parsed.token) : nullptr;
+    const bool allowed = rights != nullptr ? rights->CanWrite(frontend::consul::Resource::kAgent, context_.node)
+                                           : reply.ok() && reply->status == 200;
+    allowed ? context_.reload(request->done) : request->done(ToClientResponse(std::move(reply)));
+  });
+}
+
+// A server only authorizes and validates the request.
+void Proxy::SetToken(const ClientRequest& request) {
+  ServerRequest upstream = request.upstream;
+  upstream.idempotent = true;
+  Result<net::HttpReply> reply = context_.link.Call(std::move(upstream));
+  if (!reply.ok() || reply->status != 200) return request.done(ToClientResponse(std::move(reply)));
+  const std::string token = frontend::consul::Input(request.parsed.body)["Token"].Text();
+  const Status status = context_.set_token(request.path.substr(kTokenPath.size()), token);
+  request.done(ResponseFor(status.ok() ? status : Status::Internal(status.message())));
+}
+
+// A reload needs the right to write the agent, and has no effect on a server.
+void Proxy::Leave(const ClientRequest& request) {
+  const Status authorized =
+      StatusOfReply(context_.link.Call(context_.link.MakePut("agent/reload", "", request.parsed.token)));
+  const bool denied = authorized.code() == StatusCode::kPermissionDenied;
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  const bool allowed_locally = authorized.code() == StatusCode::kUnavailable && rights != nullptr &&
+                               rights->CanWrite(frontend::consul::Resource::kAgent, context_.node);
+  if (!authorized.ok() && !denied && !allowed_locally)
+    return request.done(ResponseFor(Status::Internal(authorized.message())));
+  const Status status = context_.leave(denied ? EntryToken(request.parsed.token) : std::nullopt);
+  const bool refused = status.code() == StatusCode::kPermissionDenied;
+  request.done(ResponseFor(status.ok() ? status
+                           : refused   ? frontend::consul::Denied()
+                                       : Status::Internal(status.message())));
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,77 @@
+// Proxy serves the agent's HTTP port by forwarding requests to a server, which answers /v1/agent requests on behalf of
+// the agent's node. It runs on the agent's thread.
+//
+// When a server accepts a registration, Proxy stores it before it responds. During an outage, Proxy stores
+// registrations and TTL updates for AntiEntropy to send later, and lists the local entries, if TokenRights knows the
+// caller's token. A change is always authorized against the local entries too, because the catalog may lack some.
+//
+// The agent's own token is never attached to a client's request.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "agent/agent_tokens.h"
+#include "agent/anti_entropy.h"
+#include "agent/local_reads.h"
+#include "agent/token_rights.h"
+#include "net/http/http_server.h"
+
+namespace quorate::cli::consul {
+
+class Proxy final : public net::HttpService {
+ public:
+  using ResponseCallback = std::function<void(net::HttpResponse)>;
+  struct Context {
+    ServerLink& link;
+    const AgentState& state;
+    LocalChecks& checks;
+    Registry& registry;
+    AntiEntropy& anti_entropy;
+    TokenRights& rights;
+    std::string node;
+    const AgentTokens& tokens;
+    std::function<void(ResponseCallback)> reload;  // Reloads the definition files.
+    // Leaves the cluster and stops the agent. It runs in the main loop. It gets the caller's token, or nullopt if the
+    // caller may write the agent.
+    std::function<Status(const EntryToken&)> leave;
+    std::function<Status(const std::string& kind, const std::string& token)> set_token;  // Runs in the main loop.
+    decltype(AgentArguments::describe_alone) describe_alone;
+  };
+
+  explicit Proxy(Context context)
+      : context_(std::move(context)), reads_(context_.state, context_.checks, context_.node) {}
+
+  // OpenHttp forwards reads, and cancels them if the client disconnects. Handle forwards writes, and always completes
+  // them, so that the agent misses no registration.
+  std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  void Handle(const net::HttpRequest& request, ResponseCallback done) override;
+
+ private:
+  struct ClientRequest {
+    std::string path = {};                  // Empty if the request is malformed, so that only a server answers it.
+    frontend::consul::Request parsed = {};  // Has a body only below /v1/agent/.
+    ServerRequest upstream;
+    ResponseCallback done;
+  };
+  using RequestPtr = std::shared_ptr<ClientRequest>;
+
+  RequestPtr Prepare(const net::HttpRequest& http, ResponseCallback done) const;
+  std::optional<net::HttpResponse> ReadLocally(const ClientRequest& request) const;
+  void OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply);
+  void StartChange(const RequestPtr& request, const LocalChange& change);
+  void ForwardChange(const ClientRequest& request, const LocalChange& change);
+  std::optional<net::HttpResponse> ChangeLocally(const ClientRequest& request, const LocalChange& change);
+  void UpdateCheck(const RequestPtr& request, const EntryKey& key, const CheckResult& result);
+  void Reload(const RequestPtr& request);
+  void Leave(const ClientRequest& request);
+  void SetToken(const ClientRequest& request);
+
+  const Context context_;
+  const LocalReads reads_;
+  std::optional<net::HttpResponse> last_self_;  // The last response to /v1/agent/self.
+};
+
+}  // namespace quorate::cli::consul

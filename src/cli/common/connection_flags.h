@@ -1,0 +1,34 @@
+// Registers the flags that the commands for a running cluster share. Not thread-safe.
+#pragma once
+
+#include <string>
+
+#include "toolkit/connection.h"
+
+namespace CLI {
+class App;
+}
+
+namespace quorate::cli {
+
+// The environment variable that may say what a flag does not: QUORATE_NAME, or ETCDCTL_NAME where only that is set.
+std::string Variable(const std::string& name);
+
+// Registers the flags for TLS and for a user: --cacert and so on, --dest-cacert when `of` is "dest-".
+void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
+// The same of --space.
+void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
+// Registers --endpoints, those flags and --json, and --timeout with its default.
+void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments);
+void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments);
+// Registers --data-dir, which calls UseAdminSocket. Call it after one of the two functions above.
+void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments);
+// Registers -w and --hex.
+void AddOutputOptions(CLI::App& command, ConnectionArguments* arguments);
+// Registers --fence and --force-write, for the commands that write keys.
+void AddFenceOptions(CLI::App& command, FenceArguments* arguments);
+
+// The type name of an option that holds a time or a number of revisions. The server parses such a value.
+inline constexpr char kRetentionType[] = "RETENTION";
+
+}  // namespace quorate::cli

@@ -1,0 +1,2 @@
+quorate_library(import COLD . DEPS quorate_toolkit)
+quorate_tests(import)

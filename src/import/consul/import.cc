@@ -1,0 +1,286 @@
+#include "import/consul/import.h"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <set>
+#include <utility>
+
+#include "base/time_units.h"
+#include "frontend/consul/parse.h"
+#include "frontend/consul/rights.h"
+#include "import/consul/destination.h"
+#include "import/consul/source.h"
+#include "toolkit/consul/definitions.h"
+#include "toolkit/interrupt.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+namespace api = frontend::consul;
+
+constexpr char kImportConsul[] = "import consul";
+constexpr std::uint64_t kPollIntervalNs = 200 * kMillisecond;
+constexpr std::uint64_t kRenewIntervalNs = kSecond;
+constexpr std::uint64_t kQuietPeriodNs =
+    500 * kMillisecond;  // Consul must see no writes for this long before a switchover.
+constexpr std::size_t kNamesShown = 10;
+
+void PrintNotice(const std::string& text) {
+  std::fprintf(stderr, "%s\n", Printable(text).c_str());
+}
+
+Status WithPrefix(const char* prefix, const Status& status) {
+  return status.ok() ? status : Status(status.code(), prefix + (": " + status.message()));
+}
+
+struct Datacenter {
+  std::string name;
+  bool has_acls = false;
+};
+
+// With ACLs enabled, this requires a management token, because Consul silently omits unreadable records from its lists.
+Result<Datacenter> InspectDatacenter(ServerPool& servers, const std::string& token_flag) {
+  const Result<net::HttpReply> token = servers.SendAndWait(servers.MakeGet("acl/token/self?stale"));
+  RETURN_IF_ERROR(token.status());
+  const bool has_acls = token->status != 401;
+  if (has_acls && token->status != 403) RETURN_IF_ERROR(BodyOf(token).status());
+  if (has_acls && std::ranges::count(api::ParseToken(api::Input(token->body).root()).grants.policies,
+                                     api::kManagementPolicy) == 0) {
+    return Status(StatusCode::kPermissionDenied, token_flag + " must name a token with the policy global-management");
+  }
+  const Result<std::string> self = BodyOf(servers.SendAndWait(servers.MakeGet("agent/self")));
+  RETURN_IF_ERROR(self.status());
+  return Datacenter{api::Input(*self)["Config"]["Datacenter"].Text(), has_acls};
+}
+
+void PrintNames(const std::string& heading, const std::vector<std::string>& names) {
+  std::string list;
+  for (std::size_t i = 0; i < std::min(names.size(), kNamesShown); ++i)
+    list.append(i == 0 ? "" : ", ").append(names[i]);
+  if (names.size() > kNamesShown) list += " and " + std::to_string(names.size() - kNamesShown) + " more";
+  if (!names.empty()) PrintNotice(heading + ": " + list + ".");
+}
+
+class ConsulImporter {
+ public:
+  explicit ConsulImporter(const ImportArguments& arguments) : arguments_(arguments) {}
+
+  Status Prepare() {
+    RETURN_IF_ERROR(from_.Open(arguments_.from));
+    RETURN_IF_ERROR(to_.Open(arguments_.to));
+    const Result<Datacenter> source_dc = InspectDatacenter(from_, "--from-token-file"),
+                             target_dc = InspectDatacenter(to_, "--token-file");
+    RETURN_IF_ERROR(WithPrefix("Consul", source_dc.status()));
+    RETURN_IF_ERROR(WithPrefix("the cluster", target_dc.ok() ? destination_.Read() : target_dc.status()));
+    if (source_dc->name != target_dc->name)
+      return Status::FailedPrecondition("start the members with --consul datacenter=" + source_dc->name);
+    if (source_dc->has_acls && !target_dc->has_acls) {
+      return Status::FailedPrecondition(
+          "Consul has ACLs: start the members with --consul acl.enabled=true and the same acl.default_policy as "
+          "Consul");
+    }
+    if (const std::size_t existing = destination_.ClaimExistingRecords(); existing != 0 && !arguments_.replace) {
+      return Status::FailedPrecondition("the cluster already has " + std::to_string(existing) +
+                                        " keys, sessions or catalog entries; use --replace to discard them");
+    }
+    source_.emplace(from_, source_dc->has_acls);
+    return Status::Ok();
+  }
+
+  Status Run() {
+    RETURN_IF_ERROR(CopyAll());
+    if (!arguments_.once) FollowUntilSwitch();
+    PrintSummary();
+    return Status::Ok();
+  }
+
+ private:
+  Status CopyAll() {
+    RETURN_IF_ERROR(WithPrefix("Consul", source_->ReadAll().status()));
+    RETURN_IF_ERROR(RequireNothingDropped());
+    RETURN_IF_ERROR(ReadDirectories());
+    RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Read()));
+    RETURN_IF_ERROR(Write());
+    return WithPrefix("the cluster", destination_.Verify(desired_));
+  }
+
+  void FollowUntilSwitch() {
+    CatchInterrupts();
+    std::signal(SIGTERM, SIG_DFL);  // Only Ctrl-C starts the switchover. SIGTERM just exits.
+    PrintUnmanagedChecks();
+    PrintNotice("Copied and checked " + FormatCounts() +
+                "; following changes. To switch over, stop all writes to Consul and press Ctrl-C.");
+    for (int seen_interrupts = 0;;) {
+      while (Interruptions() == seen_interrupts) SyncChanges();
+      seen_interrupts = Interruptions();
+      const Status switched = Switch();
+      if (switched.ok()) return;
+      write_pending_ = true;
+      PrintNotice("Cannot switch over: " + switched.message() + ". The copy is as of index " +
+                  std::to_string(written_index_) +
+                  ". Press Ctrl-C to try again, or Ctrl-\\ to exit and keep this copy.");
+    }
+  }
+
+  void SyncChanges() {
+    Pause(kPollIntervalNs);
+    const Result<bool> changed = source_->PollChanges();
+    write_pending_ = write_pending_ || (changed.ok() && *changed);
+    Status status = write_pending_ ? Write() : Status::Ok();
+    if (status.ok() && net::Reactor::NowNs() - renewed_ns_ >= kRenewIntervalNs) status = Renew();
+    if (status.ok()) status = WithPrefix("Consul", changed.status());
+    if (std::exchange(last_sync_failed_, !status.ok()) || status.ok()) return;
+    PrintNotice("Trying again: " + status.message() + ".");
+  }
+
+  // The lists are read one at a time. They form a consistent snapshot if a second read finds all of them unchanged.
+  Status Switch() {
+    RETURN_IF_ERROR(CopyAll());
+    Pause(kQuietPeriodNs);
+    const Result<std::string> changed_list = source_->ReadAll();
+    RETURN_IF_ERROR(WithPrefix("Consul", changed_list.status()));
+    if (!changed_list->empty())
+      return Status::FailedPrecondition("Consul's " + *changed_list + " are still being written");
+    RETURN_IF_ERROR(RequireNothingDropped());
+    RETURN_IF_ERROR(Write());
+    return Renew();
+  }
+
+  // Prints each dropped field once, when it first appears.
+  void PrintDroppedFields(const DroppedFields& dropped) {
+    for (const auto& [field, names] : dropped) {
+      if (printed_fields_.insert(field).second) PrintNames("Cannot carry over from " + field, names);
+    }
+  }
+
+  // A field that appears while the import follows changes does not stop the copying, but it does stop the switchover.
+  Status RequireNothingDropped() {
+    const DroppedFields dropped = source_->records().dropped;
+    PrintDroppedFields(dropped);
+    if (dropped.empty() || arguments_.drop_unsupported) return Status::Ok();
+    return Status::FailedPrecondition(
+        "Consul has data that Quorate cannot keep, as listed above; use --drop-unsupported to go on without it");
+  }
+
+  Status ReadDirectories() {
+    for (const std::string& directory : arguments_.directories) {
+      const Result<std::vector<AgentDefinition>> stored_checks = ReadConsulAgentChecks(directory);
+      RETURN_IF_ERROR(stored_checks.status());
+      for (const AgentDefinition& stored : *stored_checks)
+        definitions_[KeyOf(stored.checks.front())] = stored.checks.front().definition;
+    }
+    return Status::Ok();
+  }
+
+  Status Write() {
+    ConvertedRecords records = source_->records();
+    PrintDroppedFields(records.dropped);
+    desired_ = std::move(records.rows);
+    for (api::Check& check : RecordsIn<api::Check>(desired_)) {
+      if (!LacksDefinition(check)) continue;
+      const auto known = definitions_.find(KeyOf(check));
+      if (known != definitions_.end()) check.definition = known->second;
+      check.definition_hidden = true;
+      check.run_by_agent = !destination_.IsMember(check.node);
+      AddRow(check, &desired_);
+    }
+    RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Write(desired_, source_->index())));
+    written_index_ = source_->index();
+    write_pending_ = false;
+    return Status::Ok();
+  }
+
+  // Consul's API does not return the definitions of checks that its agents run.
+  static bool LacksDefinition(const api::Check& check) {
+    return !check.type.empty() && check.type != "maintenance" && check.definition == api::CheckDefinition();
+  }
+
+  Status Renew() {
+    renewed_ns_ = net::Reactor::NowNs();
+    return WithPrefix("the cluster", destination_.RenewTtls());
+  }
+
+  void Pause(std::uint64_t time_ns) {
+    executor_.RunUntil([] { return false; }, time_ns);
+  }
+
+  std::vector<std::pair<const char*, std::uint64_t>> RecordCounts() const {
+    using enum api::RecordKind;
+    std::map<api::RecordKind, std::uint64_t> counts;
+    for (const auto& row : desired_) ++counts[row.first.first];
+    return {{"keys", counts[kEntry]},       {"sessions", counts[kSession]}, {"nodes", counts[kNode]},
+            {"services", counts[kService]}, {"checks", counts[kCheck]},     {"queries", counts[kPreparedQuery]},
+            {"policies", counts[kPolicy]},  {"roles", counts[kRole]},       {"tokens", counts[kToken]}};
+  }
+
+  std::vector<std::pair<const char*, std::uint64_t>> LoginRecordCounts() const {
+    return {{"auth_methods", RecordsIn<api::AuthMethod>(desired_).size()},
+            {"binding_rules", RecordsIn<api::BindingRule>(desired_).size()}};
+  }
+
+  std::string FormatCounts() const {
+    std::string text;
+    for (const auto& [name, count] : RecordCounts()) {
+      if (count != 0 || text.empty()) text += (text.empty() ? "" : ", ") + std::to_string(count) + " " + name;
+    }
+    for (const auto& [name, count] : LoginRecordCounts()) {
+      if (count != 0) text += ", " + std::to_string(count) + " " + name;
+    }
+    std::ranges::replace(text, '_', ' ');
+    return text;
+  }
+
+  void PrintUnmanagedChecks() const {
+    std::vector<std::string> unwatched, undefined;
+    for (const api::Check& check : RecordsIn<api::Check>(desired_)) {
+      const bool on_member = destination_.IsMember(check.node);
+      if (!on_member && check.id == api::kSerfHealth) unwatched.push_back(check.node);
+      if (on_member && LacksDefinition(check)) undefined.push_back(check.node + "/" + check.id);
+    }
+    PrintNames(
+        "These nodes keep their current health status until `quorate agent` runs on them or they are deregistered",
+        unwatched);
+    PrintNames("These checks keep their status until they are registered again (or see --from-dir)", undefined);
+  }
+
+  void PrintSummary() const {
+    if (source_->leaderless())
+      PrintNotice("Consul has no leader. The copy is complete if the remaining server was the last leader.");
+    PrintUnmanagedChecks();
+    if (!arguments_.json)
+      return PrintLine("The cluster holds Consul's " + FormatCounts() + " as of index " +
+                       std::to_string(written_index_) + ".");
+    JsonObject line;
+    for (const auto& [name, count] : RecordCounts()) line.Add(name, count);
+    line.Add("index", written_index_);
+    for (const auto& [name, count] : LoginRecordCounts()) line.Add(name, count);
+    PrintLine(line.Line());
+  }
+
+  const ImportArguments& arguments_;
+  env::AsioExecutor executor_;
+  net::Reactor reactor_{executor_.context()};
+  ServerPool from_{executor_, reactor_}, to_{executor_, reactor_};
+  std::optional<Source> source_;
+  Destination destination_{to_};
+  std::map<std::string, api::CheckDefinition> definitions_;  // From --from-dir, indexed by the check's key.
+  Rows desired_;
+  std::set<std::string> printed_fields_;
+  api::Index written_index_ = 0;
+  std::uint64_t renewed_ns_ = 0;
+  bool write_pending_ = false, last_sync_failed_ = false;
+};
+
+}  // namespace
+
+int RunImport(const ImportArguments& arguments) {
+  ConsulImporter importer(arguments);
+  if (const Status ready = importer.Prepare(); !ready.ok()) return FailToRun(kImportConsul, Printable(ready.message()));
+  const Status imported = importer.Run();
+  return imported.ok() ? kExitGood : Fail(kImportConsul, Status::FailedPrecondition(Printable(imported.message())));
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,21 @@
+// Reads ZooKeeper's snapshot files (plain, gzip or snappy) and transaction logs. The files are never modified, and
+// every error names its file. Any thread.
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <string>
+
+#include "base/result.h"
+#include "import/zookeeper/image.h"
+
+namespace quorate::cli::zookeeper {
+
+// Returns the file's contents, decompressed if it is a gzip file.
+Result<std::string> ReadWholeFile(const std::filesystem::path& file);
+Result<Image> ReadSnapshotFile(const std::filesystem::path& file);
+// Calls `visit` for each transaction in the log. Skips an incomplete last record, which was never acknowledged. Returns
+// DATA_LOSS for any other damage.
+Status ReadLogFile(const std::filesystem::path& file, const std::function<Status(const LoggedTxn&)>& visit);
+
+}  // namespace quorate::cli::zookeeper

@@ -1,0 +1,346 @@
+#include "load/load.h"
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/time_units.h"
+#include "load/cas_keys.h"
+#include "load/latency_histogram.h"
+#include "load/report.h"
+#include "load/server_link.h"
+#include "net/reactor.h"
+
+namespace quorate::cli {
+namespace {
+
+using net::Reactor;
+
+constexpr std::uint64_t kPauseAfterErrorNs = 10'000'000;
+constexpr std::uint64_t kConnectTimeoutNs = 2'000'000'000;
+constexpr std::uint64_t kPatienceNs = 60'000'000'000;  // without a single new key, before the load begins
+constexpr std::uint64_t kReachNs = 5'000'000'000;      // for the first member to be reached
+
+// SplitMix64: which keys are used need not surprise anybody, only spread.
+std::uint64_t NextRandom(std::uint64_t* state) {
+  std::uint64_t mixed = *state += 0x9e3779b97f4a7c15;
+  mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9;
+  mixed = (mixed ^ mixed >> 27) * 0x94d049bb133111eb;
+  return mixed ^ mixed >> 31;
+}
+
+// Holds a watch that never gets an event, as most real clients do beside their other calls.
+class IdleWatch final : public net::ClientCallHandler {
+ public:
+  void Open(ServerLink& link) {
+    if (call_ != nullptr) return;
+    call_ = link.Start(client::path::kWatch, this);
+    etcdserverpb::WatchRequest request;
+    request.mutable_create_request()->set_key("bench-idle");
+    if (call_ != nullptr) call_->Send(request.SerializeAsString());
+  }
+  void OnMessage(std::string_view) override {}
+  void OnDone(const net::CallEnd&) override { call_ = nullptr; }
+  bool is_open() const { return call_ != nullptr; }
+
+ private:
+  net::ClientCall* call_ = nullptr;
+};
+
+class LoadRun {
+ public:
+  explicit LoadRun(const LoadOptions& options) : options_(options), reactor_(context_), timer_(context_) {}
+
+  Result<LoadReport> Run() {
+    if (options_.kind == LoadKind::kCompareAndPut) {
+      const auto in_flight = static_cast<std::uint64_t>(options_.conns) * static_cast<std::uint64_t>(options_.inflight);
+      if (options_.keys < in_flight) {
+        return Status::InvalidArgument("--keys must be at least " + std::to_string(in_flight) +
+                                       ", which is --conns times --inflight");
+      }
+      cas_ = std::make_unique<CasKeys>(options_.keys, options_.value_bytes);
+    }
+    for (const client::Endpoint& endpoint : options_.endpoints) floor_at_.push_back(&floors_[endpoint.space]);
+    for (std::uint64_t i = 0; i < options_.keys; ++i) keys_.push_back(LoadKey(i, options_.key_bytes));
+    for (int i = 0; i < options_.conns; ++i) connections_.push_back(std::make_unique<Connection>(*this, i));
+    for (const auto& connection : connections_) connection->link.Open();
+    At(kReachNs, [this] { CheckReached(); });
+    context_.run();
+    phase_ = Phase::kEnd;
+    connections_.clear();  // ends what is still open
+    if (!failure_.ok()) return failure_;
+    return std::move(report_);
+  }
+
+ private:
+  enum class Phase { kFill, kLoad, kEnd };
+
+  struct Connection;
+
+  // One operation after the other, for ever.
+  class Slot final : public net::ClientCallHandler, private net::Timer {
+   public:
+    Slot(LoadRun& run, Connection& connection) : run_(run), connection_(connection) {}
+    void Begin();
+    bool idle() const { return !busy_ && !armed(); }
+
+   private:
+    void OnMessage(std::string_view message) override { verdict_ = run_.Check(*this, message); }
+    void OnDone(const net::CallEnd& end) override;
+    void OnTimer() override { Begin(); }
+
+    friend class LoadRun;
+    LoadRun& run_;
+    Connection& connection_;
+    bool busy_ = false;
+    LoadKind kind_ = LoadKind::kPut;
+    std::uint64_t key_ = 0;
+    std::uint64_t begun_ns_ = 0;
+    std::int64_t floor_ = 0;              // the highest revision acknowledged before it was sent
+    std::optional<std::string> verdict_;  // empty text = right
+  };
+
+  struct Connection {
+    Connection(LoadRun& run, int number)
+        : link(run.reactor_, run.options_.endpoints, static_cast<std::size_t>(number), kConnectTimeoutNs,
+               [this] { Start(); }) {
+      if (run.options_.hold_watch) watch = std::make_unique<IdleWatch>();
+      for (int i = 0; i < run.options_.inflight; ++i) slots.push_back(std::make_unique<Slot>(run, *this));
+    }
+    void Start() {
+      if (watch != nullptr) watch->Open(link);
+      for (const auto& slot : slots) {
+        if (slot->idle()) slot->Begin();
+      }
+    }
+    std::vector<std::unique_ptr<Slot>> slots;  // outlive the link's calls
+    std::unique_ptr<IdleWatch> watch;
+    ServerLink link;
+  };
+
+  void At(std::uint64_t delay_ns, std::function<void()> then) {
+    timer_.expires_after(std::chrono::nanoseconds(delay_ns));
+    timer_.async_wait([then = std::move(then)](const boost::system::error_code& error) {
+      if (!error) then();
+    });
+  }
+
+  void Fail(Status status) {
+    failure_ = std::move(status);
+    context_.stop();
+  }
+
+  void CheckReached() {
+    if (phase_ != Phase::kFill) return;
+    for (const auto& connection : connections_) {
+      if (connection->link.was_ever_ready()) {
+        return At(kPatienceNs, [this, before = fill_.done] {
+          if (phase_ != Phase::kFill) return;
+          if (fill_.done > before) return CheckReached();
+          std::string seen;
+          for (const auto& [kind, count] : report_.errors) seen += "; " + kind + " x" + std::to_string(count);
+          Fail(Status(StatusCode::kDeadlineExceeded, "the keys could not be written" + seen));
+        });
+      }
+    }
+    Fail(connections_.front()->link.last_failure().ok() ? Status::Unavailable("connect: timed out")
+                                                        : connections_.front()->link.last_failure());
+  }
+
+  void BeginLoad() {
+    phase_ = Phase::kLoad;
+    for (const auto& connection : connections_) connection->Start();
+    At(SecondsToNs(options_.warmup_seconds), [this] {
+      if (Status begun = window_.usage.Begin(options_.pids); !begun.ok()) return Fail(std::move(begun));
+      window_.begin_ns = Reactor::NowNs();
+      At(SecondsToNs(options_.seconds), [this] { EndWindow(); });
+    });
+  }
+
+  void EndWindow() {
+    const Result<WindowUsage> usage = window_.usage.End();
+    if (!usage.ok()) return Fail(usage.status());
+    static_cast<WindowUsage&>(report_) = *usage;
+    for (const auto& connection : connections_) {
+      if (connection->watch != nullptr && !connection->watch->is_open()) ++report_.errors["a watch has ended"];
+    }
+    report_.seconds = static_cast<double>(Reactor::NowNs() - window_.begin_ns) / 1e9;
+    report_.ops = window_.latencies.count();
+    report_.p50_ns = window_.latencies.Percentile(0.5);
+    report_.p90_ns = window_.latencies.Percentile(0.9);
+    report_.p99_ns = window_.latencies.Percentile(0.99);
+    report_.max_ns = window_.latencies.max();
+    context_.stop();
+  }
+
+  // Chooses what `slot` does next; false when there is nothing to do now.
+  bool Choose(Slot& slot) {
+    if (phase_ == Phase::kFill) {
+      if (fill_.again.empty() && fill_.next == keys_.size()) return false;
+      slot.kind_ = LoadKind::kPut;
+      if (fill_.again.empty()) {
+        slot.key_ = fill_.next++;
+      } else {
+        slot.key_ = fill_.again.back();
+        fill_.again.pop_back();
+      }
+      return true;
+    }
+    slot.kind_ = options_.kind;
+    const std::uint64_t random = NextRandom(&random_);
+    const std::size_t keys_per_space = std::max<std::size_t>(keys_.size() / floors_.size(), 1);
+    slot.key_ = cas_ != nullptr ? cas_->Take(random) : random % keys_per_space;
+    return true;
+  }
+
+  std::string RequestOf(const Slot& slot) {
+    const std::string& key = keys_[slot.key_];
+    if (slot.kind_ == LoadKind::kCompareAndPut) return cas_->Encode(slot.key_, key, NextRandom(&random_));
+    if (slot.kind_ == LoadKind::kPut) {
+      messages_.put.set_key(key);
+      messages_.put.set_value(cas_ != nullptr ? std::string(cas_->ValueFor(NextRandom(&random_)))
+                                              : LoadValue(key, options_.value_bytes));
+      return messages_.put.SerializeAsString();
+    }
+    messages_.range.set_key(key);
+    messages_.range.set_serializable(options_.serializable);
+    return messages_.range.SerializeAsString();
+  }
+
+  std::int64_t& FloorOf(const Slot& slot) { return *floor_at_[slot.connection_.link.at()]; }
+
+  // What is wrong with the answer; empty when nothing is.
+  std::string Check(const Slot& slot, std::string_view message) {
+    if (slot.kind_ == LoadKind::kCompareAndPut) {
+      std::string wrong = cas_->Check(slot.key_, message, slot.floor_);
+      if (wrong.empty()) FloorOf(slot) = std::max(FloorOf(slot), cas_->last_revision());
+      return wrong;
+    }
+    if (slot.kind_ == LoadKind::kPut) {
+      if (!messages_.put_answer.ParseFromArray(message.data(), static_cast<int>(message.size())))
+        return "cannot be read";
+      if (messages_.put_answer.header().revision() <= slot.floor_) return "revision not above an earlier one";
+      FloorOf(slot) = std::max<std::int64_t>(FloorOf(slot), messages_.put_answer.header().revision());
+      if (cas_ != nullptr) cas_->SetRevision(slot.key_, messages_.put_answer.header().revision());
+      return {};
+    }
+    if (!messages_.range_answer.ParseFromArray(message.data(), static_cast<int>(message.size())))
+      return "cannot be read";
+    if (messages_.range_answer.header().revision() < slot.floor_ && !options_.serializable)
+      return "revision below an earlier one";
+    if (messages_.range_answer.kvs_size() != 1) return "key not found";
+    const std::string& key = keys_[slot.key_];
+    if (messages_.range_answer.kvs(0).key() != key) return "another key";
+    if (messages_.range_answer.kvs(0).value() != LoadValue(key, options_.value_bytes)) return "another value";
+    return {};
+  }
+
+  // True when it was good.
+  bool Count(Slot& slot, const net::CallEnd& end) {
+    std::string kind;
+    if (!end.status.ok()) {
+      kind = ErrorKind(end.status);
+    } else if (slot.verdict_ != std::string()) {
+      kind = "wrong answer: " + slot.verdict_.value_or("no message");
+      ++report_.wrong;
+    } else if (window_.begin_ns != 0) {
+      window_.latencies.Record(Reactor::NowNs() - slot.begun_ns_);
+    }
+    if (!kind.empty()) ++report_.errors[kind];
+    if (cas_ != nullptr && !end.status.ok()) cas_->MarkUncertain(slot.key_);
+    if (cas_ != nullptr && (kind.empty() || phase_ != Phase::kFill)) cas_->Release(slot.key_);
+    if (phase_ == Phase::kFill && kind.empty() && ++fill_.done == keys_.size()) BeginLoad();
+    if (phase_ == Phase::kFill && !kind.empty()) fill_.again.push_back(slot.key_);
+    if (phase_ == Phase::kFill && IsPermanentError(end.status)) Fail(end.status);
+    return kind.empty();
+  }
+
+  const LoadOptions& options_;
+  boost::asio::io_context context_{1};
+  Reactor reactor_;
+  boost::asio::steady_timer timer_;
+  std::vector<std::string> keys_;
+  std::unique_ptr<CasKeys> cas_;  // Null for other loads.
+  std::vector<std::unique_ptr<Connection>> connections_;
+  Phase phase_ = Phase::kFill;
+  struct {
+    std::uint64_t next = 0;
+    std::uint64_t done = 0;
+    std::vector<std::uint64_t> again;  // keys whose write has failed
+  } fill_;
+  struct {
+    std::uint64_t begin_ns = 0;  // 0 = warming up
+    UsageWindow usage;
+    LatencyHistogram latencies;
+  } window_;
+  LoadReport report_;
+  Status failure_;
+  std::uint64_t random_ = 1;
+  std::map<std::string, std::int64_t> floors_;  // by space: each has its own revisions
+  std::vector<std::int64_t*> floor_at_;         // by endpoint
+  struct {
+    etcdserverpb::PutRequest put;
+    etcdserverpb::PutResponse put_answer;
+    etcdserverpb::RangeRequest range;
+    etcdserverpb::RangeResponse range_answer;
+  } messages_;  // used again and again, so that a message costs no allocation
+};
+
+void LoadRun::Slot::Begin() {
+  if (run_.phase_ == Phase::kEnd || !connection_.link.ready() || !run_.Choose(*this)) return;
+  verdict_.reset();
+  floor_ = run_.FloorOf(*this);
+  begun_ns_ = Reactor::NowNs();
+  const std::string_view path = kind_ == LoadKind::kPut   ? client::path::kPut
+                                : kind_ == LoadKind::kGet ? client::path::kRange
+                                                          : client::path::kTxn;
+  busy_ =
+      connection_.link.Unary(path, run_.RequestOf(*this), this, SecondsToNs(run_.options_.timeout_seconds)) != nullptr;
+  if (!busy_ && run_.phase_ == Phase::kFill) run_.fill_.again.push_back(key_);
+  if (!busy_ && kind_ == LoadKind::kCompareAndPut) run_.cas_->Release(key_);
+}
+
+void LoadRun::Slot::OnDone(const net::CallEnd& end) {
+  busy_ = false;
+  if (run_.phase_ == Phase::kEnd) return;
+  if (run_.Count(*this, end)) {
+    if (idle()) Begin();  // the end of the filling may have begun it already
+  } else {
+    run_.reactor_.Arm(*this, Reactor::NowNs() + kPauseAfterErrorNs);
+  }
+}
+
+}  // namespace
+
+std::string LoadKey(std::uint64_t index, std::size_t key_bytes) {
+  static constexpr std::string_view kPrefix = "bench/";
+  std::string digits = std::to_string(index);
+  if (digits.size() + kPrefix.size() < key_bytes) digits.insert(0, key_bytes - kPrefix.size() - digits.size(), '0');
+  return std::string(kPrefix) + digits;
+}
+
+std::string LoadValue(std::string_view key, std::size_t value_bytes) {
+  std::string value;
+  value.reserve(value_bytes);
+  value.append(key.substr(0, value_bytes));
+  value.resize(value_bytes, '.');
+  return value;
+}
+
+std::string ErrorKind(const Status& status) {
+  std::string kind = "code " + std::to_string(static_cast<int>(status.code())) + ": " + status.message();
+  constexpr std::size_t kLongest = 120;
+  return kind.substr(0, kLongest);
+}
+
+Result<LoadReport> RunLoad(const LoadOptions& options) {
+  return LoadRun(options).Run();
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,181 @@
+#include "pod/bootstrap.h"
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "backup/restore/restore.h"
+#include "base/log.h"
+#include "env/posix/os_random.h"
+#include "toolkit/json.h"
+
+namespace quorate::cli::kubernetes {
+namespace {
+
+constexpr std::chrono::milliseconds kBootstrapPollInterval(500);
+
+// The id is never 0, and stays positive in clients that print it as a signed number.
+std::uint64_t NewRandomId() {
+  return env::OsRandom().Next() >> 1 | 1;
+}
+
+// Sets member/ aside if the record shows that its member was removed or its cluster replaced. If the volume then has no
+// member and the record lists the identity in next/, it activates next/.
+Status ReconcileVolume(Pod& pod, const ClusterRecord& record) {
+  const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
+  if (!identity.ok()) return identity.status();
+  if (record.replaced_clusters.contains(identity->cluster)) {
+    RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(identity->cluster.value)));
+  } else if (record.removed.contains(identity->member)) {
+    RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
+  } else if (identity->cluster) {
+    if (!record.cluster || record.cluster == identity->cluster) return Status::Ok();
+    return Status::FailedPrecondition("this volume belongs to cluster " + Hex(identity->cluster.value) +
+                                      ", but the ConfigMap " + pod.names.stateful_set() + "-cluster names " +
+                                      Hex(record.cluster.value) + ": nothing was changed. Give " + pod.config.name +
+                                      " its own volume, or an empty one");
+  }
+  const Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
+  if (!next.ok()) return next.status();
+  const auto entry = record.pods.find(pod.names.own_ordinal());
+  const bool recorded = entry != record.pods.end() && entry->second == next->member && record.cluster == next->cluster;
+  return recorded ? pod.volume.ActivateNext() : Status::Ok();
+}
+
+Status CreateCluster(Pod& pod, const ClusterRecord& record) {
+  const Result<StatefulSetScale> scale = pod.api.ReadScale();
+  if (!scale.ok()) return scale.status();
+  if (scale->desired_replicas <= 0) return Status::Unavailable("not creating a cluster while replicas is 0");
+  for (int ordinal = 1; ordinal < scale->desired_replicas; ++ordinal) {
+    if (record.pods.contains(ordinal)) continue;
+    return Status::Unavailable("waiting for " + pod.names.Name(ordinal) +
+                               " to start: a new cluster is created only if no pod has data");
+  }
+  // Reuse an existing next/, because an earlier update that got no response may still add it to the record.
+  Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
+  if (!next.ok()) return next.status();
+  if (!next->cluster) {
+    server::ServeConfig config = pod.config;
+    config.cluster = next->cluster = ClusterId(NewRandomId());
+    config.self = next->member = ReplicaId(NewRandomId());
+    config.members = {{config.self, config.name, config.advertise_peer}};
+    config.initial_voters = {config.self};
+    RETURN_IF_ERROR(pod.volume.CreateNext(std::move(config)));
+  }
+  ClusterRecord updated = record;
+  updated.cluster = next->cluster;
+  updated.pods[0] = next->member;
+  RETURN_IF_ERROR(pod.api.UpdateRecord(record, updated));
+  LogInfo(pod.config.name + " creates cluster " + Hex(updated.cluster.value));
+  return pod.volume.ActivateNext();
+}
+
+Status RequestMembership(const Pod& pod, const ClusterRecord& record, ReplicaId id) {
+  ClusterRecord updated = record;
+  updated.pods[pod.names.own_ordinal()] = id;
+  RETURN_IF_ERROR(pod.api.UpdateRecord(record, updated));
+  if (!record.cluster) return Status::Unavailable("waiting for " + pod.names.Name(0) + " to create the cluster");
+  return Status::Unavailable(
+      "this pod has no data, and is waiting for the leader of cluster " + Hex(record.cluster.value) +
+      " to add it. If most volumes are lost, there is no leader: restore a backup (docs/guide/kubernetes.md)");
+}
+
+Status JoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId id) {
+  server::ServeConfig config = pod.config;
+  config.cluster = record.cluster;
+  config.self = id;
+  for (const auto& [member, peer] : record.members) {
+    const std::optional<int> ordinal = pod.names.OrdinalOfAddress(peer);
+    config.members.push_back({member, ordinal ? pod.names.Name(*ordinal) : "", peer});
+    if (member != id) config.initial_voters.push_back(member);
+  }
+  RETURN_IF_ERROR(pod.volume.CreateNext(std::move(config)));
+  LogInfo(pod.config.name + " joins cluster " + Hex(record.cluster.value) + " as member " + Hex(id.value));
+  return pod.volume.ActivateNext();
+}
+
+// Returns OK once the volume holds a member. An error says what the pod is waiting for.
+Status CreateOrJoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId* id) {
+  if (!record.cluster && pod.names.own_ordinal() == 0) return CreateCluster(pod, record);
+  if (record.removed.contains(*id)) *id = ReplicaId(NewRandomId());
+  return record.cluster && record.members.contains(*id) ? JoinCluster(pod, record, *id)
+                                                        : RequestMembership(pod, record, *id);
+}
+
+Result<std::string> NewestBackup(const std::string& from) {
+  std::error_code error;
+  if (!std::filesystem::is_directory(from, error)) return from;
+  std::set<std::pair<std::filesystem::file_time_type, std::string>> backups;
+  for (const auto& file : std::filesystem::directory_iterator(from, error)) {
+    if (file.path().extension() == ".snap") backups.emplace(file.last_write_time(error), file.path().string());
+  }
+  if (backups.empty()) return Status::NotFound("there is no *.snap file in " + from);
+  return backups.rbegin()->second;
+}
+
+Status CheckScaledToZero(const Pod& pod) {
+  const Result<StatefulSetScale> scale = pod.api.ReadScale();
+  if (!scale.ok() || (scale->desired_replicas == 0 && scale->current_pods == 0)) return scale.status();
+  return Status::FailedPrecondition(
+      "the cluster still has pods, so it was not changed. First run kubectl scale statefulset " +
+      pod.names.stateful_set() + " --replicas 0, and wait until they are gone");
+}
+
+}  // namespace
+
+Status BootstrapVolume(Pod& pod, TerminationSignal& termination) {
+  ReplicaId id(NewRandomId());
+  for (StallLogger stall_logger; !termination.requested(); termination.WaitFor(kBootstrapPollInterval)) {
+    const Result<ClusterRecord> record = pod.api.ReadRecord();
+    if (record.ok()) RETURN_IF_ERROR(ReconcileVolume(pod, *record));
+    const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
+    if (!identity.ok() || identity->member) return identity.status();
+    const Status status = record.ok() ? CreateOrJoinCluster(pod, *record, &id) : record.status();
+    if (status.ok()) break;
+    stall_logger.Report(status);
+  }
+  return Status::Ok();
+}
+
+Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision> bump) {
+  if (pod.names.own_ordinal() != 0)
+    return Status::InvalidArgument("QUORATE_NAME: a restore must run as " + pod.names.Name(0));
+  RETURN_IF_ERROR(CheckScaledToZero(pod));
+  RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
+  const Result<ClusterRecord> record = pod.api.ReadRecord();
+  if (!record.ok()) return record.status();
+  const Result<std::string> file = NewestBackup(from);
+  if (!file.ok()) return file.status();
+  server::RestoreOptions options;
+  options.file = *file;
+  options.bump = bump;
+  options.progress = LogInfo;
+  options.config = pod.config;
+  options.config.join.reset();
+  options.config.data_dir = pod.volume.Path(Volume::kNext);
+  options.config.token += Hex(NewRandomId());  // Each restore of a backup gets its own cluster id.
+  options.config.members = {{ReplicaId(NewRandomId()), pod.config.name, pod.config.advertise_peer}};
+  server::SetIdentities(&options.config);
+  RETURN_IF_ERROR(pod.volume.Delete(Volume::kNext));
+  const Result<server::RestoreReport> report = server::Restore(options);
+  if (!report.ok()) return report.status();
+
+  const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);  // May be damaged.
+  const ClusterId old_cluster = identity.ok() && identity->cluster ? identity->cluster : record->cluster;
+  ClusterRecord restored;
+  restored.cluster = report->cluster;
+  restored.pods[0] = report->member;
+  restored.replaced_clusters = record->replaced_clusters;
+  restored.replaced_clusters.insert({record->cluster, old_cluster});
+  restored.replaced_clusters.erase(ClusterId());
+  RETURN_IF_ERROR(CheckScaledToZero(pod));  // Check again, because the restore can take long.
+  RETURN_IF_ERROR(pod.api.UpdateRecord(*record, restored));
+  RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(old_cluster.value)));
+  RETURN_IF_ERROR(pod.volume.ActivateNext());
+  LogInfo("restored " + JsonString(*file) + " as cluster " + Hex(report->cluster.value) + ": the state of revision " +
+          std::to_string(report->old_revision) + ", now revision " + std::to_string(report->revision) +
+          ". Scale the StatefulSet up again");
+  return Status::Ok();
+}
+
+}  // namespace quorate::cli::kubernetes

@@ -1,0 +1,73 @@
+#include "pod/run_pod.h"
+
+#include <thread>
+#include <utility>
+
+#include "base/log.h"
+#include "pod/bootstrap.h"
+#include "pod/pod_controller.h"
+#include "toolkit/settings.h"
+
+namespace quorate::cli::kubernetes {
+namespace {
+
+Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
+  Settings settings;
+  RETURN_IF_ERROR(LoadSettings(arguments.config_file, &settings));
+  for (const char* flag : {"initial-cluster", "initial-cluster-state", "join"}) {
+    if (!settings.origins.contains(flag)) continue;
+    return Status::InvalidArgument(settings.origins.at(flag) + ": the pods discover each other automatically; leave " +
+                                   flag + " out");
+  }
+  settings.flags.join = "true";  // The member's identity comes only from the volume.
+  Result<server::ServeConfig> config = server::Validate(settings.flags);
+  if (!config.ok() || arguments.listen_probes.empty()) return config;
+  const Result<env::HostPort> probes = env::ParseHostPort(arguments.listen_probes);
+  if (!probes.ok()) return Status::InvalidArgument("--listen-probes: " + probes.status().message());
+  config->listen_metrics = {{*probes, false}};
+  return config;
+}
+
+Status OpenPod(const PodArguments& arguments, Pod* pod) {
+  Result<server::ServeConfig> config = PodConfig(arguments);
+  if (!config.ok()) return config.status();
+  Result<PodNames> names = PodNames::Parse(config->name, config->advertise_peer);
+  if (!names.ok()) return names.status();
+  Result<ApiServer> api = ApiServer::Open(arguments.account_dir, *names);
+  if (!api.ok()) return api.status();
+  pod->config = *std::move(config);
+  pod->names = *std::move(names);
+  pod->api = *std::move(api);
+  return SetUpLog(pod->config.log);
+}
+
+}  // namespace
+
+Status ServeInPod(const PodArguments& arguments) {
+  TerminationSignal termination;
+  Pod pod;
+  RETURN_IF_ERROR(OpenPod(arguments, &pod));
+  RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
+  for (;;) {
+    RETURN_IF_ERROR(BootstrapVolume(pod, termination));
+    if (termination.requested()) return Status::Ok();
+    const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
+    if (!identity.ok()) return identity.status();
+    RunningMember member(pod);
+    PodController controller(pod, *identity, member, termination);
+    std::thread controller_thread([&controller] { controller.Run(); });
+    Status result = member.Run();
+    controller_thread.join();
+    if (!member.removed() && !controller.superseded()) return result;
+    LogInfo(pod.config.name + " has left the cluster");
+    if (member.removed()) RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
+  }
+}
+
+Status RestoreInPod(const PodArguments& arguments) {
+  Pod pod;
+  RETURN_IF_ERROR(OpenPod(arguments, &pod));
+  return RestoreCluster(pod, arguments.backup, arguments.bump);
+}
+
+}  // namespace quorate::cli::kubernetes

@@ -1,0 +1,51 @@
+// RunningMember runs the pod's member, and lets another thread read its membership state and propose changes. That
+// thread makes the calls to the Kubernetes API server, so a slow call never delays the log.
+//
+// The thread that calls Run becomes the node's main thread. WaitForState, Propose and Stop are for the PodController's
+// thread, and take effect in the node's next periodic tasks, which run about every 100 ms.
+#pragma once
+
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+#include <set>
+
+#include "base/result.h"
+#include "pod/pod.h"
+#include "pod/resizing.h"
+#include "server/node.h"
+
+namespace quorate::cli::kubernetes {
+
+class RunningMember {
+ public:
+  explicit RunningMember(const Pod& pod) : pod_(pod) {}
+
+  // Runs server::RunNode on the volume's member/ directory, and returns its result.
+  Status Run();
+  // Valid after Run. True if the member was removed from the cluster or its data directory was rolled back.
+  bool removed() const { return removed_; }
+
+  // Blocks until the main thread has captured a fresh state. Returns nullopt if the member has exited.
+  std::optional<MembershipState> WaitForState();
+  // Blocks until the change is applied or fails, or until the member exits.
+  Status Propose(const MemberChange& change);
+  // Asks the member to transfer its leadership and shut down, which makes Run return. Does not wait.
+  void Stop();
+
+ private:
+  void OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers);
+  void Submit(host::GroupHost& host, const MemberChange& change);
+
+  const Pod& pod_;
+  bool removed_ = false;
+  std::mutex mutex_;  // Guards all fields below.
+  std::condition_variable state_changed_;
+  std::optional<MembershipState> state_;
+  std::optional<MemberChange> pending_change_;
+  std::optional<Status> outcome_;
+  bool stop_requested_ = false;
+  bool exited_ = false;
+};
+
+}  // namespace quorate::cli::kubernetes

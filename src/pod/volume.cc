@@ -1,0 +1,71 @@
+#include "pod/volume.h"
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "base/log.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_disk.h"
+#include "node/directory/data_directory.h"
+
+namespace quorate::cli::kubernetes {
+
+Status Volume::Open(const std::string& root) {
+  Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(root, executor_);
+  if (!disk.ok()) return disk.status();
+  root_ = root;
+  disk_ = *std::move(disk);
+  if (disk_->Exists("cluster") || disk_->Exists("member/snap")) {
+    return Status::FailedPrecondition(root +
+                                      " holds the data of `quorate serve` or of etcd: give the pod an empty volume, "
+                                      "and import the data from a backup with `quorate kubernetes restore`");
+  }
+  return disk_->Lock("lock");
+}
+
+Result<MemberIdentity> Volume::ReadIdentity(const std::string& folder) const {
+  if (!disk_->Exists(folder + "/cluster")) return MemberIdentity();
+  const Result<std::unique_ptr<env::File>> file = disk_->Open(folder + "/cluster");
+  if (!file.ok()) return file.status();
+  const Result<std::uint64_t> size = (*file)->Size();
+  if (!size.ok()) return size.status();
+  const Result<std::string> content = (*file)->Read(0, *size);
+  if (!content.ok()) return content.status();
+  const Result<server::ClusterFile> decoded = server::DecodeClusterFile(*content);
+  if (!decoded.ok()) return decoded.status();
+  return MemberIdentity{decoded->cluster, decoded->self};
+}
+
+Status Volume::Delete(const std::string& folder) const {
+  std::error_code error;
+  std::filesystem::remove_all(Path(folder), error);
+  return error ? env::FileFailure(Path(folder), "remove", error.value()) : Status::Ok();
+}
+
+Status Volume::CreateNext(server::ServeConfig config) {
+  RETURN_IF_ERROR(Delete(kNext));
+  config.data_dir = Path(kNext);
+  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config.data_dir, executor_);
+  if (!disk.ok()) return disk.status();
+  env::OsRandom random;
+  const auto skip_join = [](server::ServeConfig*) { return Status::Ok(); };
+  RETURN_IF_ERROR(server::DataDirectory::Open(**disk, random, &config, skip_join).status());
+  return disk_->SyncDirectory("");
+}
+
+Status Volume::ActivateNext() {
+  RETURN_IF_ERROR(SetAside(kFormer));
+  RETURN_IF_ERROR(disk_->Rename(kNext, kMember));
+  return disk_->SyncDirectory("");
+}
+
+Status Volume::SetAside(const std::string& folder) {
+  if (!disk_->Exists(kMember)) return Status::Ok();
+  RETURN_IF_ERROR(Delete(folder));
+  RETURN_IF_ERROR(disk_->Rename(kMember, folder));
+  LogInfo("the data on this volume no longer belongs to a member: it was moved to " + Path(folder));
+  return disk_->SyncDirectory("");
+}
+
+}  // namespace quorate::cli::kubernetes

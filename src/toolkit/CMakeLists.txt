@@ -1,0 +1,2 @@
+quorate_library(toolkit COLD . DEPS quorate_client quorate_backup)
+quorate_tests(toolkit)

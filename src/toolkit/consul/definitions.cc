@@ -1,0 +1,226 @@
+#include "toolkit/consul/definitions.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <iterator>
+#include <map>
+#include <span>
+#include <utility>
+
+#include "base/log.h"
+#include "env/posix/text_file.h"
+#include "frontend/consul/parse.h"
+#include "toolkit/json.h"
+#include "toolkit/output.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+using frontend::consul::Input;
+using frontend::consul::Value;
+
+Result<std::vector<std::string>> FilesIn(const std::string& folder) {
+  Result<std::vector<std::string>> files = ListConfigDirectory(folder);
+  if (files.ok()) std::erase_if(*files, [](const std::string& file) { return file[file.rfind('/') + 1] == '.'; });
+  return files;
+}
+
+// Returns a key without case or underscores, which is how the API matches it.
+std::string FoldedKey(const ConfigValue& member) {
+  std::string key = coord::consul::Lower(member.key);
+  std::erase(key, '_');
+  return key;
+}
+
+// A block may be written as one object or as a list of objects.
+std::span<const ConfigValue> BlocksOf(const ConfigValue& value) {
+  if (value.kind == ConfigValue::Kind::kNull) return {};
+  return value.kind == ConfigValue::Kind::kList ? std::span(value.children) : std::span(&value, 1);
+}
+
+// Brings the members of a block into the API's form. Repeated blocks are merged, except that repeated checks become one
+// list. A list of one item stands for that item, unless the field is a list.
+ConfigValue NormalizeBlock(ConfigValue block) {
+  using enum ConfigValue::Kind;
+  if (block.kind != kObject) return block;
+  ConfigValue checks{.kind = kList, .key = "checks"};
+  std::map<std::string, ConfigValue> members;
+  for (const ConfigValue& member : block.children) {
+    const std::string key = FoldedKey(member);
+    const bool is_list = key == "tags" || key == "args" || key == "scriptargs" || FoldedKey(block) == "header";
+    if (DefinitionKindOf(key) == "check" && DefinitionKindOf(block.key) == "service") {
+      for (const ConfigValue& check : BlocksOf(member)) {
+        if (key == "check" && members.try_emplace(key, check).second) continue;
+        checks.children.push_back(NormalizeBlock(check));
+      }
+      continue;
+    }
+    const std::span<const ConfigValue> parts = BlocksOf(member);
+    if (!parts.empty() && std::ranges::all_of(parts, [](const ConfigValue& part) { return part.kind == kObject; })) {
+      ConfigValue& merged = members[member.key];
+      merged.kind = kObject;
+      for (const ConfigValue& part : parts) std::ranges::copy(part.children, std::back_inserter(merged.children));
+    } else {
+      members[member.key] = is_list ? member : member.Single();
+    }
+  }
+  if (FoldedKey(block) == "weights") {  // In a file, unlike in the API, each weight defaults to one.
+    for (const char* name : {"passing", "warning"}) {
+      if (std::ranges::count(block.children, name, FoldedKey) == 0) members[name] = {.kind = kNumber, .text = "1"};
+    }
+  }
+  block.children.clear();
+  for (auto& [key, member] : members) {
+    member.key = key;
+    block.children.push_back(NormalizeBlock(std::move(member)));
+  }
+  if (!checks.children.empty()) block.children.push_back(std::move(checks));
+  return block;
+}
+
+std::string JsonOf(const ConfigValue& value) {
+  using enum ConfigValue::Kind;
+  if (value.kind == kString) return JsonString(value.text);
+  if (value.kind == kNumber && value.text.ends_with(".0")) return value.text.substr(0, value.text.size() - 2);
+  if (value.kind != kList && value.kind != kObject) return value.text;
+  std::string json;
+  for (const ConfigValue& child : value.children) {
+    if (!json.empty()) json += ',';
+    json.append(value.kind == kObject ? JsonString(child.key) + ":" : "").append(JsonOf(child));
+  }
+  return value.kind == kObject ? "{" + json + "}" : "[" + json + "]";
+}
+
+// Returns true if the service had a sidecar proxy.
+bool RemoveSidecar(ConfigValue* service) {
+  const auto connect = std::ranges::find(service->children, "connect", FoldedKey);
+  const auto is_sidecar = [](const ConfigValue& member) { return FoldedKey(member) == "sidecarservice"; };
+  return connect != service->children.end() && std::erase_if(connect->children, is_sidecar) > 0;
+}
+
+Result<AgentDefinition> DefinitionOfBlock(const std::string& kind, const ConfigValue& block) {
+  std::string body = JsonOf(block);
+  Input fields(body);
+  const std::string token = fields["token"].Text(), id = fields["id"].Text();
+  // Unlike the API, a file may give a check only an id.
+  if (kind == "check" && !id.empty() && fields["name"].Text().empty())
+    body.insert(body.size() - 1, ",\"name\":" + JsonString(id));
+  return ParseDefinition(kind, body, token, frontend::consul::Scripts::kAccept);
+}
+
+Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>* definitions) {
+  const Result<ConfigSource> source = ReadConfigFile(file, FormatOfFileName(file));
+  RETURN_IF_ERROR(source.status());
+  for (const ConfigValue& member : source->root.children) {
+    if (DefinitionKindOf(member.key).empty())
+      LogWarn(Printable((file + ": \"").append(member.key).append("\" is ignored: only services and checks are read")));
+  }
+  return AddDefinitions(*source, nullptr, definitions);
+}
+
+void AppendJsonFields(Value from, std::initializer_list<const char*> names, std::string* object) {
+  for (const char* name : names) {
+    if (from[name]) object->append(",").append(JsonString(name)).append(":").append(from[name].raw());
+  }
+}
+
+}  // namespace
+
+Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token,
+                                        frontend::consul::Scripts scripts) {
+  if (kind == "check") {
+    const Result<coord::consul::Check> check = frontend::consul::ParseAgentCheck(body, scripts);
+    RETURN_IF_ERROR(check.status());
+    return AgentDefinition{kind, std::string(body), token, check->id, {*check}};
+  }
+  const Result<frontend::consul::Registration> registration = frontend::consul::ParseAgentService(body, scripts);
+  RETURN_IF_ERROR(registration.status());
+  return AgentDefinition{kind, std::string(body), token, registration->service.id, registration->checks};
+}
+
+std::string DefinitionKindOf(std::string_view key) {
+  std::string kind = coord::consul::Lower(key);
+  if (kind.ends_with('s')) kind.pop_back();
+  return kind == "service" || kind == "check" ? kind : "";
+}
+
+Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
+                      std::vector<AgentDefinition>* definitions) {
+  const auto key_of = [](const AgentDefinition& one) { return std::pair(one.kind, coord::consul::Lower(one.id)); };
+  std::map<std::pair<std::string, std::string>, std::size_t> positions;
+  for (std::size_t i = 0; i < definitions->size(); ++i) positions[key_of((*definitions)[i])] = i;
+  for (const ConfigValue& member : source.root.children) {
+    const std::string kind = DefinitionKindOf(member.key);
+    if (kind.empty()) continue;
+    for (ConfigValue block : BlocksOf(member)) {
+      block.key = kind;
+      block = NormalizeBlock(std::move(block));
+      if (warnings != nullptr && RemoveSidecar(&block))
+        warnings->push_back(source.Place(block.line) + ": sidecar_service has no effect: there is no service mesh");
+      Result<AgentDefinition> definition = DefinitionOfBlock(kind, block);
+      if (!definition.ok()) return source.ErrorAt(block.line, definition.status().message());
+      definition->file = source.name;
+      const auto [position, is_new] = positions.emplace(key_of(*definition), definitions->size());
+      AgentDefinition& slot = is_new ? definitions->emplace_back() : (*definitions)[position->second];
+      if (!is_new) {
+        const std::string clash = slot.file + " has the " + kind + " " + slot.id + " too: give each its own id";
+        if (warnings == nullptr) return source.ErrorAt(block.line, clash);
+        warnings->push_back(source.Place(block.line).append(": ").append(clash).append(", or only this one is used"));
+      }
+      slot = *std::move(definition);
+    }
+  }
+  std::ranges::stable_partition(*definitions, [](const AgentDefinition& one) { return one.kind == "service"; });
+  return Status::Ok();
+}
+
+Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths) {
+  std::vector<AgentDefinition> definitions;
+  for (const std::string& path : paths) {
+    std::error_code ignored;
+    const Result<std::vector<std::string>> files =
+        std::filesystem::is_directory(path, ignored) ? FilesIn(path) : std::vector{path};
+    RETURN_IF_ERROR(files.status());
+    for (const std::string& file : *files) {
+      if (std::filesystem::is_directory(file, ignored)) continue;
+      if (file == path || FormatOfFileName(file) != ConfigFormat::kUnknown)
+        RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions));
+    }
+  }
+  return definitions;
+}
+
+Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory) {
+  std::vector<AgentDefinition> definitions;
+  std::error_code error;
+  if (!std::filesystem::exists(directory + "/node-id", error)) {
+    return Status::InvalidArgument(directory +
+                                   " is not a Consul data directory, or cannot be read: no node-id file was found");
+  }
+  if (!std::filesystem::exists(directory + "/checks", error)) return definitions;
+  const Result<std::vector<std::string>> files = FilesIn(directory + "/checks");
+  RETURN_IF_ERROR(files.status());
+  for (const std::string& file : *files) {
+    if (file.ends_with(".tmp") || !std::filesystem::is_regular_file(file, error)) continue;
+    const Result<std::string> text = env::ReadTextFile(file);
+    RETURN_IF_ERROR(text.status());
+    Input stored(*text);
+    std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
+    AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
+    AppendJsonFields(stored["ChkType"],
+                     {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
+                      "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
+                      "FailuresBeforeCritical", "DeregisterCriticalServiceAfter", "TLSServerName", "DisableRedirects"},
+                     &body);
+    Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
+    if (!definition.ok()) {
+      LogWarn(Printable(file + " is skipped: " + definition.status().message()));
+      continue;
+    }
+    definition->checks.front().node = stored["Check"]["Node"].Text();
+    definitions.emplace_back(*std::move(definition)).file = file;
+  }
+  return definitions;
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,44 @@
+// Reads service and check definitions from the configuration files of a Consul agent, and from its data directory.
+// The data directory is the only source for checks that were registered through the API, because Consul does not return
+// their definitions.
+//
+// The functions block on file I/O. An error names the file and, if possible, the line. Any thread.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "coord/consul/records.h"
+#include "frontend/consul/parse.h"
+#include "toolkit/consul/config_tree.h"
+
+namespace quorate::cli::consul {
+
+// A service or check definition. `body` is the request body for /v1/agent/KIND/register.
+struct AgentDefinition {
+  std::string kind;  // "service" or "check"
+  std::string body, token;
+  std::string id = {};
+  std::vector<coord::consul::Check> checks = {};
+  std::string file = {};
+};
+Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token,
+                                        frontend::consul::Scripts scripts = frontend::consul::Scripts::kRefuse);
+
+// Returns "service" or "check" if a top-level key of a configuration file holds definitions, or else an empty string.
+std::string DefinitionKindOf(std::string_view key);
+// Adds the definitions in `source`, and keeps services before checks. If `warnings` is null, a repeated id or a sidecar
+// proxy is an error. Otherwise the later definition replaces the earlier one, as in Consul, and sidecars are skipped.
+Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
+                      std::vector<AgentDefinition>* definitions);
+
+// Reads the given files, and the *.hcl and *.json files in the given directories. Returns services before checks. Logs
+// a warning for any other setting in a file, and skips it.
+Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths);
+
+// Reads the checks in a Consul agent's data directory. Unlike those of ReadDefinitions, they have their node set.
+Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory);
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,164 @@
+#include "toolkit/consul/server_pool.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/stable_hash.h"
+#include "base/time_units.h"
+#include "env/posix/text_file.h"
+#include "frontend/consul/input.h"
+#include "toolkit/blocking_http.h"
+#include "toolkit/output.h"
+
+namespace quorate::cli::consul {
+namespace {
+
+constexpr std::size_t kErrorBodyBytesMax = 500;
+constexpr std::uint64_t kServerListIntervalNs = 30 * kSecond;
+
+// Returns the TLS context that replaces `context`, which the connection's flags have made and which may be null.
+Result<std::shared_ptr<env::TlsContext>> TlsForServer(const ServerPoolArguments& arguments,
+                                                      const std::shared_ptr<env::TlsContext>& context) {
+  if (arguments.tls) return env::TlsContext::Open(*arguments.tls);
+  if (arguments.server_name.empty()) return TlsForHttp1(context);
+  if (context == nullptr)
+    return Status::InvalidArgument("--server-name needs TLS: give --cacert or https:// addresses");
+  env::TlsOptions options = context->options();
+  options.http = false;
+  options.hosts = env::TlsOptions::Hosts::kNobody;
+  options.allowed_host = arguments.server_name;
+  return env::TlsContext::Open(std::move(options));
+}
+
+}  // namespace
+
+Result<std::string> BodyOf(Result<net::HttpReply> reply) {
+  RETURN_IF_ERROR(reply.status());
+  if (reply->status == 200) return std::move(reply->body);
+  const std::string message =
+      std::to_string(reply->status) + " " + Printable(Trim(reply->body).substr(0, kErrorBodyBytesMax));
+  if (reply->status == 403) return Status(StatusCode::kPermissionDenied, message);
+  return reply->status / 100 == 4 ? Status::InvalidArgument(message) : Status::Internal(message);
+}
+
+Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string& node) {
+  const Result<std::string> token =
+      arguments.token_file.empty() ? std::string() : env::ReadTokenFile(arguments.token_file);
+  RETURN_IF_ERROR(token.status());
+  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
+  RETURN_IF_ERROR(endpoints.status());
+  for (const client::Endpoint& endpoint : *endpoints) {
+    if (endpoint.port == 0) return Status::InvalidArgument(endpoint.ToString() + " is not HOST:PORT");
+    const auto tls = TlsForServer(arguments, endpoint.tls);
+    RETURN_IF_ERROR(tls.status());
+    tls_ = *tls;
+    endpoints_.push_back(
+        std::make_shared<net::HttpClient>(reactor_, executor_, env::HostPort{endpoint.host, endpoint.port}, tls_));
+  }
+  arguments_ = arguments;
+  token_ = *token;
+  node_ = node;
+  servers_ = endpoints_;
+  current_ = servers_[node.empty() ? 0 : StableHash(node) % servers_.size()];  // Spreads agents over the servers.
+  last_answered_ = current_;
+  UseServerList(arguments.last_server_list);
+  if (arguments.on_server_list) RequestServerList();
+  return Status::Ok();
+}
+
+void ServerPool::RequestServerList() {
+  Send({{"GET", kServerStatusPath, ""}, 3 * kSecond}, [this](Result<net::HttpReply> reply) {
+    const Result<std::string> body = BodyOf(std::move(reply));
+    std::vector<env::HostPort> list;
+    if (body.ok()) {
+      frontend::consul::Input status(*body);
+      for (const std::string& text : status["Servers"].List()) {
+        if (const Result<env::HostPort> address = env::ParseHostPort(text); address.ok()) list.push_back(*address);
+      }
+    }
+    std::ranges::sort(list, {}, &env::HostPort::ToString);
+    if (!list.empty() && std::exchange(server_list_, list) != list) {
+      UseServerList(list);
+      current_ = *std::ranges::find(servers_, list[StableHash(node_) % list.size()], &net::HttpClient::server);
+      arguments_.on_server_list(list);
+    }
+    // While a cluster is starting, its servers do not know each other yet.
+    list_timer_.Set(list.size() < 3 ? 2 * kSecond : kServerListIntervalNs, [this] { RequestServerList(); });
+  });
+}
+
+// The endpoints stay in the pool, because their names may lead to the servers after all known addresses have changed.
+void ServerPool::UseServerList(const std::vector<env::HostPort>& list) {
+  const std::vector<Server> before = std::exchange(servers_, endpoints_);
+  for (const env::HostPort& address : list) {
+    if (std::ranges::find(servers_, address, &net::HttpClient::server) != servers_.end()) continue;
+    const auto known = std::ranges::find(before, address, &net::HttpClient::server);
+    servers_.push_back(known != before.end() ? *known
+                                             : std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
+  }
+}
+
+ServerRequest ServerPool::MakeGet(const std::string& path) const {
+  return {{"GET", "/v1/" + path, "", {{"x-consul-token", token_}}}};
+}
+
+ServerRequest ServerPool::MakePut(const std::string& path, std::string body, const std::string& token) const {
+  return {{"PUT", "/v1/" + path, std::move(body), {{"x-consul-token", token.empty() ? token_ : token}}}};
+}
+
+ServerPool::Id ServerPool::Send(ServerRequest request, net::HttpClient::Done done) {
+  if (!node_.empty()) request.http.headers.emplace_back("x-quorate-node", node_);
+  request.http.headers.insert(request.http.headers.begin(), arguments_.headers.begin(), arguments_.headers.end());
+  const Id id = ++last_id_;
+  Server server = request.needs_quorum ? current_ : last_answered_;
+  SendTo(id, pending_[id] = {std::move(request), std::move(done)}, std::move(server));
+  return id;
+}
+
+Result<net::HttpReply> ServerPool::SendAndWait(ServerRequest request) {
+  std::optional<Result<net::HttpReply>> reply;
+  Send(std::move(request), [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
+  while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kSecond);
+  return *std::move(reply);
+}
+
+void ServerPool::SendTo(Id id, PendingRequest& pending, Server server) {
+  pending.call.reset();
+  pending.server = std::move(server);
+  pending.call = pending.server->Send(pending.request.http, {.timeout_ns = pending.request.timeout_ns},
+                                      [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); });
+}
+
+void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
+  PendingRequest& pending = pending_.at(id);
+  if (reply.ok() && !reply->complete) reply = Status::Unavailable("the answer broke off");
+  if (reply.ok()) last_answered_ = pending.server;
+  const StatusCode code = reply.status().code();
+  const bool no_leader = reply.ok() && reply->status == 500 && reply->body.starts_with("No cluster leader");
+  if (no_leader || code == StatusCode::kFailedPrecondition || code == StatusCode::kUnavailable) {
+    FailOver(pending.server, id);
+    const bool safe_to_retry = pending.request.idempotent || code == StatusCode::kFailedPrecondition;
+    if (safe_to_retry && ++pending.failures < servers_.size()) return SendTo(id, pending, NextServer(pending.server));
+    if (!no_leader) reply = Status::Unavailable(pending.server->server().ToString() + ": " + reply.status().message());
+  }
+  pending_.extract(id).mapped().done(std::move(reply));
+}
+
+ServerPool::Server ServerPool::NextServer(const Server& server) const {
+  auto next = std::ranges::find(servers_, server);
+  return next == servers_.end() || ++next == servers_.end() ? servers_.front() : *next;
+}
+
+void ServerPool::FailOver(const Server& server, Id cause) {
+  server->CloseIdle();
+  if (server != current_) return;
+  current_ = NextServer(server);
+  for (auto& [id, pending] : pending_) {
+    if (id == cause || pending.server != server || !pending.request.idempotent || !pending.request.needs_quorum)
+      continue;
+    if (++pending.failures < servers_.size()) SendTo(id, pending, current_);
+  }
+}
+
+}  // namespace quorate::cli::consul

@@ -1,0 +1,17 @@
+#include "toolkit/fields.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace quorate::cli {
+namespace {
+
+TEST(GoQuotedTest, EscapesWhatGoDoes) {
+  EXPECT_EQ(GoQuoted("a\"b\\c\n\t\r\x01"), R"("a\"b\\c\n\t\r\x01")");
+  EXPECT_EQ(GoQuoted("gr\xc3\xbc\xc3\x9f"), "\"gr\xc3\xbc\xc3\x9f\"");
+  EXPECT_EQ(GoQuoted("\xff\xc3"), R"("\xff\xc3")");
+}
+
+}  // namespace
+}  // namespace quorate::cli
