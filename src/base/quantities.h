@@ -3,7 +3,9 @@
 // INVALID_ARGUMENT message quotes the input and shows valid examples.
 #pragma once
 
+#include <charconv>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +20,22 @@ std::string_view Trim(std::string_view text);
 std::vector<std::string_view> SplitList(std::string_view list);
 // Joins the result of SplitList with commas: "a, b," yields "a,b".
 std::string NormalizeList(std::string_view list);
+
+// Returns the integer that all of `text` spells, or nullopt if `Integer` cannot hold it. It accepts no whitespace.
+template <class Integer>
+std::optional<Integer> ParseInteger(std::string_view text, int base = 10) {
+  Integer number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+// Returns the integer that `text` starts with, or zero if there is none. It accepts no whitespace.
+template <class Integer>
+Integer ParseLeadingInteger(std::string_view text, int base = 10) {
+  Integer number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return number;
+}
 
 // Parses a Go duration ("72h0m0s", "1.5h", "100ms") or days ("7d") into nanoseconds, up to 292 years. A number without
 // a unit is multiplied by `default_unit_ns`. If that is zero, only "0" may omit the unit.

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "cli/flag_info.h"
 #include "toolkit/program_name.h"
 
@@ -58,12 +59,6 @@ std::string HelpRow(const std::string& left, const std::string& right) {
   return line + WrapText(right, kTextColumn, kTextColumn);
 }
 
-std::string JoinWithCommas(const std::vector<std::string>& words) {
-  std::string text;
-  for (const std::string& word : words) text.append(text.empty() ? "" : ", ").append(word);
-  return text;
-}
-
 std::vector<const CLI::App*> VisibleSubcommands(const CLI::App& app) {
   return app.get_subcommands([](const CLI::App* command) { return !command->get_group().empty(); });
 }
@@ -72,7 +67,7 @@ std::string FlagRow(const CLI::App& command, const CLI::Option& flag, bool all) 
   const FlagInfo info = GetFlagInfo(command, flag);
   const std::string text =
       info.description + (info.default_value.empty() ? "" : " (default " + info.default_value + ")");
-  return HelpRow(JoinWithCommas(info.names) + (info.value_name.empty() ? "" : " " + info.value_name),
+  return HelpRow(absl::StrJoin(info.names, ", ") + (info.value_name.empty() ? "" : " " + info.value_name),
                  WithProgramName(all ? info.FullDescription() : text));
 }
 
@@ -85,7 +80,7 @@ std::string FlagsText(const CLI::App& command, bool all) {
       const FlagInfo info = GetFlagInfo(command, *flag);
       all || info.common ? text += FlagRow(command, *flag, all) : uncommon_flags.emplace_back(info.names.back());
     }
-    if (!uncommon_flags.empty()) text += "  also " + WrapText(JoinWithCommas(uncommon_flags), 7, 7);
+    if (!uncommon_flags.empty()) text += "  also " + WrapText(absl::StrJoin(uncommon_flags, ", "), 7, 7);
   }
   return text;
 }
@@ -95,7 +90,7 @@ std::string CommandGroupsText(const CLI::App& root) {
   for (const CLI::App* command : VisibleSubcommands(root)) ungrouped.push_back(command->get_name());
   std::string text;
   const auto add = [&text](std::string_view title, const std::vector<std::string>& names) {
-    if (!names.empty()) text += HelpRow(std::string(title), JoinWithCommas(names));
+    if (!names.empty()) text += HelpRow(std::string(title), absl::StrJoin(names, ", "));
   };
   for (const CommandGroup& group : kCommandGroups) {
     std::vector<std::string> names;

@@ -1,7 +1,6 @@
 #include "client/endpoint.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/quantities.h"
@@ -28,11 +27,7 @@ Result<Endpoint> ParseEndpoint(std::string_view text, const std::shared_ptr<env:
   std::string_view host = text.substr(0, std::min(colon, text.size()));
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   Endpoint endpoint{std::string(host), 0, plain ? nullptr : tls};
-  if (colon != std::string_view::npos) {
-    const std::string_view port = text.substr(colon + 1);
-    const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
-    if (error != std::errc() || end != port.data() + port.size()) endpoint.port = 0;
-  }
+  if (colon != std::string_view::npos) endpoint.port = ParseInteger<std::uint16_t>(text.substr(colon + 1)).value_or(0);
   if (host.empty() || endpoint.port == 0) {
     return Status::InvalidArgument("endpoint \"" + original + "\": expected host:port");
   }

@@ -1,10 +1,10 @@
 #include "pod/api_server.h"
 
-#include <charconv>
 #include <cstdlib>
 #include <fstream>
 #include <utility>
 
+#include "base/quantities.h"
 #include "env/posix/tls_context.h"
 #include "frontend/json/scanner.h"
 #include "toolkit/blocking_http.h"
@@ -34,10 +34,7 @@ ObjectFields ParseJsonObject(std::string_view text) {
 
 // Kubernetes omits the field if it is zero.
 int ParseReplicasField(std::string_view object) {
-  const std::string digits = ParseJsonObject(object)["replicas"];
-  int replicas = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), replicas);
-  return replicas;
+  return ParseLeadingInteger<int>(ParseJsonObject(object)["replicas"]);
 }
 
 Result<std::string> ReadFirstWord(const std::string& file) {

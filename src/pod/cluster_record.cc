@@ -1,7 +1,6 @@
 #include "pod/cluster_record.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/quantities.h"
 #include "toolkit/json.h"
@@ -11,9 +10,8 @@ namespace {
 
 template <class Id>
 bool ReadRecordId(std::string_view text, Id* id) {
-  text = Trim(text);
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id->value, 16);
-  return error == std::errc() && end == text.data() + text.size() && id->value != 0;
+  id->value = ParseInteger<std::uint64_t>(Trim(text), 16).value_or(0);
+  return id->value != 0;
 }
 
 template <class Id>

@@ -1,6 +1,6 @@
 #include "pod/pod_names.h"
 
-#include <charconv>
+#include "base/quantities.h"
 
 namespace quorate::cli::kubernetes {
 
@@ -21,9 +21,7 @@ Result<PodNames> PodNames::Parse(const std::string& name, const env::HostPort& p
 }
 
 std::optional<int> PodNames::Ordinal(std::string_view name) const {
-  const std::string_view digits = name.substr(name.rfind('-') + 1);
-  int ordinal = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), ordinal);
+  const int ordinal = ParseLeadingInteger<int>(name.substr(name.rfind('-') + 1));
   return name == Name(ordinal) ? std::optional(ordinal) : std::nullopt;
 }
 

@@ -2,10 +2,10 @@
 
 #include <unistd.h>
 
-#include <charconv>
 #include <climits>
 #include <cstdlib>
 
+#include "base/quantities.h"
 #include "client/fence_metadata.h"
 
 namespace quorate::cli {
@@ -15,10 +15,9 @@ Status AddFenceMetadata(const FenceArguments& arguments, client::ClientOptions* 
   for (const std::string& fence : arguments.tokens) {
     const std::size_t equals = fence.rfind('=');
     const bool named = equals != std::string::npos;
-    const char* const end = fence.data() + fence.size();
-    std::int64_t token = 0;
+    const std::int64_t token = ParseInteger<std::int64_t>(fence.substr(named ? equals + 1 : 0)).value_or(0);
     // This also rejects an empty token, as from an unset shell variable, which must not turn into an unfenced write.
-    if (std::from_chars(fence.data() + (named ? equals + 1 : 0), end, token).ptr != end || token <= 0) {
+    if (token <= 0) {
       return Status::InvalidArgument("--fence: \"" + fence + "\" is neither a token like 17 nor LOCK=17");
     }
     client::AppendFence(fence.substr(0, named ? equals : 0), token, &list);

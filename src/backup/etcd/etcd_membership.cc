@@ -1,7 +1,6 @@
 #include "backup/etcd/etcd_membership.h"
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <fstream>
 #include <initializer_list>
@@ -14,6 +13,7 @@
 #include "backup/etcd/reader.h"
 #include "base/crc32c.h"
 #include "base/hex.h"
+#include "base/quantities.h"
 #include "frontend/json/scanner.h"
 
 namespace quorate::server::etcd_file {
@@ -66,9 +66,7 @@ std::optional<json::Document> ScanJson(std::string_view text) {
 }
 
 ReplicaId ParseMemberId(std::string_view hex) {
-  ReplicaId id;
-  std::from_chars(hex.data(), hex.data() + hex.size(), id.value, 16);
-  return id;
+  return ReplicaId(ParseLeadingInteger<std::uint64_t>(hex, 16));
 }
 
 struct DescribedMember {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/status.h"
 #include "cli/common/connection_flags.h"
@@ -151,7 +152,7 @@ int ShowStatus(const EndpointArguments& arguments) {
         if (!status.ok()) {
           Say("endpoint status", endpoint, status.status());
         } else if (format == Format::kSimple) {
-          PrintLine(Joined(StatusRow(endpoint.ToString(), *status), ", "));
+          PrintLine(absl::StrJoin(StatusRow(endpoint.ToString(), *status), ", "));
         } else if (format == Format::kFields) {
           PrintLine(StatusFields(endpoint.ToString(), *status));
         } else {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/common/connection_flags.h"
@@ -52,7 +53,7 @@ std::string FormatTimeOrDash(std::uint64_t ms) {
 }
 
 void PrintLedgerEntry(const txn::Entry& entry, bool json) {
-  const std::string databases = Joined(entry.databases, ",");
+  const std::string databases = absl::StrJoin(entry.databases, ",");
   if (json) {
     std::puts(JsonObject()
                   .Add("id", entry.id)
@@ -62,7 +63,7 @@ void PrintLedgerEntry(const txn::Entry& entry, bool json) {
                   .Add("begun", FormatTimeOrDash(entry.begin_ms))
                   .Add("decided", FormatTimeOrDash(entry.decided_ms))
                   .Add("why", entry.reason)
-                  .Add("missing", Joined(entry.missing_in, ","))
+                  .Add("missing", absl::StrJoin(entry.missing_in, ","))
                   .Line()
                   .c_str());
     return;
@@ -100,7 +101,7 @@ int ShowTransaction(const DtxArguments& arguments) {
     if (entry.missing_in.empty() || arguments.json) continue;
     std::printf(
         "%s held no branch of it: nothing was begun there, or somebody has ended it by hand, perhaps otherwise\n",
-        Joined(entry.missing_in, ",").c_str());
+        absl::StrJoin(entry.missing_in, ",").c_str());
   }
   if (!attempts->empty()) return kExitGood;
   std::fprintf(stderr, "%s is expired: it never started, or it finished more than a day ago\n", arguments.id.c_str());

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/data/endpoint_print.h"
@@ -103,8 +104,9 @@ void PrintIntentLocks(const v1::HeldPart& part, bool json) {
   line.Add("id", part.id()).Add("outcome", "held").Add("space", part.space()).Add("since", since);
   line.Add("spaces", spaces).Add("commit", part.commit()).Add("asked", part.asked()).Add("keys", keys);
   PrintLine(json ? line.Line()
-                 : part.id() + " held   since " + since + " in " + part.space() + " spaces " + Joined(spaces, ",") +
-                       " commit " + part.commit() + " asked " + Printable(part.asked()) + lines);
+                 : part.id() + " held   since " + since + " in " + part.space() + " spaces " +
+                       absl::StrJoin(spaces, ",") + " commit " + part.commit() + " asked " + Printable(part.asked()) +
+                       lines);
 }
 
 }  // namespace

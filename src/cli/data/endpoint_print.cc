@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "absl/strings/str_join.h"
 #include "toolkit/fields.h"
 #include "toolkit/json.h"
 
@@ -18,12 +19,6 @@ std::string BoolText(bool value) {
 
 std::string FieldLine(const std::string& name, const std::string& value) {
   return "\"" + name + "\" : " + value + "\n";
-}
-
-std::string Joined(const std::vector<std::string>& parts, const std::string& separator) {
-  std::string text;
-  for (std::size_t i = 0; i < parts.size(); ++i) text.append(i == 0 ? "" : separator).append(parts[i]);
-  return text;
 }
 
 std::string SizeText(std::uint64_t bytes) {
@@ -48,7 +43,7 @@ std::vector<std::string> StatusRow(const std::string& endpoint, const etcdserver
           std::to_string(status.raftterm()),
           std::to_string(status.raftindex()),
           std::to_string(status.raftappliedindex()),
-          Joined({status.errors().begin(), status.errors().end()}, ", ")};
+          absl::StrJoin(status.errors(), ", ")};
 }
 
 std::string StatusFields(const std::string& endpoint, const etcdserverpb::StatusResponse& status) {
@@ -58,7 +53,7 @@ std::string StatusFields(const std::string& endpoint, const etcdserverpb::Status
          FieldLine("RaftIndex", std::to_string(status.raftindex())) +
          FieldLine("RaftTerm", std::to_string(status.raftterm())) +
          FieldLine("RaftAppliedIndex", std::to_string(status.raftappliedindex())) +
-         FieldLine("Errors", "[" + Joined({status.errors().begin(), status.errors().end()}, " ") + "]") +
+         FieldLine("Errors", "[" + absl::StrJoin(status.errors(), " ") + "]") +
          FieldLine("Endpoint", GoQuoted(endpoint));
 }
 

@@ -18,6 +18,5 @@ std::string FieldLine(const std::string& name, const std::string& value);
 
 // Formats a size with decimal units, for example "20 kB".
 std::string SizeText(std::uint64_t bytes);
-std::string Joined(const std::vector<std::string>& parts, const std::string& separator);
 
 }  // namespace quorate::cli

@@ -1,12 +1,12 @@
 #include "coord/lock/fencing.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <string>
 #include <tuple>
 
 #include "base/bug.h"
+#include "base/quantities.h"
 #include "coord/consul/locks.h"
 #include "coord/lock/errors.h"
 #include "coord/znode/paths.h"
@@ -77,8 +77,7 @@ bool HolderMayWrite(const Ticket& holder) {
 Revision TokenOfCompare(const Compare& compare) {
   if (compare.target == Compare::Target::kLease) return 0;
   if (compare.target != Compare::Target::kValue) return compare.number;
-  Revision token = 0;
-  std::from_chars(compare.value.data(), compare.value.data() + compare.value.size(), token);
+  const auto token = ParseLeadingInteger<Revision>(compare.value);
   return std::to_string(token) == compare.value ? token : 0;
 }
 

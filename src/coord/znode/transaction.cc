@@ -1,12 +1,12 @@
 #include "coord/znode/transaction.h"
 
 #include <array>
-#include <charconv>
 #include <cstdio>
 #include <string>
 #include <utility>
 
 #include "base/bug.h"
+#include "base/quantities.h"
 #include "base/time_units.h"
 #include "coord/znode/paths.h"
 
@@ -183,8 +183,7 @@ ZnodeCode ZnodeTransaction::CheckAbsent(const WriteZnodes& write, const ZnodeOp&
 }
 
 ZnodeCode ZnodeTransaction::PresentToken(std::string_view digits) {
-  Revision token = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), token);
+  const auto token = ParseLeadingInteger<Revision>(digits);
   if (std::to_string(token) != digits) return ZnodeCode::kBadArguments;
   const Ticket* holder = run_.state.locks.FindHolder(token);
   if (holder == nullptr) return ZnodeCode::kBadVersion;

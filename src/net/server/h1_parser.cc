@@ -1,11 +1,11 @@
 #include "net/server/h1_parser.h"
 
 #include <algorithm>
-#include <charconv>
 #include <system_error>
 #include <utility>
 #include <vector>
 
+#include "base/quantities.h"
 #include "net/http/header_fields.h"
 
 namespace quorate::net {
@@ -56,15 +56,6 @@ bool IsPath(std::string_view text) {
     if (text.size() < at + 3 || !is_hex(text[at + 1]) || !is_hex(text[at + 2])) return false;
   }
   return true;
-}
-
-// Returns nullopt if `digits` has other characters or overflows.
-std::optional<std::uint64_t> ParseUnsigned(std::string_view digits, int base) {
-  std::uint64_t number = 0;
-  const char* const end = digits.data() + digits.size();
-  const auto [parsed_end, error] = std::from_chars(digits.data(), end, number, base);
-  if (digits.empty() || error != std::errc() || parsed_end != end) return std::nullopt;
-  return number;
 }
 
 }  // namespace
@@ -268,7 +259,7 @@ void H1Parser::FrameByLength() {
     first = &value;
   }
   if (first == nullptr) return;
-  const std::optional<std::uint64_t> length = ParseUnsigned(*first, 10);
+  const std::optional<std::uint64_t> length = ParseInteger<std::uint64_t>(*first);
   if (!length.has_value()) return Refuse(400, "Content-Length is no number");
   ExpectBody(*length, State::kBody);
   if (!refusal_.has_value()) request_.body.reserve(std::min<std::uint64_t>(*length, kReserveMax));
@@ -278,7 +269,7 @@ void H1Parser::FrameByLength() {
 void H1Parser::ParseChunkHead(std::string_view line) {
   const std::string_view size = line.substr(0, line.find_first_of("; \t"));
   const std::string_view rest = TrimWhitespace(line.substr(size.size()));
-  const std::optional<std::uint64_t> bytes = ParseUnsigned(size, 16);
+  const std::optional<std::uint64_t> bytes = ParseInteger<std::uint64_t>(size, 16);
   if (!bytes.has_value() || size.size() > kChunkDigitsMax || !(rest.empty() || rest[0] == ';') || !IsFieldValue(rest)) {
     return Refuse(400, "this is no chunk's size");
   }

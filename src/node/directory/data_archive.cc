@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <string_view>
 #include <vector>
+
+#include "base/quantities.h"
 
 namespace quorate::server {
 namespace {
@@ -18,11 +19,8 @@ constexpr std::array<std::string_view, 8> kDataFilePrefixes = {"cluster", "peers
 
 // Returns N for "set-back-N", and 0 for any other name.
 std::uint64_t ArchiveNumber(std::string_view name) {
-  std::uint64_t number = 0;
   if (!name.starts_with(kArchivePrefix)) return 0;
-  name.remove_prefix(kArchivePrefix.size());
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
-  return error == std::errc() && end == name.data() + name.size() ? number : 0;
+  return ParseInteger<std::uint64_t>(name.substr(kArchivePrefix.size())).value_or(0);
 }
 
 std::string ArchiveFolder(std::uint64_t number) {

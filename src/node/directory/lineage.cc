@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/quantities.h"
+
 namespace quorate::server {
 namespace {
 
@@ -41,10 +43,8 @@ std::string MarkedToken(std::string token, std::uint64_t mark) {
 }
 
 std::uint64_t MarkOf(std::string_view token) {
-  std::uint64_t mark = 0;
-  if (const std::size_t at = token.rfind(kMarked); at != std::string_view::npos)
-    std::from_chars(token.data() + at + kMarked.size(), token.data() + token.size(), mark);
-  return mark;
+  const std::size_t at = token.rfind(kMarked);
+  return at == std::string_view::npos ? 0 : ParseLeadingInteger<std::uint64_t>(token.substr(at + kMarked.size()));
 }
 
 std::string_view OriginOf(std::string_view token) {

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/quantities.h"
 
 namespace quorate::server {
 namespace {
@@ -27,14 +27,6 @@ std::string ConsumeEnvVariable(const char* name) {
   std::string result = value == nullptr ? "" : value;
   ::unsetenv(name);
   return result;
-}
-
-std::optional<std::uint64_t> ReadNumber(const std::string& digits) {
-  std::uint64_t number = 0;
-  const char* const end = digits.data() + digits.size();
-  const auto [read, error] = std::from_chars(digits.data(), end, number);
-  if (digits.empty() || error != std::errc() || read != end) return std::nullopt;
-  return number;
 }
 
 // Returns a connected socket, or -1 on failure. A name that starts with '@' is an abstract socket; see unix(7).
@@ -55,7 +47,7 @@ int Connect(const std::string& name) {
 
 ServiceManager::ServiceManager() {
   const std::string name = ConsumeEnvVariable("NOTIFY_SOCKET");
-  const std::optional<std::uint64_t> watchdog_us = ReadNumber(ConsumeEnvVariable("WATCHDOG_USEC"));
+  const std::optional<std::uint64_t> watchdog_us = ParseInteger<std::uint64_t>(ConsumeEnvVariable("WATCHDOG_USEC"));
   const std::string watchdog_pid = ConsumeEnvVariable("WATCHDOG_PID");
   if (name.empty()) return;
   socket_ = Connect(name);

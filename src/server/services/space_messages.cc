@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_join.h"
 #include "base/quantities.h"
 #include "env/posix/host_port.h"
 #include "frontend/etcd/spaces/count_call.h"
@@ -37,19 +38,13 @@ std::string FormatPorts(Wire protocol, const coord::Space& space) {
   return list;
 }
 
-std::string JoinWithCommas(const std::vector<std::string>& names) {
-  std::string list;
-  for (const std::string& name : names) list.append(list.empty() ? "" : ",").append(name);
-  return list;
-}
-
 v1::SpaceRequest MakeSettings(const coord::Space& space) {
   v1::SpaceRequest settings;
   settings.set_name(space.name);
   settings.set_protocol(std::string(consensus::ProtocolName(space.protocol)));
   settings.set_copies(space.replica_count);
-  settings.set_nodes(JoinWithCommas(space.nodes));
-  if (!space.leader_zones.empty()) settings.set_leader_zones(JoinWithCommas(space.leader_zones));
+  settings.set_nodes(absl::StrJoin(space.nodes, ","));
+  if (!space.leader_zones.empty()) settings.set_leader_zones(absl::StrJoin(space.leader_zones, ","));
   settings.set_across_zones(space.distinct_zones);
   settings.set_quota_bytes(space.quota_bytes);
   settings.set_listen(FormatPorts(Wire::kEtcd, space));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/quantities.h"
 #include "base/time_units.h"
 #include "txn/sql/fields.h"
 
@@ -129,7 +130,7 @@ txn::LedgerEntryId RecordNameOf(const AttemptSpec& terms) {
   const std::size_t slash = terms.id.find('/');
   if (slash == std::string::npos) return {terms.id, 0};
   return {terms.id.substr(0, slash),
-          static_cast<std::uint32_t>(txn::ParseNumber(std::string_view(terms.id).substr(slash + 1)))};
+          static_cast<std::uint32_t>(ParseLeadingInteger<std::uint64_t>(std::string_view(terms.id).substr(slash + 1)))};
 }
 
 void PrepareWithRecord(const txn::LedgerEntryId& record, const PendingTransactionPtr& pending) {

@@ -1,13 +1,13 @@
 #include "spaces/txn/pending_transaction.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <numeric>
 #include <utility>
 
 #include "base/bug.h"
 #include "base/codec.h"
+#include "base/quantities.h"
 #include "base/time_units.h"
 #include "txn/sql/names.h"
 
@@ -23,8 +23,7 @@ constexpr std::uint64_t kRetryPauseNs = 20 * kMillisecond;
 // client may have renewed before a retry.
 std::uint64_t DigestOfPart(const PendingTransaction::Part& entry) {
   const std::string digits = txn::DigestOf(entry.space + '/' + entry.encoded);
-  std::uint64_t digest = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
+  const auto digest = ParseLeadingInteger<std::uint64_t>(digits, 16);
   return (digest ^ digest >> 32) * 0x9e3779b97f4a7c15;  // Mixed, so that changes in two parts do not cancel out.
 }
 

@@ -2,7 +2,6 @@
 // why=the rest of the line". The functions may be called from any thread.
 #pragma once
 
-#include <charconv>
 #include <cstdint>
 #include <string_view>
 
@@ -19,13 +18,6 @@ inline std::string_view ParseField(std::string_view text, std::string_view name)
     text.remove_prefix(word.size() < text.size() ? word.size() + 1 : text.size());
   }
   return {};
-}
-
-// Returns 0 if `text` does not start with a number.
-inline std::uint64_t ParseNumber(std::string_view text, int base = 10) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number, base);
-  return number;
 }
 
 }  // namespace quorate::txn

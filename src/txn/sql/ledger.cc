@@ -7,6 +7,7 @@
 #include "base/bug.h"
 #include "base/hex.h"
 #include "base/prefix.h"
+#include "base/quantities.h"
 #include "txn/sql/fields.h"
 #include "txn/sql/names.h"
 
@@ -90,7 +91,7 @@ std::optional<EntryKeyParts> ParseKey(std::string_view key, std::string_view dir
   const std::size_t slash = key.find('/');
   if (slash == std::string_view::npos || key.size() < slash + 3 || !IdTimeMs(key.substr(0, slash))) return std::nullopt;
   EntryKeyParts part{std::string(key.substr(0, slash)), 0, key.substr(slash + 3)};
-  part.attempt = static_cast<std::uint32_t>(ParseNumber(key.substr(slash + 1, 2)));
+  part.attempt = static_cast<std::uint32_t>(ParseLeadingInteger<std::uint64_t>(key.substr(slash + 1, 2)));
   if (part.attempt < 1 || TwoDigits(part.attempt) != key.substr(slash + 1, 2)) return std::nullopt;
   return part;
 }
@@ -98,18 +99,18 @@ std::optional<EntryKeyParts> ParseKey(std::string_view key, std::string_view dir
 void ParseEntryValue(std::string_view part, const StoredValue& stored, Entry* entry) {
   if (part.empty()) {
     entry->databases = Split(ParseField(stored.value, "databases"));
-    entry->begin_ms = ParseNumber(ParseField(stored.value, "begun"));
-    entry->deadline_ms = ParseNumber(ParseField(stored.value, "limit"));
+    entry->begin_ms = ParseLeadingInteger<std::uint64_t>(ParseField(stored.value, "begun"));
+    entry->deadline_ms = ParseLeadingInteger<std::uint64_t>(ParseField(stored.value, "limit"));
     entry->create_revision = stored.create_revision;
   } else if (part == kOutcomeSuffix) {
     entry->outcome = stored.value.starts_with("commit") ? Outcome::kCommit : Outcome::kAbort;
-    entry->decided_ms = ParseNumber(ParseField(stored.value, "at"));
+    entry->decided_ms = ParseLeadingInteger<std::uint64_t>(ParseField(stored.value, "at"));
     entry->digest = ParseField(stored.value, "digest");
     entry->reason = ParseField(stored.value, "why");
     entry->decision_revision = stored.mod_revision;
     entry->by_operator = ParseField(stored.value, "by") == "person";
   } else if (part == kEndedSuffix) {
-    entry->ended_ms = ParseNumber(ParseField(stored.value, "at"));
+    entry->ended_ms = ParseLeadingInteger<std::uint64_t>(ParseField(stored.value, "at"));
     entry->found_in = Split(ParseField(stored.value, "found"));
     entry->missing_in = Split(ParseField(stored.value, "missing"));
     entry->ended_revision = stored.mod_revision;
@@ -144,8 +145,10 @@ std::optional<LedgerIdentity> ParseIdentity(const std::vector<StoredValue>& valu
   for (const StoredValue& stored : values) {
     if (stored.key != ServiceKey()) continue;
     LedgerIdentity identity{
-        std::string(ParseField(stored.value, "id")), ParseNumber(ParseField(stored.value, "cluster"), 16),
-        static_cast<Revision>(ParseNumber(ParseField(stored.value, "restored"))), stored.mod_revision};
+        std::string(ParseField(stored.value, "id")),
+        ParseLeadingInteger<std::uint64_t>(ParseField(stored.value, "cluster"), 16),
+        static_cast<Revision>(ParseLeadingInteger<std::uint64_t>(ParseField(stored.value, "restored"))),
+        stored.mod_revision};
     if (identity.service.size() == 16) return identity;
   }
   return std::nullopt;

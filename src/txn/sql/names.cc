@@ -1,10 +1,10 @@
 #include "txn/sql/names.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/base64.h"
 #include "base/hex.h"
+#include "base/quantities.h"
 
 namespace quorate::txn {
 namespace {
@@ -14,14 +14,6 @@ constexpr std::size_t kServiceDigits = 16;
 
 bool IsIdCharacter(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' || c == '_';
-}
-
-template <class Number>
-std::optional<Number> ParseInteger(std::string_view text) {
-  Number number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/quantities.h"
 #include "txn/sql/fields.h"
 
 namespace quorate::txn {
@@ -67,9 +68,11 @@ RecoveryReport ParseReport(std::string_view text) {
     if (line.starts_with("by=")) report.reporter = line.substr(3);
     const std::string_view name = ParseField(line, "database");
     if (!IsDatabaseName(name)) continue;
-    report.databases.push_back({std::string(name), ParseNumber(ParseField(line, "prepared")),
-                                ParseNumber(ParseField(line, "oldest")), ParseNumber(ParseField(line, "for-people")),
-                                std::string(ParseField(line, "why")), ParseNumber(ParseField(line, "missing"))});
+    report.databases.push_back({std::string(name), ParseLeadingInteger<std::uint64_t>(ParseField(line, "prepared")),
+                                ParseLeadingInteger<std::uint64_t>(ParseField(line, "oldest")),
+                                ParseLeadingInteger<std::uint64_t>(ParseField(line, "for-people")),
+                                std::string(ParseField(line, "why")),
+                                ParseLeadingInteger<std::uint64_t>(ParseField(line, "missing"))});
   }
   return report;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
@@ -51,7 +52,7 @@ std::string GuardedZnode(std::string_view prefix) {
 std::string GuardsText(const v1::Lock& lock) {
   std::vector<std::string> guards;
   for (const std::string& prefix : lock.guards()) guards.push_back(GuardText(prefix));
-  return guards.empty() ? "-" : Printable(cli::Joined(guards, " "));
+  return guards.empty() ? "-" : Printable(absl::StrJoin(guards, " "));
 }
 
 JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
@@ -169,7 +170,7 @@ void PrintIncidents(const v1::ListLocksResponse& list, bool json) {
           out.AddBytes("who", incident.who()).AddBytes("why", incident.why()).AddBytes("what", incident.what()).Line());
       continue;
     }
-    std::string line = cli::Joined({time, incident.name(), kind}, " ");
+    std::string line = absl::StrJoin({time, incident.name(), kind}, " ");
     if (!incident.who().empty() || !incident.user().empty())
       line += " by " + OwnerText(incident.who(), incident.user());
     if (!incident.why().empty()) line += " (" + incident.why() + ")";

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <filesystem>
 #include <span>
@@ -43,12 +42,6 @@ constexpr std::array kFlagLimits{FlagLimits{"max-txn-ops", 0, 65'536}, FlagLimit
                                  FlagLimits{"heartbeat-interval", 10, kElectionMsMax},
                                  FlagLimits{"election-timeout", 50, kElectionMsMax}};
 
-std::uint64_t ParseUintOrZero(const std::string& text) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
-
 bool IsEtcdDefault(const EtcdOption& option, const std::string& value) {
   const std::string default_value(option.default_value);
   if (value.empty() || value == default_value) return true;
@@ -77,7 +70,7 @@ void ClampToLimits(EtcdSettings* settings) {
   for (const FlagLimits& limits : kFlagLimits) {
     const auto given = settings->etcd_flags.find(limits.flag);
     if (given == settings->etcd_flags.end()) continue;
-    const std::uint64_t number = ParseUintOrZero(given->second);
+    const std::uint64_t number = ParseLeadingInteger<std::uint64_t>(given->second);
     const std::uint64_t clamped = std::clamp(number, limits.min, limits.max);
     if (clamped == number) continue;
     given->second = std::to_string(clamped);
@@ -87,8 +80,8 @@ void ClampToLimits(EtcdSettings* settings) {
 }
 
 Status ValidateRaftTimeouts(const EtcdSettings& settings) {
-  const std::uint64_t heartbeat = ParseUintOrZero(settings.Get("heartbeat-interval"));
-  const std::uint64_t election = ParseUintOrZero(settings.Get("election-timeout"));
+  const std::uint64_t heartbeat = ParseLeadingInteger<std::uint64_t>(settings.Get("heartbeat-interval"));
+  const std::uint64_t election = ParseLeadingInteger<std::uint64_t>(settings.Get("election-timeout"));
   const std::string election_flag = "--election-timeout[" + std::to_string(election) + "ms]";
   if (heartbeat == 0) return Status::InvalidArgument("--heartbeat-interval must be >0 (set to 0ms)");
   if (election == 0) return Status::InvalidArgument("--election-timeout must be >0 (set to 0ms)");
@@ -182,7 +175,9 @@ std::uint64_t JsonNumber(const std::string& json, const std::string& name) {
   const std::size_t key = json.find('"' + name + '"');
   if (key == std::string::npos) return 0;
   const std::size_t value = json.find_first_not_of(": \t\r\n", key + name.size() + 2);
-  return value == std::string::npos ? 0 : std::min<std::uint64_t>(ParseUintOrZero(json.substr(value)), INT32_MAX);
+  return value == std::string::npos
+             ? 0
+             : std::min<std::uint64_t>(ParseLeadingInteger<std::uint64_t>(json.substr(value)), INT32_MAX);
 }
 
 LogRotation ReadLogRotation(const EtcdSettings& settings) {

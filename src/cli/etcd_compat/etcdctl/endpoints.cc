@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "base/quantities.h"
 #include "cli/data/endpoint_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
@@ -123,7 +124,7 @@ int PrintHealthResults(const std::string& format, const std::vector<EndpointHeal
   }
   if (format == "protobuf") return FailUnsupportedFormat(format);
   if (format == "table") PrintTable({"endpoint", "health", "took", "error"}, rows);
-  if (format == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (format == "json") PrintLine("[" + absl::StrJoin(json, ",") + "]");
   return 0;
 }
 
@@ -179,11 +180,11 @@ int ShowEndpointStatus(Invocation& call) {
     }
     rows.push_back(StatusRow(endpoint, *response));
     json.push_back(NamedJson(endpoint, "Status", StripEtcd36Fields(*response)));
-    if (format == "simple") PrintLine(Joined(rows.back(), ", "));
+    if (format == "simple") PrintLine(absl::StrJoin(rows.back(), ", "));
     if (format == "fields") PrintLine(StatusFields(endpoint, *response));
   }
   if (format == "protobuf") return FailUnsupportedFormat(format);
-  if (format == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (format == "json") PrintLine("[" + absl::StrJoin(json, ",") + "]");
   if (format == "table") {
     PrintTable({"endpoint", "ID", "version", "db size", "is leader", "is learner", "raft term", "raft index",
                 "raft applied index", "errors"},
@@ -216,14 +217,14 @@ int ShowEndpointHashKv(Invocation& call) {
     }
     rows.push_back({endpoint, std::to_string(response->hash())});
     json.push_back(NamedJson(endpoint, "HashKV", *response));
-    if (format == "simple") PrintLine(Joined(rows.back(), ", "));
+    if (format == "simple") PrintLine(absl::StrJoin(rows.back(), ", "));
     if (format == "fields") {
       PrintLine(EtcdFields(response->header()) + FieldLine("Endpoint", GoQuoted(endpoint)) +
                 FieldLine("Hash", rows.back()[1]));
     }
   }
   if (format == "protobuf") return FailUnsupportedFormat(format);
-  if (format == "json") PrintLine("[" + Joined(json, ",") + "]");
+  if (format == "json") PrintLine("[" + absl::StrJoin(json, ",") + "]");
   if (format == "table") PrintTable({"endpoint", "hash"}, rows);
   return failure.ok() ? 0 : ReportRpcError(failure);
 }

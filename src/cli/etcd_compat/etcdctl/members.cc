@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "base/quantities.h"
 #include "cli/data/endpoint_print.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
@@ -22,7 +23,7 @@ std::vector<std::vector<std::string>> MemberRows(const etcdserverpb::MemberListR
   std::vector<std::vector<std::string>> rows;
   for (const etcdserverpb::Member& member : response.members()) {
     rows.push_back({Hex(member.id()), member.name().empty() ? "unstarted" : "started", member.name(),
-                    Joined(Urls(member.peerurls()), ","), Joined(Urls(member.clienturls()), ","),
+                    absl::StrJoin(Urls(member.peerurls()), ","), absl::StrJoin(Urls(member.clienturls()), ","),
                     member.islearner() ? "true" : "false"});
   }
   return rows;
@@ -101,7 +102,7 @@ void PrintNewMemberEnvironment(const std::string& name, const std::string& urls,
       cluster.push_back(std::string(member_name).append("=").append(url));
   }
   PrintLine("\nETCD_NAME=" + GoQuoted(name));
-  PrintLine("ETCD_INITIAL_CLUSTER=" + GoQuoted(Joined(cluster, ",")));
+  PrintLine("ETCD_INITIAL_CLUSTER=" + GoQuoted(absl::StrJoin(cluster, ",")));
   PrintLine("ETCD_INITIAL_ADVERTISE_PEER_URLS=" + GoQuoted(urls));
   PrintLine("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
 }
@@ -125,7 +126,7 @@ int ListMembers(Invocation& call) {
       return 0;
     }
     return PrintResponse(call, members, [](const auto& response) {
-      for (const std::vector<std::string>& row : MemberRows(response)) PrintLine(Joined(row, ", "));
+      for (const std::vector<std::string>& row : MemberRows(response)) PrintLine(absl::StrJoin(row, ", "));
     });
   });
 }
@@ -213,7 +214,7 @@ int MoveLeader(Invocation& call) {
       PrintLine("Leadership transferred from " + Hex(leader) + " to " + Hex(*target));
     });
   }
-  return ReportError(kExitBadArguments, "no leader endpoint given at [" + Joined(tried, " ") + "]");
+  return ReportError(kExitBadArguments, "no leader endpoint given at [" + absl::StrJoin(tried, " ") + "]");
 }
 
 }  // namespace quorate::cli::etcdctl

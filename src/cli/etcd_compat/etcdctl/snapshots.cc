@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "backup/etcd/key_history_hash.h"
 #include "backup/etcd/reader.h"
 #include "backup/restore/restore.h"
@@ -59,7 +60,7 @@ std::string Decimal(std::uint64_t number) {
 int PrintFileResult(const std::string& format, const std::vector<std::string>& titles,
                     const std::vector<std::string>& row, const std::string& json, const std::string& fields) {
   if (format == "simple") {
-    PrintLine(Joined(row, ", "));
+    PrintLine(absl::StrJoin(row, ", "));
   } else if (format == "table") {
     PrintTable(titles, {row});
   } else if (format == "json") {
@@ -113,7 +114,7 @@ int SaveSnapshot(Invocation& call) {
     const std::vector<std::string_view> endpoints = SplitList(call.connection.endpoints);
     if (endpoints.size() != 1) {
       return ReportError(kExitInterrupted, "snapshot must be requested to one selected node, not multiple [" +
-                                               Joined({endpoints.begin(), endpoints.end()}, " ") + "]");
+                                               absl::StrJoin(endpoints, " ", absl::StreamFormatter()) + "]");
     }
     const Status saved = SaveEtcdSnapshot(client, path);
     if (!saved.ok()) return ReportRpcError(saved, kExitInterrupted);

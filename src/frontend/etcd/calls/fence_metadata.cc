@@ -1,24 +1,20 @@
 #include "frontend/etcd/calls/fence_metadata.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/quantities.h"
 #include "base/utf8.h"
 #include "coord/lock/errors.h"
 #include "net/http/grpc.h"
+#include "net/http/header_fields.h"
 
 namespace quorate::frontend::etcd {
 namespace {
 
 constexpr std::size_t kFencesMax = 128;
-
-std::string_view TrimBlanks(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-  return text.substr(0, text.find_last_not_of(" \t") + 1);
-}
 
 // The text is later returned in protobuf string fields, which must be valid UTF-8.
 std::string DecodeToValidUtf8(std::string_view encoded) {
@@ -29,14 +25,14 @@ std::string DecodeToValidUtf8(std::string_view encoded) {
 
 Result<coord::Fence> ParseFence(std::string_view item) {
   coord::Fence fence;
-  std::string_view token = TrimBlanks(item);
+  std::string_view token = net::TrimWhitespace(item);
   if (const std::size_t equals = item.rfind('='); equals != std::string_view::npos) {
-    fence.lock = DecodeToValidUtf8(TrimBlanks(item.substr(0, equals)));
+    fence.lock = DecodeToValidUtf8(net::TrimWhitespace(item.substr(0, equals)));
     RETURN_IF_ERROR(coord::CheckLockName(fence.lock));
-    token = TrimBlanks(item.substr(equals + 1));
+    token = net::TrimWhitespace(item.substr(equals + 1));
   }
-  const char* end = std::from_chars(token.data(), token.data() + token.size(), fence.granted).ptr;
-  if (end == token.data() + token.size() && fence.granted > 0) return fence;
+  fence.granted = ParseInteger<Revision>(token).value_or(0);
+  if (fence.granted > 0) return fence;
   return Status::InvalidArgument("quorate: quorate-fence takes TOKEN or NAME=TOKEN, not " + coord::QuoteKey(item));
 }
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <bit>
 #include <cctype>
-#include <charconv>
 #include <vector>
 
 #include "base/quantities.h"
@@ -175,9 +174,8 @@ std::size_t CountVoters(const ServerLines& lines) {
 }
 
 std::optional<ServerId> ParseServerId(std::string_view text) {
-  ServerId id = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
-  return error == std::errc() && end == text.data() + text.size() && id <= INT64_MAX ? std::optional(id) : std::nullopt;
+  const std::optional<ServerId> id = ParseInteger<ServerId>(text);
+  return id && *id <= INT64_MAX ? id : std::nullopt;
 }
 
 std::string MemberNameOf(ServerId id) {
