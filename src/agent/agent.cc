@@ -280,18 +280,16 @@ class Agent {
 Status ServeAsAgent(const AgentArguments& arguments) {
   // ServiceManager changes the environment, which is unsafe while a member's threads run.
   const auto service_manager = arguments.embedding ? nullptr : std::make_unique<server::ServiceManager>();
-  Result<AgentConfig> config = LoadAgentConfig(arguments);
-  RETURN_IF_ERROR(config.status());
+  ASSIGN_OR_RETURN(AgentConfig config, LoadAgentConfig(arguments));
   env::AsioExecutor executor;
   AgentState state;
   RETURN_IF_ERROR(state.Open(arguments.data_dir, executor));
-  return Agent(arguments, *std::move(config), executor, state).Run(service_manager.get());
+  return Agent(arguments, std::move(config), executor, state).Run(service_manager.get());
 }
 
 Status ListDefinitions(const AgentArguments& arguments) {
-  const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments);
-  RETURN_IF_ERROR(files.status());
-  for (const AgentDefinition& definition : *files) {
+  ASSIGN_OR_RETURN(const std::vector<AgentDefinition> files, LoadFileDefinitions(arguments));
+  for (const AgentDefinition& definition : files) {
     if (definition.kind == "service") PrintLine("service " + Printable(definition.id));
     for (const coord::consul::Check& check : definition.checks) PrintLine(check.type + " check " + Printable(check.id));
   }

@@ -46,9 +46,7 @@ Status LoadFormat1(frontend::consul::Input& input, AgentState* state) {
 }  // namespace
 
 Status AgentState::Open(const std::string& directory, env::Executor& executor) {
-  Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory, executor);
-  RETURN_IF_ERROR(disk.status());
-  disk_ = *std::move(disk);
+  ASSIGN_OR_RETURN(disk_, env::PosixDisk::Open(directory, executor));
   RETURN_IF_ERROR(disk_->Lock("agent.lock"));
   is_new_ = !disk_->Exists(kStateFile);
   if (const Status loaded = is_new_ ? Status::Ok() : Load(); !loaded.ok()) {
@@ -164,10 +162,9 @@ Status AgentState::WriteSnapshot() {
   for (const auto& entry : entries_) keys.insert(keys.end(), entry.first);
   const std::string text = Encode(keys);
   if (disk_->Exists(kTempStateFile)) RETURN_IF_ERROR(disk_->Remove(kTempStateFile));
-  const Result<std::unique_ptr<env::File>> file = disk_->Create(kTempStateFile);
-  RETURN_IF_ERROR(file.status());
-  RETURN_IF_ERROR((*file)->Write(0, text));
-  RETURN_IF_ERROR((*file)->Sync());
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk_->Create(kTempStateFile));
+  RETURN_IF_ERROR(file->Write(0, text));
+  RETURN_IF_ERROR(file->Sync());
   RETURN_IF_ERROR(disk_->Rename(kTempStateFile, kStateFile));
   RETURN_IF_ERROR(disk_->SyncDirectory("."));
   snapshot_bytes_ = text.size();

@@ -33,9 +33,8 @@ Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
                     {"config_file_service_registration", arguments.registration_token}};
   const std::string path = tokens.directory_ + "/" + kPersistedTokensFile;
   if (std::error_code ignored; tokens.directory_.empty() || !std::filesystem::exists(path, ignored)) return tokens;
-  const Result<std::string> text = env::ReadTextFile(path);
-  RETURN_IF_ERROR(text.status());
-  frontend::consul::Input input(*text);
+  ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
+  frontend::consul::Input input(text);
   for (const auto& [kind, token] : input.root().Map()) {
     if (!token.empty()) tokens.tokens_[kind] = tokens.persisted_[kind] = token;
   }

@@ -27,14 +27,12 @@ std::optional<LocalChange> ParseMaintenance(const std::string& service, const fr
 Result<std::optional<LocalChange>> ParseRegistration(bool is_check, const frontend::consul::Request& request) {
   LocalChange change;
   if (is_check) {
-    Result<coord::consul::Check> check = frontend::consul::ParseAgentCheck(request.body);
-    RETURN_IF_ERROR(check.status());
-    change.checks.push_back(*std::move(check));
+    ASSIGN_OR_RETURN(coord::consul::Check check, frontend::consul::ParseAgentCheck(request.body));
+    change.checks.push_back(std::move(check));
   } else {
-    Result<frontend::consul::Registration> registration = frontend::consul::ParseAgentService(request.body);
-    RETURN_IF_ERROR(registration.status());
+    ASSIGN_OR_RETURN(frontend::consul::Registration registration, frontend::consul::ParseAgentService(request.body));
     const std::string replace = coord::consul::Lower(request["replace-existing-checks"]);
-    change = {std::move(registration->service), std::move(registration->checks),
+    change = {std::move(registration.service), std::move(registration.checks),
               request.Has("replace-existing-checks") && (replace.empty() || replace == "true")};
   }
   const auto is_reserved = [](const coord::consul::Check& check) { return IsReserved(EntryKey::OfCheck(check.id)); };

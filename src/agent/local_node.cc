@@ -17,11 +17,10 @@ namespace {
 // Connecting a UDP socket selects a route and a local address without sending a packet.
 Result<std::string> FindLocalAddress(const ConnectionArguments& connection) {
   using boost::asio::ip::udp;
-  const Result<std::vector<client::Endpoint>> servers = Endpoints(connection);
-  RETURN_IF_ERROR(servers.status());
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> servers, Endpoints(connection));
   boost::asio::io_context context;
   boost::system::error_code error;
-  for (const client::Endpoint& server : *servers) {
+  for (const client::Endpoint& server : servers) {
     for (const auto& found : udp::resolver(context).resolve(server.host, std::to_string(server.port), error)) {
       udp::socket socket(context);
       socket.connect(found.endpoint(), error);
@@ -64,9 +63,7 @@ Result<coord::consul::Node> DescribeLocalNode(const AgentArguments& arguments) {
   }
   AddPairIfMissing({"consul-network-segment"}, &node.meta);
   for (const coord::consul::Pair& pair : arguments.tagged_addresses) AddPairIfMissing(pair, &node.tagged_addresses);
-  const Result<std::string> id = ConfiguredNodeId(arguments);
-  RETURN_IF_ERROR(id.status());
-  node.id = *id;
+  ASSIGN_OR_RETURN(node.id, ConfiguredNodeId(arguments));
   node.address = arguments.advertise;
   return node;
 }

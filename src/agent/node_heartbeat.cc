@@ -45,14 +45,12 @@ Result<std::string> NodeHeartbeat::Read(const std::string& path) {
 }
 
 Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_id) {
-  const Result<std::string> node_json = Read("catalog/node/");
-  RETURN_IF_ERROR(node_json.status());
-  frontend::consul::Input catalog(*node_json);
+  ASSIGN_OR_RETURN(const std::string node_json, Read("catalog/node/"));
+  frontend::consul::Input catalog(node_json);
   if (catalog["Services"]["consul"])
     return {StatusCode::kAlreadyExists, node->name + " is the name of a member: give the agent another with --node"};
-  const Result<std::string> checks_json = Read("health/node/");
-  RETURN_IF_ERROR(checks_json.status());
-  frontend::consul::Input checks(*checks_json);
+  ASSIGN_OR_RETURN(const std::string checks_json, Read("health/node/"));
+  frontend::consul::Input checks(checks_json);
   coord::consul::Check serf;
   for (const frontend::consul::Value& check : checks.root().Items()) {
     if (check["CheckID"].Text() == coord::consul::kSerfHealth) serf = frontend::consul::ParseCheck(check);

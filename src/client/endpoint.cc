@@ -48,9 +48,8 @@ std::string Endpoint::Url() const {
 Result<std::vector<Endpoint>> ParseEndpoints(std::string_view list, const std::shared_ptr<env::TlsContext>& tls) {
   std::vector<Endpoint> endpoints;
   for (const std::string_view part : SplitList(list)) {
-    Result<Endpoint> endpoint = ParseEndpoint(part, tls);
-    if (!endpoint.ok()) return endpoint.status();
-    endpoints.push_back(std::move(endpoint).value());
+    ASSIGN_OR_RETURN(Endpoint endpoint, ParseEndpoint(part, tls));
+    endpoints.push_back(std::move(endpoint));
   }
   if (endpoints.empty()) return Status::InvalidArgument("no endpoint given: expected host:port,...");
   return endpoints;

@@ -16,13 +16,10 @@ const std::string kStartsFileName = "starts";
 
 Result<StartHistory> ReadStartHistory(Disk& disk) {
   if (!disk.Exists(kStartsFileName)) return StartHistory();
-  const Result<std::unique_ptr<File>> file = disk.Open(kStartsFileName);
-  if (!file.ok()) return file.status();
-  const Result<std::uint64_t> size = (*file)->Size();
-  if (!size.ok()) return size.status();
-  const Result<std::string> content = (*file)->Read(0, *size);
-  if (!content.ok()) return content.status();
-  std::string_view body = *content;
+  ASSIGN_OR_RETURN(const std::unique_ptr<File> file, disk.Open(kStartsFileName));
+  ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
+  ASSIGN_OR_RETURN(const std::string content, file->Read(0, size));
+  std::string_view body = content;
   if (body.starts_with(kMagic) && body.size() >= kMagic.size() + 4) {
     Reader checksum(body.substr(body.size() - 4));
     body.remove_suffix(4);
@@ -66,10 +63,9 @@ Result<StartHistory> RecordStart(Disk& disk, const StartRecord& start) {
   const std::string temporary = kStartsFileName + ".new";
   if (disk.Exists(temporary)) RETURN_IF_ERROR(disk.Remove(temporary));
   {
-    const Result<std::unique_ptr<File>> file = disk.Create(temporary);
-    if (!file.ok()) return file.status();
-    RETURN_IF_ERROR((*file)->Write(0, std::move(w).Take()));
-    RETURN_IF_ERROR((*file)->Sync());
+    ASSIGN_OR_RETURN(const std::unique_ptr<File> file, disk.Create(temporary));
+    RETURN_IF_ERROR(file->Write(0, std::move(w).Take()));
+    RETURN_IF_ERROR(file->Sync());
   }
   RETURN_IF_ERROR(disk.Rename(temporary, kStartsFileName));
   RETURN_IF_ERROR(disk.SyncDirectory(""));

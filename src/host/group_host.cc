@@ -32,11 +32,8 @@ class GroupHostImpl final : public GroupHost {
         wrapped_machine_(hooks_.wrap_machine ? hooks_.wrap_machine(*machine_) : nullptr) {}
 
   Status Init() {
-    Result<std::unique_ptr<replica::Group>> group =
-        replica::Group::Start(MakeGroupOptions(), node_.log, node_.transport, node_.executor, node_.clock,
-                              wrapped_machine_ ? *wrapped_machine_ : *machine_);
-    if (!group.ok()) return group.status();
-    group_ = *std::move(group);
+    ASSIGN_OR_RETURN(group_, replica::Group::Start(MakeGroupOptions(), node_.log, node_.transport, node_.executor,
+                                                   node_.clock, wrapped_machine_ ? *wrapped_machine_ : *machine_));
     control_.emplace(*group_);
     catch_up_state_.emplace(*group_, hooks_.on_caught_up);
     quorum_guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });

@@ -48,10 +48,10 @@ Result<coord::CommandOutcome> OfflineMachine::Execute(coord::Command command) {
   command.envelope.auth_revision = coord::ServerIdentity().auth_revision;
   std::string encoded = coord::EncodeCommand(command, machine_->feature_level());
   coord::StampCommand(encoded, 0, command.envelope.wall_time_ns, kAfterAllLeaders);
-  const Result<std::unique_ptr<replica::Outcome>> applied =
-      ApplyEntry({machine_->applied().Next(), {}, consensus::EntryKind::kCommand, {}, Bytes(std::move(encoded))});
-  if (!applied.ok()) return applied.status();
-  auto& outcome = dynamic_cast<coord::CommandOutcome&>(**applied);
+  ASSIGN_OR_RETURN(
+      const std::unique_ptr<replica::Outcome> applied,
+      ApplyEntry({machine_->applied().Next(), {}, consensus::EntryKind::kCommand, {}, Bytes(std::move(encoded))}));
+  auto& outcome = dynamic_cast<coord::CommandOutcome&>(*applied);
   RETURN_IF_ERROR(outcome.status);
   return std::move(outcome);
 }

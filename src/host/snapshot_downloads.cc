@@ -66,10 +66,9 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::
   // The core discards its log for an incoming snapshot shortly before the group reports that it is installing.
   const std::optional<consensus::SnapshotMeta> meta = group_.MetaNow();
   if (!meta) return Installing();
-  Result<std::shared_ptr<replica::SnapshotStream>> stream =
-      replica::OpenSnapshotStream(maker_, next_id_++, *meta, machine_, executor_, clock_);
-  if (!stream.ok()) return stream.status();
-  return std::unique_ptr<coord::SnapshotDownload>(std::make_unique<StreamDownload>(*std::move(stream), slot_));
+  ASSIGN_OR_RETURN(std::shared_ptr<replica::SnapshotStream> stream,
+                   replica::OpenSnapshotStream(maker_, next_id_++, *meta, machine_, executor_, clock_));
+  return std::unique_ptr<coord::SnapshotDownload>(std::make_unique<StreamDownload>(std::move(stream), slot_));
 }
 
 }  // namespace quorate::host

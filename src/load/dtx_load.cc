@@ -49,10 +49,9 @@ class DtxLoad {
   Result<DtxLoadReport> Run() {
     RETURN_IF_ERROR(RunInAllSpaces({quorate::Put{prefix_, "0"}}).status());
     RETURN_IF_ERROR(options_.accounts == 0 ? RunWithoutConflicts() : RunTransfers());
-    const Result<CommittedAcross> final_state = RunInAllSpaces({quorate::Get{Keys::Prefix(prefix_)}});
-    if (!final_state.ok()) return final_state.status();
+    ASSIGN_OR_RETURN(const CommittedAcross final_state, RunInAllSpaces({quorate::Get{Keys::Prefix(prefix_)}}));
     RETURN_IF_ERROR(RunInAllSpaces({quorate::Delete{Keys::Prefix(prefix_)}}).status());
-    report_.consistent = IsConsistent(*final_state);
+    report_.consistent = IsConsistent(final_state);
     report_.commits = latencies_.count();
     report_.p50_ns = latencies_.Percentile(0.5);
     report_.p99_ns = latencies_.Percentile(0.99);

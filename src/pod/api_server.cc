@@ -55,29 +55,26 @@ Result<ApiServer> ApiServer::Open(const std::string& account_dir, const PodNames
   }
   const Result<env::HostPort> address = env::ParseHostPort(std::string("[") + host + "]:" + port);
   if (!address.ok()) return Status::InvalidArgument("KUBERNETES_SERVICE_HOST: " + address.status().message());
-  const Result<std::string> k8s_namespace = ReadFirstWord(account_dir + "/namespace");
-  if (!k8s_namespace.ok()) return k8s_namespace.status();
+  ASSIGN_OR_RETURN(const std::string k8s_namespace, ReadFirstWord(account_dir + "/namespace"));
   env::TlsOptions options;
   options.ca_file = account_dir + "/ca.crt";
-  Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(std::move(options));
-  if (!tls.ok()) return tls.status();
+  ASSIGN_OR_RETURN(std::shared_ptr<env::TlsContext> tls, env::TlsContext::Open(std::move(options)));
   ApiServer api;
   api.endpoint_.host = address->host;
   api.endpoint_.port = address->port;
-  api.endpoint_.tls = *std::move(tls);
+  api.endpoint_.tls = std::move(tls);
   api.names_ = names;
   api.token_file_ = account_dir + "/token";
-  api.scale_path_ = "/apis/apps/v1/namespaces/" + *k8s_namespace + "/statefulsets/" + names.stateful_set() + "/scale";
-  api.record_path_ = "/api/v1/namespaces/" + *k8s_namespace + "/configmaps/" + names.stateful_set() + "-cluster";
+  api.scale_path_ = "/apis/apps/v1/namespaces/" + k8s_namespace + "/statefulsets/" + names.stateful_set() + "/scale";
+  api.record_path_ = "/api/v1/namespaces/" + k8s_namespace + "/configmaps/" + names.stateful_set() + "-cluster";
   return api;
 }
 
 Result<std::string> ApiServer::SendRequest(const std::string& method, const std::string& path,
                                            const std::string& body) const {
-  const Result<std::string> token = ReadFirstWord(token_file_);
-  if (!token.ok()) return token.status();
+  ASSIGN_OR_RETURN(const std::string token, ReadFirstWord(token_file_));
   net::HttpHeaders headers{
-      {"authorization", "Bearer " + *token}, {"user-agent", "quorate"}, {"accept", "application/json"}};
+      {"authorization", "Bearer " + token}, {"user-agent", "quorate"}, {"accept", "application/json"}};
   if (!body.empty()) headers.emplace_back("content-type", "application/merge-patch+json");
   Result<net::HttpReply> reply = SendHttp(endpoint_, {method, path, body, std::move(headers)});
   const std::string error_prefix = "the API server at " + endpoint_.ToString();
@@ -94,16 +91,14 @@ Result<std::string> ApiServer::SendRequest(const std::string& method, const std:
 }
 
 Result<StatefulSetScale> ApiServer::ReadScale() const {
-  const Result<std::string> response = SendRequest("GET", scale_path_);
-  if (!response.ok()) return response.status();
-  ObjectFields fields = ParseJsonObject(*response);
+  ASSIGN_OR_RETURN(const std::string response, SendRequest("GET", scale_path_));
+  ObjectFields fields = ParseJsonObject(response);
   return StatefulSetScale{ParseReplicasField(fields["spec"]), ParseReplicasField(fields["status"])};
 }
 
 Result<ClusterRecord> ApiServer::ReadRecord() const {
-  const Result<std::string> response = SendRequest("GET", record_path_);
-  if (!response.ok()) return response.status();
-  ObjectFields fields = ParseJsonObject(*response);
+  ASSIGN_OR_RETURN(const std::string response, SendRequest("GET", record_path_));
+  ObjectFields fields = ParseJsonObject(response);
   Result<ClusterRecord> record = DecodeRecord(ParseJsonObject(fields["data"]), names_);
   if (record.ok()) record->resource_version = ParseJsonObject(fields["metadata"])["resourceVersion"];
   return record;

@@ -22,49 +22,45 @@ std::uint64_t NewRandomId() {
 // Sets member/ aside if the record shows that its member was removed or its cluster replaced. If the volume then has no
 // member and the record lists the identity in next/, it activates next/.
 Status ReconcileVolume(Pod& pod, const ClusterRecord& record) {
-  const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
-  if (!identity.ok()) return identity.status();
-  if (record.replaced_clusters.contains(identity->cluster)) {
-    RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(identity->cluster.value)));
-  } else if (record.removed.contains(identity->member)) {
+  ASSIGN_OR_RETURN(const MemberIdentity identity, pod.volume.ReadIdentity(Volume::kMember));
+  if (record.replaced_clusters.contains(identity.cluster)) {
+    RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(identity.cluster.value)));
+  } else if (record.removed.contains(identity.member)) {
     RETURN_IF_ERROR(pod.volume.SetAside(Volume::kFormer));
-  } else if (identity->cluster) {
-    if (!record.cluster || record.cluster == identity->cluster) return Status::Ok();
-    return Status::FailedPrecondition("this volume belongs to cluster " + Hex(identity->cluster.value) +
+  } else if (identity.cluster) {
+    if (!record.cluster || record.cluster == identity.cluster) return Status::Ok();
+    return Status::FailedPrecondition("this volume belongs to cluster " + Hex(identity.cluster.value) +
                                       ", but the ConfigMap " + pod.names.stateful_set() + "-cluster names " +
                                       Hex(record.cluster.value) + ": nothing was changed. Give " + pod.config.name +
                                       " its own volume, or an empty one");
   }
-  const Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
-  if (!next.ok()) return next.status();
+  ASSIGN_OR_RETURN(const MemberIdentity next, pod.volume.ReadIdentity(Volume::kNext));
   const auto entry = record.pods.find(pod.names.own_ordinal());
-  const bool recorded = entry != record.pods.end() && entry->second == next->member && record.cluster == next->cluster;
+  const bool recorded = entry != record.pods.end() && entry->second == next.member && record.cluster == next.cluster;
   return recorded ? pod.volume.ActivateNext() : Status::Ok();
 }
 
 Status CreateCluster(Pod& pod, const ClusterRecord& record) {
-  const Result<StatefulSetScale> scale = pod.api.ReadScale();
-  if (!scale.ok()) return scale.status();
-  if (scale->desired_replicas <= 0) return Status::Unavailable("not creating a cluster while replicas is 0");
-  for (int ordinal = 1; ordinal < scale->desired_replicas; ++ordinal) {
+  ASSIGN_OR_RETURN(const StatefulSetScale scale, pod.api.ReadScale());
+  if (scale.desired_replicas <= 0) return Status::Unavailable("not creating a cluster while replicas is 0");
+  for (int ordinal = 1; ordinal < scale.desired_replicas; ++ordinal) {
     if (record.pods.contains(ordinal)) continue;
     return Status::Unavailable("waiting for " + pod.names.Name(ordinal) +
                                " to start: a new cluster is created only if no pod has data");
   }
   // Reuse an existing next/, because an earlier update that got no response may still add it to the record.
-  Result<MemberIdentity> next = pod.volume.ReadIdentity(Volume::kNext);
-  if (!next.ok()) return next.status();
-  if (!next->cluster) {
+  ASSIGN_OR_RETURN(MemberIdentity next, pod.volume.ReadIdentity(Volume::kNext));
+  if (!next.cluster) {
     server::ServeConfig config = pod.config;
-    config.cluster = next->cluster = ClusterId(NewRandomId());
-    config.self = next->member = ReplicaId(NewRandomId());
+    config.cluster = next.cluster = ClusterId(NewRandomId());
+    config.self = next.member = ReplicaId(NewRandomId());
     config.members = {{config.self, config.name, config.advertise_peer}};
     config.initial_voters = {config.self};
     RETURN_IF_ERROR(pod.volume.CreateNext(std::move(config)));
   }
   ClusterRecord updated = record;
-  updated.cluster = next->cluster;
-  updated.pods[0] = next->member;
+  updated.cluster = next.cluster;
+  updated.pods[0] = next.member;
   RETURN_IF_ERROR(pod.api.UpdateRecord(record, updated));
   LogInfo(pod.config.name + " creates cluster " + Hex(updated.cluster.value));
   return pod.volume.ActivateNext();
@@ -142,12 +138,10 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
     return Status::InvalidArgument("QUORATE_NAME: a restore must run as " + pod.names.Name(0));
   RETURN_IF_ERROR(CheckScaledToZero(pod));
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
-  const Result<ClusterRecord> record = pod.api.ReadRecord();
-  if (!record.ok()) return record.status();
-  const Result<std::string> file = NewestBackup(from);
-  if (!file.ok()) return file.status();
+  ASSIGN_OR_RETURN(const ClusterRecord record, pod.api.ReadRecord());
+  ASSIGN_OR_RETURN(const std::string file, NewestBackup(from));
   server::RestoreOptions options;
-  options.file = *file;
+  options.file = file;
   options.bump = bump;
   options.progress = LogInfo;
   options.config = pod.config;
@@ -157,23 +151,22 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   options.config.members = {{ReplicaId(NewRandomId()), pod.config.name, pod.config.advertise_peer}};
   server::SetIdentities(&options.config);
   RETURN_IF_ERROR(pod.volume.Delete(Volume::kNext));
-  const Result<server::RestoreReport> report = server::Restore(options);
-  if (!report.ok()) return report.status();
+  ASSIGN_OR_RETURN(const server::RestoreReport report, server::Restore(options));
 
   const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);  // May be damaged.
-  const ClusterId old_cluster = identity.ok() && identity->cluster ? identity->cluster : record->cluster;
+  const ClusterId old_cluster = identity.ok() && identity->cluster ? identity->cluster : record.cluster;
   ClusterRecord restored;
-  restored.cluster = report->cluster;
-  restored.pods[0] = report->member;
-  restored.replaced_clusters = record->replaced_clusters;
-  restored.replaced_clusters.insert({record->cluster, old_cluster});
+  restored.cluster = report.cluster;
+  restored.pods[0] = report.member;
+  restored.replaced_clusters = record.replaced_clusters;
+  restored.replaced_clusters.insert({record.cluster, old_cluster});
   restored.replaced_clusters.erase(ClusterId());
   RETURN_IF_ERROR(CheckScaledToZero(pod));  // Check again, because the restore can take long.
-  RETURN_IF_ERROR(pod.api.UpdateRecord(*record, restored));
+  RETURN_IF_ERROR(pod.api.UpdateRecord(record, restored));
   RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(old_cluster.value)));
   RETURN_IF_ERROR(pod.volume.ActivateNext());
-  LogInfo("restored " + JsonString(*file) + " as cluster " + Hex(report->cluster.value) + ": the state of revision " +
-          std::to_string(report->old_revision) + ", now revision " + std::to_string(report->revision) +
+  LogInfo("restored " + JsonString(file) + " as cluster " + Hex(report.cluster.value) + ": the state of revision " +
+          std::to_string(report.old_revision) + ", now revision " + std::to_string(report.revision) +
           ". Scale the StatefulSet up again");
   return Status::Ok();
 }

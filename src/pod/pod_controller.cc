@@ -57,17 +57,16 @@ bool PodController::MayStop() {
 }
 
 Status PodController::Reconcile(const MembershipState& state) {
-  const Result<ClusterRecord> record = pod_.api.ReadRecord();
-  if (!record.ok()) return record.status();
-  superseded_ = record->replaced_clusters.contains(identity_.cluster) || record->removed.contains(identity_.member);
+  ASSIGN_OR_RETURN(const ClusterRecord record, pod_.api.ReadRecord());
+  superseded_ = record.replaced_clusters.contains(identity_.cluster) || record.removed.contains(identity_.member);
   if (superseded_) return Status::Ok();
-  if (record->cluster && record->cluster != identity_.cluster) {
+  if (record.cluster && record.cluster != identity_.cluster) {
     return Status::FailedPrecondition(
         "this member belongs to cluster " + Hex(identity_.cluster.value) + ", but the ConfigMap " +
-        pod_.names.stateful_set() + "-cluster names " + Hex(record->cluster.value) +
+        pod_.names.stateful_set() + "-cluster names " + Hex(record.cluster.value) +
         ". If the ConfigMap is wrong, remove all data from it, and the pods will write it again");
   }
-  ClusterRecord updated = *record;
+  ClusterRecord updated = record;
   updated.cluster = identity_.cluster;
   updated.pods[pod_.names.own_ordinal()] = identity_.member;
   if (state.is_leader && state.IsStable()) {
@@ -77,12 +76,11 @@ Status PodController::Reconcile(const MembershipState& state) {
       if (state.removed.contains(id)) updated.removed.insert(id);
     }
   }
-  RETURN_IF_ERROR(pod_.api.UpdateRecord(*record, updated));
+  RETURN_IF_ERROR(pod_.api.UpdateRecord(record, updated));
   recorded_ = true;
-  const Result<StatefulSetScale> scale = pod_.api.ReadScale();
-  if (!scale.ok()) return scale.status();
-  return state.is_leader ? Resize(state, updated, scale->desired_replicas)
-                         : CheckMajority(state, updated, scale->desired_replicas);
+  ASSIGN_OR_RETURN(const StatefulSetScale scale, pod_.api.ReadScale());
+  return state.is_leader ? Resize(state, updated, scale.desired_replicas)
+                         : CheckMajority(state, updated, scale.desired_replicas);
 }
 
 Status PodController::Resize(const MembershipState& state, const ClusterRecord& record, int replicas) {

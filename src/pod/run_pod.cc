@@ -29,15 +29,12 @@ Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
 }
 
 Status OpenPod(const PodArguments& arguments, Pod* pod) {
-  Result<server::ServeConfig> config = PodConfig(arguments);
-  if (!config.ok()) return config.status();
-  Result<PodNames> names = PodNames::Parse(config->name, config->advertise_peer);
-  if (!names.ok()) return names.status();
-  Result<ApiServer> api = ApiServer::Open(arguments.account_dir, *names);
-  if (!api.ok()) return api.status();
-  pod->config = *std::move(config);
-  pod->names = *std::move(names);
-  pod->api = *std::move(api);
+  ASSIGN_OR_RETURN(server::ServeConfig config, PodConfig(arguments));
+  ASSIGN_OR_RETURN(PodNames names, PodNames::Parse(config.name, config.advertise_peer));
+  ASSIGN_OR_RETURN(ApiServer api, ApiServer::Open(arguments.account_dir, names));
+  pod->config = std::move(config);
+  pod->names = std::move(names);
+  pod->api = std::move(api);
   return SetUpLog(pod->config.log);
 }
 
@@ -51,10 +48,9 @@ Status ServeInPod(const PodArguments& arguments) {
   for (;;) {
     RETURN_IF_ERROR(BootstrapVolume(pod, termination));
     if (termination.requested()) return Status::Ok();
-    const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
-    if (!identity.ok()) return identity.status();
+    ASSIGN_OR_RETURN(const MemberIdentity identity, pod.volume.ReadIdentity(Volume::kMember));
     RunningMember member(pod);
-    PodController controller(pod, *identity, member, termination);
+    PodController controller(pod, identity, member, termination);
     std::thread controller_thread([&controller] { controller.Run(); });
     Status result = member.Run();
     controller_thread.join();

@@ -12,10 +12,9 @@
 namespace quorate::cli::kubernetes {
 
 Status Volume::Open(const std::string& root) {
-  Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(root, executor_);
-  if (!disk.ok()) return disk.status();
+  ASSIGN_OR_RETURN(std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(root, executor_));
   root_ = root;
-  disk_ = *std::move(disk);
+  disk_ = std::move(disk);
   if (disk_->Exists("cluster") || disk_->Exists("member/snap")) {
     return Status::FailedPrecondition(root +
                                       " holds the data of `quorate serve` or of etcd: give the pod an empty volume, "
@@ -26,15 +25,11 @@ Status Volume::Open(const std::string& root) {
 
 Result<MemberIdentity> Volume::ReadIdentity(const std::string& folder) const {
   if (!disk_->Exists(folder + "/cluster")) return MemberIdentity();
-  const Result<std::unique_ptr<env::File>> file = disk_->Open(folder + "/cluster");
-  if (!file.ok()) return file.status();
-  const Result<std::uint64_t> size = (*file)->Size();
-  if (!size.ok()) return size.status();
-  const Result<std::string> content = (*file)->Read(0, *size);
-  if (!content.ok()) return content.status();
-  const Result<server::ClusterFile> decoded = server::DecodeClusterFile(*content);
-  if (!decoded.ok()) return decoded.status();
-  return MemberIdentity{decoded->cluster, decoded->self};
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk_->Open(folder + "/cluster"));
+  ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
+  ASSIGN_OR_RETURN(const std::string content, file->Read(0, size));
+  ASSIGN_OR_RETURN(const server::ClusterFile decoded, server::DecodeClusterFile(content));
+  return MemberIdentity{decoded.cluster, decoded.self};
 }
 
 Status Volume::Delete(const std::string& folder) const {
@@ -46,11 +41,10 @@ Status Volume::Delete(const std::string& folder) const {
 Status Volume::CreateNext(server::ServeConfig config) {
   RETURN_IF_ERROR(Delete(kNext));
   config.data_dir = Path(kNext);
-  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(config.data_dir, executor_);
-  if (!disk.ok()) return disk.status();
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(config.data_dir, executor_));
   env::OsRandom random;
   const auto skip_join = [](server::ServeConfig*) { return Status::Ok(); };
-  RETURN_IF_ERROR(server::DataDirectory::Open(**disk, random, &config, skip_join).status());
+  RETURN_IF_ERROR(server::DataDirectory::Open(*disk, random, &config, skip_join).status());
   return disk_->SyncDirectory("");
 }
 

@@ -42,15 +42,13 @@ Result<std::vector<BufferedRecord>> JoinValues(const EngineView& view, const std
     has_value.push_back(decoded && decoded->apart);
     if (has_value.back()) value_keys.push_back(EncodeRecordKey(key));
   }
-  Result<std::vector<std::optional<Bytes>>> values = view.MultiGet(Table::kValue, value_keys);
-  if (!values.ok()) return values.status();
+  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> values, view.MultiGet(Table::kValue, value_keys));
   std::vector<BufferedRecord> records;
-  auto next_value = values->begin();
+  auto next_value = values.begin();
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const Bytes value = has_value[i] ? std::move(*next_value++).value_or(Bytes()) : Bytes();
-    Result<Bytes> record = JoinRecord(rows[i].row.view(), value);
-    if (!record.ok()) return record.status();
-    records.push_back({rows[i].key, *std::move(record)});
+    ASSIGN_OR_RETURN(Bytes record, JoinRecord(rows[i].row.view(), value));
+    records.push_back({rows[i].key, std::move(record)});
   }
   return records;
 }
@@ -60,11 +58,10 @@ Result<std::vector<BufferedRecord>> ReadRecords(const EngineView& view, const st
   std::vector<std::string> table_keys;
   table_keys.reserve(keys.size());
   for (const RecordKey key : keys) table_keys.push_back(EncodeRecordKey(key));
-  const Result<std::vector<std::optional<Bytes>>> rows = view.MultiGet(Table::kKv, table_keys);
-  if (!rows.ok()) return rows.status();
+  ASSIGN_OR_RETURN(const std::vector<std::optional<Bytes>> rows, view.MultiGet(Table::kKv, table_keys));
   std::vector<StoredRow> stored;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (const std::optional<Bytes>& row = (*rows)[i]) stored.push_back({keys[i], *row});
+    if (const std::optional<Bytes>& row = rows[i]) stored.push_back({keys[i], *row});
   }
   return JoinValues(view, stored);
 }
@@ -333,9 +330,8 @@ void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::siz
       return true;
     };
     RETURN_IF_ERROR(view.Scan(Table::kKv, EncodeRecordKey({chunk->from, 0}), EncodeRecordKey({last + 1, 0}), visit));
-    const Result<std::vector<BufferedRecord>> records = JoinValues(view, stored);
-    if (!records.ok()) return records.status();
-    for (const BufferedRecord& joined : *records) chunk->events.push_back(EventOf(*DecodeRecord(joined.record)));
+    ASSIGN_OR_RETURN(const std::vector<BufferedRecord> records, JoinValues(view, stored));
+    for (const BufferedRecord& joined : records) chunk->events.push_back(EventOf(*DecodeRecord(joined.record)));
     return {};
   };
   state_.buffer.engine().Read(

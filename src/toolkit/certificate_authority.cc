@@ -95,17 +95,16 @@ CertificateAuthority CertificateAuthority::Derive(const std::string& common_name
 
 Result<CertificateAuthority> CertificateAuthority::Load(const std::string& certificate_file,
                                                         const std::string& key_file) {
-  Result<std::vector<env::CertificatePtr>> certificates = env::ReadCertificates("the CA certificate", certificate_file);
-  RETURN_IF_ERROR(certificates.status());
-  Result<env::KeyPtr> key = env::ReadKey("the CA key", key_file);
-  RETURN_IF_ERROR(key.status());
-  X509* const certificate = certificates->front().get();
-  if (X509_check_private_key(certificate, key->get()) != 1)
+  ASSIGN_OR_RETURN(std::vector<env::CertificatePtr> certificates,
+                   env::ReadCertificates("the CA certificate", certificate_file));
+  ASSIGN_OR_RETURN(env::KeyPtr key, env::ReadKey("the CA key", key_file));
+  X509* const certificate = certificates.front().get();
+  if (X509_check_private_key(certificate, key.get()) != 1)
     return Status::InvalidArgument(key_file + " is not the key of " + certificate_file);
   if (X509_check_ca(certificate) == 0) return Status::InvalidArgument(certificate_file + " is not a CA certificate");
   if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0)
     return Status::FailedPrecondition(certificate_file + " has expired: create a new CA in another directory");
-  return CertificateAuthority(std::move(certificates->front()), *std::move(key));
+  return CertificateAuthority(std::move(certificates.front()), std::move(key));
 }
 
 KeyPairPem CertificateAuthority::pem() const {

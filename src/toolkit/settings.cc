@@ -184,27 +184,25 @@ std::string LineWithOrigin(std::string setting, const std::string& origin) {
 }
 
 Result<std::string> CheckSettings(const Settings& settings) {
-  const Result<server::ServeConfig> config = server::Validate(settings.flags);
-  if (!config.ok()) return config.status();
-  Result<std::string> out = CheckAndDescribeMember(*config);
+  ASSIGN_OR_RETURN(const server::ServeConfig config, server::Validate(settings.flags));
+  Result<std::string> out = CheckAndDescribeMember(config);
   if (!out.ok()) return out;
   server::ServeFlags flags = settings.flags;  // A zoo.cfg fills in some of those that were not given.
-  const Result<server::zookeeper::Properties> properties = server::zookeeper::LoadProperties(&flags);
-  if (!properties.ok()) return properties.status();
+  ASSIGN_OR_RETURN(const server::zookeeper::Properties properties, server::zookeeper::LoadProperties(&flags));
   if (flags.initial_cluster != settings.flags.initial_cluster) flags.initial_cluster.pop_back();  // The last comma.
   std::string_view group;
   for (const FlagSpec& spec : server::ServeFlagSpecs()) {
     const auto given = settings.origins.find(spec.name);
     std::string origin = given != settings.origins.end() ? given->second : "";
     if (flags.*spec.field != settings.flags.*spec.field) origin = flags.zoo_cfg;
-    const std::string value = origin.empty() ? EffectiveDefault(spec, *config) : flags.*spec.field;
+    const std::string value = origin.empty() ? EffectiveDefault(spec, config) : flags.*spec.field;
     if (value.empty()) continue;
     AppendGroupHeading(spec, &group, &*out);
     const bool is_key_value_list = spec.value_name == "KEY=VALUE,...";
     *out += LineWithOrigin(TomlAssignment(spec, is_key_value_list ? server::zookeeper::RedactSecrets(value) : value),
                            origin.empty() ? "default" : origin);
   }
-  return flags.zoo_cfg.empty() ? *out : *out + DescribeZooCfg(flags.zoo_cfg, *properties);
+  return flags.zoo_cfg.empty() ? *out : *out + DescribeZooCfg(flags.zoo_cfg, properties);
 }
 
 }  // namespace quorate::cli

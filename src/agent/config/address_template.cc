@@ -224,9 +224,8 @@ Result<std::string> ExpandAddressTemplate(std::string_view text, const Interface
       expanded = std::string(Trim(expanded));
       text.remove_prefix(1);
     }
-    const Result<std::string> value = AddressPipeline(interfaces).Evaluate(&text);
-    RETURN_IF_ERROR(value.status());
-    expanded += *value;
+    ASSIGN_OR_RETURN(const std::string value, AddressPipeline(interfaces).Evaluate(&text));
+    expanded += value;
   }
   return expanded.append(text);
 }

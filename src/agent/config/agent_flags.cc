@@ -117,9 +117,8 @@ Status AddFlagSources(const GoArguments& arguments, bool lists, std::vector<Conf
   for (const auto& [name, value] : arguments.flags) {
     const SettingFlag* flag = std::ranges::find(kSettingFlags, name, &SettingFlag::name);
     if (flag == std::end(kSettingFlags) || (TypeOfFlag(*flag) == SettingType::kList) != lists) continue;
-    Result<ConfigSource> source = SourceOfFlag(*flag, value);
-    RETURN_IF_ERROR(source.status());
-    sources->push_back(*std::move(source));
+    ASSIGN_OR_RETURN(ConfigSource source, SourceOfFlag(*flag, value));
+    sources->push_back(std::move(source));
   }
   return Status::Ok();
 }
@@ -142,9 +141,8 @@ Status AddFileSources(const std::string& path, ConfigFormat forced_format, std::
       continue;
     }
     if (std::filesystem::file_size(file, ignored) == 0) continue;  // Consul accepts an empty file, even as JSON.
-    Result<ConfigSource> source = ReadConfigFile(file, format);
-    RETURN_IF_ERROR(source.status());
-    sources->push_back(*std::move(source));
+    ASSIGN_OR_RETURN(ConfigSource source, ReadConfigFile(file, format));
+    sources->push_back(std::move(source));
   }
   return Status::Ok();
 }
@@ -178,9 +176,8 @@ Result<std::vector<ConfigSource>> ReadConfigSources(const GoArguments& arguments
   RETURN_IF_ERROR(AddFlagSources(arguments, false, &sources));
   for (const auto& [name, text] : arguments.flags) {
     if (name != "hcl") continue;
-    Result<ConfigSource> source = ParseConfig("-hcl", text, ConfigFormat::kHcl);
-    RETURN_IF_ERROR(source.status());
-    sources.push_back(*std::move(source));
+    ASSIGN_OR_RETURN(ConfigSource source, ParseConfig("-hcl", text, ConfigFormat::kHcl));
+    sources.push_back(std::move(source));
   }
   return sources;
 }

@@ -13,14 +13,12 @@
 namespace quorate::cli::consul {
 
 Result<std::string> BundleCaDirectory(const std::string& directory) {
-  const Result<std::vector<std::string>> files = ListConfigDirectory(directory);
-  RETURN_IF_ERROR(files.status());
+  ASSIGN_OR_RETURN(const std::vector<std::string> files, ListConfigDirectory(directory));
   std::string bundle;
-  for (const std::string& file : *files) {
+  for (const std::string& file : files) {
     if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) continue;
-    const Result<std::string> text = env::ReadTextFile(file);
-    RETURN_IF_ERROR(text.status());
-    if (text->find("-----BEGIN CERTIFICATE-----") != std::string::npos) bundle.append(*text) += '\n';
+    ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(file));
+    if (text.find("-----BEGIN CERTIFICATE-----") != std::string::npos) bundle.append(text) += '\n';
   }
   if (bundle.empty()) return Status::InvalidArgument(directory + " contains no certificate");
   const int descriptor = memfd_create("ca_path", MFD_CLOEXEC);

@@ -134,10 +134,9 @@ Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, LoadPurpose
   if (!arguments.positional.empty())
     return Status::InvalidArgument("Unknown extra arguments: [" + arguments.positional.front() + "]");
   ConsulConfig config;
-  const Result<std::vector<ConfigSource>> sources = ReadConfigSources(arguments, &config.warnings);
-  RETURN_IF_ERROR(sources.status());
+  ASSIGN_OR_RETURN(const std::vector<ConfigSource> sources, ReadConfigSources(arguments, &config.warnings));
   MergedSettings settings;
-  for (const ConfigSource& source : *sources) {
+  for (const ConfigSource& source : sources) {
     RETURN_IF_ERROR(settings.Merge(source));
     RETURN_IF_ERROR(AddDefinitions(source, &config.warnings, definitions));
   }

@@ -126,9 +126,8 @@ class ConsulServer {
       finder_.EditSelf([state](ServerStatus& self) { self.state = state; });
       return Status::Ok();
     }
-    const Result<server::ClusterFile> file = server::ReadClusterFile(disk);
-    RETURN_IF_ERROR(file.status());
-    BecomeMember(file->token);
+    ASSIGN_OR_RETURN(const server::ClusterFile file, server::ReadClusterFile(disk));
+    BecomeMember(file.token);
     return Status::Ok();
   }
 
@@ -287,17 +286,14 @@ class ConsulServer {
   Status ArchiveData() {
     env::Disk& disk = context_.disk;
     if (disk.Exists(kClusterFileName)) RETURN_IF_ERROR(server::BeginArchive(disk, kClusterFileName).status());
-    const Result<std::optional<std::string>> folder = server::FinishArchive(disk, kClusterFileName);
-    RETURN_IF_ERROR(folder.status());
-    const Result<std::vector<std::string>> names = disk.List("");
-    RETURN_IF_ERROR(names.status());
-    for (const std::string& name : *names) {
+    ASSIGN_OR_RETURN(const std::optional<std::string> folder, server::FinishArchive(disk, kClusterFileName));
+    ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(""));
+    for (const std::string& name : names) {
       std::error_code ignored;
-      if (server::IsArchiveFolder(name) && name != folder->value_or(name))
+      if (server::IsArchiveFolder(name) && name != folder.value_or(name))
         std::filesystem::remove_all(config_.data_dir + "/" + name, ignored);
     }
-    LogInfo("this server is no longer a member. Its former data is in " + config_.data_dir + "/" +
-            folder->value_or(""));
+    LogInfo("this server is no longer a member. Its former data is in " + config_.data_dir + "/" + folder.value_or(""));
     return Status::Ok();
   }
 

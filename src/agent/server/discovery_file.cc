@@ -34,11 +34,9 @@ Status DiscoveryFile::Open(std::uint64_t new_nonce, const std::vector<env::HostP
   const std::lock_guard lock(mutex_);
   contents_ = {.nonce = new_nonce, .retry_join = retry_join};
   if (!disk_.Exists(kDiscoveryFileName)) return Save();
-  const Result<std::string> content = server::ReadWhole(disk_, kDiscoveryFileName);
-  RETURN_IF_ERROR(content.status());
-  const Result<std::string_view> fields = server::Unseal(*content, kDiscoveryMagic, kDiscoveryFileName);
-  RETURN_IF_ERROR(fields.status());
-  Reader r(*fields);
+  ASSIGN_OR_RETURN(const std::string content, server::ReadWhole(disk_, kDiscoveryFileName));
+  ASSIGN_OR_RETURN(const std::string_view fields, server::Unseal(content, kDiscoveryMagic, kDiscoveryFileName));
+  Reader r(fields);
   contents_.nonce = r.Get64();
   contents_.promise.resize(r.GetCount());
   for (Founder& founder : contents_.promise) {

@@ -102,9 +102,8 @@ Status RunConsulAgent(const ConsulConfig& given) {
   RemovedAtExit temporary_directory, pid_file;
   if (config.dev) RETURN_IF_ERROR(UseTemporaryDirectory(&config, &temporary_directory));
   env::AsioExecutor executor;
-  const Result<std::unique_ptr<env::PosixDisk>> opened = env::PosixDisk::Open(config.data_dir, executor);
-  RETURN_IF_ERROR(opened.status());
-  env::Disk& disk = **opened;
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> opened, env::PosixDisk::Open(config.data_dir, executor));
+  env::Disk& disk = *opened;
   RETURN_IF_ERROR(CheckDataDirectory(config, disk));
   RETURN_IF_ERROR(disk.Lock("consul.lock"));
   if (!config.pid_file.empty()) {
@@ -113,14 +112,13 @@ Status RunConsulAgent(const ConsulConfig& given) {
   }
   DiscoveryFile file(disk);
   RETURN_IF_ERROR(file.Open(env::OsRandom().Next(), config.join));
-  const Result<AgentSecurity> security = SetUpAgentSecurity(config, disk, config.data_dir);
-  RETURN_IF_ERROR(security.status());
+  ASSIGN_OR_RETURN(const AgentSecurity security, SetUpAgentSecurity(config, disk, config.data_dir));
   config.agent.data_dir = config.data_dir + "/agent";
-  config.agent.servers.tls = security->lan_dial;
-  config.agent.servers.headers = {{kAgentProofHeader, security->proof}};
+  config.agent.servers.tls = security.lan_dial;
+  config.agent.servers.headers = {{kAgentProofHeader, security.proof}};
   // A Consul client has used this directory before. Its node id and checks are taken over at the first start.
   if (disk.Exists("node-id") && !disk.Exists("agent/agent.json")) config.agent.from_dir = config.data_dir;
-  return config.server ? RunConsulServer(config, *security, disk, file) : RunClient(config, file);
+  return config.server ? RunConsulServer(config, security, disk, file) : RunClient(config, file);
 }
 
 }  // namespace quorate::cli::consul

@@ -40,12 +40,9 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
         "there is no log " + log +
         (log_directory.empty() ? ": if etcd ran with --wal-dir, pass that directory with --etcd-wal-dir" : ""));
   }
-  Result<DatabaseLock> lock = DatabaseLock::Acquire(snapshots + "db");
-  if (!lock.ok()) return lock.status();
-  std::unique_ptr<EtcdDirectory> directory(new EtcdDirectory(path, *std::move(lock)));
-  Result<std::unique_ptr<EtcdLog>> opened = EtcdLog::Open(log);
-  if (!opened.ok()) return opened.status();
-  directory->log_ = *std::move(opened);
+  ASSIGN_OR_RETURN(DatabaseLock lock, DatabaseLock::Acquire(snapshots + "db"));
+  std::unique_ptr<EtcdDirectory> directory(new EtcdDirectory(path, std::move(lock)));
+  ASSIGN_OR_RETURN(directory->log_, EtcdLog::Open(log));
   const std::uint64_t begin = directory->log_->begin();
   if (Exists(snapshots + "db")) RETURN_IF_ERROR(directory->ReadDatabase(snapshots + "db"));
   const std::string received_path = snapshots + ReceivedSnapshotName(begin);
@@ -61,16 +58,15 @@ Result<std::unique_ptr<EtcdDirectory>> EtcdDirectory::Open(const std::string& pa
 }
 
 Status EtcdDirectory::ReadDatabase(const std::string& file) {
-  Result<std::unique_ptr<EtcdFileReader>> reader = EtcdFileReader::Open(file);
-  if (!reader.ok()) return reader.status();
+  ASSIGN_OR_RETURN(std::unique_ptr<EtcdFileReader> reader, EtcdFileReader::Open(file));
   database_ = file;
   applied_ = 0;
   alarms_.clear();
-  RETURN_IF_ERROR((*reader)->Walk(kMetaBucket, [this](std::string_view key, std::string_view value) {
+  RETURN_IF_ERROR(reader->Walk(kMetaBucket, [this](std::string_view key, std::string_view value) {
     if (key == kConsistentIndex) applied_ = Reader(value).GetOrdered64();
     return Status::Ok();
   }));
-  return (*reader)->Walk(kAlarmBucket, [&](std::string_view key, std::string_view) {
+  return reader->Walk(kAlarmBucket, [&](std::string_view key, std::string_view) {
     etcdserverpb::AlarmMember alarm;
     if (!alarm.ParseFromArray(key.data(), static_cast<int>(key.size()))) {
       return Status::DataLoss(file + ": an alarm is damaged");

@@ -55,9 +55,8 @@ Result<std::unique_ptr<EtcdLog>> EtcdLog::Open(const std::string& directory) {
 Status EtcdLog::ReadFile(std::size_t number, std::uint32_t* crc) {
   LogFileReader& file = *files_[number];
   for (walpb::Record record;;) {
-    const Result<bool> more = file.Next(crc, &record);
-    if (!more.ok()) return more.status();
-    if (!*more) break;
+    ASSIGN_OR_RETURN(const bool more, file.Next(crc, &record));
+    if (!more) break;
     RETURN_IF_ERROR(Add(record, number));
   }
   if (file.torn()) torn_location_ = file.path() + ", offset " + std::to_string(file.offset());
@@ -154,10 +153,9 @@ LogEnd EtcdLog::end() const {
 Status EtcdLog::Read(std::uint64_t index, const Visit& visit) {
   for (std::uint64_t i = index - begin_; i < entries_.size(); ++i) {
     LogFileReader& file = *files_[entries_[i].file];
-    const Result<walpb::Record> record = file.ReadAt(entries_[i].offset);
-    if (!record.ok()) return record.status();
+    ASSIGN_OR_RETURN(const walpb::Record record, file.ReadAt(entries_[i].offset));
     walpb::Entry entry;
-    if (!entry.ParseFromString(record->data()) || entry.index() != begin_ + i + 1) {
+    if (!entry.ParseFromString(record.data()) || entry.index() != begin_ + i + 1) {
       return file.CorruptionError("the entry changed while the log was being read");
     }
     const bool is_request = entry.type() == walpb::Entry::NORMAL;

@@ -70,12 +70,10 @@ Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
   if (torn_) return false;
   offset_ = next_offset_;
   std::size_t length = 0;
-  const Result<std::string_view> frame = ReadFrame(&length);
-  if (!frame.ok()) return frame.status();
-  if (frame->empty()) return torn_ ? OnTornRecord("a record extends past the end of the file") : Result<bool>(false);
-  if (!record->ParseFromArray(frame->data(), static_cast<int>(length))) {
-    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off")
-                                  : CorruptionError("the record cannot be parsed");
+  ASSIGN_OR_RETURN(const std::string_view frame, ReadFrame(&length));
+  if (frame.empty()) return torn_ ? OnTornRecord("a record extends past the end of the file") : Result<bool>(false);
+  if (!record->ParseFromArray(frame.data(), static_cast<int>(length))) {
+    return HasEmptySector(frame) ? OnTornRecord("a record is cut off") : CorruptionError("the record cannot be parsed");
   }
   if (record->type() == kCrcRecord) {  // Holds the running checksum of all earlier records.
     if (*crc != 0 && record->crc() != *crc)
@@ -85,8 +83,8 @@ Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
   }
   const std::uint32_t actual_crc = ExtendCrc32c(*crc, record->data());
   if (record->crc() != actual_crc) {
-    return HasEmptySector(*frame) ? OnTornRecord("a record is cut off")
-                                  : CorruptionError("the record's checksum does not match");
+    return HasEmptySector(frame) ? OnTornRecord("a record is cut off")
+                                 : CorruptionError("the record's checksum does not match");
   }
   *crc = actual_crc;
   return true;
@@ -95,10 +93,9 @@ Result<bool> LogFileReader::Next(std::uint32_t* crc, walpb::Record* record) {
 Result<walpb::Record> LogFileReader::ReadAt(std::uint64_t offset) {
   offset_ = offset;
   std::size_t length = 0;
-  const Result<std::string_view> frame = ReadFrame(&length);
-  if (!frame.ok()) return frame.status();
+  ASSIGN_OR_RETURN(const std::string_view frame, ReadFrame(&length));
   walpb::Record record;
-  if (frame->empty() || !record.ParseFromArray(frame->data(), static_cast<int>(length))) {
+  if (frame.empty() || !record.ParseFromArray(frame.data(), static_cast<int>(length))) {
     return CorruptionError("the record changed while the log was being read");
   }
   return record;

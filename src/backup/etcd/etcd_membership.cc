@@ -117,31 +117,29 @@ struct MemberTable {
       if (members.erase(id) > 0) removed.insert(id);
       return Status::Ok();
     }
-    const Result<DescribedMember> member = ParseMember(id, change.context());
-    if (!member.ok()) return member.status();
+    ASSIGN_OR_RETURN(const DescribedMember member, ParseMember(id, change.context()));
     const auto known = members.find(id);
-    if (member->is_promotion) {
+    if (member.is_promotion) {
       if (known != members.end()) known->second.learner = false;
     } else if (change.type() == walpb::ConfChange::UPDATE_NODE) {
-      if (known != members.end() && !IsUrlTaken(member->info)) known->second.peer_urls = member->info.peer_urls;
-    } else if (!IsUrlTaken(member->info)) {
-      members.emplace(id, member->info);
+      if (known != members.end() && !IsUrlTaken(member.info)) known->second.peer_urls = member.info.peer_urls;
+    } else if (!IsUrlTaken(member.info)) {
+      members.emplace(id, member.info);
     }
     return Status::Ok();
   }
 };
 
 Result<MemberTable> ReadDatabaseMembers(const std::string& database, std::uint64_t applied) {
-  const Result<std::unique_ptr<EtcdFileReader>> reader = EtcdFileReader::Open(database);
-  if (!reader.ok()) return reader.status();
+  ASSIGN_OR_RETURN(const std::unique_ptr<EtcdFileReader> reader, EtcdFileReader::Open(database));
   MemberTable table;
   table.index = applied;
-  RETURN_IF_ERROR((*reader)->Walk("members", [&](std::string_view key, std::string_view value) {
+  RETURN_IF_ERROR(reader->Walk("members", [&](std::string_view key, std::string_view value) {
     const Result<DescribedMember> member = ParseMember(ParseMemberId(key), value);
     if (member.ok()) table.members[member->info.id] = member->info;
     return member.status();
   }));
-  RETURN_IF_ERROR((*reader)->Walk("members_removed", [&](std::string_view key, std::string_view) {
+  RETURN_IF_ERROR(reader->Walk("members_removed", [&](std::string_view key, std::string_view) {
     table.removed.insert(ParseMemberId(key));
     return Status::Ok();
   }));
@@ -230,11 +228,9 @@ std::string FormatVoters(const EtcdMembership& membership) {
 
 Result<EtcdMembership> ReadEtcdMembership(const EtcdLog& log, const std::string& snapshots, const std::string& database,
                                           std::uint64_t applied) {
-  const Result<MemberTable> in_database = ReadDatabaseMembers(database, applied);
-  if (!in_database.ok()) return in_database.status();
+  ASSIGN_OR_RETURN(const MemberTable in_database, ReadDatabaseMembers(database, applied));
   // If a crash cut the log off before `applied`, the log may lack changes that the database has.
-  MemberTable table =
-      applied > log.end().index ? *in_database : ReadStartingPoint(log, snapshots).value_or(*in_database);
+  MemberTable table = applied > log.end().index ? in_database : ReadStartingPoint(log, snapshots).value_or(in_database);
   EtcdMembership membership;
   for (const EtcdLog::Change& logged : log.changes()) {
     if (logged.position.index <= table.index) continue;
@@ -243,8 +239,8 @@ Result<EtcdMembership> ReadEtcdMembership(const EtcdLog& log, const std::string&
     RETURN_IF_ERROR(table.Apply(logged.change));
   }
   for (auto& [id, member] : table.members) {
-    const auto published = in_database->members.find(id);
-    if (published != in_database->members.end() && !published->second.name.empty()) {
+    const auto published = in_database.members.find(id);
+    if (published != in_database.members.end() && !published->second.name.empty()) {
       member.name = published->second.name;
       member.client_urls = published->second.client_urls;
     }

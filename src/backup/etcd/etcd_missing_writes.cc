@@ -18,10 +18,9 @@ namespace fs = std::filesystem;
 
 // Counts the write requests in the log after the index `applied`.
 Result<std::uint64_t> CountWrites(const std::string& directory, std::uint64_t applied) {
-  const Result<std::unique_ptr<EtcdLog>> log = EtcdLog::Open(directory);
-  if (!log.ok()) return log.status();
+  ASSIGN_OR_RETURN(const std::unique_ptr<EtcdLog> log, EtcdLog::Open(directory));
   std::uint64_t writes = 0;
-  RETURN_IF_ERROR((*log)->Read(std::max((*log)->begin(), applied), [&](std::uint64_t, std::string_view request) {
+  RETURN_IF_ERROR(log->Read(std::max(log->begin(), applied), [&](std::uint64_t, std::string_view request) {
     const Result<LoggedRequest> logged = DecodeRequest(request, [](const std::string&) { return std::string(); });
     const bool is_write =
         logged.ok() && logged->command && !std::holds_alternative<coord::AlarmRequest>(logged->command->body);

@@ -81,9 +81,9 @@ Result<coord::CommandBody> ToUserCommand(const InternalRaftRequest& request, con
   }
   if (request.has_auth_user_change_password()) {
     const auto& change = request.auth_user_change_password();
-    const Result<std::string> password_hash = ResolvePasswordHash(change.password(), change.hashedpassword(), hash);
-    if (!password_hash.ok()) return password_hash.status();
-    return coord::CommandBody(coord::ChangePassword{change.name(), *password_hash});
+    ASSIGN_OR_RETURN(const std::string password_hash,
+                     ResolvePasswordHash(change.password(), change.hashedpassword(), hash));
+    return coord::CommandBody(coord::ChangePassword{change.name(), password_hash});
   }
   if (request.has_auth_user_delete()) {
     return coord::CommandBody(coord::DeleteUser{request.auth_user_delete().name()});
@@ -126,9 +126,8 @@ Result<std::optional<coord::CommandBody>> ToAuthorizedCommand(InternalRaftReques
   if (request->has_auth_disable()) return Body(coord::AuthDisable{});
   if (ChangesRoles(*request)) return Body(ToRoleCommand(*request));
   if (!ChangesUsers(*request)) return Body();
-  Result<coord::CommandBody> change = ToUserCommand(*request, hash);
-  if (!change.ok()) return change.status();
-  return Body(*std::move(change));
+  ASSIGN_OR_RETURN(coord::CommandBody change, ToUserCommand(*request, hash));
+  return Body(std::move(change));
 }
 
 }  // namespace
@@ -150,10 +149,9 @@ Result<LoggedRequest> DecodeRequest(std::string_view encoded, const PasswordHash
     logged.command->envelope.auth_revision = coord::kServerAuthRevision;
     return logged;
   }
-  Result<std::optional<coord::CommandBody>> body = ToAuthorizedCommand(&request, hash);
-  if (!body.ok()) return body.status();
-  if (!body->has_value()) return logged;
-  logged.command = coord::Command{{}, **std::move(body)};
+  ASSIGN_OR_RETURN(std::optional<coord::CommandBody> body, ToAuthorizedCommand(&request, hash));
+  if (!body.has_value()) return logged;
+  logged.command = coord::Command{{}, *std::move(body)};
   logged.command->envelope.principal = request.header().username();
   logged.command->envelope.auth_revision = request.header().auth_revision();
   return logged;

@@ -125,9 +125,7 @@ void DescribeState(const coord::Machine& machine, SourceState* state) {
 }
 
 Result<SourceState> NodeRecovery::LoadState(RecoverReport* report) {
-  Result<std::unique_ptr<wal::ArchiveReader>> log = wal::ArchiveReader::Open(files_.disk);
-  if (!log.ok()) return log.status();
-  files_.log = *std::move(log);
+  ASSIGN_OR_RETURN(files_.log, wal::ArchiveReader::Open(files_.disk));
   files_.ranges = files_.log->ranges();
   const std::string clone = scratch_ + "/clone";
   if (files_.disk.Exists(Keyspace::kDirectory) && !files_.disk.Exists(Keyspace::kMarker)) {
@@ -141,9 +139,8 @@ Result<SourceState> NodeRecovery::LoadState(RecoverReport* report) {
 }
 
 Result<SourceState> NodeRecovery::LoadSpace(GroupId group, const std::function<Status(host::OfflineMachine&)>& visit) {
-  Result<std::unique_ptr<ReplayMachine>> opened = state_->Beside(group);
-  if (!opened.ok()) return opened.status();
-  const std::shared_ptr<ReplayMachine> space = *std::move(opened);
+  ASSIGN_OR_RETURN(std::unique_ptr<ReplayMachine> opened, state_->Beside(group));
+  const std::shared_ptr<ReplayMachine> space = std::move(opened);
   RecoverReport unused;
   Result<SourceState> state = GroupRecovery(files_, group, space).LoadState(&unused);
   if (!state.ok() || !visit) return state;

@@ -39,10 +39,9 @@ class StandbyPromoter {
   Result<v1::PromotionReport> Run() {
     RETURN_IF_ERROR(disk_.CreateDirectory("recovery.scratch"));
     RecoverReport loaded;
-    Result<SourceState> old = recovery_.LoadState(&loaded);
-    if (!old.ok()) return old.status();
+    ASSIGN_OR_RETURN(SourceState old, recovery_.LoadState(&loaded));
     RETURN_IF_ERROR(promotion_.Inspect(recovery_.system_group()));
-    RETURN_IF_ERROR(InspectSpaces(&*old));
+    RETURN_IF_ERROR(InspectSpaces(&old));
     AddTransactions();
     RestoreOptions restore;
     restore.bump = options_.bump;
@@ -50,8 +49,8 @@ class StandbyPromoter {
     restore.config.protocol = loaded.protocol;
     restore.config.data_dir = options_.data_dir + "/" + kRecoveredDirectory;
     RETURN_IF_ERROR(promotion_.Prepare(recovery_.system_group(), wall_ns_));
-    RETURN_IF_ERROR(ChooseMembers(&restore.config, &*old));
-    DescribeState(recovery_.machine(), &*old);
+    RETURN_IF_ERROR(ChooseMembers(&restore.config, &old));
+    DescribeState(recovery_.machine(), &old);
     RETURN_IF_ERROR(disk_.CreateDirectory(kRecoveryFolder));
     RETURN_IF_ERROR(disk_.SyncDirectory(""));
     // The report must be durable before the commit point, because it cannot be made again afterwards.
@@ -60,7 +59,7 @@ class StandbyPromoter {
       report_.set_sessions_ended(promotion_.sessions_ended());
       return WriteWhole(disk_, std::string(kRecoveryFolder) + "/" + kPromotionFile, PromotionText(report_));
     };
-    RETURN_IF_ERROR(RestoreFrom(*old, restore).status());
+    RETURN_IF_ERROR(RestoreFrom(old, restore).status());
     return report_;
   }
 
@@ -161,16 +160,13 @@ std::string TransactionLine(const v1::PromotionReport::Transaction& transaction)
 
 Result<v1::PromotionReport> Promote(const PromoteOptions& options) {
   env::AsioExecutor executor;
-  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(options.data_dir, executor);
-  if (!disk.ok()) return disk.status();
-  RETURN_IF_ERROR((*disk)->Lock("lock"));
-  Result<ClusterFile> cluster = ReadClusterFile(**disk);
-  if (!cluster.ok()) return cluster.status();
-  Result<v1::PromotionReport> report = StandbyPromoter(**disk, options, *std::move(cluster)).Run();
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(options.data_dir, executor));
+  RETURN_IF_ERROR(disk->Lock("lock"));
+  ASSIGN_OR_RETURN(ClusterFile cluster, ReadClusterFile(*disk));
+  Result<v1::PromotionReport> report = StandbyPromoter(*disk, options, std::move(cluster)).Run();
   if (!report.ok()) return report;
-  const Result<std::optional<std::string>> folder = FinishRecovery(**disk);
-  if (!folder.ok()) return folder.status();
-  report->set_old_data_path(options.data_dir + "/" + folder->value_or(""));
+  ASSIGN_OR_RETURN(const std::optional<std::string> folder, FinishRecovery(*disk));
+  report->set_old_data_path(options.data_dir + "/" + folder.value_or(""));
   return report;
 }
 

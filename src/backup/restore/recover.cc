@@ -71,10 +71,9 @@ Status BecomeOwnerOf(const std::string& path) {
 
 // Builds the recovered directory, up to the commit point. FinishRecovery() then moves it into place.
 Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverReport* report) {
-  const Result<ClusterFile> cluster = ReadClusterFile(disk);
-  if (!cluster.ok()) return cluster.status();
-  for (const Member& member : cluster->members) {
-    (member.id == cluster->self ? report->self : report->peers.emplace_back()) = member;
+  ASSIGN_OR_RETURN(const ClusterFile cluster, ReadClusterFile(disk));
+  for (const Member& member : cluster.members) {
+    (member.id == cluster.self ? report->self : report->peers.emplace_back()) = member;
   }
   if (!report->self.id)
     return Status::FailedPrecondition(
@@ -83,9 +82,8 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   const ScratchDirectory scratch(options.data_dir + "/recovery.scratch");
   RETURN_IF_ERROR(disk.CreateDirectory("recovery.scratch"));
   NodeRecovery recovery(disk, options.data_dir, scratch.path());
-  Result<SourceState> old = recovery.LoadState(report);
-  if (!old.ok()) return old.status();
-  RETURN_IF_ERROR(AddSpaces(recovery, &*old, report));
+  ASSIGN_OR_RETURN(SourceState old, recovery.LoadState(report));
+  RETURN_IF_ERROR(AddSpaces(recovery, &old, report));
   const bool is_sole_voter = ProbePeers(recovery.machine().members(), report);
   if (options.dry_run || (is_sole_voter && options.skip_sole_voter)) return Status::Ok();
   if (report->has_majority && !options.force) {
@@ -102,11 +100,11 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   restore.config.name = report->self.name;
   restore.config.data_dir = options.data_dir + "/" + kRecoveredDirectory;
   restore.config.protocol = report->protocol;
-  restore.config.token = RecoveredToken(cluster->token, cluster->cluster);
+  restore.config.token = RecoveredToken(cluster.token, cluster.cluster);
   restore.config.members = {report->self};
   RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
   RETURN_IF_ERROR(disk.SyncDirectory(""));
-  const Result<RestoreReport> restored = RestoreFrom(*old, restore);
+  const Result<RestoreReport> restored = RestoreFrom(old, restore);
   if (restored.ok()) report->restored = *restored;
   return restored.status();
 }
@@ -119,10 +117,9 @@ Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const s
     return Status::NotFound(directory + " is not a member's data directory: it has no folder \"wal\"");
   }
   env::AsioExecutor executor;
-  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(directory, executor);
-  if (!disk.ok()) return disk.status();
-  if ((*disk)->Exists("lock")) RETURN_IF_ERROR((*disk)->Lock("lock"));
-  NodeRecovery recovery(**disk, directory, scratch);
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(directory, executor));
+  if (disk->Exists("lock")) RETURN_IF_ERROR(disk->Lock("lock"));
+  NodeRecovery recovery(*disk, directory, scratch);
   RecoverReport unused;
   RETURN_IF_ERROR(recovery.LoadState(&unused).status());
   const coord::Space* row = recovery.machine().spaces().FindByName(name);
@@ -144,19 +141,16 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   }
   RETURN_IF_ERROR(BecomeOwnerOf(marker_path));
   env::AsioExecutor executor;
-  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(options.data_dir, executor);
-  if (!disk.ok()) return disk.status();
-  RETURN_IF_ERROR((*disk)->Lock("lock"));
-  const Result<std::optional<std::string>> earlier_recovery = FinishRecovery(**disk);
-  if (!earlier_recovery.ok()) return earlier_recovery.status();
-  if (*earlier_recovery)
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(options.data_dir, executor));
+  RETURN_IF_ERROR(disk->Lock("lock"));
+  ASSIGN_OR_RETURN(const std::optional<std::string> earlier_recovery, FinishRecovery(*disk));
+  if (earlier_recovery)
     return Status::FailedPrecondition(
         "an earlier recovery was interrupted and has now been completed: start the member");
   RecoverReport report;
-  RETURN_IF_ERROR(PrepareRecovery(**disk, options, &report));
-  const Result<std::optional<std::string>> folder = FinishRecovery(**disk);
-  if (!folder.ok()) return folder.status();
-  if (*folder) report.old_data_path = options.data_dir + "/" + **folder;
+  RETURN_IF_ERROR(PrepareRecovery(*disk, options, &report));
+  ASSIGN_OR_RETURN(const std::optional<std::string> folder, FinishRecovery(*disk));
+  if (folder) report.old_data_path = options.data_dir + "/" + *folder;
   return report;
 }
 

@@ -124,9 +124,7 @@ class LogReplay {
 
  private:
   Status OpenMachine() {
-    Result<std::unique_ptr<ReplayMachine>> machine = ReplayMachine::Open(scratch_);
-    if (!machine.ok()) return machine.status();
-    machine_ = *std::move(machine);
+    ASSIGN_OR_RETURN(machine_, ReplayMachine::Open(scratch_));
     last_index_ = state_->header().meta.last;
     RETURN_IF_ERROR(machine_->Install(last_index_, state_->header().state_hash,
                                       [this](const Visit& visit) { return state_->Walk(visit); }));
@@ -171,9 +169,8 @@ Result<Directories> OpenDirectories(const RestoreOptions& options) {
   Directories directories;
   for (std::size_t i = 0; i < options.etcd_directories.size(); ++i) {
     const std::string log = i < options.etcd_wal_directories.size() ? options.etcd_wal_directories[i] : std::string();
-    Result<std::unique_ptr<EtcdDirectory>> directory = EtcdDirectory::Open(options.etcd_directories[i], log);
-    if (!directory.ok()) return directory.status();
-    directories.push_back(*std::move(directory));
+    ASSIGN_OR_RETURN(std::unique_ptr<EtcdDirectory> directory, EtcdDirectory::Open(options.etcd_directories[i], log));
+    directories.push_back(std::move(directory));
     if (directories.back()->log().cluster() != directories.front()->log().cluster()) {
       return Status::FailedPrecondition(directories.front()->path() + " and " + directories.back()->path() +
                                         " belong to different clusters");
@@ -213,15 +210,14 @@ void WarnAboutFewerMembers(const EtcdDirectory& chosen, const RestoreOptions& op
 }  // namespace
 
 Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::string& scratch) {
-  const Result<Directories> directories = OpenDirectories(options);
-  if (!directories.ok()) return directories.status();
-  const auto& chosen = *std::max_element(directories->begin(), directories->end(),
+  ASSIGN_OR_RETURN(const Directories directories, OpenDirectories(options));
+  const auto& chosen = *std::max_element(directories.begin(), directories.end(),
                                          [](const auto& a, const auto& b) { return a->end() < b->end(); });
-  if (directories->size() > 1) {
-    for (const auto& directory : *directories) ReportProgress(options, DescribeLogEnd(*directory));
+  if (directories.size() > 1) {
+    for (const auto& directory : directories) ReportProgress(options, DescribeLogEnd(*directory));
     ReportProgress(options, chosen->path() + " is used, because its log is the most up to date");
   }
-  const bool has_majority = CheckMajority(*directories, *chosen, options);
+  const bool has_majority = CheckMajority(directories, *chosen, options);
   Result<SourceState> old = ReadEtcdDirectory(chosen, options, scratch);
   if (!old.ok()) return old.status();
   old->is_complete = has_majority;
@@ -234,9 +230,8 @@ Result<SourceState> ReadEtcdDirectory(const std::shared_ptr<EtcdDirectory>& dire
   etcd_file::EtcdLog& log = directory->log();
   if (!log.torn_location().empty())
     ReportProgress(options, log.torn_location() + ": the log's last record was cut off by a crash and is ignored");
-  Result<std::shared_ptr<EtcdState>> state = EtcdState::Open(directory->database());
-  if (!state.ok()) return state.status();
-  LogReplay replay(options, directory, *state, scratch);
+  ASSIGN_OR_RETURN(std::shared_ptr<EtcdState> state, EtcdState::Open(directory->database()));
+  LogReplay replay(options, directory, state, scratch);
   RETURN_IF_ERROR(log.Read(directory->applied(), [&](std::uint64_t index, std::string_view request) {
     return replay.ApplyRequest(index, log.cluster(), request);
   }));

@@ -25,11 +25,10 @@ Status ReadEveryKey(const std::string& title, const coord::Machine& machine, Ver
   for (page.key = range_all;; page.key = page.end) {
     page.end = range_all;
     if (const std::string stop = machine.StopOf(page, kPageKeys, kPageBytes); !stop.empty()) page.end = stop;
-    const Result<coord::RangeResponse> read = machine.Range(page);
-    if (!read.ok()) return read.status();
-    summary->keys += read->kvs.size();
+    ASSIGN_OR_RETURN(const coord::RangeResponse read, machine.Range(page));
+    summary->keys += read.kvs.size();
     std::uint64_t value_bytes = 0;
-    for (const store::KeyValue& kv : read->kvs) value_bytes += kv.value.size();
+    for (const store::KeyValue& kv : read.kvs) value_bytes += kv.value.size();
     summary->value_bytes += value_bytes;
     step.Advance(value_bytes);
     if (page.end == range_all) return Status::Ok();
@@ -50,13 +49,11 @@ Status LoadAndRead(const SourceState& state, ReplayMachine& machine, VerifiedSna
 
 Status ReadSpace(const std::string& name, const RestoreOptions& options, const ReplayMachine& system_machine,
                  VerifiedSnapshot* summary) {
-  Result<SourceState> state = FromFile(options);
-  if (!state.ok()) return state.status();
-  state->title = "space " + name;
-  const Result<std::unique_ptr<ReplayMachine>> loaded = system_machine.Beside(state->header.group);
-  if (!loaded.ok()) return loaded.status();
+  ASSIGN_OR_RETURN(SourceState state, FromFile(options));
+  state.title = "space " + name;
+  ASSIGN_OR_RETURN(const std::unique_ptr<ReplayMachine> loaded, system_machine.Beside(state.header.group));
   ++summary->spaces;
-  return LoadAndRead(*state, **loaded, summary);
+  return LoadAndRead(state, *loaded, summary);
 }
 
 }  // namespace
@@ -72,25 +69,21 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
   options.file = file;
   options.config = *Validate({});
   options.config.data_dir = scratch.path() + "/member";
-  const Result<RestoreReport> report = Restore(options);
-  if (!report.ok()) return report.status();
+  ASSIGN_OR_RETURN(const RestoreReport report, Restore(options));
 
-  const Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(options.config.data_dir, executor);
-  if (!disk.ok()) return disk.status();
-  const auto snapshots = replica::ListSnapshots(**disk);
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(options.config.data_dir, executor));
+  const auto snapshots = replica::ListSnapshots(*disk);
   if (snapshots.empty()) return Status::Internal("the restored directory cannot be read");
   options.file = options.config.data_dir + "/" + replica::SnapshotPath(*snapshots.begin());
-  const Result<SourceState> state = FromFile(options);
-  if (!state.ok()) return state.status();
-  const Result<std::unique_ptr<ReplayMachine>> loaded = ReplayMachine::Open(scratch.path() + "/keyspace");
-  if (!loaded.ok()) return loaded.status();
-  VerifiedSnapshot summary{report->old_revision, state->header.created_wall_ns};
-  summary.others.locks = report->released_locks;  // The restored state has none.
-  RETURN_IF_ERROR(LoadAndRead(*state, **loaded, &summary));
-  for (const auto& [group, space] : (*loaded)->machine().spaces().all()) {
-    for (const std::uint64_t id : replica::ListSnapshots(**disk, group)) {
+  ASSIGN_OR_RETURN(const SourceState state, FromFile(options));
+  ASSIGN_OR_RETURN(const std::unique_ptr<ReplayMachine> loaded, ReplayMachine::Open(scratch.path() + "/keyspace"));
+  VerifiedSnapshot summary{report.old_revision, state.header.created_wall_ns};
+  summary.others.locks = report.released_locks;  // The restored state has none.
+  RETURN_IF_ERROR(LoadAndRead(state, *loaded, &summary));
+  for (const auto& [group, space] : loaded->machine().spaces().all()) {
+    for (const std::uint64_t id : replica::ListSnapshots(*disk, group)) {
       options.file = options.config.data_dir + "/" + replica::SnapshotPath(id, group);
-      RETURN_IF_ERROR(ReadSpace(space.name, options, **loaded, &summary));
+      RETURN_IF_ERROR(ReadSpace(space.name, options, *loaded, &summary));
     }
   }
   return summary;

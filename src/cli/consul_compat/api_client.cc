@@ -34,9 +34,7 @@ Result<std::shared_ptr<env::TlsContext>> OpenConsulApiTls(const GoArguments& arg
   options.ca_file = FlagOrVariable(arguments, "ca-file", "CONSUL_CACERT");
   const std::string directory = FlagOrVariable(arguments, "ca-path", "CONSUL_CAPATH");
   if (options.ca_file.empty() && !directory.empty()) {
-    const Result<std::string> bundle = BundleCaDirectory(directory);
-    RETURN_IF_ERROR(bundle.status());
-    options.ca_file = *bundle;
+    ASSIGN_OR_RETURN(options.ca_file, BundleCaDirectory(directory));
   }
   options.certificate_file = FlagOrVariable(arguments, "client-cert", "CONSUL_CLIENT_CERT");
   options.key_file = FlagOrVariable(arguments, "client-key", "CONSUL_CLIENT_KEY");
@@ -55,11 +53,10 @@ Result<client::Endpoint> ConsulApiEndpoint(const GoArguments& arguments) {
   if (address.ends_with('/')) address.pop_back();
   if (address.starts_with(':')) address.insert(0, "127.0.0.1");
   if (address.ends_with(']') || address.find(':') == std::string::npos) address += https ? ":443" : ":80";
-  const Result<env::HostPort> server = env::ParseHostPort(address);
-  RETURN_IF_ERROR(server.status());
+  ASSIGN_OR_RETURN(const env::HostPort server, env::ParseHostPort(address));
   const auto tls = https ? OpenConsulApiTls(arguments) : std::shared_ptr<env::TlsContext>();
   RETURN_IF_ERROR(tls.status());
-  return client::Endpoint{server->host, server->port, *tls};
+  return client::Endpoint{server.host, server.port, *tls};
 }
 
 // The order of precedence is -token, -token-file, CONSUL_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN.
@@ -88,19 +85,17 @@ std::vector<GoFlag> WithConsulApiFlags(std::vector<GoFlag> flags) {
 }
 
 Result<std::string> CallConsulApi(const GoArguments& arguments, net::HttpRequest request) {
-  const Result<client::Endpoint> endpoint = ConsulApiEndpoint(arguments);
-  RETURN_IF_ERROR(endpoint.status());
-  const Result<std::string> token = ConsulApiToken(arguments);
-  RETURN_IF_ERROR(token.status());
-  if (!token->empty()) request.headers.emplace_back("x-consul-token", *token);
+  ASSIGN_OR_RETURN(const client::Endpoint endpoint, ConsulApiEndpoint(arguments));
+  ASSIGN_OR_RETURN(const std::string token, ConsulApiToken(arguments));
+  if (!token.empty()) request.headers.emplace_back("x-consul-token", token);
   if (std::string login = VariableOrEmpty("CONSUL_HTTP_AUTH"); !login.empty()) {
     if (login.find(':') == std::string::npos) login += ':';
     request.headers.emplace_back("authorization", "Basic " + Base64(login));
   }
   Result<net::HttpReply> reply =
-      SendHttp(*endpoint, std::move(request), kConsulApiTimeoutSeconds, kConsulApiBodyBytesMax);
-  if (!reply.ok()) return Status::Unavailable(endpoint->Url() + ": " + reply.status().message());
-  if (!reply->complete) return Status::Unavailable(endpoint->Url() + ": the response is incomplete");
+      SendHttp(endpoint, std::move(request), kConsulApiTimeoutSeconds, kConsulApiBodyBytesMax);
+  if (!reply.ok()) return Status::Unavailable(endpoint.Url() + ": " + reply.status().message());
+  if (!reply->complete) return Status::Unavailable(endpoint.Url() + ": the response is incomplete");
   if (reply->status == 200) return std::move(reply->body);
   return Status(reply->status == 404 ? StatusCode::kNotFound : StatusCode::kUnknown,
                 "Unexpected response code: " + std::to_string(reply->status) + " (" + reply->body + ")");

@@ -41,9 +41,8 @@ struct LedgerConnection {
   std::unique_ptr<client::LedgerClient> ledger;
 };
 Result<LedgerConnection> ConnectToLedger(const DtxArguments& arguments) {
-  Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
-  if (!client.ok()) return client.status();
-  LedgerConnection connection{*std::move(client), nullptr};
+  ASSIGN_OR_RETURN(std::unique_ptr<client::EtcdClient> client, MakeClient(arguments));
+  LedgerConnection connection{std::move(client), nullptr};
   connection.ledger = std::make_unique<client::LedgerClient>(*connection.client);
   return connection;
 }

@@ -22,15 +22,11 @@ constexpr int kExitOutcomeUnknown = 3;
 
 Result<client::StoreAccess> MakeStoreAccess(DtxRunArguments& arguments) {
   if (!arguments.password_file.empty()) {
-    const Result<std::string> password = dtx::ReadSecret(arguments.password_file);
-    if (!password.ok()) return password.status();
-    arguments.password = *password;
+    ASSIGN_OR_RETURN(arguments.password, dtx::ReadSecret(arguments.password_file));
   }
-  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments);
-  if (!endpoints.ok()) return endpoints.status();
-  const Result<client::ClientOptions> options = OptionsOf(arguments);
-  if (!options.ok()) return options.status();
-  return client::StoreAccess{*endpoints, *options};
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> endpoints, Endpoints(arguments));
+  ASSIGN_OR_RETURN(const client::ClientOptions options, OptionsOf(arguments));
+  return client::StoreAccess{endpoints, options};
 }
 
 // A request that selects a space cannot reach other spaces. So this clears the selection, and attaches the --user

@@ -90,9 +90,8 @@ Status ListZnodes(const ZnodeArguments& arguments, Client& client) {
 }
 
 Status GetZnode(const ZnodeArguments& arguments, Client& client) {
-  const Result<std::string> body = ReadZnode(client, Op::kGetData, arguments.path);
-  RETURN_IF_ERROR(body.status());
-  JuteReader in(*body);
+  ASSIGN_OR_RETURN(const std::string body, ReadZnode(client, Op::kGetData, arguments.path));
+  JuteReader in(body);
   const std::string data(in.Buffer().value_or(""));
   const coord::ZnodeStat stat = in.Stat();
   if (!in.ok()) return client.MalformedReplyError();
@@ -108,9 +107,8 @@ Status GetZnode(const ZnodeArguments& arguments, Client& client) {
 }
 
 Status StatZnode(const ZnodeArguments& arguments, Client& client) {
-  const Result<std::string> body = ReadZnode(client, Op::kExists, arguments.path);
-  RETURN_IF_ERROR(body.status());
-  JuteReader in(*body);
+  ASSIGN_OR_RETURN(const std::string body, ReadZnode(client, Op::kExists, arguments.path));
+  JuteReader in(body);
   const coord::ZnodeStat stat = in.Stat();
   if (!in.ok()) return client.MalformedReplyError();
   if (arguments.json) {
@@ -177,9 +175,8 @@ Status WatchZnodes(const ZnodeArguments& arguments, Client& client) {
   CatchInterrupts();
   std::fprintf(stderr, "watching %s\n", Printable(arguments.path).c_str());
   for (std::uint64_t printed = 0; Interrupted() == 0; std::fflush(stdout)) {
-    const Result<std::vector<Client::Event>> events = client.PollEvents();
-    RETURN_IF_ERROR(events.status());
-    for (const Client::Event& event : *events) {
+    ASSIGN_OR_RETURN(const std::vector<Client::Event> events, client.PollEvents());
+    for (const Client::Event& event : events) {
       if (event.type < 1 || event.type > std::ssize(kChanges)) continue;
       const std::string change = kChanges.at(event.type - 1);
       PrintLine(arguments.json ? JsonObject().Add("event", change).AddBytes("path", event.path).Line()

@@ -99,10 +99,9 @@ Status PutKey(client::EtcdClient& client, const std::string& key, const std::str
 Result<mvccpb::KeyValue> GetKey(client::EtcdClient& client, const std::string& key) {
   etcdserverpb::RangeRequest request;
   request.set_key(key);
-  const Result<etcdserverpb::RangeResponse> response = client.Range(request);
-  RETURN_IF_ERROR(response.status());
-  if (response->kvs().empty()) return Status::NotFound("there is no key " + key);
-  return response->kvs(0);
+  ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse response, client.Range(request));
+  if (response.kvs().empty()) return Status::NotFound("there is no key " + key);
+  return response.kvs(0);
 }
 
 }  // namespace quorate::cli::demo

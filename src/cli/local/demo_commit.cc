@@ -50,14 +50,12 @@ Status SetBalances(client::EtcdClient& client, int eu, int us, bool classic) {
 
 // Makes the node of `eu` the leader of the cluster, so that pausing and killing the other nodes causes no election.
 Status MoveLeaderToEuNode(Demo& demo) {
-  const Result<std::size_t> leader = demo.FindLeader();
-  RETURN_IF_ERROR(leader.status());
-  if (*leader == kEuNode) return Status::Ok();
-  const Result<etcdserverpb::StatusResponse> target = demo.Connect(kEuNode)->MemberStatus();
-  RETURN_IF_ERROR(target.status());
+  ASSIGN_OR_RETURN(const std::size_t leader, demo.FindLeader());
+  if (leader == kEuNode) return Status::Ok();
+  ASSIGN_OR_RETURN(const etcdserverpb::StatusResponse target, demo.Connect(kEuNode)->MemberStatus());
   etcdserverpb::MoveLeaderRequest request;
-  request.set_targetid(target->header().member_id());
-  return demo.Connect(*leader)->MoveLeader(request).status();
+  request.set_targetid(target.header().member_id());
+  return demo.Connect(leader)->MoveLeader(request).status();
 }
 
 bool HasLockedKeys(client::EtcdClient& space) {

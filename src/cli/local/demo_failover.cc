@@ -59,14 +59,13 @@ class WriteLoad {
 
 Status KillLeaderUnderLoad(Demo& demo, const std::string& protocol, const std::string& title) {
   RETURN_IF_ERROR(demo.UseCluster(protocol));
-  const Result<std::size_t> leader = demo.FindLeader();
-  RETURN_IF_ERROR(leader.status());
-  Narrate(title + ": four clients keep writing, and the leader " + demo.cluster().nodes()[*leader].name +
+  ASSIGN_OR_RETURN(const std::size_t leader, demo.FindLeader());
+  Narrate(title + ": four clients keep writing, and the leader " + demo.cluster().nodes()[leader].name +
           " gets kill -9.");
-  WriteLoad load(demo, *leader);
+  WriteLoad load(demo, leader);
   RETURN_IF_ERROR(load.WaitForWrites(kWritesPerPhase));
   const Clock::time_point killed = Clock::now();
-  demo.cluster().Kill(*leader);
+  demo.cluster().Kill(leader);
   RETURN_IF_ERROR(load.WaitForWrites(kWritesPerPhase));
   const std::vector<WriteLoad::Write> writes = load.Finish();
 
@@ -77,10 +76,9 @@ Status KillLeaderUnderLoad(Demo& demo, const std::string& protocol, const std::s
   etcdserverpb::RangeRequest request;
   request.set_key(kLoadPrefix);
   request.set_range_end(PrefixEnd(kLoadPrefix));
-  const Result<etcdserverpb::RangeResponse> stored = demo.Connect((*leader + 1) % 3)->Range(request);
-  RETURN_IF_ERROR(stored.status());
+  ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse stored, demo.Connect((leader + 1) % 3)->Range(request));
   std::set<std::string_view> keys;
-  for (const mvccpb::KeyValue& kv : stored->kvs()) keys.insert(kv.key());
+  for (const mvccpb::KeyValue& kv : stored.kvs()) keys.insert(kv.key());
   return Confirm(std::ranges::all_of(writes, [&keys](const auto& write) { return keys.contains(write.key); }),
                  "Writes paused for " + FormatElapsed(pause) + ". All " + std::to_string(writes.size()) +
                      " acknowledged writes are there.");

@@ -35,33 +35,29 @@ Result<LateWrite> WriteAfterPause(Demo& demo, bool with_tokens) {
   const auto describe = [with_tokens](const v1::Ticket& ticket) {
     return with_tokens ? "the lock with token " + std::to_string(ticket.token()) : "the lock";
   };
-  const Result<v1::Ticket> alice = AcquireLock(*client, 1'000);
-  RETURN_IF_ERROR(alice.status());
-  Narrate("Alice gets " + describe(*alice) + " for one second, and stalls, as in a long garbage collection.");
-  const Result<v1::Ticket> bob = AcquireLock(*client, 60'000);
-  RETURN_IF_ERROR(bob.status());
-  RETURN_IF_ERROR(write(*bob, "Bob's new total"));
-  Narrate("Her lock expires. Bob gets " + describe(*bob) + ", and writes a new total.");
+  ASSIGN_OR_RETURN(const v1::Ticket alice, AcquireLock(*client, 1'000));
+  Narrate("Alice gets " + describe(alice) + " for one second, and stalls, as in a long garbage collection.");
+  ASSIGN_OR_RETURN(const v1::Ticket bob, AcquireLock(*client, 60'000));
+  RETURN_IF_ERROR(write(bob, "Bob's new total"));
+  Narrate("Her lock expires. Bob gets " + describe(bob) + ", and writes a new total.");
   Narrate("Alice wakes up, believes that she holds the lock, and writes her old total.");
-  const Status late = write(*alice, "Alice's old total");
+  const Status late = write(alice, "Alice's old total");
 
   v1::TicketRequest release;
   release.set_name(kLockName);
-  release.set_ticket(bob->ticket());
-  release.set_session(bob->session());
+  release.set_ticket(bob.ticket());
+  release.set_session(bob.session());
   v1::ReleaseResponse released;
   RETURN_IF_ERROR(client->Invoke(client::path::kLocksRelease, release, &released, client::EtcdClient::Effect::kWrite));
-  const Result<mvccpb::KeyValue> total = GetKey(*client, kTotalKey);
-  RETURN_IF_ERROR(total.status());
-  return LateWrite{late, total->value()};
+  ASSIGN_OR_RETURN(const mvccpb::KeyValue total, GetKey(*client, kTotalKey));
+  return LateWrite{late, total.value()};
 }
 
 // Alice reads the key. Bob changes it and changes it back. Returns whether Alice's compare-and-swap then succeeds.
 Result<bool> SwapAfterAba(client::EtcdClient& client, etcdserverpb::Compare::CompareTarget target) {
   RETURN_IF_ERROR(PutKey(client, kOwnerKey, "A"));
-  const Result<mvccpb::KeyValue> read = GetKey(client, kOwnerKey);
-  RETURN_IF_ERROR(read.status());
-  Narrate("Alice reads owner = A, at revision " + std::to_string(read->mod_revision()) +
+  ASSIGN_OR_RETURN(const mvccpb::KeyValue read, GetKey(client, kOwnerKey));
+  Narrate("Alice reads owner = A, at revision " + std::to_string(read.mod_revision()) +
           ". Bob changes it to B, and back to A.");
   RETURN_IF_ERROR(PutKey(client, kOwnerKey, "B"));
   RETURN_IF_ERROR(PutKey(client, kOwnerKey, "A"));
@@ -71,27 +67,25 @@ Result<bool> SwapAfterAba(client::EtcdClient& client, etcdserverpb::Compare::Com
   compare.set_key(kOwnerKey);
   compare.set_target(target);
   if (target == etcdserverpb::Compare::VALUE) {
-    compare.set_value(read->value());
+    compare.set_value(read.value());
     Narrate("Alice writes C if the value is still A.");
   } else {
-    compare.set_mod_revision(read->mod_revision());
-    Narrate("Alice writes C if the key's revision is still " + std::to_string(read->mod_revision()) + ".");
+    compare.set_mod_revision(read.mod_revision());
+    Narrate("Alice writes C if the key's revision is still " + std::to_string(read.mod_revision()) + ".");
   }
   etcdserverpb::PutRequest& put = *swap.add_success()->mutable_request_put();
   put.set_key(kOwnerKey);
   put.set_value("C");
-  const Result<etcdserverpb::TxnResponse> response = client.Txn(swap);
-  RETURN_IF_ERROR(response.status());
-  return response->succeeded();
+  ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse response, client.Txn(swap));
+  return response.succeeded();
 }
 
 }  // namespace
 
 Status ShowFencing(Demo& demo) {
   RETURN_IF_ERROR(demo.UseCluster());
-  const Result<LateWrite> unfenced = WriteAfterPause(demo, /*with_tokens=*/false);
-  RETURN_IF_ERROR(unfenced.status());
-  RETURN_IF_ERROR(Confirm(unfenced->total == "Alice's old total", "The lock alone did not help: Bob's write is lost."));
+  ASSIGN_OR_RETURN(const LateWrite unfenced, WriteAfterPause(demo, /*with_tokens=*/false));
+  RETURN_IF_ERROR(Confirm(unfenced.total == "Alice's old total", "The lock alone did not help: Bob's write is lost."));
 
   Narrate("Now the lock guards the keys below billing/, and each write presents its fencing token.");
   v1::GuardRequest guard;
@@ -100,22 +94,19 @@ Status ShowFencing(Demo& demo) {
   v1::GuardResponse guarded;
   RETURN_IF_ERROR(
       demo.Connect(0)->Invoke(client::path::kLocksGuard, guard, &guarded, client::EtcdClient::Effect::kWrite));
-  const Result<LateWrite> fenced = WriteAfterPause(demo, /*with_tokens=*/true);
-  RETURN_IF_ERROR(fenced.status());
-  if (!fenced->status.ok()) Narrate("The store answers: " + fenced->status.message());
-  return Confirm(!fenced->status.ok() && fenced->total == "Bob's new total",
+  ASSIGN_OR_RETURN(const LateWrite fenced, WriteAfterPause(demo, /*with_tokens=*/true));
+  if (!fenced.status.ok()) Narrate("The store answers: " + fenced.status.message());
+  return Confirm(!fenced.status.ok() && fenced.total == "Bob's new total",
                  "Her write is refused, and Bob's total stays.");
 }
 
 Status ShowAba(Demo& demo) {
   RETURN_IF_ERROR(demo.UseCluster());
   const auto client = demo.Connect(0);
-  const Result<bool> by_value = SwapAfterAba(*client, etcdserverpb::Compare::VALUE);
-  RETURN_IF_ERROR(by_value.status());
-  RETURN_IF_ERROR(Confirm(*by_value, "The swap succeeds, and Alice never learns of Bob's changes."));
-  const Result<bool> by_revision = SwapAfterAba(*client, etcdserverpb::Compare::MOD);
-  RETURN_IF_ERROR(by_revision.status());
-  return Confirm(!*by_revision, "The swap fails, because a revision never repeats. Alice reads again.");
+  ASSIGN_OR_RETURN(const bool by_value, SwapAfterAba(*client, etcdserverpb::Compare::VALUE));
+  RETURN_IF_ERROR(Confirm(by_value, "The swap succeeds, and Alice never learns of Bob's changes."));
+  ASSIGN_OR_RETURN(const bool by_revision, SwapAfterAba(*client, etcdserverpb::Compare::MOD));
+  return Confirm(!by_revision, "The swap fails, because a revision never repeats. Alice reads again.");
 }
 
 }  // namespace quorate::cli::demo

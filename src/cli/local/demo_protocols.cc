@@ -17,9 +17,8 @@ Status CreateZnode(const LocalCluster& cluster, const LocalNode& node, const std
   const auto session = OpenSession(cluster, node);
   RETURN_IF_ERROR(session.status());
   (*session)->BeginRequest(zookeeper::Op::kCreate).Buffer(path).Buffer(data).Acl({}).Int(0);
-  const Result<ZnodeReply> reply = (*session)->NextReply();
-  RETURN_IF_ERROR(reply.status());
-  const bool created = reply->code == zookeeper::Code::kOk || reply->code == zookeeper::Code::kNodeExists;  // A retry.
+  ASSIGN_OR_RETURN(const ZnodeReply reply, (*session)->NextReply());
+  const bool created = reply.code == zookeeper::Code::kOk || reply.code == zookeeper::Code::kNodeExists;  // A retry.
   return created ? Status::Ok() : Status::Internal("cannot create the znode " + path);
 }
 
@@ -29,17 +28,15 @@ Result<std::string> GetZnodeData(const LocalCluster& cluster, const LocalNode& n
   (*session)->BeginRequest(zookeeper::Op::kSync).Buffer(path);  // ZooKeeper reads may otherwise be stale.
   RETURN_IF_ERROR((*session)->NextReply().status());
   (*session)->BeginRequest(zookeeper::Op::kGetData).Buffer(path).Bool(false);
-  const Result<ZnodeReply> reply = (*session)->NextReply();
-  RETURN_IF_ERROR(reply.status());
-  if (reply->code != zookeeper::Code::kOk) return Status::NotFound("there is no znode " + path);
-  return std::string(zookeeper::JuteReader(reply->body).String());
+  ASSIGN_OR_RETURN(const ZnodeReply reply, (*session)->NextReply());
+  if (reply.code != zookeeper::Code::kOk) return Status::NotFound("there is no znode " + path);
+  return std::string(zookeeper::JuteReader(reply.body).String());
 }
 
 Result<std::string> CallConsul(const LocalCluster& cluster, const LocalNode& node, net::HttpRequest request) {
-  Result<net::HttpReply> reply = SendHttp(cluster.EndpointAt(node.consul_port), std::move(request), 20);
-  RETURN_IF_ERROR(reply.status());
-  if (reply->status != 200) return Status::Unavailable("Consul's port answers " + reply->status_text);
-  return std::move(reply->body);
+  ASSIGN_OR_RETURN(net::HttpReply reply, SendHttp(cluster.EndpointAt(node.consul_port), std::move(request), 20));
+  if (reply.status != 200) return Status::Unavailable("Consul's port answers " + reply.status_text);
+  return std::move(reply.body);
 }
 
 }  // namespace
@@ -56,16 +53,13 @@ Status ShowProtocols(Demo& demo) {
   }));
 
   Narrate("They read it back from node n2:");
-  const Result<mvccpb::KeyValue> key = GetKey(*demo.Connect(1), "greeting");
-  RETURN_IF_ERROR(key.status());
-  Narrate("  etcd       get greeting         " + key->value());
-  const Result<std::string> znode = GetZnodeData(cluster, reader, "/greeting");
-  RETURN_IF_ERROR(znode.status());
-  Narrate("  ZooKeeper  getData /greeting    " + *znode);
-  const Result<std::string> entry = CallConsul(cluster, reader, {"GET", "/v1/kv/greeting?raw&consistent", ""});
-  RETURN_IF_ERROR(entry.status());
-  Narrate("  Consul     GET /v1/kv/greeting  " + *entry);
-  return Confirm(key->value() == "hello from etcd" && *znode == "hello from ZooKeeper" && *entry == "hello from Consul",
+  ASSIGN_OR_RETURN(const mvccpb::KeyValue key, GetKey(*demo.Connect(1), "greeting"));
+  Narrate("  etcd       get greeting         " + key.value());
+  ASSIGN_OR_RETURN(const std::string znode, GetZnodeData(cluster, reader, "/greeting"));
+  Narrate("  ZooKeeper  getData /greeting    " + znode);
+  ASSIGN_OR_RETURN(const std::string entry, CallConsul(cluster, reader, {"GET", "/v1/kv/greeting?raw&consistent", ""}));
+  Narrate("  Consul     GET /v1/kv/greeting  " + entry);
+  return Confirm(key.value() == "hello from etcd" && znode == "hello from ZooKeeper" && entry == "hello from Consul",
                  "One cluster replicates all three, and each protocol has its own keyspace.");
 }
 

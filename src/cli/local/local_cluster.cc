@@ -105,13 +105,12 @@ Result<int> LocalCluster::FindEtcdPort() const {
 }
 
 Status LocalCluster::PlanNodes() {
-  const Result<int> first_port = FindEtcdPort();
-  RETURN_IF_ERROR(first_port.status());
+  ASSIGN_OR_RETURN(const int first_port, FindEtcdPort());
   std::string members;
   for (int i = 0; i < options_.nodes; ++i) {
     LocalNode& node = nodes_.emplace_back();
     node.name = "n" + std::to_string(i + 1);
-    node.etcd_port = *first_port + i * kEtcdPortStep;
+    node.etcd_port = first_port + i * kEtcdPortStep;
     node.peer_port = node.etcd_port + 1;
     node.admin_port = node.etcd_port + 2;
     members += (i == 0 ? "" : ",") + node.name + "=" + Address(node.peer_port);

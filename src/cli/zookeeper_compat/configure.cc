@@ -166,18 +166,16 @@ Status WriteZooCfg(const ImageLayout& image, const ImageConfig& config) {
 
 Result<std::string> ConfigureFromEnvironment(const std::string& root) {
   const Variables variables = ReadImageVariables();
-  const Result<ImageLayout> image = ChooseImage(variables, root);
-  if (!image.ok()) return image.status();
-  const Result<ImageConfig> config = image->translate(variables);
-  if (!config.ok()) return config.status();
-  const bool mounted = HasMountedConfig(*image);
-  if (!mounted) RETURN_IF_ERROR(WriteZooCfg(*image, *config));
-  const std::string myid_file = image->data_dir + "/myid";
-  if (!config->myid.empty() && (image->overwrites_files || !PathExists(myid_file)))
-    RETURN_IF_ERROR(ReplacePrivateFile(myid_file, config->myid + "\n"));
-  std::fprintf(stderr, "ZOO_IMAGE=%s: %s %s\n", std::string(image->name).c_str(), image->config_file.c_str(),
-               mounted ? "exists, and overrides the variables" : ("keeps the data in " + image->data_dir).c_str());
-  return image->config_file;
+  ASSIGN_OR_RETURN(const ImageLayout image, ChooseImage(variables, root));
+  ASSIGN_OR_RETURN(const ImageConfig config, image.translate(variables));
+  const bool mounted = HasMountedConfig(image);
+  if (!mounted) RETURN_IF_ERROR(WriteZooCfg(image, config));
+  const std::string myid_file = image.data_dir + "/myid";
+  if (!config.myid.empty() && (image.overwrites_files || !PathExists(myid_file)))
+    RETURN_IF_ERROR(ReplacePrivateFile(myid_file, config.myid + "\n"));
+  std::fprintf(stderr, "ZOO_IMAGE=%s: %s %s\n", std::string(image.name).c_str(), image.config_file.c_str(),
+               mounted ? "exists, and overrides the variables" : ("keeps the data in " + image.data_dir).c_str());
+  return image.config_file;
 }
 
 }  // namespace quorate::cli::zookeeper

@@ -28,9 +28,8 @@ Result<client::Endpoint> SecureEndpoint(settings::Properties properties) {
   if (!auth.listen_secure) return Status::InvalidArgument("the file names no port for clients");
   env::TlsOptions options = auth.tls->options();
   options.skip_verify = true;
-  const Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(std::move(options));
-  if (!tls.ok()) return tls.status();
-  return client::Endpoint{auth.listen_secure->host, auth.listen_secure->port, *tls};
+  ASSIGN_OR_RETURN(const std::shared_ptr<env::TlsContext> tls, env::TlsContext::Open(std::move(options)));
+  return client::Endpoint{auth.listen_secure->host, auth.listen_secure->port, tls};
 }
 
 Result<client::Endpoint> ClientEndpointOf(const std::string& zoo_cfg) {
@@ -41,12 +40,10 @@ Result<client::Endpoint> ClientEndpointOf(const std::string& zoo_cfg) {
   server::ServeFlags& flags = given.flags;
   // The server may be a ZooKeeper whose data has not been imported.
   flags.zookeeper += flags.zookeeper.empty() ? "awaitImport=false" : ",awaitImport=false";
-  Result<settings::Properties> properties = settings::LoadProperties(&flags);
-  if (!properties.ok()) return properties.status();
-  if (flags.listen_zookeeper.empty()) return SecureEndpoint(*std::move(properties));
-  const Result<std::vector<client::Endpoint>> endpoints = client::ParseEndpoints(flags.listen_zookeeper);
-  if (!endpoints.ok()) return endpoints.status();
-  return endpoints->front();
+  ASSIGN_OR_RETURN(settings::Properties properties, settings::LoadProperties(&flags));
+  if (flags.listen_zookeeper.empty()) return SecureEndpoint(std::move(properties));
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> endpoints, client::ParseEndpoints(flags.listen_zookeeper));
+  return endpoints.front();
 }
 
 // Prints the first line of the answer that starts with `expected`.

@@ -20,9 +20,8 @@ const Status& LedgerUnstableError() {
 Status LedgerClient::Run(txn::LedgerCall* call, const quorate::v1::DecideRequest* program) {
   for (;;) {
     const txn::StoreTransaction request = call->next_request();
-    const Result<etcdserverpb::TxnResponse> store_response = store_.Txn(dtx::ToTxn(request, program));
-    if (!store_response.ok()) return store_response.status();
-    if (!call->OnResponse(dtx::FromTxn(request, *store_response))) return Status::Ok();
+    ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse store_response, store_.Txn(dtx::ToTxn(request, program)));
+    if (!call->OnResponse(dtx::FromTxn(request, store_response))) return Status::Ok();
   }
 }
 
@@ -30,10 +29,9 @@ Result<txn::LedgerIdentity> LedgerClient::Identify() {
   if (identity_) return *identity_;
   txn::IdentifyCall identify(env::OsRandom().Next());
   // The identity usually exists already. Try a read first, because it adds nothing to the store's log.
-  const Result<txn::StoreResponse> read = ReadKeys(identify.next_request().reads.front(), 0);
-  if (!read.ok()) return read.status();
-  identity_ = txn::ParseIdentity(read->values);
-  if (identity_ && identity_->cluster == read->cluster) return *identity_;
+  ASSIGN_OR_RETURN(const txn::StoreResponse read, ReadKeys(identify.next_request().reads.front(), 0));
+  identity_ = txn::ParseIdentity(read.values);
+  if (identity_ && identity_->cluster == read.cluster) return *identity_;
   identity_.reset();
   RETURN_IF_ERROR(Run(&identify, nullptr));
   identity_ = identify.identity();
@@ -42,9 +40,8 @@ Result<txn::LedgerIdentity> LedgerClient::Identify() {
 
 Result<txn::Entry> LedgerClient::Begin(const txn::BeginArguments& arguments) {
   for (int i = 0; i < kStaleRetriesMax; ++i) {
-    const Result<txn::LedgerIdentity> identity = Identify();
-    if (!identity.ok()) return identity.status();
-    txn::BeginCall begin(*identity, arguments);
+    ASSIGN_OR_RETURN(const txn::LedgerIdentity identity, Identify());
+    txn::BeginCall begin(identity, arguments);
     RETURN_IF_ERROR(Run(&begin, nullptr));
     if (!begin.stale()) return begin.result();
     identity_.reset();
@@ -55,9 +52,8 @@ Result<txn::Entry> LedgerClient::Begin(const txn::BeginArguments& arguments) {
 Result<LedgerClient::Decision> LedgerClient::Decide(const txn::DecideArguments& arguments,
                                                     const quorate::v1::DecideRequest* program) {
   for (int i = 0; i < kStaleRetriesMax; ++i) {
-    const Result<txn::LedgerIdentity> identity = Identify();
-    if (!identity.ok()) return identity.status();
-    txn::DecideCall decide(*identity, arguments);
+    ASSIGN_OR_RETURN(const txn::LedgerIdentity identity, Identify());
+    txn::DecideCall decide(identity, arguments);
     RETURN_IF_ERROR(Run(&decide, program));
     if (!decide.stale()) {
       if (!decide.result().ok()) return decide.result().status();
@@ -73,20 +69,18 @@ Result<txn::StoreResponse> LedgerClient::ReadKeys(const txn::KeyRange& range, st
   request.set_key(range.first);
   request.set_range_end(range.end);
   request.set_limit(limit);
-  const Result<etcdserverpb::RangeResponse> store_response = store_.Range(request);
-  if (!store_response.ok()) return store_response.status();
+  ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse store_response, store_.Range(request));
   txn::StoreResponse found;
-  found.cluster = store_response->header().cluster_id();
-  dtx::AddRange(*store_response, &found);
+  found.cluster = store_response.header().cluster_id();
+  dtx::AddRange(store_response, &found);
   return found;
 }
 
 Result<std::vector<txn::Entry>> LedgerClient::Read(const txn::KeyRange& range, std::int64_t limit) {
   // An entry has up to three keys. The limit may cut off some keys of the last entry.
-  const Result<txn::StoreResponse> found = ReadKeys(range, limit == 0 ? 0 : 3 * limit + 3);
-  if (!found.ok()) return found.status();
-  std::vector<txn::Entry> entries = txn::ParseEntries(found->values);
-  if (limit != 0 && found->values.size() == static_cast<std::size_t>(3 * limit + 3) && entries.size() > 1)
+  ASSIGN_OR_RETURN(const txn::StoreResponse found, ReadKeys(range, limit == 0 ? 0 : 3 * limit + 3));
+  std::vector<txn::Entry> entries = txn::ParseEntries(found.values);
+  if (limit != 0 && found.values.size() == static_cast<std::size_t>(3 * limit + 3) && entries.size() > 1)
     entries.pop_back();
   if (limit != 0 && entries.size() > static_cast<std::size_t>(limit)) entries.resize(static_cast<std::size_t>(limit));
   return entries;
@@ -99,10 +93,9 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadOpen(std::int64_t limit) {
 }
 
 Result<std::vector<txn::Entry>> LedgerClient::ReadUnfinished(std::int64_t limit) {
-  const Result<txn::StoreResponse> found = ReadKeys(txn::OpenEntriesRange(""), limit);
-  if (!found.ok()) return found.status();
+  ASSIGN_OR_RETURN(const txn::StoreResponse found, ReadKeys(txn::OpenEntriesRange(""), limit));
   std::vector<std::string> ids;
-  for (const auto& [id, attempt] : txn::ParseOpenKeys(found->values)) {
+  for (const auto& [id, attempt] : txn::ParseOpenKeys(found.values)) {
     if (ids.empty() || ids.back() != id) ids.push_back(id);
   }
   return ReadAttempts(ids);
@@ -118,10 +111,9 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadAttempts(const std::vector<std
       read.set_key(range.first);
       read.set_range_end(range.end);
     }
-    const Result<etcdserverpb::TxnResponse> store_response = store_.Txn(request);
-    if (!store_response.ok()) return store_response.status();
+    ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse store_response, store_.Txn(request));
     txn::StoreResponse found;
-    for (const auto& response : store_response->responses()) dtx::AddRange(response.response_range(), &found);
+    for (const auto& response : store_response.responses()) dtx::AddRange(response.response_range(), &found);
     std::vector<txn::Entry> entries = txn::ParseEntries(found.values);
     std::move(entries.begin(), entries.end(), std::back_inserter(all_entries));
   }
@@ -129,19 +121,17 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadAttempts(const std::vector<std
 }
 
 Result<bool> LedgerClient::Write(const txn::StoreTransaction& transaction) {
-  const Result<etcdserverpb::TxnResponse> store_response = store_.Txn(dtx::ToTxn(transaction, nullptr));
-  if (!store_response.ok()) return store_response.status();
-  return store_response->succeeded();
+  ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse store_response, store_.Txn(dtx::ToTxn(transaction, nullptr)));
+  return store_response.succeeded();
 }
 
 Result<bool> LedgerClient::AcceptRestored() {
   for (int i = 0; i < kStaleRetriesMax; ++i) {
-    const Result<txn::LedgerIdentity> identity = Identify();
-    if (!identity.ok()) return identity.status();
-    const Result<bool> succeeded = Write(txn::AcceptRestored(*identity));
+    ASSIGN_OR_RETURN(const txn::LedgerIdentity identity, Identify());
+    const Result<bool> succeeded = Write(txn::AcceptRestored(identity));
     identity_.reset();
     if (!succeeded.ok()) return succeeded.status();
-    if (*succeeded) return identity->restore_revision != 0;
+    if (*succeeded) return identity.restore_revision != 0;
   }
   return LedgerUnstableError();
 }

@@ -27,9 +27,8 @@ Result<std::vector<client::Endpoint>> ResolveEndpoints(const std::string& endpoi
   options.key_file = tls.key_file;
   options.skip_verify = tls.skip_verify;
   options.http = true;
-  const Result<std::shared_ptr<env::TlsContext>> context = env::TlsContext::Open(std::move(options));
-  if (!context.ok()) return context.status();
-  return client::ParseEndpoints(endpoints, *context);
+  ASSIGN_OR_RETURN(const std::shared_ptr<env::TlsContext> context, env::TlsContext::Open(std::move(options)));
+  return client::ParseEndpoints(endpoints, context);
 }
 
 }  // namespace

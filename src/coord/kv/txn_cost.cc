@@ -119,9 +119,8 @@ Result<std::uint64_t> KeysOnlyBytes(const Machine& machine, const RangeRequest& 
   std::uint64_t bytes = loads_records ? machine.ReadBytes(probe) : 0;
   probe.revision = 0;  // The newest keys are in memory.
   probe.keys_only = true;
-  const Result<RangeResponse> keys = machine.Range(probe);
-  if (!keys.ok()) return keys.status();
-  for (const store::KeyValue& kv : keys->kvs) bytes += kv.key.size() + kResponseBytesPerKey;
+  ASSIGN_OR_RETURN(const RangeResponse keys, machine.Range(probe));
+  for (const store::KeyValue& kv : keys.kvs) bytes += kv.key.size() + kResponseBytesPerKey;
   return bytes;
 }
 
@@ -133,9 +132,8 @@ Status CheckExtraReadBytes(const Machine& machine, const FlatTxn& txn) {
   }
   for (const RangeRequest* range : txn.ranges) {
     if (!range->keys_only || bytes > kReadBytesMax) continue;
-    const Result<std::uint64_t> range_bytes = KeysOnlyBytes(machine, *range);
-    if (!range_bytes.ok()) return range_bytes.status();
-    bytes += *range_bytes;
+    ASSIGN_OR_RETURN(const std::uint64_t range_bytes, KeysOnlyBytes(machine, *range));
+    bytes += range_bytes;
   }
   return bytes > kReadBytesMax ? errors::ReadsTooMuch() : Status();
 }

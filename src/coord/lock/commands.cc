@@ -165,9 +165,8 @@ Result<LocksChanged> Execute(const BreakLock& request, const Execution& run) {
 
 Result<LocksChanged> Execute(const AddGuard& add, const Execution& run) {
   RETURN_IF_ERROR(ValidateCommand(add));
-  const Result<bool> added = run.state.guards.Add({add.prefix, add.lock});
-  if (!added.ok()) return added.status();
-  return LocksChanged{*added ? 1U : 0U};
+  ASSIGN_OR_RETURN(const bool added, run.state.guards.Add({add.prefix, add.lock}));
+  return LocksChanged{added ? 1U : 0U};
 }
 
 Result<LocksChanged> Execute(const RemoveGuard& remove, const Execution& run) {

@@ -110,23 +110,22 @@ Result<PartReply> Participant::AnswerQuery(const Identity& identity, const PartQ
     RETURN_IF_ERROR(state_.access.CheckAdmin(identity));
     return PartReply{Encode(ListOldestPrepared(intents_))};
   }
-  const Result<PreparePart> part = DecodeAndAuthorizeRead(state_, identity, *read_request);
-  RETURN_IF_ERROR(part.status());
+  ASSIGN_OR_RETURN(const PreparePart part, DecodeAndAuthorizeRead(state_, identity, *read_request));
   const store::Keyspace& keys = state_.timeline->keyspace(store::Model::kEtcd);
   // Releasing a client lock allocates no revision, so a compare on a lock always counts as changed.
   const auto changed = [&](const IntentLock& read) {
     return read.target != IntentLock::Target::kKeys || keys.ChangedSince(read.key, read.end, read_request->since);
   };
-  if (read_request->since != 0 && std::ranges::none_of(RequiredLocks(state_, *part, {}, true), changed)) {
+  if (read_request->since != 0 && std::ranges::none_of(RequiredLocks(state_, part, {}, true), changed)) {
     return PartReply{Encode(Vote{.unchanged = true})};
   }
-  RETURN_IF_ERROR(CheckPart(state_, *part));
-  const bool compares_hold = ComparesOfPartHold(state_, *part, reads);
-  const DryRunResult success = compares_hold ? DryRun(state_, *part->request, true, reads) : DryRunResult();
-  Vote vote = MakeVote(compares_hold, success, DryRun(state_, *part->request, false, reads), keys.revision());
+  RETURN_IF_ERROR(CheckPart(state_, part));
+  const bool compares_hold = ComparesOfPartHold(state_, part, reads);
+  const DryRunResult success = compares_hold ? DryRun(state_, *part.request, true, reads) : DryRunResult();
+  Vote vote = MakeVote(compares_hold, success, DryRun(state_, *part.request, false, reads), keys.revision());
   // In the reply to a read, `sealed` means that the coordinator need not read again. It must read again if a
   // transaction locked the keys while this read waited, because that transaction may already be committed.
-  vote.state.sealed = idle() || intents_.lock_index().FindConflicts(RequiredLocks(state_, *part, {}, true)).empty();
+  vote.state.sealed = idle() || intents_.lock_index().FindConflicts(RequiredLocks(state_, part, {}, true)).empty();
   return PartReply{Encode(vote)};
 }
 

@@ -142,9 +142,8 @@ void Need(const PreparePart& part, const State& state, store::ReadSet* reads) {
 }
 
 Result<PartReply> Execute(const PreparePart& part, const Execution& run) {
-  const Result<cross_space::Vote> vote = cross_space::CastVote(part, run);
-  RETURN_IF_ERROR(vote.status());
-  return PartReply{cross_space::Encode(*vote)};
+  ASSIGN_OR_RETURN(const cross_space::Vote vote, cross_space::CastVote(part, run));
+  return PartReply{cross_space::Encode(vote)};
 }
 
 }  // namespace quorate::coord

@@ -48,10 +48,9 @@ Result<ZnodeSessionAttached> Execute(const OpenZnodeSession& open, const Executi
 
 Result<ZnodeSessionAttached> Execute(const AttachZnodeSession& attach, const Execution& run) {
   if (!run.state.znodes.sessions().contains(attach.id)) return errors::SessionNotFound(attach.id);
-  const Result<std::uint64_t> sequence = run.state.sessions.Move(attach.id, attach.ttl_ms, run.now_ns());
-  if (!sequence.ok()) return sequence.status();
+  ASSIGN_OR_RETURN(const std::uint64_t sequence, run.state.sessions.Move(attach.id, attach.ttl_ms, run.now_ns()));
   run.znode_feed.RecordDetached(attach.id);
-  return ZnodeSessionAttached{*sequence};
+  return ZnodeSessionAttached{sequence};
 }
 
 Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run) {

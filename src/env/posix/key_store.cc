@@ -112,14 +112,12 @@ Result<KeyStore> ParsePkcs12(std::string_view file, const std::string& password)
 }
 
 Result<KeyStore> ReadPem(std::string_view description, const std::string& path, std::string password) {
-  const Result<std::string> text = ReadPemFile(description, path);
-  if (!text.ok()) return text.status();
-  Result<std::vector<CertificatePtr>> certificates = ReadCertificates(description, path);
-  if (!certificates.ok()) return certificates.status();
-  const std::unique_ptr<BIO, OpensslDeleter> in(BIO_new_mem_buf(text->data(), static_cast<int>(text->size())));
+  ASSIGN_OR_RETURN(const std::string text, ReadPemFile(description, path));
+  ASSIGN_OR_RETURN(std::vector<CertificatePtr> certificates, ReadCertificates(description, path));
+  const std::unique_ptr<BIO, OpensslDeleter> in(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
   KeyPtr key(PEM_read_bio_PrivateKey(in.get(), nullptr, nullptr, password.data()));
   ERR_clear_error();
-  return KeyStore{std::move(key), *std::move(certificates)};
+  return KeyStore{std::move(key), std::move(certificates)};
 }
 
 }  // namespace

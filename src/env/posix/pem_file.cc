@@ -87,9 +87,8 @@ Result<std::string> ReadPemFile(std::string_view description, const std::string&
 }
 
 Result<std::vector<CertificatePtr>> ReadCertificates(std::string_view description, const std::string& path) {
-  const Result<std::string> text = ReadPemFile(description, path);
-  if (!text.ok()) return text.status();
-  Result<std::vector<CertificatePtr>> found = ParseCertificates(*text);
+  ASSIGN_OR_RETURN(const std::string text, ReadPemFile(description, path));
+  Result<std::vector<CertificatePtr>> found = ParseCertificates(text);
   if (!found.ok()) return InvalidPemFile(description, path, found.status().message());
   return found;
 }
@@ -136,9 +135,8 @@ Result<KeyPtr> ParseKey(const std::string& pem) {
 }
 
 Result<KeyPtr> ReadKey(std::string_view description, const std::string& path) {
-  const Result<std::string> text = ReadPemFile(description, path);
-  if (!text.ok()) return text.status();
-  Result<KeyPtr> key = ParseKey(*text);
+  ASSIGN_OR_RETURN(const std::string text, ReadPemFile(description, path));
+  Result<KeyPtr> key = ParseKey(text);
   if (!key.ok()) return InvalidPemFile(description, path, key.status().message());
   return key;
 }

@@ -18,12 +18,11 @@ constexpr std::uint64_t kDatagramBytesMax = 65'000;
 constexpr std::uint64_t kRateBytesMax = 1 << 30;
 
 Result<std::uint32_t> ParseTtl(std::string_view text) {
-  const Result<std::uint64_t> duration_ns = ParseDuration(text, kSecond);
-  RETURN_IF_ERROR(duration_ns.status());
-  if (*duration_ns % kSecond != 0 || *duration_ns / kSecond > INT32_MAX) {
+  ASSIGN_OR_RETURN(const std::uint64_t duration_ns, ParseDuration(text, kSecond));
+  if (duration_ns % kSecond != 0 || duration_ns / kSecond > INT32_MAX) {
     return Status::InvalidArgument("a TTL must be in whole seconds and below 68 years");
   }
-  return static_cast<std::uint32_t>(*duration_ns / kSecond);
+  return static_cast<std::uint32_t>(duration_ns / kSecond);
 }
 
 Result<std::string> ParseDomain(std::string_view text) {

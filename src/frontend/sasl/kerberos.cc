@@ -141,9 +141,8 @@ Result<SaslMechanism> MakeKerberosMechanism(const KerberosOptions& options) {
     if (!status.ok()) return Status::InvalidArgument(options.config_file + " " + status.message());
     setenv("KRB5_CONFIG", options.config_file.c_str(), 1);
   }
-  const Result<Gss> gss = Gss::Load();
-  if (!gss.ok()) return gss.status();
-  const auto service = std::make_shared<KerberosService>(*gss, options);
+  ASSIGN_OR_RETURN(const Gss gss, Gss::Load());
+  const auto service = std::make_shared<KerberosService>(gss, options);
   RETURN_IF_ERROR(service->Open());
   return SaslMechanism([service] { return std::make_unique<KerberosExchange>(service); });
 }

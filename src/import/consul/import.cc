@@ -51,9 +51,8 @@ Result<Datacenter> InspectDatacenter(ServerPool& servers, const std::string& tok
                                      api::kManagementPolicy) == 0) {
     return Status(StatusCode::kPermissionDenied, token_flag + " must name a token with the policy global-management");
   }
-  const Result<std::string> self = BodyOf(servers.SendAndWait(servers.MakeGet("agent/self")));
-  RETURN_IF_ERROR(self.status());
-  return Datacenter{api::Input(*self)["Config"]["Datacenter"].Text(), has_acls};
+  ASSIGN_OR_RETURN(const std::string self, BodyOf(servers.SendAndWait(servers.MakeGet("agent/self"))));
+  return Datacenter{api::Input(self)["Config"]["Datacenter"].Text(), has_acls};
 }
 
 void PrintNames(const std::string& heading, const std::vector<std::string>& names) {
@@ -167,9 +166,8 @@ class ConsulImporter {
 
   Status ReadDirectories() {
     for (const std::string& directory : arguments_.directories) {
-      const Result<std::vector<AgentDefinition>> stored_checks = ReadConsulAgentChecks(directory);
-      RETURN_IF_ERROR(stored_checks.status());
-      for (const AgentDefinition& stored : *stored_checks)
+      ASSIGN_OR_RETURN(const std::vector<AgentDefinition> stored_checks, ReadConsulAgentChecks(directory));
+      for (const AgentDefinition& stored : stored_checks)
         definitions_[KeyOf(stored.checks.front())] = stored.checks.front().definition;
     }
     return Status::Ok();

@@ -57,19 +57,17 @@ Result<bool> Source::PollChanges() {
 }
 
 Result<std::string> Source::ReadAll() {
-  const Result<std::string> leader = BodyOf(servers_.SendAndWait(servers_.MakeGet("status/leader")));
-  RETURN_IF_ERROR(leader.status());
-  leaderless_ = Trim(*leader) == "\"\"";
+  ASSIGN_OR_RETURN(const std::string leader, BodyOf(servers_.SendAndWait(servers_.MakeGet("status/leader"))));
+  leaderless_ = Trim(leader) == "\"\"";
   const std::string consistency = leaderless_ ? "stale" : "consistent";
   std::string changed_list;
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));
     list.pending_reply.reset();
-    const Result<bool> changed =
-        ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency);
-    RETURN_IF_ERROR(changed.status());
+    ASSIGN_OR_RETURN(const bool changed,
+                     ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency));
     // Checks change without client writes.
-    if (*changed && list.kind != RecordKind::kService) changed_list = list.name;
+    if (changed && list.kind != RecordKind::kService) changed_list = list.name;
   }
   return changed_list;
 }

@@ -78,11 +78,10 @@ Result<ElectionResult> ElectServer(const std::vector<std::string>& directories, 
   std::vector<ServerFiles> servers;
   std::int64_t epoch = 0;
   for (const std::string& directory : directories) {
-    Result<ServerFiles> server = ServerFiles::Open(directory);
-    RETURN_IF_ERROR(server.status());
-    epoch = std::max({epoch, server->current_epoch, server->accepted_epoch, server->last_zxid >> kCounterBits});
-    if (epoch >= kEpochMax) return Status::OutOfRange(server->name + ": its epoch is 2^30 or more");
-    servers.push_back(*std::move(server));
+    ASSIGN_OR_RETURN(ServerFiles server, ServerFiles::Open(directory));
+    epoch = std::max({epoch, server.current_epoch, server.accepted_epoch, server.last_zxid >> kCounterBits});
+    if (epoch >= kEpochMax) return Status::OutOfRange(server.name + ": its epoch is 2^30 or more");
+    servers.push_back(std::move(server));
   }
   RETURN_IF_ERROR(CheckMajority(servers, voters));
   const auto vote = [](const ServerFiles& server) { return std::pair(server.current_epoch, server.last_zxid); };

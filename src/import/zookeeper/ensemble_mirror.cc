@@ -11,15 +11,13 @@ constexpr int kReadBatchSize = 64;  // Limits the replies that are buffered in t
 }  // namespace
 
 Status EnsembleMirror::Connect() {
-  Result<std::unique_ptr<Client>> opened = Client::Open(source_);
-  RETURN_IF_ERROR(opened.status());
+  ASSIGN_OR_RETURN(std::unique_ptr<Client> opened, Client::Open(source_));
   if (has_recursive_watch_) {
-    const Result<Client::Reply> watch = (*opened)->AddWatch("/", true);
-    RETURN_IF_ERROR(watch.status());
-    has_recursive_watch_ = watch->code == Code::kOk;
+    ASSIGN_OR_RETURN(const Client::Reply watch, opened->AddWatch("/", true));
+    has_recursive_watch_ = watch.code == Code::kOk;
     if (!has_recursive_watch_) return Connect();  // An old server closes the connection after an unknown opcode.
   }
-  client_ = *std::move(opened);
+  client_ = std::move(opened);
   round_.clear();
   next_round_.clear();
   pending_listings_ = 0;
@@ -44,9 +42,8 @@ void EnsembleMirror::Enqueue(const std::string& path, bool list_children) {
 
 Status EnsembleMirror::BeginRound() {
   (void)writer_.Flush();  // The writer keeps the error in status().
-  const Result<std::vector<Client::Event>> events = client_->PollEvents();
-  RETURN_IF_ERROR(events.status());
-  for (const Client::Event& event : *events) {
+  ASSIGN_OR_RETURN(const std::vector<Client::Event> events, client_->PollEvents());
+  for (const Client::Event& event : events) {
     if (!coord::IsValidPath(event.path)) continue;
     Enqueue(event.path, false);
     Enqueue(std::string(coord::ParentOf(event.path)), false);  // The parent's stat may have changed too.
@@ -71,16 +68,14 @@ Status EnsembleMirror::ReadBatch() {
 }
 
 Status EnsembleMirror::ReceiveZnode(const std::string& path) {
-  const Result<Client::Reply> data = client_->NextReply();
-  RETURN_IF_ERROR(data.status());
-  const Result<Client::Reply> acl = client_->NextReply();
-  RETURN_IF_ERROR(acl.status());
-  if (data->code == Code::kNoAuth && !walk_complete()) unreadable_.insert(path);
-  if (data->code != Code::kOk || acl->code != Code::kOk) {
+  ASSIGN_OR_RETURN(const Client::Reply data, client_->NextReply());
+  ASSIGN_OR_RETURN(const Client::Reply acl, client_->NextReply());
+  if (data.code == Code::kNoAuth && !walk_complete()) unreadable_.insert(path);
+  if (data.code != Code::kOk || acl.code != Code::kOk) {
     writer_.Erase(path);
     return Status::Ok();
   }
-  JuteReader data_in(data->body), acl_in(acl->body);
+  JuteReader data_in(data.body), acl_in(acl.body);
   coord::ImportedZnode node;
   node.path = path;
   ReadData(data_in, &node);
@@ -97,11 +92,10 @@ Status EnsembleMirror::ReceiveZnode(const std::string& path) {
 }
 
 Status EnsembleMirror::ReceiveChildren(const std::string& path) {
-  const Result<Client::Reply> reply = client_->NextReply();
-  RETURN_IF_ERROR(reply.status());
+  ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
   --pending_listings_;
-  if (reply->code != Code::kOk) return Status::Ok();
-  JuteReader in(reply->body);
+  if (reply.code != Code::kOk) return Status::Ok();
+  JuteReader in(reply.body);
   for (const std::string_view name : in.Strings()) Enqueue(coord::ChildOf(path, name), true);
   for (const std::string& child : writer_.ChildrenOf(path)) Enqueue(child, false);  // Detects missed deletions.
   return in.ok() ? Status::Ok() : client_->MalformedReplyError();

@@ -81,10 +81,9 @@ Result<std::string> ReadWholeFile(const std::filesystem::path& file) {
 }
 
 Result<Image> ReadSnapshotFile(const std::filesystem::path& file) {
-  Result<std::string> read = ReadWholeFile(file);
-  RETURN_IF_ERROR(read.status());
-  if (read->starts_with(kSnappyMagic)) *read = DecompressSnappy(*read);
-  const std::string_view bytes = *read;
+  ASSIGN_OR_RETURN(std::string read, ReadWholeFile(file));
+  if (read.starts_with(kSnappyMagic)) read = DecompressSnappy(read);
+  const std::string_view bytes = read;
   if (!bytes.starts_with(kSnapshotMagic)) return Status::DataLoss(file.string() + " is not a ZooKeeper snapshot");
   JuteReader in(SkipHeader(bytes));
   Image image;
@@ -95,13 +94,12 @@ Result<Image> ReadSnapshotFile(const std::filesystem::path& file) {
 }
 
 Status ReadLogFile(const std::filesystem::path& file, const std::function<Status(const LoggedTxn&)>& visit) {
-  const Result<std::string> bytes = ReadWholeFile(file);
-  RETURN_IF_ERROR(bytes.status());
-  if (!bytes->starts_with(kLogMagic) && bytes->find_first_not_of('\0', kFileHeaderBytes) != std::string::npos) {
+  ASSIGN_OR_RETURN(const std::string bytes, ReadWholeFile(file));
+  if (!bytes.starts_with(kLogMagic) && bytes.find_first_not_of('\0', kFileHeaderBytes) != std::string::npos) {
     return Status::DataLoss(file.string() + " is not a ZooKeeper transaction log");
   }
-  for (std::string_view rest = SkipHeader(*bytes);;) {
-    const std::size_t offset = bytes->size() - rest.size();
+  for (std::string_view rest = SkipHeader(bytes);;) {
+    const std::size_t offset = bytes.size() - rest.size();
     const std::optional<LogRecord> record = TakeRecord(&rest);
     if (!record && !ContainsIntactRecord(rest)) return Status::Ok();
     JuteReader in(record && record->intact() ? record->bytes : "");

@@ -95,19 +95,16 @@ class ZooKeeperImporter {
     const Voters config_voters = ParseVotersFromConfig(mirror_.config());
     RETURN_IF_ERROR(CheckStopped(source_.servers));
     RETURN_IF_ERROR(CheckStopped(config_voters.election_ports));
-    Result<ElectionResult> election =
-        ElectServer(arguments_.directories, config_voters.ids.empty() ? voters_ : config_voters);
-    RETURN_IF_ERROR(election.status());
-    const ServerFiles& winner = election->winner;
+    ASSIGN_OR_RETURN(ElectionResult election,
+                     ElectServer(arguments_.directories, config_voters.ids.empty() ? voters_ : config_voters));
+    const ServerFiles& winner = election.winner;
     if (std::max(winner.last_zxid, winner.current_epoch << kCounterBits) < mirror_.last_zxid()) {
       return Status::FailedPrecondition("the directories end at " + FormatZxid(winner.last_zxid) +
                                         ", but the ensemble had reached " + FormatZxid(mirror_.last_zxid()) +
                                         ": copy them again");
     }
-    Result<Image> image = winner.Load();
-    RETURN_IF_ERROR(image.status());
-    image_ = *std::move(image);
-    election_ = *std::move(election);
+    ASSIGN_OR_RETURN(image_, winner.Load());
+    election_ = std::move(election);
     return Status::Ok();
   }
 

@@ -36,9 +36,8 @@ Status ListByZxid(const fs::path& folder, std::string_view prefix, ServerFiles::
 }
 
 Status ReadNumberFile(const fs::path& file, std::int64_t* number) {
-  const Result<std::string> text = ReadWholeFile(file);
-  RETURN_IF_ERROR(text.status());
-  std::istringstream in(*text);
+  ASSIGN_OR_RETURN(const std::string text, ReadWholeFile(file));
+  std::istringstream in(text);
   return in >> *number && *number >= 0 ? Status::Ok()
                                        : Status::DataLoss(file.string() + " does not contain a valid number");
 }

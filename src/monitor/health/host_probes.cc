@@ -21,12 +21,10 @@ std::int64_t NotAfter(const X509* certificate) {
 }
 
 Result<env::CertificatePtr> CertificateOfKey(const env::TlsOptions& files) {
-  Result<std::vector<env::CertificatePtr>> all = env::ReadCertificates("certificate", files.certificate_file);
-  if (!all.ok()) return all.status();
-  const Result<env::KeyPtr> key = env::ReadKey("key", files.key_file);
-  if (!key.ok()) return key.status();
-  for (env::CertificatePtr& certificate : *all) {
-    if (X509_check_private_key(certificate.get(), key->get()) == 1) return std::move(certificate);
+  ASSIGN_OR_RETURN(std::vector<env::CertificatePtr> all, env::ReadCertificates("certificate", files.certificate_file));
+  ASSIGN_OR_RETURN(const env::KeyPtr key, env::ReadKey("key", files.key_file));
+  for (env::CertificatePtr& certificate : all) {
+    if (X509_check_private_key(certificate.get(), key.get()) == 1) return std::move(certificate);
   }
   return Status::InvalidArgument(files.key_file + " is not its key");
 }

@@ -95,11 +95,10 @@ Result<std::string> ReadText(const std::string& path) {
 }  // namespace
 
 Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& path) {
-  const Result<std::string> text = ReadText(path);
-  if (!text.ok()) return text.status();
+  ASSIGN_OR_RETURN(const std::string text, ReadText(path));
   std::map<std::string, std::string> values;
   try {
-    const toml::table file = toml::parse(*text, path);
+    const toml::table file = toml::parse(text, path);
     for (const auto& [raw_key, value] : file) {
       std::string key(raw_key.str());
       std::replace(key.begin(), key.end(), '_', '-');
@@ -116,7 +115,7 @@ Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& pat
       values[key] = *std::move(flag_value);
     }
   } catch (const toml::parse_error& error) {
-    const std::string hint = MissingQuotesHint(*text, error.source().begin.line);
+    const std::string hint = MissingQuotesHint(text, error.source().begin.line);
     const std::string message = hint.empty() ? std::string(error.description()) : hint;
     return ErrorAt(path, error.source(),
                    message + (message.find("utf-8") == std::string::npos ? "" : ": save it as UTF-8"));

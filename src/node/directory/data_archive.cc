@@ -34,12 +34,11 @@ std::uint64_t NewestArchiveNumber(const std::vector<std::string>& names) {
 }
 
 Status MoveDataFiles(env::Disk& disk, const std::string& from, const std::string& to) {
-  const Result<std::vector<std::string>> names = disk.List(from);
-  if (!names.ok()) return names.status();
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(from));
   const auto join_path = [](const std::string& folder, const std::string& name) {
     return folder.empty() ? name : folder + "/" + name;
   };
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     const bool is_data_file = std::any_of(kDataFilePrefixes.begin(), kDataFilePrefixes.end(),
                                           [&](std::string_view prefix) { return name.starts_with(prefix); });
     if (is_data_file) RETURN_IF_ERROR(disk.Rename(join_path(from, name), join_path(to, name)));
@@ -51,9 +50,8 @@ Status MoveDataFiles(env::Disk& disk, const std::string& from, const std::string
 }  // namespace
 
 Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_file) {
-  const Result<std::vector<std::string>> names = disk.List("");
-  if (!names.ok()) return names.status();
-  const std::string folder = ArchiveFolder(NewestArchiveNumber(*names) + 1);
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(""));
+  const std::string folder = ArchiveFolder(NewestArchiveNumber(names) + 1);
   RETURN_IF_ERROR(disk.CreateDirectory(folder));
   RETURN_IF_ERROR(disk.SyncDirectory(""));
   RETURN_IF_ERROR(disk.Rename(cluster_file, folder + "/" + cluster_file));
@@ -63,9 +61,8 @@ Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_fil
 }
 
 Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::string& cluster_file) {
-  const Result<std::vector<std::string>> names = disk.List("");
-  if (!names.ok()) return names.status();
-  const std::string folder = ArchiveFolder(NewestArchiveNumber(*names));
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(""));
+  const std::string folder = ArchiveFolder(NewestArchiveNumber(names));
   if (!disk.Exists(folder + "/" + cluster_file)) return std::optional<std::string>();
   RETURN_IF_ERROR(MoveDataFiles(disk, "", folder));
   return std::optional(folder);

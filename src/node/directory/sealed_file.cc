@@ -33,21 +33,18 @@ Status WriteWhole(env::Disk& disk, const std::string& name, std::string_view con
   const std::string temporary = name + ".new";
   if (disk.Exists(temporary)) RETURN_IF_ERROR(disk.Remove(temporary));
   {
-    Result<std::unique_ptr<env::File>> file = disk.Create(temporary);
-    if (!file.ok()) return file.status();
-    RETURN_IF_ERROR((*file)->Write(0, content));
-    RETURN_IF_ERROR((*file)->Sync());
+    ASSIGN_OR_RETURN(std::unique_ptr<env::File> file, disk.Create(temporary));
+    RETURN_IF_ERROR(file->Write(0, content));
+    RETURN_IF_ERROR(file->Sync());
   }
   RETURN_IF_ERROR(disk.Rename(temporary, name));
   return disk.SyncDirectory("");
 }
 
 Result<std::string> ReadWhole(env::Disk& disk, const std::string& name) {
-  const Result<std::unique_ptr<env::File>> file = disk.Open(name);
-  if (!file.ok()) return file.status();
-  const Result<std::uint64_t> size = (*file)->Size();
-  if (!size.ok()) return size.status();
-  return (*file)->Read(0, *size);
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk.Open(name));
+  ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
+  return file->Read(0, size);
 }
 
 }  // namespace quorate::server

@@ -20,11 +20,10 @@ constexpr char kLogLock[] = "wal/lock";
 // Returns the number of bytes freed. The file stays, because creating it again might need space.
 Result<std::uint64_t> EmptyReserve(env::Disk& disk, const std::string& path) {
   if (!disk.Exists(path)) return std::uint64_t{0};
-  const Result<std::unique_ptr<env::File>> file = disk.Open(path);
-  RETURN_IF_ERROR(file.status());
-  Result<std::uint64_t> size = (*file)->Size();
-  RETURN_IF_ERROR((*file)->Truncate(0));
-  RETURN_IF_ERROR((*file)->Sync());  // Some file systems reuse the space only after a commit.
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk.Open(path));
+  Result<std::uint64_t> size = file->Size();
+  RETURN_IF_ERROR(file->Truncate(0));
+  RETURN_IF_ERROR(file->Sync());  // Some file systems reuse the space only after a commit.
   return size;
 }
 
@@ -49,11 +48,9 @@ void ReleaseReserve(env::Disk& disk, const std::string& path) {
 Status FillReserve(env::Disk& disk, const std::string& path) {
   const Result<std::unique_ptr<env::File>> file = disk.Exists(path) ? disk.Open(path) : disk.Create(path);
   RETURN_IF_ERROR(file.status());
-  const Result<std::uint64_t> size = (*file)->Size();
-  RETURN_IF_ERROR(size.status());
+  ASSIGN_OR_RETURN(const std::uint64_t size, (*file)->Size());
   const std::string block(kReserveBlockBytes, '\0');
-  for (std::uint64_t at = *size; at < kStartReserveBytes; at += block.size())
-    RETURN_IF_ERROR((*file)->Write(at, block));
+  for (std::uint64_t at = size; at < kStartReserveBytes; at += block.size()) RETURN_IF_ERROR((*file)->Write(at, block));
   return Status::Ok();
 }
 

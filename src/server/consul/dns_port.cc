@@ -15,10 +15,8 @@ DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& 
       responder_(settings, directory_, context.random.Next()) {}
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
-  const Result<std::uint16_t> port =
-      tcp_servers_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address);
-  RETURN_IF_ERROR(port.status());
-  address.port = *port;
+  ASSIGN_OR_RETURN(address.port,
+                   tcp_servers_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address));
   return udp_servers_.emplace_back(reactor_, responder_).Listen(address);
 }
 

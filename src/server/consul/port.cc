@@ -83,11 +83,10 @@ class PortImpl final : public Port {
 
   Status Listen(const std::vector<ClientAddress>& addresses) {
     if (addresses.empty()) return {};
-    const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", context_.config.etcd_tls);
-    if (!tls.ok()) return tls.status();
+    ASSIGN_OR_RETURN(const std::shared_ptr<env::TlsContext> tls, OpenTls("", context_.config.etcd_tls));
     for (const ClientAddress& address : addresses) {
       const Status status =
-          listener_.Bind(address.host_port.host, address.host_port.port, address.tls ? *tls : nullptr).status();
+          listener_.Bind(address.host_port.host, address.host_port.port, address.tls ? tls : nullptr).status();
       if (!status.ok()) return {status.code(), "--listen-consul: " + status.message()};
     }
     listener_.Accept();

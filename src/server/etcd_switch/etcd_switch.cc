@@ -103,14 +103,11 @@ Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
 
 Status EtcdSwitch::PrepareDirectory() {
   env::AsioExecutor executor;
-  const Result<std::unique_ptr<env::PosixDisk>> opened = env::PosixDisk::Open(config_.data_dir, executor);
-  if (!opened.ok()) return opened.status();
-  env::Disk& disk = **opened;
-  const Result<std::optional<SwitchState>> saved = LoadSwitchState(disk);
-  if (!saved.ok()) return saved.status();
-  const Result<bool> converted = ResumeConversion(disk, *saved);
-  if (!converted.ok()) return converted.status();
-  if (*converted || !HoldsEtcdData(disk)) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> opened, env::PosixDisk::Open(config_.data_dir, executor));
+  env::Disk& disk = *opened;
+  ASSIGN_OR_RETURN(const std::optional<SwitchState> saved, LoadSwitchState(disk));
+  ASSIGN_OR_RETURN(const bool converted, ResumeConversion(disk, saved));
+  if (converted || !HoldsEtcdData(disk)) {
     const bool recovers = config_.force_new_cluster && disk.Exists("cluster") && !locked_;
     return recovers ? RecoverUnlessSoleVoter(config_, disk) : Status::Ok();
   }
@@ -118,17 +115,14 @@ Status EtcdSwitch::PrepareDirectory() {
 
   RETURN_IF_ERROR(CheckLogFolderIsMovable(config_.data_dir));
   SetStatus("reading etcd's log");
-  RETURN_IF_ERROR(OpenEtcdDirectory(*saved));
-  Result<std::unique_ptr<StateExchange>> exchange = StateExchange::Open(config_, state_);
-  if (!exchange.ok()) return exchange.status();
-  exchange_ = *std::move(exchange);
+  RETURN_IF_ERROR(OpenEtcdDirectory(saved));
+  ASSIGN_OR_RETURN(exchange_, StateExchange::Open(config_, state_));
   if (config_.force_new_cluster && state_.log.membership.Voters() != std::vector{state_.log.owner}) {
     RETURN_IF_ERROR(ForceNewCluster(disk));
   } else {
     for (;; std::this_thread::sleep_for(kStepInterval)) {
-      const Result<bool> prepared = Step(disk);
-      if (!prepared.ok()) return prepared.status();
-      if (*prepared) break;
+      ASSIGN_OR_RETURN(const bool prepared, Step(disk));
+      if (prepared) break;
     }
   }
   RETURN_IF_ERROR(FinishSwitch(disk, state_, config_).status());
@@ -161,10 +155,7 @@ Result<bool> EtcdSwitch::ResumeConversion(env::Disk& disk, const std::optional<S
 }
 
 Status EtcdSwitch::OpenEtcdDirectory(const std::optional<SwitchState>& saved) {
-  Result<std::unique_ptr<etcd_file::EtcdDirectory>> etcd =
-      etcd_file::EtcdDirectory::Open(config_.data_dir, config_.wal_dir);
-  if (!etcd.ok()) return etcd.status();
-  etcd_ = *std::move(etcd);
+  ASSIGN_OR_RETURN(etcd_, etcd_file::EtcdDirectory::Open(config_.data_dir, config_.wal_dir));
   RETURN_IF_ERROR(etcd_->membership().status());
   const auto is_corrupt = [](const coord::Alarm& alarm) { return alarm.type == coord::AlarmType::kCorrupt; };
   if (std::ranges::any_of(etcd_->alarms(), is_corrupt) && !config_.force_new_cluster) {

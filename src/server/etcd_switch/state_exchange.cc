@@ -73,9 +73,8 @@ std::optional<std::string> AnswerAsConverted(const ServeConfig& config, bool has
 }
 
 Result<std::unique_ptr<StateExchange>> StateExchange::Open(const ServeConfig& config, const SwitchState& state) {
-  Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config.peer_tls);
-  if (!tls.ok()) return tls.status();
-  std::unique_ptr<StateExchange> exchange(new StateExchange(state, *tls));
+  ASSIGN_OR_RETURN(std::shared_ptr<env::TlsContext> tls, OpenTls("peer-", config.peer_tls));
+  std::unique_ptr<StateExchange> exchange(new StateExchange(state, tls));
   const std::vector<Member> members = AddressesOf(state.log.membership.members);
   exchange->cluster_ = state.cluster;
   exchange->own_address_ = config.advertise_peer;
@@ -91,13 +90,11 @@ Result<std::unique_ptr<StateExchange>> StateExchange::Open(const ServeConfig& co
   options.protocol = consensus::ProtocolName(config.protocol);
   options.listen = config.listen_peer.ToString();
   options.also_listen = config.more_listen_peers;
-  options.tls = *std::move(tls);
+  options.tls = std::move(tls);
   options.on_join = std::bind_front(&StateExchange::Answer, exchange.get());
   options.only_join = true;
-  Result<std::unique_ptr<env::TcpTransport>> transport =
-      env::TcpTransport::Open(exchange->executor_, exchange->random_, std::move(options));
-  if (!transport.ok()) return transport.status();
-  exchange->transport_ = *std::move(transport);
+  ASSIGN_OR_RETURN(exchange->transport_,
+                   env::TcpTransport::Open(exchange->executor_, exchange->random_, std::move(options)));
   exchange->server_ = std::thread([self = exchange.get()] {
     self->transport_->Start(self);
     self->executor_.After(kIdleTimerNs, [] {});

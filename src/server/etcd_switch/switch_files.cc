@@ -83,32 +83,29 @@ Status Convert(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>&
   const ServeConfig& config = options.config;
   const ScratchDirectory scratch(config.data_dir + "/recovery.scratch");
   options.progress = [](const std::string& line) { LogInfo(line); };
-  Result<SourceState> state = ReadEtcdDirectory(etcd, options, scratch.path());
-  if (!state.ok()) return state.status();
+  ASSIGN_OR_RETURN(SourceState state, ReadEtcdDirectory(etcd, options, scratch.path()));
   const auto level =
-      std::max<std::uint32_t>(state->header.feature_level, std::min(kSwitchLevel, config.feature_level_max));
-  state->header.feature_level = level;
-  state->adjust_row = std::bind_front(AdjustRow, level, 2 * config.election_ns);
+      std::max<std::uint32_t>(state.header.feature_level, std::min(kSwitchLevel, config.feature_level_max));
+  state.header.feature_level = level;
+  state.adjust_row = std::bind_front(AdjustRow, level, 2 * config.election_ns);
   if (options.keeps_identity) {
-    state->member_rows = MemberRows(*etcd->membership());
+    state.member_rows = MemberRows(*etcd->membership());
     // Clients such as Patroni distrust a member whose term is lower than one that they have seen in the same cluster.
-    state->header.meta.ballot.number = std::max<std::uint64_t>(1, etcd->end().term);
+    state.header.meta.ballot.number = std::max<std::uint64_t>(1, etcd->end().term);
   }
   RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
   RETURN_IF_ERROR(disk.SyncDirectory(""));
   options.config.data_dir += std::string("/") + kRecoveredDirectory;
-  return RestoreFrom(*state, options).status();
+  return RestoreFrom(state, options).status();
 }
 
 }  // namespace
 
 Result<std::optional<SwitchState>> LoadSwitchState(env::Disk& disk) {
   if (!disk.Exists(kSwitchFile)) return std::optional<SwitchState>();
-  const Result<std::string> content = ReadWhole(disk, kSwitchFile);
-  if (!content.ok()) return content.status();
-  const Result<std::string_view> fields = Unseal(*content, kSwitchMagic, kSwitchFile);
-  if (!fields.ok()) return fields.status();
-  std::optional<SwitchState> state = DecodeSwitchState(*fields);
+  ASSIGN_OR_RETURN(const std::string content, ReadWhole(disk, kSwitchFile));
+  ASSIGN_OR_RETURN(const std::string_view fields, Unseal(content, kSwitchMagic, kSwitchFile));
+  std::optional<SwitchState> state = DecodeSwitchState(fields);
   if (!state) return Status::DataLoss("the file \"switch\" in the data directory does not decode");
   if (!disk.Exists(kBlockerFile)) state->phase = Phase::kWaiting;
   return state;
@@ -132,18 +129,15 @@ Status PrepareConvertedMember(env::Disk& disk, const std::shared_ptr<etcd_file::
   options.config.self = ReplicaId(etcd->log().member());
   options.config.token = SwitchedToken(config.token, etcd->end().term, etcd->end().index);
   options.config.initial_voters = etcd->membership()->Voters();
-  Result<std::vector<Member>> members = MembersIncluding(options.config.self, *etcd->membership(), config);
-  if (!members.ok()) return members.status();
-  options.config.members = *std::move(members);
+  ASSIGN_OR_RETURN(options.config.members, MembersIncluding(options.config.self, *etcd->membership(), config));
   return Convert(disk, etcd, std::move(options));
 }
 
 Status PrepareEmptyMember(env::Disk& disk, ReplicaId self, const SwitchState& converted, const ServeConfig& config) {
-  Result<std::vector<Member>> members = MembersIncluding(self, converted.accepted.membership, config);
-  if (!members.ok()) return members.status();
+  ASSIGN_OR_RETURN(std::vector<Member> members, MembersIncluding(self, converted.accepted.membership, config));
   ClusterFile file;
   file.token = SwitchedToken(config.token, converted.accepted.end.term, converted.accepted.end.index);
-  file.members = *std::move(members);
+  file.members = std::move(members);
   file.directory = env::OsRandom().Next() | 1;
   file.cluster = converted.cluster;
   file.self = self;
@@ -164,22 +158,20 @@ Status PrepareEmptyMember(env::Disk& disk, ReplicaId self, const SwitchState& co
 Status PrepareRecoveredMember(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd,
                               const ServeConfig& config) {
   const ReplicaId self(etcd->log().member());
-  Result<std::vector<Member>> members = MembersIncluding(self, *etcd->membership(), config);
-  if (!members.ok()) return members.status();
+  ASSIGN_OR_RETURN(std::vector<Member> members, MembersIncluding(self, *etcd->membership(), config));
   RestoreOptions options;
   options.bump = kDefaultBump;
   options.config = config;
   options.config.token = RecoveredToken(config.token, ClusterId(etcd->log().cluster()));
-  options.config.members = {*std::ranges::find(*members, self, &Member::id)};
+  options.config.members = {*std::ranges::find(members, self, &Member::id)};
   return Convert(disk, etcd, std::move(options));
 }
 
 Result<bool> FinishSwitch(env::Disk& disk, SwitchState state, const ServeConfig& config) {
-  const Result<std::optional<std::string>> folder = FinishRecovery(disk);
-  if (!folder.ok()) return folder.status();
-  if (*folder) {
+  ASSIGN_OR_RETURN(const std::optional<std::string> folder, FinishRecovery(disk));
+  if (folder) {
     // The folder is empty, unless the directory had entries with the names of Quorate's files.
-    const std::filesystem::path path = std::filesystem::path(config.data_dir) / **folder;
+    const std::filesystem::path path = std::filesystem::path(config.data_dir) / *folder;
     std::error_code error;
     std::filesystem::remove(path / ".arriving", error);
     if (!std::filesystem::remove(path, error))

@@ -33,9 +33,7 @@ Status PrefixWithFlag(const std::string& flag, const Status& status) {
 }  // namespace
 
 Status ClientEndpoints::LoadFlagFiles() {
-  Result<std::shared_ptr<const frontend::etcd::JwtKeys>> keys = ReadTokenKeys(config_);
-  if (!keys.ok()) return keys.status();
-  jwt_keys_ = *std::move(keys);
+  ASSIGN_OR_RETURN(jwt_keys_, ReadTokenKeys(config_));
   RETURN_IF_ERROR(CheckSeparateCas(config_));
   return CheckDatabases(config_);
 }
@@ -50,14 +48,13 @@ Status ClientEndpoints::Bind() {
   limits.max_streams_per_connection = config_.max_streams;
   limits.ping_min_interval_ns = config_.ping_min_interval_ns;
   limits.http_filter = EtcdPortFilter(config_);
-  Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", config_.etcd_tls);
-  if (!tls.ok()) return tls.status();
+  ASSIGN_OR_RETURN(std::shared_ptr<env::TlsContext> tls, OpenTls("", config_.etcd_tls));
   RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_,
-                       space_cas_.ForServerNames(config_.space_domains, *tls)));
+                       space_cas_.ForServerNames(config_.space_domains, tls)));
   if (!etcd_listener_)
     // For the spaces' ports.
     etcd_listener_ = std::make_unique<net::Listener>(reactor_, limits, &fronts_.etcd, &fronts_.etcd);
-  client_tls_ = *tls;
+  client_tls_ = tls;
   limits.max_connections = descriptors_.admin_connections;
   limits.http_filter = AdminPortFilter(config_);
   std::vector<ClientAddress> admin;
@@ -66,7 +63,7 @@ Status ClientEndpoints::Bind() {
   if (admin_listener_) admin_listener_->Accept();
   limits.http_filter = nullptr;  // As in etcd, the metrics port answers probes under any host name.
   RETURN_IF_ERROR(
-      Bind(config_.listen_metrics, "listen-metrics-urls", limits, &fronts_.probes, nullptr, &probe_listener_, *tls));
+      Bind(config_.listen_metrics, "listen-metrics-urls", limits, &fronts_.probes, nullptr, &probe_listener_, tls));
   if (probe_listener_) probe_listener_->Accept();
   return Status::Ok();
 }
@@ -248,9 +245,7 @@ Status ClientEndpoints::OpenConsul() {
       config_, deps_->host, *backend_,           reactor_,      executor_,
       clock_,  random_,     ConsulDescriptors(), deps_->linked, NewCounters(ClientProtocol::kConsul)};
   context.frames_from = [this](ReplicaId peer) { return deps_->transport.peers()[peer].frames; };
-  Result<std::unique_ptr<consul::Port>> port = consul::Port::Open(context);
-  if (!port.ok()) return port.status();
-  consul_ = *std::move(port);
+  ASSIGN_OR_RETURN(consul_, consul::Port::Open(context));
   return Status::Ok();
 }
 

@@ -156,9 +156,8 @@ Result<std::optional<std::string>> SpaceRouter::BoundSpace(const net::Connection
 
 Result<SpaceFrontend*> SpaceRouter::Route(const net::ConnectionOrigin* entrance,
                                           const std::optional<std::string>& requested) {
-  const Result<std::optional<std::string>> bound = BoundSpace(entrance, requested);
-  if (!bound.ok()) return bound.status();
-  if (const std::optional<std::string>& name = *bound) return GetOrCreateFrontend(*name);
+  ASSIGN_OR_RETURN(const std::optional<std::string> bound, BoundSpace(entrance, requested));
+  if (bound) return GetOrCreateFrontend(*bound);
   if (requested && *requested != coord::kDefaultSpace) return GetOrCreateFrontend(*requested);
   return {nullptr};
 }

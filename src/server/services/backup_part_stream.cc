@@ -6,11 +6,11 @@ namespace quorate::server {
 
 Result<std::unique_ptr<BackupPartStream>> BackupPartStream::Open(host::GroupHost& host, SpaceFilePart part,
                                                                  wal::Log* log) {
-  Result<std::unique_ptr<coord::SnapshotDownload>> snapshot = host.backend().OpenSnapshot(coord::SnapshotFormat::kOurs);
-  if (!snapshot.ok()) return snapshot.status();
+  ASSIGN_OR_RETURN(std::unique_ptr<coord::SnapshotDownload> snapshot,
+                   host.backend().OpenSnapshot(coord::SnapshotFormat::kOurs));
   std::unique_ptr<BackupPartStream> stream(new BackupPartStream());
   stream->part_ = std::move(part);
-  stream->snapshot_ = *std::move(snapshot);
+  stream->snapshot_ = std::move(snapshot);
   stream->log_ = log;
   stream->last_index_ = host.machine().applied();
   return stream;

@@ -52,11 +52,11 @@ Status BackupPins::PinNow(const v1::BackupPart& part) {
   if (!backups_.contains(part.pin()) && backups_.size() >= kBackupsMax) {
     return Status::ResourceExhausted(std::to_string(kBackupsMax) + " backups are under way");
   }
-  Result<std::unique_ptr<BackupPartStream>> stream =
+  ASSIGN_OR_RETURN(
+      std::unique_ptr<BackupPartStream> stream,
       BackupPartStream::Open(*host, {row != nullptr ? std::optional(*row) : std::nullopt, part.parts_behind()},
-                             part.with_log() && row != nullptr ? &manager_.context().node.log : nullptr);
-  if (!stream.ok()) return stream.status();
-  backups_[part.pin()].parts[group] = {std::move(main_thread_pin), *std::move(stream)};
+                             part.with_log() && row != nullptr ? &manager_.context().node.log : nullptr));
+  backups_[part.pin()].parts[group] = {std::move(main_thread_pin), std::move(stream)};
   Renew(part.pin());
   return Status::Ok();
 }

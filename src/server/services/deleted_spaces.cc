@@ -146,12 +146,10 @@ v1::BackupParts DeletedSpaces::List() const {
 
 Result<BackupPartStream::Chunk> DeletedSpaces::Read(const v1::ReadPartRequest& request) const {
   RETURN_IF_ERROR(coord::ValidateLabel("space", request.part().name()));
-  const Result<std::unique_ptr<env::File>> file = disk_.Open(DeletedPath(DeletedFileName(request.part())));
-  if (!file.ok()) return file.status();
-  Result<std::string> bytes = (*file)->Read(request.offset(), kDeletedChunkBytes);
-  if (!bytes.ok()) return bytes.status();
-  const bool last = bytes->size() < kDeletedChunkBytes;
-  return BackupPartStream::Chunk{Bytes(*std::move(bytes)), last};
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk_.Open(DeletedPath(DeletedFileName(request.part()))));
+  ASSIGN_OR_RETURN(std::string bytes, file->Read(request.offset(), kDeletedChunkBytes));
+  const bool last = bytes.size() < kDeletedChunkBytes;
+  return BackupPartStream::Chunk{Bytes(std::move(bytes)), last};
 }
 
 void DeletedSpaces::Tick() {

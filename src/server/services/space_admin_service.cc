@@ -30,19 +30,18 @@ Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolic
   if (!request.zone().empty()) RETURN_IF_ERROR(coord::ValidateLabel("zone", request.zone()));
   if (request.has_zone()) policy.SetZone(request.node(), request.zone());
   if (request.role().empty()) return Status::Ok();
-  const Result<coord::NodeRole> role = coord::ParseNodeRole(request.role());
-  if (!role.ok()) return role.status();
-  if (coord::NeverVotes(*role) && node.ok() && !node->is_learner) {
+  ASSIGN_OR_RETURN(const coord::NodeRole role, coord::ParseNodeRole(request.role()));
+  if (coord::NeverVotes(role) && node.ok() && !node->is_learner) {
     return Status::FailedPrecondition("quorate: " + node->name + " is a voter, and cannot become a " + request.role() +
                                       ". Remove it, and add it again with: quorate member add --role " +
                                       request.role());
   }
-  if (coord::NeverVotes(*role) && node.ok() && node->replica_count != 0) {
+  if (coord::NeverVotes(role) && node.ok() && node->replica_count != 0) {
     return Status::FailedPrecondition(
         "quorate: " + node->name +
         " votes in some spaces. Empty it with --drain, and then set the role together with --drain=false");
   }
-  policy.SetRole(request.node(), *role);
+  policy.SetRole(request.node(), role);
   return Status::Ok();
 }
 

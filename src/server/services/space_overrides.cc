@@ -115,8 +115,7 @@ void DescribeOverrides(const coord::SpaceOverrides& overrides, v1::SpaceRequest*
 
 Status CheckSpaceCa(const ServeConfig& config, const v1::SpaceRequest& request) {
   if (request.trusted_ca().empty()) return Status::Ok();
-  const Result<Certificates> certificates = ParseTrustedCa(request.trusted_ca());
-  if (!certificates.ok()) return certificates.status();
+  ASSIGN_OR_RETURN(const Certificates certificates, ParseTrustedCa(request.trusted_ca()));
   std::vector<const env::TlsOptions*> ports{&config.etcd_tls, &config.peer_tls};
   const bool zookeeper_tls = config.zookeeper != nullptr && config.zookeeper->auth.listen_secure;
   if (zookeeper_tls) ports.push_back(&config.zookeeper->auth.tls->options());
@@ -127,7 +126,7 @@ Status CheckSpaceCa(const ServeConfig& config, const v1::SpaceRequest& request) 
   }
   for (const env::TlsOptions* port : ports) {
     for (const env::CertificatePtr& trusted : TrustedBy(*port)) {
-      for (const env::CertificatePtr& own : *certificates) {
+      for (const env::CertificatePtr& own : certificates) {
         if (!HasKeyOrSignatureOf(own.get(), trusted.get())) continue;
         return Status::InvalidArgument("quorate: " + port->ca_file + " on node " + config.name + " already trusts " +
                                        env::QuotedSubject(own.get()) +

@@ -90,12 +90,11 @@ class EnsembleDetector {
   // Returns true if AskToJoin() can take over. Members without a zoo.cfg and older builds give no report, so only this
   // question reveals their cluster.
   Result<bool> AskForMembership() {
-    const Result<std::vector<JoinAnswer>> answers = AskEachOnce(config_, peers_);
-    if (!answers.ok()) return answers.status();
-    for (const JoinAnswer& answer : *answers) {
+    ASSIGN_OR_RETURN(const std::vector<JoinAnswer> answers, AskEachOnce(config_, peers_));
+    for (const JoinAnswer& answer : answers) {
       if (answer.unknown || answer.refusal.empty()) MustJoin();
     }
-    if (!std::ranges::all_of(*answers, &JoinAnswer::unknown)) return true;
+    if (!std::ranges::all_of(answers, &JoinAnswer::unknown)) return true;
     return knows_address_ && !config_.join;
   }
 

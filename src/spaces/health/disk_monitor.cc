@@ -18,11 +18,10 @@ constexpr std::uint64_t kStandstillFreshNs = 300 * kMillisecond;  // A group rep
 constexpr const char* kProbeFiles[] = {"wal/probe.new", "snapshots/probe.gone"};
 
 Status AllocateAndSync(env::Disk& disk, const std::string& path, std::uint64_t bytes) {
-  const Result<std::unique_ptr<env::File>> file = disk.Create(path);
-  if (!file.ok()) return file.status();
-  RETURN_IF_ERROR((*file)->Write(0, "probe"));  // Preallocate would fill an empty file with zeros.
-  RETURN_IF_ERROR((*file)->Preallocate(bytes));
-  return (*file)->Sync();
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk.Create(path));
+  RETURN_IF_ERROR(file->Write(0, "probe"));  // Preallocate would fill an empty file with zeros.
+  RETURN_IF_ERROR(file->Preallocate(bytes));
+  return file->Sync();
 }
 
 Status ProbeFiles(env::Disk& disk, std::uint64_t bytes) {

@@ -109,14 +109,11 @@ Result<coord::Space> SpaceRestorer::PrepareRestore(coord::Space requested, bool 
     row->name += kReplacementSuffix;
     row->ports.clear();
   }
-  Result<std::unique_ptr<store::Engine>> engine = context_.store.Open(row->group, LogIndex(1));
-  if (!engine.ok()) return engine.status();
-  restore->engine = std::make_unique<ErrorIsolatingEngine>(*std::move(engine));
+  ASSIGN_OR_RETURN(std::unique_ptr<store::Engine> engine, context_.store.Open(row->group, LogIndex(1)));
+  restore->engine = std::make_unique<ErrorIsolatingEngine>(std::move(engine));
   coord::MachineOptions options = context_.options.machine;
   options.group = row->group;
-  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), *restore->engine);
-  if (!machine.ok()) return machine.status();
-  restore->machine = *std::move(machine);
+  ASSIGN_OR_RETURN(restore->machine, coord::Machine::Open(std::move(options), *restore->engine));
   manager_.replicas().Reserve(row->group);
   restores_[row->group] = std::move(restore);
   return row;

@@ -36,14 +36,10 @@ Status Replica::Start(Hooks hooks) {
   const host::NodeServices& node = context_.node;
   env::Executor& executor = strand_->executor();
   wal::Journal& log = strand_->movable() ? static_cast<wal::Journal&>(log_) : node.log;
-  Result<std::unique_ptr<store::Engine>> engine =
-      context_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group));
-  if (!engine.ok()) return engine.status();
-  engine_ = *std::move(engine);
+  ASSIGN_OR_RETURN(engine_, context_.store.OpenOn(executor, spec_.group, node.log.first(spec_.group)));
   coord::MachineOptions machine_options = context_.options.machine;
   machine_options.group = spec_.group;
-  Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(machine_options), *engine_);
-  if (!machine.ok()) return machine.status();
+  ASSIGN_OR_RETURN(std::unique_ptr<coord::Machine> machine, coord::Machine::Open(std::move(machine_options), *engine_));
 
   on_activity_ = std::move(hooks.on_activity);
   host::HostHooks host_hooks;
@@ -63,11 +59,9 @@ Status Replica::Start(Hooks hooks) {
     host_hooks.wrap_machine = [this](coord::Machine& own_machine) {
       return context_.options.observe(spec_, own_machine);
     };
-  Result<std::unique_ptr<host::GroupHost>> host = host::GroupHost::Start(MakeHostOptions(std::move(hooks.on_damage)),
-                                                                         {log, links_, node.disk, executor, node.clock},
-                                                                         std::move(host_hooks), *std::move(machine));
-  if (!host.ok()) return host.status();
-  host_ = *std::move(host);
+  ASSIGN_OR_RETURN(host_, host::GroupHost::Start(MakeHostOptions(std::move(hooks.on_damage)),
+                                                 {log, links_, node.disk, executor, node.clock}, std::move(host_hooks),
+                                                 std::move(machine)));
   reconciler_.emplace(context_, *this);
   links_.Start(&host_->group());
   for (const ReplicaId voter : spec_.voters) links_.AddPeer(voter);

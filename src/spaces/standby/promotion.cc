@@ -23,10 +23,10 @@ bool IsDecidedByLedger(const std::string& key) {
 
 Status EndConsulSession(host::OfflineMachine& group, const std::string& id) {
   namespace consul = coord::consul;
-  const Result<coord::CommandOutcome> applied =
-      group.Execute({{}, consul::EncodeOperations({consul::Op(consul::Verb::kDelete, consul::Session{.id = id})})});
-  if (!applied.ok()) return applied.status();
-  const consul::Outcome outcome = consul::DecodeOutcome(std::get<coord::ConsulChanged>(applied->body));
+  ASSIGN_OR_RETURN(
+      const coord::CommandOutcome applied,
+      group.Execute({{}, consul::EncodeOperations({consul::Op(consul::Verb::kDelete, consul::Session{.id = id})})}));
+  const consul::Outcome outcome = consul::DecodeOutcome(std::get<coord::ConsulChanged>(applied.body));
   return outcome.failures.empty() ? Status() : Status::Internal(outcome.failures.front().message);
 }
 
@@ -80,11 +80,10 @@ void Promotion::AddOutcome(GroupId group, const replica::SnapshotRow& row) {
 
 Status Promotion::ReadLedger(host::OfflineMachine& group) {
   const txn::KeyRange range = txn::AllEntriesRange("");
-  const Result<coord::RangeResponse> read = group.machine().Range({range.first, range.end});
-  if (!read.ok()) return read.status();
+  ASSIGN_OR_RETURN(const coord::RangeResponse read, group.machine().Range({range.first, range.end}));
   std::vector<txn::StoredValue> values;
-  values.reserve(read->kvs.size());
-  for (const store::KeyValue& kv : read->kvs)
+  values.reserve(read.kvs.size());
+  for (const store::KeyValue& kv : read.kvs)
     values.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
   for (const txn::Entry& entry : txn::ParseEntries(values)) {
     const std::string key = entry.id + "/" + std::to_string(entry.attempt);

@@ -51,21 +51,16 @@ Result<client::StoreAccess> MakeStoreAccess(const Arguments& arguments) {
     options.ca_file = arguments.cacert;
     options.certificate_file = arguments.cert;
     options.key_file = arguments.key;
-    Result<std::shared_ptr<env::TlsContext>> tls_context = env::TlsContext::Open(std::move(options));
-    if (!tls_context.ok()) return tls_context.status();
-    tls = *std::move(tls_context);
+    ASSIGN_OR_RETURN(tls, env::TlsContext::Open(std::move(options)));
   }
-  Result<std::vector<client::Endpoint>> endpoints =
-      client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints, tls));
-  if (!endpoints.ok()) return endpoints.status();
+  ASSIGN_OR_RETURN(std::vector<client::Endpoint> endpoints,
+                   client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints, tls)));
   client::ClientOptions options;
   options.user = arguments.user;
   if (!arguments.password_file.empty()) {
-    Result<std::string> password = dtx::ReadSecret(arguments.password_file);
-    if (!password.ok()) return password.status();
-    options.password = *std::move(password);
+    ASSIGN_OR_RETURN(options.password, dtx::ReadSecret(arguments.password_file));
   }
-  return client::StoreAccess{*std::move(endpoints), std::move(options)};
+  return client::StoreAccess{std::move(endpoints), std::move(options)};
 }
 
 std::string HostName() {

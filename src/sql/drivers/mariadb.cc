@@ -66,18 +66,16 @@ Result<Rows> RunQuery(MYSQL* connection, const std::string& sql) {
 
 // Returns the last column of the first row, or an empty string if there is none or it is NULL.
 Result<std::string> QueryValue(MYSQL* connection, const std::string& sql) {
-  const Result<Rows> rows = RunQuery(connection, sql);
-  if (!rows.ok()) return rows.status();
-  const MYSQL_ROW row = *rows == nullptr ? nullptr : mysql_fetch_row(rows->get());
-  const char* const value = row == nullptr ? nullptr : row[mysql_num_fields(rows->get()) - 1];
+  ASSIGN_OR_RETURN(const Rows rows, RunQuery(connection, sql));
+  const MYSQL_ROW row = rows == nullptr ? nullptr : mysql_fetch_row(rows.get());
+  const char* const value = row == nullptr ? nullptr : row[mysql_num_fields(rows.get()) - 1];
   return std::string(value == nullptr ? "" : value);
 }
 
 // A replica may lag behind its primary, and ending a branch on a replica would break replication.
 Status CheckIsPrimary(MYSQL* connection) {
-  const Result<std::string> read_only = QueryValue(connection, "SELECT @@read_only");
-  if (!read_only.ok()) return read_only.status();
-  if (*read_only == "0" || *read_only == "OFF") return Status::Ok();
+  ASSIGN_OR_RETURN(const std::string read_only, QueryValue(connection, "SELECT @@read_only"));
+  if (read_only == "0" || read_only == "OFF") return Status::Ok();
   return Status::Unavailable(
       "the server is a standby (read_only is on): add the primary to `host` in the file of databases");
 }
@@ -180,11 +178,11 @@ class MariaDb final : public Database {
   explicit MariaDb(DatabaseConfig config) : config_(std::move(config)) {}
 
   Result<std::vector<std::string>> FindConfigProblems() override {
-    const Result<Rows> rows =
-        Run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'wsrep_on')");
-    if (!rows.ok()) return rows.status();
+    ASSIGN_OR_RETURN(
+        const Rows rows,
+        Run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'wsrep_on')"));
     std::vector<std::string> problems;
-    while (const MYSQL_ROW row = mysql_fetch_row(rows->get())) {
+    while (const MYSQL_ROW row = mysql_fetch_row(rows.get())) {
       const std::string_view name = row[0];
       const std::string_view value = row[1];
       if (name == "wsrep_on" && value == "ON")
@@ -198,16 +196,15 @@ class MariaDb final : public Database {
   }
 
   Result<std::vector<txn::PreparedBranch>> ListPrepared() override {
-    const Result<Rows> rows = Run("XA RECOVER");
-    if (!rows.ok()) return rows.status();
+    ASSIGN_OR_RETURN(const Rows rows, Run("XA RECOVER"));
     // A switchover demotes the primary without closing its connections.
     if (Status primary = CheckIsPrimary(connection_.get()); !primary.ok()) {
       connection_.reset();
       return primary;
     }
     std::vector<txn::PreparedBranch> prepared;
-    while (const MYSQL_ROW row = mysql_fetch_row(rows->get())) {
-      const unsigned long* const lengths = mysql_fetch_lengths(rows->get());
+    while (const MYSQL_ROW row = mysql_fetch_row(rows.get())) {
+      const unsigned long* const lengths = mysql_fetch_lengths(rows.get());
       const std::int64_t format = std::strtoll(row[0], nullptr, 10);
       const std::size_t gtrid_length = std::strtoul(row[1], nullptr, 10);
       const std::string_view data(row[3], lengths[3]);
@@ -227,27 +224,23 @@ class MariaDb final : public Database {
   }
 
   Result<std::unique_ptr<Session>> OpenSession(int timeout_seconds) override {
-    Result<Connection> connection = FindPrimary(config_, &primary_, timeout_seconds);
-    if (!connection.ok()) return connection.status();
+    ASSIGN_OR_RETURN(Connection connection, FindPrimary(config_, &primary_, timeout_seconds));
     // Outside strict mode the server cuts or replaces values that a column cannot store, and only warns.
     RETURN_IF_ERROR(
-        RunQuery(connection->get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
+        RunQuery(connection.get(), "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')").status());
     // The warning about a partial rollback names no table, and by then the server may be unreachable.
-    Result<std::string> tables =
-        QueryValue(connection->get(),
-                   "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
-                   "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
-                   "WHERE table_schema = DATABASE() AND transactions = 'NO'");
-    if (!tables.ok()) return tables.status();
-    return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(*std::move(connection), *std::move(tables)));
+    ASSIGN_OR_RETURN(std::string tables,
+                     QueryValue(connection.get(),
+                                "SELECT GROUP_CONCAT(table_name, ' (', engine, ')' ORDER BY table_name SEPARATOR ', ') "
+                                "FROM information_schema.tables JOIN information_schema.engines USING (engine) "
+                                "WHERE table_schema = DATABASE() AND transactions = 'NO'"));
+    return std::unique_ptr<Session>(std::make_unique<MariaDbSession>(std::move(connection), std::move(tables)));
   }
 
  private:
   Result<Rows> Run(const std::string& sql) {
     if (connection_ == nullptr) {
-      Result<Connection> connection = FindPrimary(config_, &primary_, kTimeoutSeconds);
-      if (!connection.ok()) return connection.status();
-      connection_ = *std::move(connection);
+      ASSIGN_OR_RETURN(connection_, FindPrimary(config_, &primary_, kTimeoutSeconds));
     }
     Result<Rows> rows = RunQuery(connection_.get(), sql);
     if (!rows.ok() && rows.status().code() == StatusCode::kUnavailable) connection_.reset();

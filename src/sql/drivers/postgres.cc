@@ -178,9 +178,8 @@ class PostgresSession final : public Session {
   }
 
   Result<std::uint64_t> Execute(const Statement& statement) override {
-    const Result<Rows> rows = RunQuery(connection_.get(), statement, timeout_seconds_);
-    if (!rows.ok()) return rows.status();
-    const std::string_view tag = PQcmdStatus(rows->get());
+    ASSIGN_OR_RETURN(const Rows rows, RunQuery(connection_.get(), statement, timeout_seconds_));
+    const std::string_view tag = PQcmdStatus(rows.get());
     // ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK AND CHAIN, and COMMIT AND CHAIN leaves a transaction open.
     if (tag == "ROLLBACK" && ApplicationName() == original_application_name_)
       return Status::FailedPrecondition("a statement has rolled the transaction back");
@@ -188,7 +187,7 @@ class PostgresSession final : public Session {
       remaining_changes_ = "the statements before this one, which ran " + std::string(tag) + ": " + statement.sql;
       return Status::FailedPrecondition("a statement has ended the transaction");
     }
-    return std::uint64_t{std::strtoull(PQcmdTuples(rows->get()), nullptr, 10)};
+    return std::uint64_t{std::strtoull(PQcmdTuples(rows.get()), nullptr, 10)};
   }
 
   std::string RollBack() override {
@@ -216,13 +215,13 @@ class Postgres final : public Database {
   explicit Postgres(DatabaseConfig config) : config_(std::move(config)) {}
 
   Result<std::vector<std::string>> FindConfigProblems() override {
-    const Result<Rows> rows =
-        Run({"SELECT name, setting FROM pg_settings WHERE name IN ('max_prepared_transactions', 'fsync')", {}});
-    if (!rows.ok()) return rows.status();
+    ASSIGN_OR_RETURN(
+        const Rows rows,
+        Run({"SELECT name, setting FROM pg_settings WHERE name IN ('max_prepared_transactions', 'fsync')", {}}));
     std::vector<std::string> problems;
-    for (int i = 0; i < PQntuples(rows->get()); ++i) {
-      const std::string_view name = PQgetvalue(rows->get(), i, 0);
-      const std::string_view value = PQgetvalue(rows->get(), i, 1);
+    for (int i = 0; i < PQntuples(rows.get()); ++i) {
+      const std::string_view name = PQgetvalue(rows.get(), i, 0);
+      const std::string_view value = PQgetvalue(rows.get(), i, 1);
       if (name == "fsync" && value == "off")
         problems.emplace_back("fsync is off, so prepared transactions may be lost: set fsync = on in postgresql.conf");
       if (name == "max_prepared_transactions" && value == "0") {
@@ -237,18 +236,17 @@ class Postgres final : public Database {
   Result<std::vector<txn::PreparedBranch>> ListPrepared() override {
     // Lists only this database, because a branch can be ended only over a connection to its own database.
     // The same query checks the server's role, because a pooler may send each query to another server.
-    const Result<Rows> rows =
-        Run({"SELECT pg_is_in_recovery(), gid, NULLIF(owner, current_user) FROM (SELECT) one "
-             "LEFT JOIN pg_prepared_xacts ON database = current_database()"});
-    if (!rows.ok()) return rows.status();
-    if (Status primary = CheckNotStandby(rows->get()); !primary.ok()) {
+    ASSIGN_OR_RETURN(const Rows rows,
+                     Run({"SELECT pg_is_in_recovery(), gid, NULLIF(owner, current_user) FROM (SELECT) one "
+                          "LEFT JOIN pg_prepared_xacts ON database = current_database()"}));
+    if (Status primary = CheckNotStandby(rows.get()); !primary.ok()) {
       connection_.reset();
       return primary;
     }
     std::vector<txn::PreparedBranch> prepared;
-    for (int i = 0; i < PQntuples(rows->get()) && PQgetisnull(rows->get(), i, 1) == 0; ++i) {
-      const std::string raw = PQgetvalue(rows->get(), i, 1);
-      prepared.push_back({raw, PQgetvalue(rows->get(), i, 2), txn::ParsePostgresName(raw)});
+    for (int i = 0; i < PQntuples(rows.get()) && PQgetisnull(rows.get(), i, 1) == 0; ++i) {
+      const std::string raw = PQgetvalue(rows.get(), i, 1);
+      prepared.push_back({raw, PQgetvalue(rows.get(), i, 2), txn::ParsePostgresName(raw)});
     }
     return prepared;
   }
@@ -265,9 +263,8 @@ class Postgres final : public Database {
   }
 
   Result<std::unique_ptr<Session>> OpenSession(int timeout_seconds) override {
-    Result<Connection> connection = FindPrimary();
-    if (!connection.ok()) return connection.status();
-    return std::unique_ptr<Session>(std::make_unique<PostgresSession>(*std::move(connection), timeout_seconds));
+    ASSIGN_OR_RETURN(Connection connection, FindPrimary());
+    return std::unique_ptr<Session>(std::make_unique<PostgresSession>(std::move(connection), timeout_seconds));
   }
 
  private:
@@ -275,18 +272,15 @@ class Postgres final : public Database {
     return ConnectToPrimary(config_.hosts, &primary_, [this](const DatabaseHost& host) -> Result<Connection> {
       Result<Connection> connection = Connect(config_, host);
       if (!connection.ok()) return connection;
-      const Result<Rows> in_recovery = RunQuery(connection->get(), {"SELECT pg_is_in_recovery()"});
-      if (!in_recovery.ok()) return in_recovery.status();
-      RETURN_IF_ERROR(CheckNotStandby(in_recovery->get()));
+      ASSIGN_OR_RETURN(const Rows in_recovery, RunQuery(connection->get(), {"SELECT pg_is_in_recovery()"}));
+      RETURN_IF_ERROR(CheckNotStandby(in_recovery.get()));
       return connection;
     });
   }
 
   Status EnsureConnected() {
     if (connection_ != nullptr) return Status::Ok();
-    Result<Connection> connection = FindPrimary();
-    if (!connection.ok()) return connection.status();
-    connection_ = *std::move(connection);
+    ASSIGN_OR_RETURN(connection_, FindPrimary());
     return Status::Ok();
   }
 

@@ -106,9 +106,8 @@ class DatabaseWorker {
       return std::monostate();
     }
     CheckConfigIfDue();
-    const Result<std::vector<txn::PreparedBranch>> prepared = database_->ListPrepared();
-    if (!prepared.ok()) return prepared.status();
-    return *prepared;
+    ASSIGN_OR_RETURN(const std::vector<txn::PreparedBranch> prepared, database_->ListPrepared());
+    return prepared;
   }
   void CheckConfigIfDue() {
     if (env::MonotonicMs() < next_check_ms_) return;

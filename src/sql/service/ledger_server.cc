@@ -74,8 +74,7 @@ class InternalCall final : public net::ServerCall {
 }  // namespace
 
 Status RunLedgerServer(const LedgerServerOptions& options) {
-  Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("", options.tls);
-  if (!tls.ok()) return tls.status();
+  ASSIGN_OR_RETURN(std::shared_ptr<env::TlsContext> tls, OpenTls("", options.tls));
   env::AsioExecutor executor;
   env::OsRandom random;
   net::Reactor reactor(executor.context(), net::Reactor::SystemCalls::kShared);
@@ -101,7 +100,7 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   });
   LedgerPort port(executor, random, store, report);
   net::Listener listener(reactor, net::ServerLimits(), &port, &port);
-  const Result<std::uint16_t> bound = listener.Listen(options.listen.host, options.listen.port, *tls);
+  const Result<std::uint16_t> bound = listener.Listen(options.listen.host, options.listen.port, tls);
   if (!bound.ok()) return {bound.status().code(), "--listen: " + bound.status().message()};
   LogInfo("serving transactions on " + options.listen.ToString());
   DriversProcess drivers(executor, options.recover_arguments);

@@ -29,10 +29,9 @@ Result<std::string> ReadText(const std::string& path) {
 class TomlReader {
  public:
   static Result<TomlReader> Open(const std::string& path) {
-    const Result<std::string> text = ReadText(path);
-    if (!text.ok()) return text.status();
+    ASSIGN_OR_RETURN(const std::string text, ReadText(path));
     try {
-      return TomlReader(path, *text, toml::parse(*text, path));
+      return TomlReader(path, text, toml::parse(text, path));
     } catch (const toml::parse_error& error) {
       return Status::InvalidArgument(path + ":" + std::to_string(error.source().begin.line) + ": " +
                                      std::string(error.description()));
@@ -334,43 +333,41 @@ Result<std::string> ReadSecret(const std::string& path) {
 }
 
 Result<std::vector<DatabaseConfig>> ReadDatabases(const std::string& path) {
-  Result<TomlReader> reader = TomlReader::Open(path);
-  if (!reader.ok()) return reader.status();
+  ASSIGN_OR_RETURN(TomlReader reader, TomlReader::Open(path));
   std::vector<DatabaseConfig> databases;
-  for (const auto& [name, node] : reader->table()) {
+  for (const auto& [name, node] : reader.table()) {
     const toml::table* const table = node.as_table();
     if (table == nullptr) {
-      reader->Fail(node, "a database begins with its name in brackets: [orders]");
+      reader.Fail(node, "a database begins with its name in brackets: [orders]");
       break;
     }
-    databases.push_back(ReadDatabase(*reader, std::string(name.str()), *table));
+    databases.push_back(ReadDatabase(reader, std::string(name.str()), *table));
   }
-  if (!reader->status().ok()) return reader->status();
+  if (!reader.status().ok()) return reader.status();
   if (databases.empty()) return Status::InvalidArgument(path + " names no database");
   return databases;
 }
 
 Result<Steps> ReadSteps(const std::string& path, const std::vector<DatabaseConfig>& databases,
                         const std::string& default_space) {
-  Result<TomlReader> reader = TomlReader::Open(path);
-  if (!reader.ok()) return reader.status();
+  ASSIGN_OR_RETURN(TomlReader reader, TomlReader::Open(path));
   const std::string implicit_space =
-      default_space.empty() && (!databases.empty() || MentionsDefaultSpace(*reader)) ? "default" : default_space;
+      default_space.empty() && (!databases.empty() || MentionsDefaultSpace(reader)) ? "default" : default_space;
   Steps steps;
-  reader->CheckKnownKeys(reader->table(), {"compare", "get", "put", "delete", "statement", "space"});
+  reader.CheckKnownKeys(reader.table(), {"compare", "get", "put", "delete", "statement", "space"});
   for (const std::string_view kind : kKeySteps) {
-    for (const toml::table* const table : StepsOfKind(*reader, kind)) {
-      if (kind == "get" && !databases.empty()) reader->Fail(*table, "a get cannot be used with --databases");
-      ReadKeyStep(*reader, kind, *table, FindOrAddPart(*reader, *table, implicit_space, &steps));
+    for (const toml::table* const table : StepsOfKind(reader, kind)) {
+      if (kind == "get" && !databases.empty()) reader.Fail(*table, "a get cannot be used with --databases");
+      ReadKeyStep(reader, kind, *table, FindOrAddPart(reader, *table, implicit_space, &steps));
     }
   }
-  for (const toml::table* const table : StepsOfKind(*reader, "statement"))
-    ReadStatement(*reader, *table, databases, &steps);
+  for (const toml::table* const table : StepsOfKind(reader, "statement"))
+    ReadStatement(reader, *table, databases, &steps);
   const bool no_key_operations =
       std::ranges::all_of(steps.spaces, [](const auto& entry) { return entry.part.success().empty(); });
   if (!databases.empty()) ExtractLedgerSpaceKeys(implicit_space, &steps);
-  for (const toml::table* const table : StepsOfKind(*reader, "space")) ReadSpace(*reader, *table, &steps);
-  if (!reader->status().ok()) return reader->status();
+  for (const toml::table* const table : StepsOfKind(reader, "space")) ReadSpace(reader, *table, &steps);
+  if (!reader.status().ok()) return reader.status();
   if (steps.databases.empty() && no_key_operations) return Status::InvalidArgument(path + " has no step");
   return steps;
 }

@@ -87,9 +87,8 @@ Status SpaceTxnClient::RetryAcrossMembers(const std::string& space, ClientOption
   for (bool first = true;; first = false) {
     const std::uint64_t remaining_ns = deadline_ns_ - std::min(deadline_ns_, SteadyNs());
     options.timeout_ns = std::min(options.timeout_ns, remaining_ns + kRetryDelayNs);
-    Result<std::vector<Endpoint>> members = InSpace(space, store_.endpoints);
-    if (!members.ok()) return members.status();
-    EtcdClient member(*std::move(members), options);
+    ASSIGN_OR_RETURN(std::vector<Endpoint> members, InSpace(space, store_.endpoints));
+    EtcdClient member(std::move(members), options);
     Status status = call(member);
     const bool retryable = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
     const bool connect_failed = first && status.message().starts_with("connect:");

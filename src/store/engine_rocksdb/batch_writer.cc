@@ -30,10 +30,9 @@ Status BatchWriter::Load() {
   const auto found = FindIncarnations(files_.db());
   if (!found.ok()) return found.status();
   for (const auto& [group, incarnation] : *found) {
-    const Result<GroupState> state = FindGroup(files_.db(), group);
-    if (!state.ok()) return state.status();
-    if (state->incarnation == incarnation) {
-      group_states_[group] = *state;
+    ASSIGN_OR_RETURN(const GroupState state, FindGroup(files_.db(), group));
+    if (state.incarnation == incarnation) {
+      group_states_[group] = state;
     } else {  // Left by an unfinished snapshot install, or replaced by a finished one.
       RETURN_IF_ERROR(files_.Clean(RowPrefix(group, incarnation), RowPrefix(group, incarnation + 1)));
     }
@@ -64,9 +63,8 @@ Result<GroupState> BatchWriter::AwaitIdle(GroupId group) {
   lock.unlock();
   // Load found the groups by a scan, which can skip files. A group that was skipped would replay its log from the
   // beginning on top of its old rows.
-  const Result<GroupState> stored = FindGroup(files_.db(), group);
-  if (!stored.ok()) return stored.status();
-  if (!stored->applied) return GroupState();
+  ASSIGN_OR_RETURN(const GroupState stored, FindGroup(files_.db(), group));
+  if (!stored.applied) return GroupState();
   return Status::DataLoss("keyspace: a scan did not find the rows of group " + std::to_string(group.value));
 }
 

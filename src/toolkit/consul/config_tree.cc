@@ -108,9 +108,8 @@ Result<ConfigSource> ParseConfig(const std::string& name, std::string_view text,
 }
 
 Result<ConfigSource> ReadConfigFile(const std::string& path, ConfigFormat format) {
-  const Result<std::string> text = env::ReadTextFile(path);
-  RETURN_IF_ERROR(text.status());
-  return ParseConfig(path, *text, format);
+  ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
+  return ParseConfig(path, text, format);
 }
 
 Result<std::vector<std::string>> ListConfigDirectory(const std::string& directory) {

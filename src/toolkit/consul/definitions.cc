@@ -109,13 +109,12 @@ Result<AgentDefinition> DefinitionOfBlock(const std::string& kind, const ConfigV
 }
 
 Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>* definitions) {
-  const Result<ConfigSource> source = ReadConfigFile(file, FormatOfFileName(file));
-  RETURN_IF_ERROR(source.status());
-  for (const ConfigValue& member : source->root.children) {
+  ASSIGN_OR_RETURN(const ConfigSource source, ReadConfigFile(file, FormatOfFileName(file)));
+  for (const ConfigValue& member : source.root.children) {
     if (DefinitionKindOf(member.key).empty())
       LogWarn(Printable((file + ": \"").append(member.key).append("\" is ignored: only services and checks are read")));
   }
-  return AddDefinitions(*source, nullptr, definitions);
+  return AddDefinitions(source, nullptr, definitions);
 }
 
 void AppendJsonFields(Value from, std::initializer_list<const char*> names, std::string* object) {
@@ -129,13 +128,12 @@ void AppendJsonFields(Value from, std::initializer_list<const char*> names, std:
 Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token,
                                         frontend::consul::Scripts scripts) {
   if (kind == "check") {
-    const Result<coord::consul::Check> check = frontend::consul::ParseAgentCheck(body, scripts);
-    RETURN_IF_ERROR(check.status());
-    return AgentDefinition{kind, std::string(body), token, check->id, {*check}};
+    ASSIGN_OR_RETURN(const coord::consul::Check check, frontend::consul::ParseAgentCheck(body, scripts));
+    return AgentDefinition{kind, std::string(body), token, check.id, {check}};
   }
-  const Result<frontend::consul::Registration> registration = frontend::consul::ParseAgentService(body, scripts);
-  RETURN_IF_ERROR(registration.status());
-  return AgentDefinition{kind, std::string(body), token, registration->service.id, registration->checks};
+  ASSIGN_OR_RETURN(const frontend::consul::Registration registration,
+                   frontend::consul::ParseAgentService(body, scripts));
+  return AgentDefinition{kind, std::string(body), token, registration.service.id, registration.checks};
 }
 
 std::string DefinitionKindOf(std::string_view key) {
@@ -198,13 +196,11 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
                                    " is not a Consul data directory, or cannot be read: no node-id file was found");
   }
   if (!std::filesystem::exists(directory + "/checks", error)) return definitions;
-  const Result<std::vector<std::string>> files = FilesIn(directory + "/checks");
-  RETURN_IF_ERROR(files.status());
-  for (const std::string& file : *files) {
+  ASSIGN_OR_RETURN(const std::vector<std::string> files, FilesIn(directory + "/checks"));
+  for (const std::string& file : files) {
     if (file.ends_with(".tmp") || !std::filesystem::is_regular_file(file, error)) continue;
-    const Result<std::string> text = env::ReadTextFile(file);
-    RETURN_IF_ERROR(text.status());
-    Input stored(*text);
+    ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(file));
+    Input stored(text);
     std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
     AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
     AppendJsonFields(stored["ChkType"],

@@ -46,9 +46,8 @@ Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string&
   const Result<std::string> token =
       arguments.token_file.empty() ? std::string() : env::ReadTokenFile(arguments.token_file);
   RETURN_IF_ERROR(token.status());
-  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
-  RETURN_IF_ERROR(endpoints.status());
-  for (const client::Endpoint& endpoint : *endpoints) {
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> endpoints, Endpoints(arguments.connection));
+  for (const client::Endpoint& endpoint : endpoints) {
     if (endpoint.port == 0) return Status::InvalidArgument(endpoint.ToString() + " is not HOST:PORT");
     const auto tls = TlsForServer(arguments, endpoint.tls);
     RETURN_IF_ERROR(tls.status());

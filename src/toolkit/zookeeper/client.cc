@@ -25,11 +25,9 @@ Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments) {
     tls = env::TlsContext::Open(std::move(options));
     RETURN_IF_ERROR(tls.status());
   }
-  const Result<std::vector<client::Endpoint>> servers = client::ParseEndpoints(arguments.endpoints, *tls);
-  RETURN_IF_ERROR(servers.status());
-  const Result<client::ClientOptions> credentials = OptionsOf(arguments);
-  RETURN_IF_ERROR(credentials.status());
-  return Ensemble{*servers, credentials->user.empty() ? "" : credentials->user + ":" + credentials->password,
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> servers, client::ParseEndpoints(arguments.endpoints, *tls));
+  ASSIGN_OR_RETURN(const client::ClientOptions credentials, OptionsOf(arguments));
+  return Ensemble{servers, credentials.user.empty() ? "" : credentials.user + ":" + credentials.password,
                   std::chrono::ceil<Milliseconds>(std::chrono::nanoseconds(arguments.timeout_ns()))};
 }
 
@@ -59,9 +57,8 @@ Status Client::Handshake(const std::string& login) {
   JuteWriter(&request_).Int(0).Long(0).Int(kRequestedSessionTimeoutMs).Long(0).Buffer(no_password).Bool(false);
   EndRequest();
   RETURN_IF_ERROR(connection_->Send(std::exchange(output_, {})));
-  const Result<std::string> connect_response = connection_->Receive();
-  RETURN_IF_ERROR(connect_response.status());
-  JuteReader in(*connect_response);
+  ASSIGN_OR_RETURN(const std::string connect_response, connection_->Receive());
+  JuteReader in(connect_response);
   in.Int();  // The protocol version.
   session_timeout_ = Milliseconds(in.Int());
   if (session_timeout_.count() <= 0) return MalformedReplyError();
@@ -88,16 +85,14 @@ Result<Client::Reply> Client::NextReply() {
   if (!output_.empty()) last_send_ = std::chrono::steady_clock::now();
   RETURN_IF_ERROR(connection_->Send(std::exchange(output_, {})));
   for (Reply reply;;) {
-    const Result<bool> is_reply = ReadFrame(&reply);
-    RETURN_IF_ERROR(is_reply.status());
-    if (*is_reply) return reply;
+    ASSIGN_OR_RETURN(const bool is_reply, ReadFrame(&reply));
+    if (is_reply) return reply;
   }
 }
 
 Result<bool> Client::ReadFrame(Reply* reply) {
-  const Result<std::string> frame = connection_->Receive();
-  RETURN_IF_ERROR(frame.status());
-  JuteReader in(*frame);
+  ASSIGN_OR_RETURN(const std::string frame, connection_->Receive());
+  JuteReader in(frame);
   const bool is_event = in.Int() == frontend::zookeeper::kEventXid;
   last_zxid_ = std::max<Revision>(last_zxid_, in.Long());
   reply->code = static_cast<Code>(in.Int());

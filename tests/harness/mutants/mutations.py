@@ -26,7 +26,7 @@ NEGATIONS = {"==": "!=", "!=": "=="}
 OPENING, CLOSING = ("(", "[", "{"), (")", "]", "}")
 
 # These statements and functions get no faults. They only log, print, assert, tune performance, or compute the explorer's state hash.
-SILENT = re.compile(r"(?:D?CHECK\w*|Log[A-Z]\w*|QUORATE_\w+|static_cast<void>|assert)\s*\(|"
+SILENT = re.compile(r"(?:ASSIGN_OR_RETURN|D?CHECK\w*|Log[A-Z]\w*|QUORATE_\w+|static_cast<void>|assert)\s*\(|"
                     r".*(?:\bQUORATE_BUG|(?:\.|->)(?:reserve|shrink_to_fit)|\bh\.Add)\(")
 NOT_BEHAVIOUR = re.compile(r"Inspect|Describe|ToString|ToText|Invariant|Fingerprint|Print|Dump|operator|Explain")
 NOT_PRODUCT = re.compile(r"_test\.cc$|_testing\.|_test_util\.|_under_test\.|_fixture\.|_suite\.|/testing/|/fake_|/engine_memory/|"

@@ -12,12 +12,11 @@ namespace quorate::cli::doctor {
 namespace {
 
 Result<v1::ListSpacesResponse> FetchSpaceList(const ConnectionArguments& connection) {
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
-  if (!client.ok()) return client.status();
+  ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(connection));
   v1::ListSpacesRequest request;
   request.set_serializable(true);
   v1::ListSpacesResponse list;
-  RETURN_IF_ERROR(space::SpacesClient(**client, false).Read("List", request, &list));
+  RETURN_IF_ERROR(space::SpacesClient(*client, false).Read("List", request, &list));
   return list;
 }
 

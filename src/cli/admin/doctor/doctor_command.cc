@@ -44,9 +44,8 @@ Result<std::optional<server::ServeConfig>> LoadLocalConfig(const DoctorArguments
   if (file.empty()) return std::optional<server::ServeConfig>();
   Settings settings;
   RETURN_IF_ERROR(LoadSettings(file, &settings));
-  Result<server::ServeConfig> config = server::Validate(settings.flags);
-  if (!config.ok()) return config.status();
-  return std::optional(*std::move(config));
+  ASSIGN_OR_RETURN(server::ServeConfig config, server::Validate(settings.flags));
+  return std::optional(std::move(config));
 }
 
 // Prefers the admin port, which has no TLS and therefore responds even if the certificates are broken.
@@ -85,15 +84,12 @@ void InspectLocalMember(const DoctorArguments& arguments, const std::optional<se
 }
 
 Result<Facts> GatherFacts(const DoctorArguments& arguments) {
-  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
-  if (!endpoints.ok()) return endpoints.status();
-  const Result<std::optional<server::ServeConfig>> settings = LoadLocalConfig(arguments);
-  if (!settings.ok()) return settings.status();
-  const std::optional<server::ServeConfig>& config = *settings;
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> endpoints, Endpoints(arguments.connection));
+  ASSIGN_OR_RETURN(const std::optional<server::ServeConfig> config, LoadLocalConfig(arguments));
   const bool inspect_local = config || !arguments.data_dir.empty();
   std::vector<std::string> user_urls;
   if (arguments.endpoints_given || !inspect_local) {
-    for (const client::Endpoint& endpoint : *endpoints) user_urls.push_back(endpoint.Url());
+    for (const client::Endpoint& endpoint : endpoints) user_urls.push_back(endpoint.Url());
   }
 
   Facts facts;
@@ -110,16 +106,14 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
                                    probe.reports.front().FindMember(probe.reports.front().id);
                                return self != nullptr && self->client_url.empty();
                              });
-  if (const auto& tls = endpoints->front().tls) {
+  if (const auto& tls = endpoints.front().tls) {
     health::CertificateScanner scanner;
     scanner.Add(tls->options(), "--cert", "--cacert");
     facts.certificates = scanner.Scan();
   }
   if (inspect_local) InspectLocalMember(arguments, config, &facts);
   if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
-  Result<health::Findings> spaces = DiagnoseSpaces(facts, socket.value_or(arguments.connection));
-  if (!spaces.ok()) return spaces.status();
-  facts.spaces = *std::move(spaces);
+  ASSIGN_OR_RETURN(facts.spaces, DiagnoseSpaces(facts, socket.value_or(arguments.connection)));
   if (arguments.connection.space.empty()) return facts;
   for (ProbeResult& probe : facts.probes) {
     for (health::HealthReport& report : probe.reports) report.access.KeepOnly(arguments.connection.space);

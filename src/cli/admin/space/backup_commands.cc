@@ -88,32 +88,29 @@ class BackupCommand {
   }
 
   Status Copy() {
-    const Result<std::unique_ptr<client::EtcdClient>> destination_client = MakeClient(arguments_.destination);
-    RETURN_IF_ERROR(destination_client.status());
-    SpacesClient destination(**destination_client, spaces_.json());
+    ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> destination_client, MakeClient(arguments_.destination));
+    SpacesClient destination(*destination_client, spaces_.json());
     RETURN_IF_ERROR(destination.List().status());
     RETURN_IF_ERROR(MakeScratch());
     const std::string file = NewScratchPath();
     RETURN_IF_ERROR(SaveTo(file).status());
-    Result<RestoreSource> source = FromSnapshot(file, {});
-    RETURN_IF_ERROR(source.status());
-    ClearPorts(&source->settings);
-    source->settings.clear_nodes();
-    source->settings.clear_copies();
-    source->settings.clear_across_zones();
-    return RestoreAs(AlternateName(), *std::move(source), destination, arguments_.replace);
+    ASSIGN_OR_RETURN(RestoreSource source, FromSnapshot(file, {}));
+    ClearPorts(&source.settings);
+    source.settings.clear_nodes();
+    source.settings.clear_copies();
+    source.settings.clear_across_zones();
+    return RestoreAs(AlternateName(), std::move(source), destination, arguments_.replace);
   }
 
   Status Recover() {
-    const Result<v1::SpaceInfo> space = spaces_.Describe(arguments_.name);
-    RETURN_IF_ERROR(space.status());
+    ASSIGN_OR_RETURN(const v1::SpaceInfo space, spaces_.Describe(arguments_.name));
     RETURN_IF_ERROR(MakeScratch());
-    RETURN_IF_ERROR(CheckMajorityLost(*space));
+    RETURN_IF_ERROR(CheckMajorityLost(space));
     const auto log_position = [](const RestoreSource& candidate) {
       return std::pair(candidate.state.header.meta.ballot.number, candidate.state.header.meta.last);
     };
     std::optional<RestoreSource> best;
-    for (const v1::SpaceInfo::Copy& replica : space->copies()) {
+    for (const v1::SpaceInfo::Copy& replica : space.copies()) {
       if (replica.role() == "unreachable" || replica.role() == "broken") continue;
       const std::string file = NewScratchPath();
       const Status saved = SaveTo(file, replica.node()).status();
@@ -128,7 +125,7 @@ class BackupCommand {
       return Status::FailedPrecondition(
           "no replica of the space responds with data: restore a backup (quorate space restore --replace)");
     std::fputs("Writes that the lost replicas acknowledged after that revision may be missing.\n", stderr);
-    if (arguments_.dry_run) return spaces_.Print(*space, "Nothing was changed.\n");
+    if (arguments_.dry_run) return spaces_.Print(space, "Nothing was changed.\n");
     const Result<v1::SpaceInfo> current = spaces_.Describe(arguments_.name);
     RETURN_IF_ERROR(current.ok() ? CheckMajorityLost(*current) : current.status());
     return RestoreAs(arguments_.name, *std::move(best), spaces_, /*replace=*/true);
@@ -173,15 +170,14 @@ class BackupCommand {
   // Reads one space from the snapshot at `path`. If `source_name` is empty, it selects the only space in the file, or
   // else the space that has the target name.
   Result<RestoreSource> FromSnapshot(const std::string& path, const std::string& source_name) {
-    const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(path);
-    if (!parts.ok()) return parts.status();
+    ASSIGN_OR_RETURN(const std::vector<server::SpaceFilePart> parts, server::ReadSpaceFileParts(path));
     server::RestoreOptions options;
     options.file = path;
-    if (parts->empty() && source_name.empty()) return MakeSource(server::FromFile(options), std::nullopt);
-    if (parts->empty()) return Status::InvalidArgument("--of: " + path + " is not a snapshot of multiple spaces");
+    if (parts.empty() && source_name.empty()) return MakeSource(server::FromFile(options), std::nullopt);
+    if (parts.empty()) return Status::InvalidArgument("--of: " + path + " is not a snapshot of multiple spaces");
     std::vector<std::string> names;
-    for (const server::SpaceFilePart& part : *parts) {
-      if (part.name() == AlternateName() || (source_name.empty() && parts->size() == 1))
+    for (const server::SpaceFilePart& part : parts) {
+      if (part.name() == AlternateName() || (source_name.empty() && parts.size() == 1))
         return MakeSource(server::FromPart(path, part, NewScratchPath()), part.space);
       names.push_back(part.name());
     }
@@ -208,9 +204,8 @@ class BackupCommand {
   }
 
   Result<RestoreSource> FromDeleted() {
-    const Result<v1::BackupParts> deleted = ListDeletedSpaces(spaces_.client());
-    if (!deleted.ok()) return deleted.status();
-    for (const v1::BackupPart& part : deleted->parts()) {
+    ASSIGN_OR_RETURN(const v1::BackupParts deleted, ListDeletedSpaces(spaces_.client()));
+    for (const v1::BackupPart& part : deleted.parts()) {
       if (arguments_.id.empty() ? part.name() != AlternateName() : Hex(part.space_id()) != arguments_.id) continue;
       v1::BackupParts selected;
       *selected.add_parts() = part;
@@ -250,8 +245,7 @@ class BackupCommand {
     v1::PlantRequest request;
     *request.mutable_settings() = source.settings;
     request.set_replace(replace);
-    const Result<v1::SpaceInfo> space = RestoreSpace(spaces.client(), request, source.state, bump);
-    if (!space.ok()) return space.status();
+    ASSIGN_OR_RETURN(const v1::SpaceInfo space, RestoreSpace(spaces.client(), request, source.state, bump));
     // Wait until the replaced space is deleted. Until it closes, it still accepts writes through nodes whose space
     // table is stale.
     if (existing.ok()) {
@@ -260,10 +254,10 @@ class BackupCommand {
         std::fprintf(stderr, "The replaced space is still being deleted, under the name %s.\n", replaced_name.c_str());
     }
     return spaces.Print(
-        *space,
-        "Space " + name + " serves on " + ReplicaNodeNames(*space) + ": the state of revision " +
+        space,
+        "Space " + name + " serves on " + ReplicaNodeNames(space) + ": the state of revision " +
             std::to_string(old_revision) + ", now revision " + std::to_string(old_revision + bump) + "\n" +
-            (space->state() == "serving" ? "" : "It does not have all its copies yet: see quorate space describe\n"));
+            (space.state() == "serving" ? "" : "It does not have all its copies yet: see quorate space describe\n"));
   }
 
   const BackupArguments& arguments_;
@@ -273,14 +267,13 @@ class BackupCommand {
 };
 
 Status ListDeleted(SpacesClient& spaces) {
-  const Result<v1::BackupParts> deleted = ListDeletedSpaces(spaces.client());
-  if (!deleted.ok()) return deleted.status();
+  ASSIGN_OR_RETURN(const v1::BackupParts deleted, ListDeletedSpaces(spaces.client()));
   Table table({"NAME", "ID", "DELETED", "KEPT ON"});
-  for (const v1::BackupPart& part : deleted->parts()) {
+  for (const v1::BackupPart& part : deleted.parts()) {
     table.Add({part.name(), Hex(part.space_id()), FormatTime(static_cast<std::int64_t>(MsToNs(part.deleted_unix_ms()))),
                part.node()});
   }
-  return spaces.Print(*deleted, table.Text());
+  return spaces.Print(deleted, table.Text());
 }
 
 }  // namespace

@@ -29,15 +29,14 @@ Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
 // kStalledPollsMax consecutive polls in which the space is not moving or the target is unreachable or broken.
 Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   for (int stalled_polls = 0; stalled_polls < kStalledPollsMax; std::this_thread::sleep_for(kMovePollInterval)) {
-    const Result<v1::SpaceInfo> space = spaces.Describe(move.name());
-    if (!space.ok()) return space.status();
-    const auto target = std::find_if(space->copies().begin(), space->copies().end(),
+    ASSIGN_OR_RETURN(const v1::SpaceInfo space, spaces.Describe(move.name()));
+    const auto target = std::find_if(space.copies().begin(), space.copies().end(),
                                      [&](const auto& replica) { return replica.node() == move.to(); });
-    if (target == space->copies().end() || space->state() == "deleting") break;
-    if (move.leader() ? space->leader() == move.to() : space->state() == "serving" || space->state() == "degraded")
+    if (target == space.copies().end() || space.state() == "deleting") break;
+    if (move.leader() ? space.leader() == move.to() : space.state() == "serving" || space.state() == "degraded")
       return Status::Ok();
     if (move.leader()) RETURN_IF_ERROR(BeginMove(move, spaces));
-    stalled_polls = space->state() == "moving" && target->role() != "unreachable" && target->role() != "broken" &&
+    stalled_polls = space.state() == "moving" && target->role() != "unreachable" && target->role() != "broken" &&
                             target->role() != "degraded"
                         ? 0
                         : stalled_polls + 1;

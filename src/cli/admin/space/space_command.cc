@@ -37,21 +37,19 @@ Status ListSpaces(SpacesClient& spaces) {
 }
 
 Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
-  const Result<v1::SpaceInfo> space = spaces.Describe(request.name());
-  if (!space.ok()) return space.status();
+  ASSIGN_OR_RETURN(const v1::SpaceInfo space, spaces.Describe(request.name()));
   if (request.confirm().empty()) {
     std::fprintf(stderr,
-                 "%s\nThis deletes the space with all its data and users. Type its name: ", SpaceText(*space).c_str());
+                 "%s\nThis deletes the space with all its data and users. Type its name: ", SpaceText(space).c_str());
     const std::optional<Result<std::string>> input = ReadStdinLine();
     if (input && input->ok()) request.set_confirm(std::string(Trim(**input)));
-    const Result<v1::SpaceInfo> current = spaces.Describe(request.name());
-    if (!current.ok()) return current.status();
-    if (current->id() != space->id())
+    ASSIGN_OR_RETURN(const v1::SpaceInfo current, spaces.Describe(request.name()));
+    if (current.id() != space.id())
       return Status::FailedPrecondition("nothing was deleted: another space has that name now");
   }
   v1::SpaceResponse response;
   RETURN_IF_ERROR(spaces.Write("Delete", request, &response));
-  if (!spaces.WaitForDeletion(request.name(), space->id())) {  // Wait, so that the next command can reuse the name.
+  if (!spaces.WaitForDeletion(request.name(), space.id())) {  // Wait, so that the next command can reuse the name.
     const char* until =
         request.force() ? "all its nodes were heard, or removed" : "it is saved and its transactions have ended";
     return spaces.Print(response,

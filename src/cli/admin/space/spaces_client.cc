@@ -63,14 +63,13 @@ Result<v1::SpaceInfo> SpacesClient::DescribeAny(const std::string& name) {
 
 // Falls back to a serializable read, because operators need the list most when the cluster has no leader.
 Result<v1::ListSpacesResponse> SpacesClient::List() {
-  const Result<etcdserverpb::StatusResponse> member = client_.MemberStatus();
-  if (!member.ok()) return member.status();
+  ASSIGN_OR_RETURN(const etcdserverpb::StatusResponse member, client_.MemberStatus());
   v1::ListSpacesRequest request;
   v1::ListSpacesResponse response;
   // A degraded member refuses at once, and the client then asks its other endpoints.
-  if (member->leader() == 0 && HasSteppedAside(client_.current()) && Read("List", request, &response).ok())
+  if (member.leader() == 0 && HasSteppedAside(client_.current()) && Read("List", request, &response).ok())
     return response;
-  request.set_serializable(member->leader() == 0);
+  request.set_serializable(member.leader() == 0);
   if (request.serializable())
     std::fputs("This member has no leader: this is its own view, and it may be stale.\n", stderr);
   RETURN_IF_ERROR(Read("List", request, &response));

@@ -52,10 +52,9 @@ Status NotAStandby(const v1::StandbyStatus& status) {
 }
 
 Status ShowStandby(SpacesClient& client) {
-  const Result<v1::StandbyStatus> status = DescribeStandby(client);
-  if (!status.ok()) return status.status();
-  if (!status->is_standby()) return NotAStandby(*status);
-  return client.Print(*status, StandbyText(*status));
+  ASSIGN_OR_RETURN(const v1::StandbyStatus status, DescribeStandby(client));
+  if (!status.is_standby()) return NotAStandby(status);
+  return client.Print(status, StandbyText(status));
 }
 
 // The node restarts, and takes as long as its data needs. So this waits without a deadline, and says why it waits.
@@ -73,12 +72,11 @@ Result<v1::StandbyStatus> AwaitPromotion(const std::string& node, SpacesClient& 
 }
 
 Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {
-  const Result<v1::StandbyStatus> before = DescribeStandby(client);
-  if (!before.ok()) return before.status();
-  if (!before->is_standby()) return NotAStandby(*before);
-  std::fputs((StandbyText(*before) + "\n").c_str(), stderr);
+  ASSIGN_OR_RETURN(const v1::StandbyStatus before, DescribeStandby(client));
+  if (!before.is_standby()) return NotAStandby(before);
+  std::fputs((StandbyText(before) + "\n").c_str(), stderr);
   // If the server is going to refuse, there is no point in asking. It explains the refusal.
-  if (request.confirm().empty() && (before->leader().empty() || request.force())) {
+  if (request.confirm().empty() && (before.leader().empty() || request.force())) {
     std::fputs(
         "This abandons the first site and the writes above, and ends all leases and sessions.\n"
         "Type the standby's name to promote it: ",
@@ -88,13 +86,12 @@ Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {
   }
   v1::StandbyStatus accepted;
   RETURN_IF_ERROR(client.Write("PromoteStandby", request, &accepted));
-  const Result<v1::StandbyStatus> after = AwaitPromotion(accepted.node(), client);
-  if (!after.ok()) return after.status();
-  if (!after->promotion().error().empty())
-    return Status::FailedPrecondition("the promotion failed: " + Printable(after->promotion().error()));
-  if (after->has_promotion()) return client.Print(*after, WithProgramName(server::PromotionText(after->promotion())));
+  ASSIGN_OR_RETURN(const v1::StandbyStatus after, AwaitPromotion(accepted.node(), client));
+  if (!after.promotion().error().empty())
+    return Status::FailedPrecondition("the promotion failed: " + Printable(after.promotion().error()));
+  if (after.has_promotion()) return client.Print(after, WithProgramName(server::PromotionText(after.promotion())));
   return Status::FailedPrecondition(
-      after->is_standby()
+      after.is_standby()
           ? "the node was restarted before it was promoted: run this command again"
           : "the node was promoted and then restarted: read before-recovery-N/promotion.txt in its data directory");
 }

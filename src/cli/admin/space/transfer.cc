@@ -75,10 +75,9 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
       step.Advance(chunk.data().size());
     }
   }
-  const Result<std::vector<server::SpaceFilePart>> received = server::ReadSpaceFileParts(path + ".part");
-  RETURN_IF_ERROR(received.status());
-  if (std::ssize(*received) != parts.parts_size()) return Status::DataLoss("the downloaded snapshot is truncated");
-  for (server::SpaceFilePart part : *received) {
+  ASSIGN_OR_RETURN(const std::vector<server::SpaceFilePart> received, server::ReadSpaceFileParts(path + ".part"));
+  if (std::ssize(received) != parts.parts_size()) return Status::DataLoss("the downloaded snapshot is truncated");
+  for (server::SpaceFilePart part : received) {
     part.log_bytes = 0;
     RETURN_IF_ERROR(server::FromPart(path + ".part", part, {}).status());
   }

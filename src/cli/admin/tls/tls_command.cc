@@ -173,25 +173,23 @@ Status IssueForClient(const TlsArguments& arguments) {
   const bool in_default = arguments.space.empty() || arguments.space == "default";
   const std::string name = in_default ? arguments.user : arguments.user + "@" + arguments.space;
   RETURN_IF_ERROR(CheckName(name));
-  const Result<CertificateAuthority> ca = LoadCa(arguments, "ca");
-  RETURN_IF_ERROR(ca.status());
+  ASSIGN_OR_RETURN(const CertificateAuthority ca, LoadCa(arguments, "ca"));
   NewFiles files;
-  AddClientFiles(arguments, *ca, name, &files);
+  AddClientFiles(arguments, ca, name, &files);
   return WriteNewFiles(files);
 }
 
 Status RenewCertificate(const TlsArguments& arguments) {
-  const Result<std::vector<env::CertificatePtr>> old = env::ReadCertificates("the certificate", arguments.file);
-  RETURN_IF_ERROR(old.status());
+  ASSIGN_OR_RETURN(const std::vector<env::CertificatePtr> old,
+                   env::ReadCertificates("the certificate", arguments.file));
   const Result<std::string> old_text = env::ReadWholeFile(arguments.file);
   if (old_text.ok() && old_text->find("PRIVATE KEY") != std::string::npos)
     return Status::InvalidArgument(arguments.file + " also holds a key: renew the .crt file, and append it to the key");
   for (const char* const name : {"ca", "peer-ca"}) {
-    const Result<CertificateAuthority> ca = LoadCa(arguments, name);
-    RETURN_IF_ERROR(ca.status());
-    if (!ca->HasIssued(old->front().get())) continue;
+    ASSIGN_OR_RETURN(const CertificateAuthority ca, LoadCa(arguments, name));
+    if (!ca.HasIssued(old.front().get())) continue;
     return WriteNewFiles({{arguments.out.empty() ? arguments.file + ".new" : arguments.out,
-                           ca->Renew(old->front().get(), arguments.days)}});
+                           ca.Renew(old.front().get(), arguments.days)}});
   }
   return Status::InvalidArgument(arguments.file + " is not a member or client certificate from the CAs in " +
                                  arguments.directory);

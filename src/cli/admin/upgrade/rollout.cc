@@ -55,14 +55,12 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
 // Fills in `member` and the cluster-wide fields of `rollout`. An error describes why the member is unhealthy.
 Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments connection, Rollout::Member* member,
                          Rollout* rollout) {
-  const Result<client::ClientOptions> options = OptionsOf(connection);
-  if (!options.ok()) return options.status();
+  ASSIGN_OR_RETURN(const client::ClientOptions options, OptionsOf(connection));
   connection.endpoints.clear();
   for (const std::string& url : listed.clienturls())
     connection.endpoints.append(connection.endpoints.empty() ? "" : ",").append(url);
-  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(connection);
-  if (!endpoints.ok()) return endpoints.status();
-  client::EtcdClient client(*endpoints, *options);
+  ASSIGN_OR_RETURN(const std::vector<client::Endpoint> endpoints, Endpoints(connection));
+  client::EtcdClient client(endpoints, options);
   const Result<etcdserverpb::StatusResponse> status = client.MemberStatus();
   if (!status.ok()) return Status::Unavailable("does not answer: " + status.status().message());
   if (status->header().member_id() != listed.id())
@@ -142,16 +140,14 @@ std::uint32_t Rollout::CommonFeatureLevel() const {
 }
 
 Result<Rollout> FetchRollout(const ConnectionArguments& connection) {
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
-  if (!client.ok()) return client.status();
-  const Result<etcdserverpb::MemberListResponse> list = ListMembersLinearizable(**client);
-  if (!list.ok()) return list.status();
+  ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(connection));
+  ASSIGN_OR_RETURN(const etcdserverpb::MemberListResponse list, ListMembersLinearizable(*client));
   Rollout rollout;
-  for (const etcdserverpb::Member& listed : list->members()) {
+  for (const etcdserverpb::Member& listed : list.members()) {
     Rollout::Member& member = rollout.members.emplace_back();
     member.name = listed.name().empty() ? Hex(listed.id()) : listed.name();
     member.is_voter = !listed.islearner();
-    const Status healthy = listed.clienturls().empty() ? CheckRelayedHealth(listed, **client, &member)
+    const Status healthy = listed.clienturls().empty() ? CheckRelayedHealth(listed, *client, &member)
                                                        : CheckMemberHealth(listed, connection, &member, &rollout);
     member.problem = Printable(healthy.message());
   }

@@ -82,13 +82,12 @@ void PrintRunNotice(const std::string& text) {
 
 Result<quorate::ClientOptions> MakeLibraryClientOptions(const ConnectionArguments& connection) {
   if (const auto endpoints = Endpoints(connection); !endpoints.ok()) return endpoints.status();
-  const Result<client::ClientOptions> options = OptionsOf(connection);
-  if (!options.ok()) return options.status();
+  ASSIGN_OR_RETURN(const client::ClientOptions options, OptionsOf(connection));
   const bool unverified = connection.insecure_skip_verify;
-  return quorate::ClientOptions{.user = options->user,
-                                .password = options->password,
+  return quorate::ClientOptions{.user = options.user,
+                                .password = options.password,
                                 .tls = {unverified, connection.cacert, connection.cert, connection.key, unverified},
-                                .timeout = std::chrono::nanoseconds(options->timeout_ns),
+                                .timeout = std::chrono::nanoseconds(options.timeout_ns),
                                 .space = connection.space};
 }
 

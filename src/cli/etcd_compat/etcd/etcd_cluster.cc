@@ -102,9 +102,7 @@ Status SetEtcdCluster(const std::vector<EtcdUrl>& advertised, bool has_data, Etc
                       server::ServeConfig* config) {
   std::vector<EtcdInitialMember> initial_members{{config->name, advertised}};
   if (!settings->Get("initial-cluster").empty()) {
-    Result<std::vector<EtcdInitialMember>> parsed = ParseEtcdCluster(settings->Get("initial-cluster"));
-    if (!parsed.ok()) return parsed.status();
-    initial_members = *std::move(parsed);
+    ASSIGN_OR_RETURN(initial_members, ParseEtcdCluster(settings->Get("initial-cluster")));
   }
   config->self = {};
   config->members.clear();

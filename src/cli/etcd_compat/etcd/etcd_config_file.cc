@@ -134,9 +134,8 @@ class YamlConfigParser {
 Result<EtcdSettings> ReadEtcdConfigFile(const std::string& path) {
   Result<std::string> bytes = env::ReadFileBytes(path);
   if (!bytes.ok()) return Status::InvalidArgument("open " + path + ": " + bytes.status().message());
-  const Result<std::string> text = NormalizeText(*std::move(bytes), path);
-  if (!text.ok()) return text.status();
-  return YamlConfigParser(path).Parse(*text);
+  ASSIGN_OR_RETURN(const std::string text, NormalizeText(*std::move(bytes), path));
+  return YamlConfigParser(path).Parse(text);
 }
 
 }  // namespace quorate::cli

@@ -199,19 +199,17 @@ Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
   RETURN_IF_ERROR(CheckUnsupportedOptions(used, &settings));
   RETURN_IF_ERROR(ValidateRaftTimeouts(settings));
   ClampToLimits(&settings);
-  const Result<EtcdPorts> ports = ReadEtcdPorts(settings);
-  if (!ports.ok()) return ports.status();
-  std::vector<EtcdUrl> client_urls = ports->client;
-  client_urls.insert(client_urls.end(), ports->metrics.begin(), ports->metrics.end());
+  ASSIGN_OR_RETURN(const EtcdPorts ports, ReadEtcdPorts(settings));
+  std::vector<EtcdUrl> client_urls = ports.client;
+  client_urls.insert(client_urls.end(), ports.metrics.begin(), ports.metrics.end());
   RETURN_IF_ERROR(ValidateTlsFlags("", client_urls, kClientTlsFlags, &settings));
-  RETURN_IF_ERROR(ValidateTlsFlags("peer-", ports->peer, kPeerTlsFlags, &settings));
-  Result<server::ServeConfig> config = BuildServeConfig(settings);
-  if (!config.ok()) return config.status();
-  SetPorts(*ports, &settings, &*config);
-  config->log.rotation = ReadLogRotation(settings);
-  config->force_new_cluster = *ParseBoolValue(settings.Get("force-new-cluster"));
-  RETURN_IF_ERROR(SetEtcdCluster(ports->advertised_peer, used, &settings, &*config));
-  return EtcdMember{*std::move(config), std::move(settings.warnings)};
+  RETURN_IF_ERROR(ValidateTlsFlags("peer-", ports.peer, kPeerTlsFlags, &settings));
+  ASSIGN_OR_RETURN(server::ServeConfig config, BuildServeConfig(settings));
+  SetPorts(ports, &settings, &config);
+  config.log.rotation = ReadLogRotation(settings);
+  config.force_new_cluster = *ParseBoolValue(settings.Get("force-new-cluster"));
+  RETURN_IF_ERROR(SetEtcdCluster(ports.advertised_peer, used, &settings, &config));
+  return EtcdMember{std::move(config), std::move(settings.warnings)};
 }
 
 }  // namespace quorate::cli

@@ -18,9 +18,7 @@ Result<EtcdUrl> ParseEtcdUrl(std::string_view text) {
   const std::string_view rest = end == std::string_view::npos ? "" : text.substr(end + 3);
   url.tls = scheme == "https" || scheme == "unixs";
   if (scheme == "unix" || scheme == "unixs") {
-    const Result<env::HostPort> file = env::ParseSocketFile(std::string(env::kSocketFileScheme).append(rest));
-    if (!file.ok()) return file.status();
-    url.address = *file;
+    ASSIGN_OR_RETURN(url.address, env::ParseSocketFile(std::string(env::kSocketFileScheme).append(rest)));
     return url;
   }
   if (scheme != "http" && scheme != "https") {
@@ -50,9 +48,8 @@ Result<std::vector<EtcdUrl>> ParseEtcdUrls(std::string_view list) {
   if (Trim(list).empty()) return urls;
   while (true) {
     const std::size_t comma = list.find(',');
-    Result<EtcdUrl> url = ParseEtcdUrl(Trim(list.substr(0, comma)));
-    if (!url.ok()) return url.status();
-    if (std::find(urls.begin(), urls.end(), *url) == urls.end()) urls.push_back(*std::move(url));
+    ASSIGN_OR_RETURN(EtcdUrl url, ParseEtcdUrl(Trim(list.substr(0, comma))));
+    if (std::find(urls.begin(), urls.end(), url) == urls.end()) urls.push_back(std::move(url));
     if (comma == std::string_view::npos) break;
     list.remove_prefix(comma + 1);
   }

@@ -26,9 +26,8 @@ Result<std::vector<std::string>> TargetEndpoints(const Invocation& call) {
     for (const std::string_view endpoint : SplitList(call.connection.endpoints)) endpoints.emplace_back(endpoint);
     return endpoints;
   }
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
-  if (!client.ok()) return client.status();
-  const auto members = (*client)->MemberList(etcdserverpb::MemberListRequest());
+  ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(call.connection));
+  const auto members = client->MemberList(etcdserverpb::MemberListRequest());
   if (!members.ok()) {
     return Status::InvalidArgument("failed to fetch endpoints from etcd cluster member list: " +
                                    EtcdctlWords(members.status()));
@@ -49,15 +48,13 @@ struct EndpointResponse {
 template <class Response>
 Result<std::vector<EndpointResponse<Response>>> QueryEndpoints(
     Invocation& call, const std::function<Result<Response>(client::EtcdClient& client)>& query) {
-  const Result<std::vector<std::string>> endpoints = TargetEndpoints(call);
-  if (!endpoints.ok()) return endpoints.status();
+  ASSIGN_OR_RETURN(const std::vector<std::string> endpoints, TargetEndpoints(call));
   std::vector<EndpointResponse<Response>> responses;
-  for (const std::string& endpoint : *endpoints) {
+  for (const std::string& endpoint : endpoints) {
     ConnectionArguments connection = call.connection;
     connection.endpoints = endpoint;
-    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(connection);
-    if (!client.ok()) return client.status();
-    responses.push_back({endpoint, query(**client)});
+    ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(connection));
+    responses.push_back({endpoint, query(*client)});
   }
   return responses;
 }

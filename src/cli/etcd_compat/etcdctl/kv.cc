@@ -148,19 +148,17 @@ int FailInvalidRequest(const Status& status) {
 }
 
 Result<RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std::string>& arguments) {
-  const Result<KeyInterval> keys = ParseKeyInterval("get", flags, arguments);
-  if (!keys.ok()) return keys.status();
+  ASSIGN_OR_RETURN(const KeyInterval keys, ParseKeyInterval("get", flags, arguments));
   if (flags.GetBool("keys-only") && flags.GetBool("count-only")) {
     return Status::InvalidArgument("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   }
-  const Result<bool> serializable = IsSerializable(flags);
-  if (!serializable.ok()) return serializable.status();
+  ASSIGN_OR_RETURN(const bool serializable, IsSerializable(flags));
   RangeRequest request;
   RETURN_IF_ERROR(AddSorting(flags, &request));
   RETURN_IF_ERROR(AddRevisionFilters(flags, &request));
-  request.set_key(keys->key);
-  request.set_range_end(keys->end);
-  request.set_serializable(*serializable);
+  request.set_key(keys.key);
+  request.set_range_end(keys.end);
+  request.set_serializable(serializable);
   request.set_limit(flags.GetInt("limit"));
   request.set_revision(std::max<std::int64_t>(flags.GetInt("rev"), 0));
   request.set_keys_only(flags.GetBool("keys-only"));
@@ -170,11 +168,10 @@ Result<RangeRequest> BuildRangeRequest(const Flags& flags, const std::vector<std
 
 Result<etcdserverpb::DeleteRangeRequest> BuildDeleteRequest(const Flags& flags,
                                                             const std::vector<std::string>& arguments) {
-  const Result<KeyInterval> keys = ParseKeyInterval("del", flags, arguments);
-  if (!keys.ok()) return keys.status();
+  ASSIGN_OR_RETURN(const KeyInterval keys, ParseKeyInterval("del", flags, arguments));
   etcdserverpb::DeleteRangeRequest request;
-  request.set_key(keys->key);
-  request.set_range_end(keys->end);
+  request.set_key(keys.key);
+  request.set_range_end(keys.end);
   request.set_prev_kv(flags.GetBool("prev-kv"));
   return request;
 }

@@ -100,25 +100,24 @@ Status ReadCompare(const std::string& line, Compare* compare) {
   constexpr std::array<std::pair<std::string_view, Compare::CompareResult>, 4> kOperators{
       {{"=", Compare::EQUAL}, {"!=", Compare::NOT_EQUAL}, {">", Compare::GREATER}, {"<", Compare::LESS}}};
   constexpr std::string_view kNumericTargets = " ver version c create m mod lease ";
-  const Result<Comparison> comparison = ParseComparison(line);
-  if (!comparison.ok()) return comparison.status();
-  compare->set_key(comparison->key);
-  if (comparison->target == "val" || comparison->target == "value") {
+  ASSIGN_OR_RETURN(const Comparison comparison, ParseComparison(line));
+  compare->set_key(comparison.key);
+  if (comparison.target == "val" || comparison.target == "value") {
     compare->set_target(Compare::VALUE);
-    compare->set_value(comparison->value);
-  } else if (kNumericTargets.find(" " + comparison->target + " ") == std::string_view::npos) {
-    return InputError("malformed comparison: " + line + " (unknown target " + comparison->target + ")");
+    compare->set_value(comparison.value);
+  } else if (kNumericTargets.find(" " + comparison.target + " ") == std::string_view::npos) {
+    return InputError("malformed comparison: " + line + " (unknown target " + comparison.target + ")");
   } else {
-    const Result<std::int64_t> number = ParseInt(comparison->value, comparison->target == "lease" ? 16 : 10);
+    const Result<std::int64_t> number = ParseInt(comparison.value, comparison.target == "lease" ? 16 : 10);
     if (!number.ok()) return InputError("invalid txn compare request: " + line);
-    RETURN_IF_ERROR(SetNumericTarget(comparison->target, *number, compare));
+    RETURN_IF_ERROR(SetNumericTarget(comparison.target, *number, compare));
   }
   for (const auto& [op, result] : kOperators) {
-    if (comparison->op != op) continue;
+    if (comparison.op != op) continue;
     compare->set_result(result);
     return Status::Ok();
   }
-  return InputError("malformed comparison: " + line + " (unknown operator " + comparison->op + ")");
+  return InputError("malformed comparison: " + line + " (unknown operator " + comparison.op + ")");
 }
 
 template <class Request>

@@ -89,9 +89,8 @@ Status AddCheckDefinition(const Call& call, Check check, Operations* operations)
 }
 
 Status RegisterService(Call& call) {
-  Result<Registration> registration = ParseAgentService(call.request.body, ScriptsOf(call));
-  if (!registration.ok()) return registration.status();
-  Service& service = registration->service;
+  ASSIGN_OR_RETURN(Registration registration, ParseAgentService(call.request.body, ScriptsOf(call)));
+  Service& service = registration.service;
   const Service* existing = FindOnAgent<Service>(call, service.id);
   const bool same_instance = existing != nullptr && !service.address.empty() && existing->address == service.address &&
                              existing->port == service.port && !service.address.starts_with("127.") &&
@@ -99,14 +98,14 @@ Status RegisterService(Call& call) {
   service.node = same_instance ? existing->node : call.node();
   RETURN_IF_ERROR(AuthorizeChange(call, service));
   Operations operations{Op(Verb::kSet, service)};
-  for (Check& check : registration->checks) {
+  for (Check& check : registration.checks) {
     check.node = service.node;
     RETURN_IF_ERROR(AddCheckDefinition(call, check, &operations));
   }
   const std::string& replace = call.request["replace-existing-checks"];
   if (call.request.Has("replace-existing-checks") && (replace.empty() || Lower(replace) == "true")) {
     std::set<std::string> kept;
-    for (const Check& check : registration->checks) kept.insert(KeyOf(check));
+    for (const Check& check : registration.checks) kept.insert(KeyOf(check));
     for (const Check& old : call.store().Lookup<Check>(By::kInstance, KeyOf(service))) {
       if (!kept.contains(KeyOf(old))) operations.push_back(Op(Verb::kDelete, Check{old.node, old.id}));
     }
@@ -115,17 +114,16 @@ Status RegisterService(Call& call) {
 }
 
 Status RegisterCheck(Call& call) {
-  Result<Check> check = ParseAgentCheck(call.request.body, ScriptsOf(call));
-  if (!check.ok()) return check.status();
-  check->node = call.node();
-  if (!check->service_id.empty()) {
-    const Service* service = FindOnAgent<Service>(call, check->service_id);
-    if (service == nullptr) return Error("ServiceID " + Quote(check->service_id) + " does not exist");
-    check->node = service->node;
-    check->service_name = service->name;
+  ASSIGN_OR_RETURN(Check check, ParseAgentCheck(call.request.body, ScriptsOf(call)));
+  check.node = call.node();
+  if (!check.service_id.empty()) {
+    const Service* service = FindOnAgent<Service>(call, check.service_id);
+    if (service == nullptr) return Error("ServiceID " + Quote(check.service_id) + " does not exist");
+    check.node = service->node;
+    check.service_name = service->name;
   }
   Operations operations;
-  RETURN_IF_ERROR(AddCheckDefinition(call, *std::move(check), &operations));
+  RETURN_IF_ERROR(AddCheckDefinition(call, std::move(check), &operations));
   return call.Write(operations, ScheduleExpiriesAndRespond);
 }
 

@@ -109,12 +109,11 @@ Status PutAuthMethod(Call& call) {
   if (in["MaxTokenTTL"].raw().find('-') < 2) in.root().Fail("MaxTokenTTL cannot be negative");
   RETURN_IF_ERROR(in.status("Bad request: AuthMethod decoding failed: "));
   RETURN_IF_ERROR(IdentifyAuthMethod(call, &method));
-  const Result<JwtConfig> config = ValidateAuthMethod(method);
-  RETURN_IF_ERROR(config.status());
+  ASSIGN_OR_RETURN(const JwtConfig config, ValidateAuthMethod(method));
   SignatureVerifier* const verifier = call.api.group().signature_verifier;
   if (verifier == nullptr) return SaveLoginRecord(call, method);
   const auto save = call.BindCallback([method](Call& resumed) { return SaveLoginRecord(resumed, method); });
-  verifier->LoadKeys(config->keys, [save](const Status& loaded) {
+  verifier->LoadKeys(config.keys, [save](const Status& loaded) {
     save(loaded.ok() ? loaded : Error("Invalid Auth Method: " + loaded.message()));
   });
   return {};

@@ -49,9 +49,8 @@ Result<std::string> Interpolate(std::string_view text, const BindVariables& vari
 }
 
 Result<TemplatedPolicy> BoundTemplatedPolicy(const BindingRule& rule, const BindVariables& variables) {
-  const Result<std::string> name = Interpolate(rule.bind_variables.name, variables, LetterCase::kLower);
-  RETURN_IF_ERROR(name.status());
-  TemplatedPolicy policy{rule.bind_name, {rule.bind_variables.present, *name}};
+  ASSIGN_OR_RETURN(const std::string name, Interpolate(rule.bind_variables.name, variables, LetterCase::kLower));
+  TemplatedPolicy policy{rule.bind_name, {rule.bind_variables.present, name}};
   RETURN_IF_ERROR(ValidateTemplatedPolicy(policy));
   return policy;
 }

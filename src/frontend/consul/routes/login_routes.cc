@@ -49,9 +49,7 @@ Status IssueToken(Call& call, const PendingLogin& login) {
 // Selectors may have regular expressions, so they run as a Renderer.
 Status BindVerifiedClaims(Call& call, const std::shared_ptr<PendingLogin>& login) {
   const std::int64_t now_seconds = call.api.group().clock.WallNs() / static_cast<std::int64_t>(kSecond);
-  Result<LoginIdentity> identity = IdentityOfClaims(login->config, login->claims, now_seconds);
-  RETURN_IF_ERROR(identity.status());
-  login->identity = *std::move(identity);
+  ASSIGN_OR_RETURN(login->identity, IdentityOfClaims(login->config, login->claims, now_seconds));
   std::vector<const BindingRule*> rules;
   for (const BindingRule& rule : call.store().Lookup<BindingRule>(By::kAuthMethod, KeyOf(login->method)))
     rules.push_back(&rule);
@@ -79,10 +77,9 @@ Status Login(Call& call) {
   const AuthMethod* method = call.store().Find<AuthMethod>(Lower(method_name));
   SignatureVerifier* const verifier = call.api.group().signature_verifier;
   if (method == nullptr || verifier == nullptr) return AclNotFound();
-  Result<JwtConfig> config = JwtConfigOf(*method);
-  RETURN_IF_ERROR(config.status());
+  ASSIGN_OR_RETURN(JwtConfig config, JwtConfigOf(*method));
   const auto login = std::make_shared<PendingLogin>(
-      PendingLogin{*method, *std::move(config),
+      PendingLogin{*method, std::move(config),
                    "token created via login" + (meta.empty() ? "" : ": " + Output().Map({}, meta).Take())});
   const auto resume = call.BindCallback([login](Call& resumed) { return BindVerifiedClaims(resumed, login); });
   verifier->Verify(login->config.keys, std::move(jwt), [login, resume](const Result<std::string>& claims) {

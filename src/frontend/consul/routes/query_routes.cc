@@ -131,11 +131,10 @@ Status ExecuteOrExplain(Call& call, std::string_view name, bool execute) {
   const Result<const PreparedQuery*> stored = FindQuery(call.store(), name);
   if (!stored.ok()) return stored.status();
   if (!execute && !CanList(call.rights(), **stored)) return Denied();
-  const Result<PreparedQuery> query = FillTemplate(**stored, name);
-  if (!query.ok()) return query.status();
-  if (execute) return ExecuteQuery(call, *query);
+  ASSIGN_OR_RETURN(const PreparedQuery query, FillTemplate(**stored, name));
+  if (execute) return ExecuteQuery(call, query);
   Output out;
-  WriteQuery(out.Object().Key("Query"), call.rights(), *query);
+  WriteQuery(out.Object().Key("Query"), call.rights(), query);
   call.AddIndexHeaders(1);
   WriteQueryMeta(out, call.api.leaderless_ns() == 0, call.request.consistency());
   return call.SendJson(out);

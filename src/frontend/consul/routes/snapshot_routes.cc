@@ -89,11 +89,10 @@ Status RestoreSnapshot(Call& call) {
   if (!archive) return Error("failed to decompress snapshot: it is damaged, or has more than 16 MiB");
   if (!archive->state.starts_with(kStateMagic))
     return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
-  Result<Operations> records = DecodeImport(archive->state.substr(kStateMagic.size()));
-  if (!records.ok()) return records.status();
+  ASSIGN_OR_RETURN(Operations records, DecodeImport(archive->state.substr(kStateMagic.size())));
   Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive->meta)["Index"].Unsigned() + 1}),
                         Op(Verb::kClear, TopicMark())};
-  for (Operation& item : *records) {
+  for (Operation& item : records) {
     if (std::optional<Entry> entry = Unpack<Entry>(item.record)) {
       entry->modify_index = 0;
       item.record = Pack(*entry);

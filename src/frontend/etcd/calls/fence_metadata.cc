@@ -42,9 +42,8 @@ Status ParseFences(std::string_view list, std::vector<coord::Fence>* fences) {
   for (std::size_t from = 0; from <= list.size();) {
     if (fences->size() == kFencesMax) return Status::InvalidArgument("quorate: quorate-fence takes up to 128 tokens");
     const std::size_t comma = std::min(list.find(',', from), list.size());
-    Result<coord::Fence> fence = ParseFence(list.substr(from, comma - from));
-    if (!fence.ok()) return fence.status();
-    fences->push_back(*std::move(fence));
+    ASSIGN_OR_RETURN(coord::Fence fence, ParseFence(list.substr(from, comma - from)));
+    fences->push_back(std::move(fence));
     from = comma + 1;
   }
   return {};

@@ -40,21 +40,18 @@ std::string ParseJaasPath(std::string_view text) {
 // As in ZooKeeper, only one mechanism is offered. Users are accepted under any login module class, because operators
 // often name Kafka's class there.
 Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
-  const Result<std::string> text = ReadPlainTextFile(settings.file);
-  if (!text.ok()) return text.status();
-  Result<std::vector<LoginModule>> modules = ParseJaas(*text, settings.file, settings.section);
-  if (!modules.ok()) return modules.status();
+  ASSIGN_OR_RETURN(const std::string text, ReadPlainTextFile(settings.file));
+  ASSIGN_OR_RETURN(std::vector<LoginModule> modules, ParseJaas(text, settings.file, settings.section));
   const auto missing_error = [&](const std::string& what) {
     return Status::InvalidArgument(settings.file + " has no " + what);
   };
-  if (modules->empty() && !required) {  // As in ZooKeeper: all programs on a machine may share one file.
+  if (modules.empty() && !required) {  // As in ZooKeeper: all programs on a machine may share one file.
     LogWarn(missing_error("section " + settings.section).message() + ": ZooKeeper's port offers no SASL");
     return SaslMechanism();
   }
-  if (modules->empty())
-    return missing_error("section " + settings.section + " (sasl.serverconfig) with a login module");
+  if (modules.empty()) return missing_error("section " + settings.section + " (sasl.serverconfig) with a login module");
   PasswordsByUser passwords;
-  for (LoginModule& module : *modules) {
+  for (LoginModule& module : modules) {
     if (module.name.ends_with(".Krb5LoginModule")) {
       KerberosOptions& kerberos = settings.kerberos;
       kerberos.keytab = ParseJaasPath(module.options["keyTab"]);

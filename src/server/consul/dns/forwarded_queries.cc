@@ -28,22 +28,21 @@ ForwardedQueries::View::View(ForwardedQueries& owner, frontend::dns::Settings ag
 
 Result<std::string> ForwardedQueries::Answer(const frontend::consul::Request& request) {
   using frontend::dns::ParsedName;
-  Result<frontend::dns::Settings> settings =
-      frontend::dns::ParseSettings(request["settings"], frontend::dns::TokenFile::kIgnore);
-  RETURN_IF_ERROR(settings.status());
+  ASSIGN_OR_RETURN(frontend::dns::Settings settings,
+                   frontend::dns::ParseSettings(request["settings"], frontend::dns::TokenFile::kIgnore));
   const std::optional<net::IpAddress> client = net::IpAddress::Parse(request["client"]);
   const std::optional<frontend::dns::Query> query = frontend::dns::ParseQuery(request.body);
   if (!client || !query || query->name.empty()) return Status::InvalidArgument("not a DNS query of an agent");
-  settings->token = request.token;
-  settings->trusted = *net::ParseNetworks("0.0.0.0/0,::/0");
+  settings.token = request.token;
+  settings.trusted = *net::ParseNetworks("0.0.0.0/0,::/0");
   // Only a prepared query can depend on the agent's node.
-  const ParsedName name = frontend::dns::ParseName(net::LowerCase(query->name), *settings, net::LowerCase(datacenter_));
+  const ParsedName name = frontend::dns::ParseName(net::LowerCase(query->name), settings, net::LowerCase(datacenter_));
   const std::string node = name.kind == ParsedName::Kind::kQuery ? request.node : "";
   const std::tuple key(request["settings"], request.token, node);
   if (views_.size() == kViewsMax && !views_.contains(key))
     views_.erase(std::next(views_.begin(), static_cast<std::ptrdiff_t>(random_.Below(kViewsMax))));
   frontend::dns::Responder& responder =
-      views_.try_emplace(key, *this, *std::move(settings), node).first->second.responder;
+      views_.try_emplace(key, *this, std::move(settings), node).first->second.responder;
   std::string answer;
   request.Has("tcp") ? responder.AnswerOnStream(request.body, *client, &answer)
                      : responder.AnswerDatagram(request.body, *client, 0, &answer);

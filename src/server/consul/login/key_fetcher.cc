@@ -32,18 +32,17 @@ class DocumentFetcher {
       RETURN_IF_ERROR(target.status());
       if (std::exchange(used_tls_, target->tls) && !target->tls)
         return Status::Unavailable("it leads from HTTPS to HTTP");
-      Result<net::HttpReply> reply = Send(*target);
-      RETURN_IF_ERROR(reply.status());
-      const std::string* location = net::FindHeader(reply->headers, "location");
-      if (IsRedirect(reply->status) && location != nullptr) {
-        target = RedirectedTarget(*target, reply->status, *location);
+      ASSIGN_OR_RETURN(net::HttpReply reply, Send(*target));
+      const std::string* location = net::FindHeader(reply.headers, "location");
+      if (IsRedirect(reply.status) && location != nullptr) {
+        target = RedirectedTarget(*target, reply.status, *location);
         if (!target.ok()) return Status::Unavailable("a redirect is malformed");
         continue;
       }
-      if (reply->status != 200)
-        return Status::Unavailable("the server answered with status " + std::to_string(reply->status));
-      if (!reply->complete) return Status::Unavailable("the response is cut off, or has more than 256 KiB");
-      return std::move(reply->body);
+      if (reply.status != 200)
+        return Status::Unavailable("the server answered with status " + std::to_string(reply.status));
+      if (!reply.complete) return Status::Unavailable("the response is cut off, or has more than 256 KiB");
+      return std::move(reply.body);
     }
     return Status::Unavailable("there are too many redirects");
   }
@@ -93,10 +92,9 @@ class DocumentFetcher {
 };
 
 Result<std::string> DiscoverJwksUrl(DocumentFetcher& fetcher, const std::string& issuer) {
-  const Result<std::string> document =
-      fetcher.Get(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/openid-configuration");
-  RETURN_IF_ERROR(document.status());
-  frontend::consul::Input in(*document);
+  ASSIGN_OR_RETURN(const std::string document,
+                   fetcher.Get(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/openid-configuration"));
+  frontend::consul::Input in(document);
   const auto named_issuer = in.root().Member("issuer"), url = in.root().Member("jwks_uri");
   if (!named_issuer || !url) return Status::Unavailable("the response is not an OpenID configuration");
   if (named_issuer->Text() != issuer) return Status::Unavailable("the OpenID configuration names another issuer");
@@ -111,9 +109,8 @@ Result<KeySet> FetchKeySet(const frontend::consul::KeySource& source, std::vecto
       source.jwks_url.empty() ? DiscoverJwksUrl(fetcher, source.discovery_url) : Result<std::string>(source.jwks_url);
   RETURN_IF_ERROR(url.status());
   if (url->empty()) return Status::Unavailable("the OpenID configuration names no key set");
-  const Result<std::string> document = fetcher.Get(*url);
-  RETURN_IF_ERROR(document.status());
-  return KeySet::FromJwks(*document, source.algorithms);
+  ASSIGN_OR_RETURN(const std::string document, fetcher.Get(*url));
+  return KeySet::FromJwks(document, source.algorithms);
 }
 
 }  // namespace
