@@ -14,6 +14,7 @@
 #include "coord/machine.h"
 #include "env/clock.h"
 #include "env/disk_testing.h"
+#include "env/fake_environment.h"
 #include "host/group_backend.h"
 #include "host/membership/catch_up_state.h"
 #include "replica/idle_group_testing.h"
@@ -24,16 +25,9 @@ namespace quorate::host {
 inline constexpr std::int64_t kQuota = 100'000;
 inline constexpr ReplicaId kSelf(1);
 
-class TestClock final : public env::Clock {
- public:
-  std::uint64_t MonotonicNs() const override { return now_ns; }
-  std::int64_t WallNs() const override { return 0; }
-  std::uint64_t now_ns = kSecond;
-};
-
 class FakeGroup final : public replica::IdleGroup {
  public:
-  FakeGroup(coord::Machine& machine, env::ManualExecutor& executor, const TestClock& clock)
+  FakeGroup(coord::Machine& machine, env::ManualExecutor& executor, const env::ManualClock& clock)
       : machine_(machine), executor_(executor), clock_(clock) {
     current_status.leadership.role = consensus::Role::kLeader;
     current_status.leadership.leader = kSelf;
@@ -75,7 +69,7 @@ class FakeGroup final : public replica::IdleGroup {
  private:
   coord::Machine& machine_;
   env::ManualExecutor& executor_;
-  const TestClock& clock_;
+  const env::ManualClock& clock_;
 };
 
 inline HostOptions ThreeMemberOptions() {
@@ -143,7 +137,7 @@ struct TestMember {
     }
   }
 
-  TestClock clock;
+  env::ManualClock clock{kSecond, 0};
   env::ManualExecutor executor;
   store::MemoryStorage storage;
   store::MemoryEngine engine{storage, executor};

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "env/fake_environment.h"
 #include "replica/group_testing.h"
 #include "replica/peer_message.h"
 #include "replica/quiescer.h"
@@ -211,7 +212,7 @@ class DriverTest : public ::testing::Test {
   }
 
   QueueExecutor executor_;
-  ZeroClock clock_;
+  env::ManualClock clock_;
   ManualLog log_;
   RecordingTransport transport_;
   FakeMachine machine_;

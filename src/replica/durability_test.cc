@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "env/disk_testing.h"
+#include "env/fake_environment.h"
 #include "env/memory_disk.h"
 #include "replica/group.h"
 #include "replica/group_testing.h"
@@ -17,12 +18,6 @@
 
 namespace quorate::replica {
 namespace {
-
-class NoTransport final : public env::Transport {
- public:
-  void Start(env::TransportListener*) override {}
-  void Send(ReplicaId, Bytes) override {}
-};
 
 // Remembers what it executed.
 class SetMachine final : public StateMachine {
@@ -83,8 +78,8 @@ class Life {
 
  private:
   env::ManualExecutor& executor_;
-  ZeroClock clock_;
-  NoTransport transport_;
+  env::ManualClock clock_;
+  env::NullTransport transport_;
   std::unique_ptr<wal::Log> log_;
   std::unique_ptr<Group> group_;
 };

@@ -14,6 +14,7 @@
 
 #include "base/time_units.h"
 #include "env/disk_testing.h"
+#include "env/fake_environment.h"
 #include "env/memory_disk.h"
 #include "replica/group.h"
 #include "replica/group_testing.h"
@@ -110,14 +111,6 @@ class MemberTransport final : public env::Transport {
  private:
   Network& network_;
   const ReplicaId self_;
-};
-
-// The executor's time as a clock.
-class ManualClock final : public env::Clock {
- public:
-  std::uint64_t MonotonicNs() const override { return now_ns; }
-  std::int64_t WallNs() const override { return 0; }
-  std::uint64_t now_ns = 0;
 };
 
 class Member {
@@ -287,7 +280,7 @@ class GroupTest : public ::testing::Test {
   }
 
   env::ManualExecutor executor_;
-  ManualClock clock_;
+  env::ManualClock clock_;
   Network network_{executor_};
   FakeSnapshotNetwork snapshots_;
   std::vector<std::unique_ptr<Member>> members_;

@@ -23,13 +23,6 @@
 
 namespace quorate::replica {
 
-class ZeroClock final : public env::Clock {
- public:
-  std::uint64_t MonotonicNs() const override { return now_ns; }
-  std::int64_t WallNs() const override { return 0; }
-  std::uint64_t now_ns = 0;
-};
-
 // The commands it executed, by index.
 using FakeState = std::map<std::uint64_t, std::string>;
 

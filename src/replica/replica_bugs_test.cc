@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/bug.h"
+#include "env/fake_environment.h"
 #include "env/memory_disk.h"
 #include "replica/apply_queue.h"
 #include "replica/group.h"
@@ -30,7 +31,7 @@ class ReplicaBug : public ::testing::Test {
     queue_.Run([](const consensus::Entry&, std::unique_ptr<Outcome>) {});
   }
   FakeMachine machine_;
-  ZeroClock clock_;
+  env::ManualClock clock_;
   ApplyQueue queue_{machine_, clock_, LogIndex(), [] {}};
 };
 
@@ -49,19 +50,13 @@ TEST_F(ReplicaBug, AppliesWhileInstalling) {
   EXPECT_TRUE(machine_.executed_while_installing);
 }
 
-class LoneTransport final : public env::Transport {
- public:
-  void Start(env::TransportListener*) override {}
-  void Send(ReplicaId, Bytes) override {}
-};
-
 // What was answered is gone after a crash: the log that had it was released, and the machine had not flushed it.
 TEST_F(ReplicaBug, ReleaseAboveFlushed) {
   SelectBug("replica_release_above_flushed");
   env::ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
-  ZeroClock clock;
-  LoneTransport transport;
+  env::ManualClock clock;
+  env::NullTransport transport;
   FakeSnapshotFiles files;
   FakeSnapshotNetwork network;
   const auto start = [&](std::unique_ptr<wal::Log>* log) {

@@ -9,6 +9,7 @@
 
 #include "base/bug.h"
 #include "base/log.h"
+#include "env/fake_environment.h"
 #include "wal/log_testing.h"
 
 namespace quorate::wal {
@@ -59,12 +60,6 @@ void ApplyTo(Model& model, const Submitted& what) {
     }
   }
 }
-
-class StillClock final : public env::Clock {
- public:
-  std::uint64_t MonotonicNs() const override { return 0; }
-  std::int64_t WallNs() const override { return 1'700'000'000'000'000'000; }
-};
 
 struct ScenarioOptions {
   std::uint64_t seed = 0;
@@ -236,7 +231,7 @@ class Scenario {
   std::uint64_t random_;
   ManualExecutor executor_;
   env::MemoryDisk disk_;
-  StillClock clock_;
+  env::ManualClock clock_{0, 1'700'000'000'000'000'000};
   LogOptions log_options_ = TestOptions();
   Model model_;  // what the last start found
   std::vector<Submitted> submitted_;
@@ -319,7 +314,7 @@ TEST_F(CrashTest, ACreationCutShortAtAnyOperationIsDoneAgain) {
 struct Script {
   ManualExecutor executor;
   env::MemoryDisk disk{executor, 7};
-  StillClock clock;
+  env::ManualClock clock{0, 1'700'000'000'000'000'000};
   LogOptions options = TestOptions();
   std::uint64_t busy = 0;  // acknowledged entries
   std::uint64_t quiet = 0;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "env/disk_testing.h"
+#include "env/fake_environment.h"
 #include "replica/group_testing.h"
 #include "replica/idle_group_testing.h"
 
@@ -33,7 +34,7 @@ TEST(ReplicaLinks, GroupHearsOnlyTheNewestReplicaOfANode) {
   };
   LinkEventLog events;
   replica::IdleGroup system_group;
-  replica::ZeroClock clock;
+  env::ManualClock clock;
   env::ManualExecutor executor;
   worker::Strand strand(executor, clock, false);
   PeerRouter router(events, 3);
@@ -56,7 +57,7 @@ TEST(ReplicaLinks, FrameCrossesThreadsOnlyIfItsLinkIsStillTheSame) {
   const ReplicaId self = coord::MakeReplicaId(NodeId(1), 1), peer = coord::MakeReplicaId(NodeId(2), 2);
   LinkEventLog events;
   replica::IdleGroup system_group;
-  replica::ZeroClock clock;
+  env::ManualClock clock;
   env::ManualExecutor main_thread, worker_thread;
   const auto strand = std::make_shared<worker::Strand>(main_thread, clock, true);
   PeerRouter router(events, 3);
