@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "worker/strand.h"
+
 namespace quorate::spaces::forwarding {
 namespace {
 
@@ -22,6 +25,7 @@ FairMux::~FairMux() {
 }
 
 void FairMux::Send(NodeId node, GroupId group, std::string message) {
+  CHECK(!worker::Strand::CallerIsOffloaded());
   const PeerRouter::Peer* peer = router_.Find(node);
   if (peer == nullptr || !peer->link) return;
   Queue& queue = links_[node].queues.try_emplace(group, pool_).first->second;
@@ -66,6 +70,7 @@ void FairMux::Flush(NodeId node, Link& link) {
 }
 
 void FairMux::AddChunk(Link& link, Writer* frame) {
+  CHECK(link.unacked_bytes < kWindowBytes) << link.unacked_bytes;
   auto next = link.queues.upper_bound(link.last_served);
   if (next == link.queues.end()) next = link.queues.begin();
   link.last_served = next->first;
@@ -83,6 +88,7 @@ void FairMux::AddChunk(Link& link, Writer* frame) {
   queue.messages.pop_front();
   queue.sent_bytes = 0;
   if (!queue.messages.empty()) return;
+  CHECK(queue.quota.used() == 0) << "an empty queue still counts " << queue.quota.used() << " bytes";
   link.queues.erase(next);
   receiver_.OnDrained(link.last_served);
 }

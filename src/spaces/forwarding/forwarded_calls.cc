@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/time_units.h"
 #include "coord/space/errors.h"
 
@@ -43,6 +44,7 @@ std::uint64_t ForwardedCalls::Add(Call call) {
 }
 
 void ForwardedCalls::Send(std::uint64_t id, PendingCall& call) {
+  CHECK(!call.target || !call.has_effect()) << "call " << id << " could take effect twice";
   call.target = call.fixed_node ? call.fixed_node : route_.node();
   if (!call.target) return;
   const std::uint64_t remaining_ns = call.deadline_ns - std::min(call.deadline_ns, context_.space_context.now_ns());
@@ -70,7 +72,11 @@ void ForwardedCalls::OnMessage(NodeId from, MessageType type, std::uint64_t id, 
   if (type == MessageType::kLockWaitAccepted && call.is_lock_wait)
     call.context.who = coord::ServerIdentity();  // A resent wait is not authorized again.
   if (type == MessageType::kNotHere) {
-    if (!call.fixed_node && !route_.deleted()) return Send(id, call);
+    if (!call.fixed_node && !route_.deleted()) {
+      call.target = {};  // The call had no effect there.
+      Send(id, call);
+      return;
+    }
     Fail(id, call.fixed_node ? SnapshotInterruptedError() : coord::errors::SpaceDeleted());
   }
   if (Status status; type == MessageType::kReply && in.Get(&status)) Finish(id, status, in);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "base/check.h"
 #include "base/time_units.h"
 #include "coord/errors.h"
 #include "worker/fast_path.h"
@@ -44,6 +45,7 @@ bool ForwardingServer::AcceptsFrom(NodeId node) const {
 }
 
 void ForwardingServer::OnMessage(NodeId node, MessageType type, std::uint64_t id, WireCodec& in) {
+  CHECK(channel_.strand().IsOnCallingThread());
   if (type >= MessageType::kPropose) {
     Call call{self_, node, channel_.LinkOf(node), id};
     std::uint64_t remaining_ns = 0;

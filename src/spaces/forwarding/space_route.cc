@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/check.h"
 
 namespace quorate::spaces::forwarding {
 namespace {
@@ -39,6 +40,7 @@ void SpaceRoute::OnView(NodeId from, const coord::ClusterView& view) {
 }
 
 NodeId SpaceRoute::ChooseNode(const coord::Space* row) const {
+  CHECK(!channel_.strand().offloaded());
   const SpaceContext& space_context = context_.space_context;
   const auto eligible = [&](NodeId node) {
     return node && !avoided_.contains(node) &&

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/check.h"
 #include "coord/space/errors.h"
 
 namespace quorate::spaces::forwarding {
@@ -49,6 +50,7 @@ coord::WatchHandle SpaceWatches::Add(const coord::RequestContext& context, coord
 }
 
 void SpaceWatches::StartUpstream(Watch& watch) {
+  CHECK(watch.upstream_id == 0) << "watch " << watch.handle << " would get each event twice";
   if (route_.deleted()) return OnStarted(watch, coord::errors::SpaceDeleted(), 0);
   if (!route_.node()) return;
   coord::RequestContext context;

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "coord/txn/participant.h"
@@ -168,6 +169,7 @@ void SpaceRestorer::OnSnapshotInstalled(GroupId group, const Status& status) {
   const Status validation =
       status.ok() ? ValidateRestoredState(*restore.machine, context_.system_group.machine().feature_level()) : status;
   if (!validation.ok()) return Abort(group, validation);
+  CHECK(restore.reader.complete()) << "space " << restore.spec.name << " would start with a part of its snapshot";
   const ReplicaSpec spec = restore.spec;
   const Done done = restore.pending_callback;
   consensus::SnapshotMeta meta = restore.reader.header()->meta;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/probe.h"
 #include "base/time_units.h"
 #include "spaces/txn/intent_resolver.h"
@@ -22,6 +23,7 @@ std::uint64_t SpaceScheduler::RateMeter::Update(std::uint64_t requests) {
 }
 
 void SpaceScheduler::SetWorkers(std::vector<env::Executor*> reactors) {
+  CHECK(reactors.empty() || context_.space_context.options.has_workers);
   ReclaimAll();
   for (auto& [group, state] : states_) state.assignment.reactor = 0;
   reactors_ = std::move(reactors);
@@ -112,6 +114,7 @@ void SpaceScheduler::OnReclaimed(GroupId group, SpaceState& state) {
 // Replaces the space's tick on the main thread. By the time the task runs, the space may have been reclaimed and its
 // replica may have stopped.
 void SpaceScheduler::TickOnWorker(GroupId group, SpaceState& state) {
+  CHECK(state.offloaded_to != 0 && !state.tick_in_flight);
   state.tick_in_flight = true;
   state.space->strand().executor().Post([this, group, &state, &space = *state.space] {
     std::optional<Replica::Stats> stats;

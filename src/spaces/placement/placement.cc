@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/check.h"
+
 namespace quorate::spaces {
 namespace {
 
@@ -191,6 +193,7 @@ bool FixPlacement(coord::Space& space, Nodes& nodes) {
   const auto add = [&](ReplicaId replaced) {
     const NodeInfo* node = BestNode(space, replaced, nodes);
     if (node == nullptr || !node->healthy()) return false;
+    CHECK(!coord::NeverVotes(node->role) && !coord::ReplicaOnNode(node->id, space.placed())) << node->name;
     InsertSorted(space.desired, coord::MakeReplicaId(node->id, space.generation + 1));
     return true;
   };

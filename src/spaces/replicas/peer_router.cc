@@ -3,7 +3,9 @@
 #include <atomic>
 #include <utility>
 
+#include "base/check.h"
 #include "replica/peer_message.h"
+#include "worker/strand.h"
 
 namespace quorate::spaces {
 namespace {
@@ -33,6 +35,7 @@ Writer PeerRouter::NewFrame(Channel channel, std::size_t body_bytes) {
 }
 
 void PeerRouter::Send(NodeId node, Writer frame) {
+  CHECK(!worker::Strand::CallerIsOffloaded());
   transport_.Send(MemberIdOf(node), Bytes(std::move(frame).Take()));
   if (const Peer* peer = Find(node)) UpdateCongestion(*peer);
 }

@@ -9,6 +9,8 @@
 #include <atomic>
 #include <cstdint>
 
+#include "base/check.h"
+
 namespace quorate::spaces {
 
 struct QuotaPool {
@@ -32,6 +34,7 @@ class QuotaShare {
     pool_.used += amount;
   }
   void Release(std::uint64_t amount) {
+    CHECK(amount <= used_) << "a share of " << used_ << " releases " << amount;
     used_ -= amount;
     pool_.used -= amount;
   }

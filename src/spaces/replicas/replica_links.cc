@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "replica/peer_message.h"
 
 namespace quorate::spaces {
@@ -23,6 +24,7 @@ ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(coord::NodeTag node) {
 }
 
 void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
+  CHECK(strand_.IsOnCallingThread());
   constexpr std::size_t kGenerationsBytes = 8;
   const PeerLink* to = FindPeer(peer);
   if (to == nullptr || to->replica != peer || !to->link) return;
@@ -48,6 +50,7 @@ void ReplicaLinks::AddPeer(ReplicaId replica) {
 }
 
 void ReplicaLinks::RefreshLink(coord::NodeTag node) {
+  CHECK(strand_.IsOnCallingThread());
   PeerLink* peer_link = FindPeer(node);
   const PeerRouter::Peer* peer = router_.Find(node);
   if (peer_link == nullptr || peer == nullptr) return;
@@ -72,6 +75,8 @@ void ReplicaLinks::Deliver(ReplicaFrame frame) {
 }
 
 void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {
+  CHECK(strand_.IsOnCallingThread());
+  CHECK(frame.to == self_);
   AddPeer(frame.from);  // The sender may be a new replica that is not known here yet.
   const PeerLink* from = FindPeer(frame.from);
   if (from != nullptr && from->replica == frame.from && from->link) {
@@ -80,6 +85,7 @@ void ReplicaLinks::DeliverOnStrand(ReplicaFrame frame) {
 }
 
 void ReplicaLinks::DisconnectAll() {
+  CHECK(strand_.IsOnCallingThread());
   for (PeerLink& peer_link : std::exchange(peer_links_, {})) Disconnect(peer_link);
   listener_ = nullptr;
 }

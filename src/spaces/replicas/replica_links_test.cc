@@ -67,7 +67,10 @@ TEST(ReplicaLinks, FrameCrossesThreadsOnlyIfItsLinkIsStillTheSame) {
   links.AddPeer(peer);
   const auto exchange_frames = [&](LinkId link_meanwhile) {
     strand->Offload(worker_thread);
-    for (const ReplicaId to : {peer, coord::MakeReplicaId(NodeId(2), 1)}) links.Send(to, {});
+    strand->executor().Post([&] {
+      for (const ReplicaId to : {peer, coord::MakeReplicaId(NodeId(2), 1)}) links.Send(to, {});
+    });
+    worker_thread.RunDue();
     links.Deliver({GroupId(2), peer, self, {}});
     strand->Reclaim();
     if (link_meanwhile) router.OnLinkUp(ReplicaId(2), link_meanwhile, Incarnation(1));
@@ -77,7 +80,7 @@ TEST(ReplicaLinks, FrameCrossesThreadsOnlyIfItsLinkIsStillTheSame) {
   };
   EXPECT_EQ(exchange_frames({}), "0");
   EXPECT_EQ(exchange_frames(LinkId(1)), "up2 1");
-  EXPECT_EQ(exchange_frames({}), "frame2 sent 1");
+  EXPECT_EQ(exchange_frames({}), "sent frame2 1");
   EXPECT_EQ(exchange_frames(LinkId(2)), "down2 up2 1");
   links.DisconnectAll();
   EXPECT_EQ(exchange_frames({}), "down2 0");

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/check.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "replica/snapshot_directory.h"
@@ -112,6 +113,7 @@ void ReplicaSet::ClearBusy(GroupId group) {
 }
 
 void ReplicaSet::CreateReplica(const ReplicaSpec& spec) {
+  CHECK(!HasReplica(spec.group)) << "group " << spec.group.value << " would begin twice";
   busy_.insert(spec.group);
   context_.node.log.Begin(spec.group, EncodeReplicaSpec(spec), lifetime_.Guard([this, spec] {
     ClearBusy(spec.group);
@@ -130,6 +132,7 @@ void ReplicaSet::CreateFromSnapshot(const ReplicaSpec& spec, consensus::Snapshot
 }
 
 void ReplicaSet::StartReplica(const ReplicaSpec& spec) {
+  CHECK(!HasReplica(spec.group)) << "group " << spec.group.value << " would run twice";
   const auto on_applied = [this](Replica& replica) {
     if (!stopping_.contains(replica.spec().group)) NotifyApplied(replica);
   };
@@ -184,6 +187,7 @@ void ReplicaSet::RequestReplacement(const ReplicaSpec& spec) {
 void ReplicaSet::StopReplica(GroupId group) {
   busy_.insert(group);
   if (broken_.erase(group) != 0) return RemoveFromLog(group);
+  CHECK(running_.contains(group) && !stopping_.contains(group)) << "group " << group.value;
   Replica& replica = *stopping_.insert(running_.extract(group)).position->second;
   replica.strand().Reclaim();
   row_versions_.erase(group);
@@ -208,6 +212,7 @@ void ReplicaSet::DestroyAfterLinger(GroupId group) {
 }
 
 void ReplicaSet::RemoveFromLog(GroupId group) {
+  CHECK(!HasReplica(group)) << "group " << group.value << " would run after its End record";
   context_.node.log.End(group, lifetime_.Guard([this, group] { DropRows(group); }));
 }
 

@@ -87,6 +87,7 @@ class ReplicaSet final : private ChannelListener {
   void RefreshLinks(NodeId node);
 
   void ReconcileReplicas();
+  bool HasReplica(GroupId group) const { return running_.contains(group) || stopping_.contains(group); }
   bool IsPlaced(const ReplicaSpec& spec) const;
   void CreateReplica(const ReplicaSpec& spec);
   void StartReplica(const ReplicaSpec& spec);
