@@ -97,6 +97,11 @@ Status AntiEntropy::Compare() {
     link_.SetOffline();  // Nothing may be sent until the node is registered again.
     return Status::Ok();
   }
+  CompareWith(catalog);
+  return Status::Ok();
+}
+
+void AntiEntropy::CompareWith(const CatalogEntries& catalog) {
   if (state_.header.adopting) Adopt(catalog);
   InheritDefinitions();
   std::set<EntryKey> keys;
@@ -104,7 +109,6 @@ Status AntiEntropy::Compare() {
   for (const auto& entry : state_.entries()) keys.insert(entry.first);
   std::erase_if(rejected_, [&keys](const auto& rejected) { return !keys.contains(rejected.first); });
   for (const EntryKey& key : keys) CompareEntry(key, catalog.contains(key) ? &catalog.at(key) : nullptr);
-  return Status::Ok();
 }
 
 void AntiEntropy::Adopt(const CatalogEntries& catalog) {

@@ -25,6 +25,8 @@ namespace quorate::cli::consul {
 
 class AntiEntropy {
  public:
+  using CatalogEntries = std::map<EntryKey, LocalEntry>;
+
   struct Options {
     std::string node;
     std::uint64_t interval_ns = 0;
@@ -42,10 +44,11 @@ class AntiEntropy {
   // Compares if that is due, and sends the pending entries. A rejected entry does not block the others. It is logged,
   // and the last such error is returned as ABORTED.
   Status Run();
+  // Makes the decisions of one comparison: it updates the agent's own entries, and marks as pending those that the
+  // catalog must get or lose. Run calls it with the node's entries in the catalog.
+  void CompareWith(const CatalogEntries& catalog);
 
  private:
-  using CatalogEntries = std::map<EntryKey, LocalEntry>;
-
   Status Compare();
   void Adopt(const CatalogEntries& catalog);
   void AdoptCheck(const EntryKey& key, LocalEntry entry);
