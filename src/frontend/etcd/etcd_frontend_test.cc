@@ -3,6 +3,7 @@
 #include <google/protobuf/descriptor.h>
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <memory>
 #include <string>
 
@@ -96,16 +97,23 @@ TEST_F(EtcdFrontendTest, AnAnswerForAVanishedCallGoesNowhere) {
   RangeRequest range;
   range.set_key("a");
   backend_.HoldAnswers();
+  std::deque<FakeCall> calls;
   for (const auto& [method, message] : {std::pair<std::string, std::string>("KV/Put", put.SerializeAsString()),
                                         {"KV/Range", range.SerializeAsString()}}) {
-    FakeCall call;
+    FakeCall& call = calls.emplace_back();
     std::unique_ptr<net::CallHandler> handler = frontend_.Open("/etcdserverpb." + method, call);
     handler->OnMessage(message);
+    executor_.RunReady();
     handler->OnDone();
     handler.reset();
   }
   backend_.ReleaseAnswers();
-  executor_.RunReady();  // the calls are gone: touching one would be seen by the sanitizers
+  executor_.RunReady();
+  EXPECT_EQ(backend_.proposals, 1);
+  for (const FakeCall& call : calls) {
+    EXPECT_TRUE(call.sent.empty());
+    EXPECT_FALSE(call.finished.has_value());
+  }
 }
 
 TEST_F(EtcdFrontendTest, ACallThatRequiresALeaderIsRefusedWithoutOne) {
