@@ -1,5 +1,5 @@
 # The commands of this project. `make run` and `make test` work on a fresh Debian 12 with git and make, as root.
-.PHONY: help build run install package image package-arm64 package-clients test check format bench test-sanitize test-full test-parts fuzz sim-long soak clean
+.PHONY: help build run install package image package-arm64 package-clients test test-ci check format bench test-sanitize test-full test-parts fuzz sim-long soak clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -10,7 +10,8 @@ help:
 	@echo "make image          the container images, in build/packages; needs no docker"
 	@echo "make package-arm64  cross-build the packages and the images for arm64, in build/packages/arm64"
 	@echo "make package-clients  the packages of the Python, Go and Java libraries, in build/packages/clients"
-	@echo "make test           everything that CI runs (docs/dev/testing.md)"
+	@echo "make test           unit tests, the simulator and real processes (docs/dev/testing.md)"
+	@echo "make test-ci        the seeded bugs, and lint of what changed since the last release; CI runs it after make test"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
 	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes the tables in docs/reference"
@@ -63,8 +64,11 @@ test test-full test-sanitize bench: packages-consul
 test test-full test-sanitize bench: packages-dns
 test-full: packages-consul-users packages-consul-acl-users packages-traefik packages-resolvers
 
-test: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
+test: packages-build packages-test packages-databases packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests
+
+test-ci: packages-build packages-test packages-check packages-npm
+	@tools/run-tests --ci $(PART)
 
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full $(PART)

@@ -203,13 +203,24 @@ function(quorate_keep_bug_tests out)
   set(${out} ${kept} PARENT_SCOPE)
 endfunction()
 
-# Rejects a duplicate test name, because ctest applies labels and environment to all tests with that name, in any folder.
-function(quorate_claim_test_name name)
+# Registers a suite with ctest. `program` may be a target. A duplicate name is rejected, because ctest applies labels and environment to
+# all tests with that name, in any folder.
+function(quorate_add_test name program)
   get_property(taken GLOBAL PROPERTY QUORATE_TEST_NAMES)
   if(name IN_LIST taken)
     message(FATAL_ERROR "two tests are called ${name}")
   endif()
   set_property(GLOBAL APPEND PROPERTY QUORATE_TEST_NAMES ${name})
+  if(TARGET ${program})
+    set(program ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${program}>)
+  endif()
+  add_test(NAME ${name} COMMAND ${CMAKE_SOURCE_DIR}/tools/record-cpu ${name} ${program} ${ARGN})
+endfunction()
+
+# Registers a suite that reads files relative to the project's root.
+function(quorate_add_unit_test name)
+  quorate_add_test(${name} ${ARGN})
+  set_tests_properties(${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 endfunction()
 
 function(quorate_tests name)
@@ -228,8 +239,7 @@ function(quorate_tests name)
     else()
       quorate_compile_quickly(${name}_test test)
     endif()
-    quorate_claim_test_name(${name})
-    add_test(NAME ${name} COMMAND ${name}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    quorate_add_unit_test(${name} ${name}_test)
     if(rapidcheck IN_LIST ARG_DEPS)  # Fixes RapidCheck's seed. A seed in the caller's RC_PARAMS comes later and overrides it.
       set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION "RC_PARAMS=string_prepend:seed=1 ")
     endif()

@@ -10,8 +10,7 @@ set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_
                        spaces.limits)
 
 function(quorate_labelled_test name label protocol)
-  quorate_claim_test_name(${name})
-  add_test(NAME ${name} COMMAND ${ARGN})
+  quorate_add_test(${name} ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 3600
                        ENVIRONMENT "QUORATE_BINARY=$<TARGET_FILE:quorate>;QUORATE_PROTOCOL=${protocol}")
   if(name IN_LIST QUORATE_ON_WORKERS)
@@ -84,7 +83,7 @@ quorate_process_test(process.tls process/tls_test.py)
 quorate_process_test(process.tls_command process/tls_command_test.py)
 quorate_process_test(process.local process/local_test.py)
 quorate_process_test(process.tools process/tools_test.py)
-add_test(NAME docs.api_reference COMMAND ${CMAKE_SOURCE_DIR}/tools/api-reference --check)
+quorate_add_test(docs.api_reference ${CMAKE_SOURCE_DIR}/tools/api-reference --check)
 quorate_process_test(docs.pages docs/pages_test.py)
 quorate_process_test(docs.metrics_page docs/metrics_page_test.py)
 quorate_protocol_test(process.auth raft process/auth_test.py)
@@ -133,7 +132,7 @@ add_subdirectory(sites)
 add_subdirectory(kubernetes)
 # `make soak` runs the same suite for hours.
 quorate_labelled_test(spaces.soak matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/soak/soak_test.py)
-add_test(NAME mutants.mutations COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/mutations_test.py)
+quorate_add_test(mutants.mutations ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/mutations_test.py)
 
 add_subdirectory(compat)
 quorate_protocol_test(compat.etcdctl raft compat/etcdctl_test.py)

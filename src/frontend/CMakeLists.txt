@@ -9,5 +9,5 @@ set(excluded GatewayTest.AStreamOfRequestsIsReadAsItsAnswersAreTaken)
 if(CMAKE_CXX_FLAGS MATCHES "sanitize=thread")  # The flag below overrides GTEST_FILTER, so repeat what tools/run-tests excludes.
   string(APPEND excluded ":JwtAuthTest.*")
 endif()
-add_test(NAME frontend.apart COMMAND frontend_test --gtest_filter=-${excluded} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+quorate_add_unit_test(frontend.apart frontend_test --gtest_filter=-${excluded})
 set_tests_properties(frontend.apart PROPERTIES ENVIRONMENT QUORATE_GROUP_THREAD=1)

@@ -18,7 +18,9 @@ foreach(target ${targets})
   if(name STREQUAL formats)
     target_link_libraries(${name}_fuzz PRIVATE quorate_import quorate_client_library)
   endif()
-  target_compile_options(${name}_fuzz PRIVATE ${QUORATE_TEST_OPTIONS} -w)  # The `fuzz` preset reports their warnings.
-  add_test(NAME fuzz.${name} COMMAND ${name}_fuzz ${count} ${CMAKE_CURRENT_LIST_DIR}/regressions/${name})
-  set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 600)
+  quorate_compile_quickly(${name}_fuzz cold)
+  target_link_options(${name}_fuzz PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
+  target_compile_options(${name}_fuzz PRIVATE -w)  # The `fuzz` preset reports their warnings.
+  quorate_add_test(fuzz.${name} ${name}_fuzz ${count} ${CMAKE_CURRENT_LIST_DIR}/regressions/${name})
+  set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 3600)
 endforeach()
