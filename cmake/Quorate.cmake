@@ -60,6 +60,12 @@ add_library(quorate_openssl INTERFACE)
 target_link_libraries(quorate_openssl INTERFACE ${OPENSSL_SSL_STATIC} ${OPENSSL_CRYPTO_STATIC} dl Threads::Threads)
 target_link_options(quorate_openssl INTERFACE -Wl,--exclude-libs,libssl.a,--exclude-libs,libcrypto.a)  # mold 1.10 hangs on a list.
 
+# gRPC's C++ library, for tests. pkg-config is not used, because it needs half a minute to list gRPC's dependencies.
+find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin)
+find_library(GRPC_CPP_LIBRARY grpc++)
+add_library(quorate_grpc INTERFACE)
+target_link_libraries(quorate_grpc INTERFACE grpc++ grpc gpr absl_synchronization absl_cord)
+
 add_library(quorate_options INTERFACE)
 target_include_directories(quorate_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 target_compile_options(quorate_options INTERFACE -Wall -Wextra
@@ -110,7 +116,8 @@ endif()
 set(state_machine ${CMAKE_SOURCE_DIR}/src/coord/backend.h)
 quorate_precompiled_header(standard)
 quorate_precompiled_header(server HEADERS ${state_machine})
-quorate_precompiled_header(cold HEADERS ${state_machine} OPTIONS ${QUORATE_TEST_OPTIONS})
+set(protobuf <google/protobuf/generated_message_bases.h> <google/protobuf/generated_message_reflection.h> <google/protobuf/wire_format.h>)
+quorate_precompiled_header(cold HEADERS ${state_machine} ${protobuf} OPTIONS ${QUORATE_TEST_OPTIONS})
 quorate_precompiled_header(test HEADERS ${state_machine} <gmock/gmock.h> <gtest/gtest.h> OPTIONS ${QUORATE_TEST_OPTIONS})
 # These libraries do not include the state machine's headers, so a change there must not rebuild them.
 set(QUORATE_BELOW_STATE_MACHINE base txn env consensus wal replica store store_rocksdb ledger_proto net dns client client_library
@@ -131,8 +138,22 @@ function(quorate_units out files name)
   endif()
   if(QUORATE_UNITS AND files)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${files})
-    execute_process(COMMAND ${CMAKE_SOURCE_DIR}/tools/compile_units ${root} ${CMAKE_CURRENT_BINARY_DIR}/${name} ${files}
-                    OUTPUT_VARIABLE files COMMAND_ERROR_IS_FATAL ANY)
+    # Only the folder whose files have changed is grouped again.
+    set(folder ${CMAKE_CURRENT_BINARY_DIR}/${name})
+    set(hashes "")
+    foreach(file ${CMAKE_SOURCE_DIR}/tools/compile_units ${files})
+      file(MD5 ${file} hash)
+      string(APPEND hashes ${file} ${hash})
+    endforeach()
+    string(MD5 inputs "${hashes}")
+    if(NOT EXISTS ${folder}/${inputs}.grouped)
+      file(GLOB outdated ${folder}/*.grouped)
+      execute_process(COMMAND ${CMAKE_SOURCE_DIR}/tools/compile_units ${root} ${folder} ${files}
+                      OUTPUT_VARIABLE units COMMAND_ERROR_IS_FATAL ANY)
+      file(REMOVE ${folder}/${inputs}.grouped ${outdated})
+      file(WRITE ${folder}/${inputs}.grouped "${units}")
+    endif()
+    file(READ ${folder}/${inputs}.grouped files)
   endif()
   set(${out} ${files} PARENT_SCOPE)
 endfunction()

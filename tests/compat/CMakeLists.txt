@@ -1,8 +1,6 @@
 # Builds a program that tests the etcd port with the gRPC C++ client. It is separate, because gRPC is slow to compile and link.
 find_package(Protobuf REQUIRED)
-find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin)
-pkg_check_modules(GRPCPP IMPORTED_TARGET grpc++)
-if(NOT GRPC_CPP_PLUGIN OR NOT GRPCPP_FOUND)
+if(NOT GRPC_CPP_PLUGIN OR NOT GRPC_CPP_LIBRARY)
   message(STATUS "no gRPC C++: its tests are left out (tools/install-packages test)")
   return()
 endif()
@@ -26,5 +24,5 @@ add_custom_command(
 add_executable(grpc_api grpc_api.cc grpc_api_client.cc ${generated})
 target_include_directories(grpc_api SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_options(grpc_api PRIVATE -Wall -Wextra -Wshadow ${QUORATE_TEST_OPTIONS})
-target_link_libraries(grpc_api PRIVATE PkgConfig::GRPCPP protobuf::libprotobuf Threads::Threads)
+target_link_libraries(grpc_api PRIVATE quorate_grpc protobuf::libprotobuf Threads::Threads)
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w")

@@ -1,8 +1,6 @@
 # Tests the server with the gRPC C++ client. Separate from net_test, because gRPC is slow to compile and link.
 find_package(Protobuf REQUIRED)
-find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin)
-pkg_check_modules(GRPCPP IMPORTED_TARGET grpc++)
-if(NOT GRPC_CPP_PLUGIN OR NOT GRPCPP_FOUND)
+if(NOT GRPC_CPP_PLUGIN OR NOT GRPC_CPP_LIBRARY)
   message(STATUS "no gRPC C++: its tests are left out (tools/install-packages test)")
   return()
 endif()
@@ -17,7 +15,7 @@ add_custom_command(
   VERBATIM)
 add_executable(net_grpc_cpp_test grpc_cpp_test.cc ${generated})
 target_include_directories(net_grpc_cpp_test SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(net_grpc_cpp_test PRIVATE quorate_net PkgConfig::GRPCPP protobuf::libprotobuf gtest gtest_main)
+target_link_libraries(net_grpc_cpp_test PRIVATE quorate_net quorate_grpc protobuf::libprotobuf gtest gtest_main)
 target_compile_options(net_grpc_cpp_test PRIVATE ${QUORATE_TEST_OPTIONS})
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w")
 quorate_add_test(net_grpc_cpp net_grpc_cpp_test)
