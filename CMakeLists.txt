@@ -16,6 +16,7 @@ include(Quorate)
 option(QUORATE_BUGS "compile the seeded bugs in (for the simulator's own proof; never for a release)" OFF)
 option(QUORATE_SIM_ONLY "build the libraries from base to sim and their tests only" OFF)
 option(QUORATE_WITH_SIM "link the simulator into the program; `make run` starts sooner without it" ON)
+option(QUORATE_WITH_EXTRAS "link the benchmarks, importers, agents and replacements for other programs; `make run` leaves them out" ON)
 option(QUORATE_FUZZ "build the fuzz targets only" OFF)
 
 if(QUORATE_FUZZ)

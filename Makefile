@@ -30,8 +30,8 @@ build: packages-build
 	@cmake --preset release $(CMAKE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
 	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/release quorate quorate-drivers
 
-# The simulator takes a quarter of the compile time, so `make run` links it only if it has been compiled before.
-run: CMAKE_OPTIONS = $(if $(wildcard build/release/src/sim/libquorate_sim.a),,-DQUORATE_WITH_SIM=OFF)
+# A cluster needs neither the simulator nor the extras (src/cli/without_extras.cc), so `make run` links them only after `make build`.
+run: CMAKE_OPTIONS = $(if $(wildcard build/release/src/sim/libquorate_sim.a),,-DQUORATE_WITH_SIM=OFF -DQUORATE_WITH_EXTRAS=OFF)
 run: build
 	@build/release/quorate local --all-protocols
 

@@ -1,20 +1,47 @@
 # Builds the main executable, build/<preset>/quorate. Everything except main() is a library, so that tests can link it.
 quorate_sources(cli_sources FALSE)
-list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random|without_sim)\\.cc$")
+list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random|without_sim|without_extras)\\.cc$")
+# The extras are the commands that `make run` leaves out. without_extras.cc takes their place.
+set(extra_sources ${cli_sources})
+list(FILTER extra_sources INCLUDE REGEX "/cli/(bench/|import/|kubernetes/|[a-z]+_compat/|(consul|zookeeper)_commands\\.cc)")
+list(REMOVE_ITEM cli_sources ${extra_sources})
+
+quorate_units(extra_units "${extra_sources}" extra_units)
+add_library(quorate_cli_extras OBJECT ${extra_units})
+quorate_compile_quickly(quorate_cli_extras cold)
+find_library(YAML_STATIC libyaml.a REQUIRED)
+target_link_libraries(quorate_cli_extras PUBLIC quorate_cli quorate_agent quorate_import quorate_pod quorate_load ${YAML_STATIC})
+add_library(quorate_cli_without_extras OBJECT without_extras.cc)
+quorate_compile_quickly(quorate_cli_without_extras cold)
+target_link_libraries(quorate_cli_without_extras PUBLIC quorate_cli)
+
 quorate_units(cli_units "${cli_sources}" units)
 add_library(quorate_cli STATIC ${cli_units})
 quorate_compile_quickly(quorate_cli cold)  # Commands mostly wait for a server.
-find_library(YAML_STATIC libyaml.a REQUIRED)
-target_link_libraries(quorate_cli PUBLIC quorate_options quorate_agent quorate_import quorate_pod quorate_load quorate_sql_steps
-                      PRIVATE ${YAML_STATIC})
+target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_toolkit quorate_client_library quorate_sql_steps)
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices ${notices} VERBATIM
                    DEPENDS ${PROJECT_SOURCE_DIR}/tools/make-notices ${PROJECT_SOURCE_DIR}/packaging/linked.txt ${PROJECT_SOURCE_DIR}/LICENSE)
 target_sources(quorate_cli PRIVATE ${notices})
-quorate_tests(cli)
+quorate_tests(cli DEPS quorate_cli_extras)
 
-add_executable(quorate main.cc)
-target_link_libraries(quorate PRIVATE quorate_cli)
+add_library(quorate_main OBJECT main.cc)
+target_link_libraries(quorate_main PUBLIC quorate_cli)
+
+# The same program as that of `make run`, for the tests.
+add_executable(quorate_without_extras without_sim.cc)
+target_link_libraries(quorate_without_extras PRIVATE quorate_main quorate_cli_without_extras)
+target_link_options(quorate_without_extras PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
+
+add_executable(quorate $<TARGET_OBJECTS:quorate_main>)
+set(optimized base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn
+              ledger_proto backup monitor server client client_library)
+if(QUORATE_WITH_EXTRAS)
+  target_link_libraries(quorate PRIVATE quorate_cli_extras)
+  list(APPEND optimized load)
+else()
+  target_link_libraries(quorate PRIVATE quorate_cli_without_extras)
+endif()
 if(QUORATE_WITH_SIM)
   target_link_libraries(quorate PRIVATE quorate_sim)
 else()
@@ -25,8 +52,7 @@ if(CMAKE_BUILD_TYPE STREQUAL Release)
   find_library(JEMALLOC_LIBRARY NAMES libjemalloc_pic.a REQUIRED)
   target_link_libraries(quorate PRIVATE ${JEMALLOC_LIBRARY})
   # The linker keeps the first definition of an inline function. List the optimized objects first, so that it does not keep a cold one.
-  foreach(library base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn backup
-                  monitor server client client_library load)
+  foreach(library ${optimized})
     target_sources(quorate PRIVATE $<TARGET_OBJECTS:quorate_${library}>)
   endforeach()
   target_sources(quorate PRIVATE $<$<BOOL:${QUORATE_WITH_SIM}>:$<TARGET_OBJECTS:quorate_sim>>)

@@ -14,12 +14,6 @@ constexpr std::size_t kBatchBytes = std::size_t{512} << 10;
 
 }  // namespace
 
-bool IsAway(const Status& status) {
-  return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded ||
-         (status.code() == StatusCode::kResourceExhausted &&
-          status.message().find("too many requests") != std::string::npos);
-}
-
 Result<std::optional<etcdserverpb::RangeResponse>> Pages::Next() {
   if (done_) return std::optional<etcdserverpb::RangeResponse>();
   etcdserverpb::RangeRequest request;

@@ -18,6 +18,7 @@
 #include "base/result.h"
 #include "base/sha256.h"
 #include "client/etcd_client.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli {
 
@@ -27,8 +28,6 @@ struct Patience {
   std::function<bool()> interrupted;
   std::function<void(const Status& why)> waiting;  // told once for each time that a server is away
 };
-
-bool IsAway(const Status& status);  // worth trying again: the request itself was not refused
 
 // Calls until the answer is not that the server is away. What is written must bear being written twice.
 template <class Call>

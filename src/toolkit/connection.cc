@@ -148,6 +148,12 @@ bool IsNobodyThere(const Status& status) {
          (status.message().starts_with("connect:") || status.message().starts_with("no time left to connect"));
 }
 
+bool IsAway(const Status& status) {
+  return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded ||
+         (status.code() == StatusCode::kResourceExhausted &&
+          status.message().find("too many requests") != std::string::npos);
+}
+
 int Fail(const std::string& command, const Status& status) {
   std::fflush(stdout);
   if (as_etcdctl) return FailAsEtcdctl(EtcdctlWords(status));

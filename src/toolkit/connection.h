@@ -68,5 +68,6 @@ int FailToRun(const std::string& command, const std::string& why);
 
 // True when no member was reached: nothing was asked, so the answer is not the server's.
 bool IsNobodyThere(const Status& status);
+bool IsAway(const Status& status);  // worth trying again: the request itself was not refused
 
 }  // namespace quorate::cli

@@ -73,6 +73,13 @@ void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments) {
       ->capture_default_str();
 }
 
+void AddTimeoutAndJsonOptions(CLI::App& command, ConnectionArguments* arguments) {
+  command.add_option("--timeout", arguments->timeout_seconds, "timeout for one request")
+      ->check(CLI::Range(0.001, 86400.0))
+      ->capture_default_str();
+  command.add_flag("--json", arguments->json, "print one JSON object per line");
+}
+
 void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments) {
   const auto check = [endpoints = command.get_option("--endpoints")](const std::string& data_dir) -> std::string {
     if (data_dir.empty()) return "the path is empty";

@@ -21,7 +21,9 @@ void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArgument
 // Registers --endpoints, those flags and --json, and --timeout with its default.
 void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments);
 void AddConnectionOptions(CLI::App& command, ConnectionArguments* arguments);
-// Registers --data-dir, which calls UseAdminSocket. Call it after one of the two functions above.
+// Registers only --timeout and --json, for a command that names its servers in another way.
+void AddTimeoutAndJsonOptions(CLI::App& command, ConnectionArguments* arguments);
+// Registers --data-dir, which calls UseAdminSocket. Call it after AddEndpointOptions or AddConnectionOptions.
 void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments);
 // Registers -w and --hex.
 void AddOutputOptions(CLI::App& command, ConnectionArguments* arguments);

@@ -14,4 +14,8 @@ void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tai
 void AddElect(CLI::App& app, Action* action);
 void AddDtx(CLI::App& app, Action* action);
 
+namespace zookeeper {
+void AddZnode(CLI::App& app, Action* action);
+}  // namespace zookeeper
+
 }  // namespace quorate::cli

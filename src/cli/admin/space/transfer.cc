@@ -9,7 +9,7 @@
 #include "backup/restore/progress.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/incoming_file.h"
-#include "import/pages.h"
+#include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
 
 namespace quorate::cli::space {
