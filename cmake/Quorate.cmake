@@ -82,9 +82,10 @@ endif()
 if(QUORATE_UNITS)
   # A unit includes its .cc files, so g++ treats them as headers and warns about members of file-local types.
   target_compile_options(quorate_options INTERFACE -Wno-subobject-linkage)
-  # These warnings depend on inlining, and therefore on which files share a unit.
-  target_compile_options(quorate_options INTERFACE -Wno-error=maybe-uninitialized -Wno-error=array-bounds -Wno-error=stringop-overflow
-                         -Wno-error=stringop-overread -Wno-error=free-nonheap-object)
+  # These warnings depend on inlining, and therefore on which files share a unit. g++ 12 gives the first two falsely for the inactive
+  # member of a Result, and for std::string_view.
+  target_compile_options(quorate_options INTERFACE -Wno-maybe-uninitialized -Wno-stringop-overread -Wno-error=array-bounds
+                         -Wno-error=stringop-overflow -Wno-error=free-nonheap-object)
 endif()
 # g++ spends a tenth of its time on garbage collection, unless its heap may first grow to 1 GiB. The generated code is the same.
 cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
@@ -101,24 +102,21 @@ if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)
 endif()
 
-# Compiles a precompiled header, as the target quorate_precompiled_NAME. Its users must have the same OPTIONS.
+# Compiles precompiled/NAME.h with the options that follow, as the target quorate_precompiled_NAME. Its users must have the same options.
 function(quorate_precompiled_header name)
-  cmake_parse_arguments(ARG "" "" "HEADERS;OPTIONS" ${ARGN})
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
   add_library(quorate_precompiled_${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cc)
   target_link_libraries(quorate_precompiled_${name} PRIVATE quorate_options)
-  target_compile_options(quorate_precompiled_${name} PRIVATE ${ARG_OPTIONS})
-  target_precompile_headers(quorate_precompiled_${name} PRIVATE ${CMAKE_SOURCE_DIR}/cmake/precompiled_standard.h ${ARG_HEADERS})
+  target_compile_options(quorate_precompiled_${name} PRIVATE ${ARGN})
+  target_precompile_headers(quorate_precompiled_${name} PRIVATE ${CMAKE_SOURCE_DIR}/cmake/precompiled/${name}.h)
 endfunction()
 if(NOT QUORATE_UNITS OR QUORATE_FUZZ)  # The `debug` preset has to reveal missing includes.
   set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
 endif()
-set(state_machine ${CMAKE_SOURCE_DIR}/src/coord/backend.h)
 quorate_precompiled_header(standard)
-quorate_precompiled_header(server HEADERS ${state_machine})
-set(protobuf <google/protobuf/generated_message_bases.h> <google/protobuf/generated_message_reflection.h> <google/protobuf/wire_format.h>)
-quorate_precompiled_header(cold HEADERS ${state_machine} ${protobuf} OPTIONS ${QUORATE_TEST_OPTIONS})
-quorate_precompiled_header(test HEADERS ${state_machine} <gmock/gmock.h> <gtest/gtest.h> OPTIONS ${QUORATE_TEST_OPTIONS})
+quorate_precompiled_header(server)
+quorate_precompiled_header(cold ${QUORATE_TEST_OPTIONS})
+quorate_precompiled_header(test ${QUORATE_TEST_OPTIONS})
 # These libraries do not include the state machine's headers, so a change there must not rebuild them.
 set(QUORATE_BELOW_STATE_MACHINE base txn env consensus wal replica store store_rocksdb ledger_proto net dns client client_library
                                 ledger_client load)

@@ -1,4 +1,4 @@
-// The library headers that most source files include. cmake/Quorate.cmake precompiles this file.
+// The precompiled header of the folders below the state machine: the library headers that most source files include.
 #pragma once
 
 #include <absl/container/btree_map.h>
