@@ -1,8 +1,8 @@
 # The settings and functions that every folder's CMakeLists.txt uses.
 #   quorate_library(NAME DEPS target...)   Builds the folder's *.cc files, except *_test.cc, as the target quorate_NAME. Includes subfolders
 #                                          that have no CMakeLists.txt. DEPS follow the dependencies in docs/dev/architecture.md.
-#                                          Put COLD regex... before DEPS to name the files that no client request passes through. They
-#                                          are optimized less. A regex matches the start of a path within the folder, and "." matches all.
+#                                          Put COLD regex... before DEPS to name the files that no frequent request passes through.
+#                                          They are optimized less. A regex matches the start of a path within the folder, and "." matches all.
 #   quorate_tests(NAME DEPS target...)     Builds the folder's *_test.cc files as the executable NAME_test, and registers it with ctest. Put
 #                                          OPTIMIZED before DEPS if the tests take longer to run than to compile.
 # Each folder has only one test executable, because linking dominates the build time on a small machine.
@@ -94,7 +94,7 @@ math(EXPR mib_a_core ${machine})
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND mib_a_core GREATER 3500)
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
-# Options for tests and for code that no client request passes through. Compile time matters there, and -Og compiles faster than -O0.
+# Options for tests and for code that no frequent request passes through. Compile time matters there, and -Og compiles faster than -O0.
 # With -Og, the data-flow warnings of g++ 12 are mostly false.
 set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-format-truncation)
 set(QUORATE_TEST_LINK_OPTIONS -fuse-ld=gold)  # gold links a test program in a third of the time.

@@ -28,14 +28,14 @@ quorate_tests(cli DEPS quorate_cli_extras)
 add_library(quorate_main OBJECT main.cc)
 target_link_libraries(quorate_main PUBLIC quorate_cli)
 
-# The same program as that of `make run`, for the tests.
+# The tests use this program, which has the same commands as that of `make run`.
 add_executable(quorate_without_extras without_sim.cc)
 target_link_libraries(quorate_without_extras PRIVATE quorate_main quorate_cli_without_extras)
 target_link_options(quorate_without_extras PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
 
 add_executable(quorate $<TARGET_OBJECTS:quorate_main>)
 set(optimized base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn
-              ledger_proto backup monitor server client client_library)
+              ledger_proto backup monitor sql server client client_library)
 if(QUORATE_WITH_EXTRAS)
   target_link_libraries(quorate PRIVATE quorate_cli_extras)
   list(APPEND optimized load)
