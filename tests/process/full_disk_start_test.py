@@ -137,7 +137,7 @@ class ServeWithWalDir(Serve):
 
 
 class Follower(Serve):
-    """The other two members have space, and accept the writes."""
+    """The other two members have space. Once they have said so, this one steps aside: it is not ready, and serves only local reads."""
 
     def set_up(self):
         self.cluster = self.stack.enter_context(Cluster(3, start=False, flags=FAST))
@@ -152,9 +152,16 @@ class Follower(Serve):
     def start(self):
         self.process = self.member.start().process
 
+    def probe(self):
+        return urllib.request.urlopen(f"http://{self.address}/livez", timeout=10).status == 200
+
+    def has(self, key):
+        body = json.dumps({"key": base64.b64encode(key.encode()).decode(), "serializable": True}).encode()
+        return json.load(urllib.request.urlopen(f"http://{self.address}/v3/kv/range", body, timeout=10)).get("kvs")
+
 
 class FollowerWhoseLogHasUsedItsReserve(Follower):
-    """It cannot catch up until there is space, so it answers only from its own state."""
+    """It cannot catch up until there is space."""
 
     def before_restarts(self):
         self.stop(signal.SIGTERM)  # This flushes the key "before".
@@ -167,13 +174,6 @@ class FollowerWhoseLogHasUsedItsReserve(Follower):
     def stop(self, how):
         super().stop(how)
         return 0  # The stop reports an error if it cannot write the entries that wait for the log.
-
-    def probe(self):
-        return urllib.request.urlopen(f"http://{self.address}/livez", timeout=10).status == 200
-
-    def has(self, key):
-        body = json.dumps({"key": base64.b64encode(key.encode()).decode(), "serializable": True}).encode()
-        return json.load(urllib.request.urlopen(f"http://{self.address}/v3/kv/range", body, timeout=10)).get("kvs")
 
 
 class Local(Serve):
