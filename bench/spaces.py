@@ -3,13 +3,14 @@
 
     bench/spaces.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
-The parts are idle, busy and etcds. By default all run.
+The parts are idle, busy, offload and etcds. By default all run.
 """
 import argparse
 import base64
 import concurrent.futures
 import contextlib
 import datetime
+import functools
 import http.client
 import json
 import pathlib
@@ -50,10 +51,12 @@ def call(address: str, path: str, body: dict[str, Any], space: str = "default") 
     sys.exit(f"spaces: {path} in {space} fails")
 
 
-def create(cluster: Any, count: int) -> list[str]:
-    names = [f"s{number}" for number in range(count)]
+def create(cluster: Any, count: int, pinned: bool = False) -> list[str]:
+    """A pinned space gets a Consul port, which keeps it on the main thread."""
+    names = [f"{'pinned' if pinned else 's'}{number}" for number in range(count)]
     for name in names:
-        call(cluster.clients[0], "spaces/create", {"name": name, "copies": len(cluster.clients)})
+        port = {"listen_consul": f"127.0.0.1:{servers.free_ports(1)[0]}"} if pinned else {}
+        call(cluster.clients[0], "spaces/create", {"name": name, "copies": len(cluster.clients), **port})
     for name in names:
         call(cluster.clients[0], "kv/put", PUT, name)
     return names
@@ -133,6 +136,41 @@ def busy(arguments: argparse.Namespace) -> Rows:
                many >= target * one)
 
 
+def offload(arguments: argparse.Namespace) -> Rows:
+    """Runs each load in twelve spaces that may move to worker threads, and in twelve that are pinned to the main thread."""
+    if not slices.available():
+        return
+    timed = f"--warmup 1.5 --seconds {arguments.seconds}"
+    puts = f"put --conns 8 --hold-watch {timed}"
+    loads = (("gets/s, 8 connections with an open watch per space", f"get --conns 8 --keys 100 --hold-watch {timed}", "ops"),
+             ("keys/s, in transactions of 16 puts, 4 connections per space", "fill --keys 12000 --batch 16 --conns 4", "puts"),
+             ("events/s, 20 watchers and 4 writers per space", f"watch --watches 20 --keys 4 --writers 4 {timed}", "events"))
+    with started(1, lambda of, i: [*servers.quorate_command(of, i), "--reactors", "6"]) as cluster:
+        sides = (create(cluster, 12), create(cluster, 12, pinned=True))
+
+        def at_once(commands: list[str]) -> list[Any]:
+            with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
+                return list(pool.map(functools.partial(load, cluster), commands))
+
+        def total(names: list[str], words: str, field: str) -> float:
+            reports = at_once([f"{words} --space {name}" for name in names])
+            return sum(float(report[field]) for report in reports) / max(float(report["seconds"]) for report in reports)
+
+        def quiet(names: list[str]) -> float:
+            return float(at_once([f"get --conns 1 --keys 10 {timed}", *(f"{puts} --space {name}" for name in names)])[0]["ops_per_s"])
+
+        def row(title: str, measure: Callable[[list[str]], float]) -> tuple[str, str, str, bool]:
+            rounds = [[measure(names) for names in sides] for _ in range(arguments.rounds)]
+            print(f"spaces: {title}: {rounds}", file=sys.stderr)
+            on, off = (statistics.median(column) for column in zip(*rounds))
+            return f"offloaded and pinned: {title}", f"{on:,.0f} / {off:,.0f} = {on / off:.2f}", "1.4", on >= 1.4 * off
+
+        with slices.limited(cluster.processes[0].pid, 8, 12):
+            for title, words, field in loads:
+                yield row(title, functools.partial(total, words=words, field=field))
+            yield row("gets/s of one client in `default`, beside 8 writers per space", quiet)
+
+
 def footprint(clusters: list[Any], spaces: list[tuple[Any, str]]) -> tuple[float, float, float]:
     """Fills the spaces. Returns the memory and disk use in MiB, and the seconds from a restart until every space has served a read."""
     for cluster, space in spaces:
@@ -164,7 +202,7 @@ def etcds(_: argparse.Namespace) -> Rows:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (idle, busy, etcds)}
+    parts = {part.__name__: part for part in (idle, busy, offload, etcds)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
@@ -175,7 +213,7 @@ def main() -> None:
         parser.error(f"no part {unknown.pop()}: {' '.join(parts)}")
     for part in arguments.parts or parts:
         rows = [f"| {what} | {measured} | {target} | {'yes' if met else '**no**'} |" for what, measured, target, met in parts[part](arguments)]
-        flags = f" --rounds {arguments.rounds} --seconds {arguments.seconds:g}" if part == "busy" else ""
+        flags = f" --rounds {arguments.rounds} --seconds {arguments.seconds:g}" if part in ("busy", "offload") else ""
         text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/spaces.py {part}{flags}`. {servers.machine()}.\n\n"
                 + "\n".join(["| | measured | target | met |", "|---|---|---|---|", *rows]))
         print(text, flush=True)
