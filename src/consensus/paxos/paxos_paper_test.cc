@@ -599,6 +599,9 @@ TEST(PaxosReconfiguration, MembersThatBeganWithASnapshotInsideAChangeDoNotWaitFo
   Replica stuck(OptionsOf(3), older);
   stuck.Campaign({4});
   EXPECT_TRUE(stuck.All<Phase1a>().empty()) << "it waits for a majority of the former acceptors too";
+  Replica candidate(OptionsOf(3), disk);
+  candidate.Campaign({4});
+  ASSERT_FALSE(candidate.All<Phase1a>().empty()) << "a majority of the new acceptors is enough";
   Replica again(OptionsOf(3), disk);
   EXPECT_EQ(again.membership->outgoing, Ids({1, 2, 3})) << "the change is still under way";
   again.Lead({4});
