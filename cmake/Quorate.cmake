@@ -3,6 +3,7 @@
 #                                          that have no CMakeLists.txt. DEPS follow the dependencies in docs/dev/architecture.md.
 #                                          Put COLD regex... before DEPS to name the files that no frequent request passes through.
 #                                          They are optimized less. A regex matches the start of a path within the folder, and "." matches all.
+#                                          ALONE file... keeps a file that is slow to compile out of the units.
 #   quorate_tests(NAME DEPS target...)     Builds the folder's *_test.cc files as the executable NAME_test, and registers it with ctest. Put
 #                                          OPTIMIZED before DEPS if the tests take longer to run than to compile.
 # Each folder has only one test executable, because linking dominates the build time on a small machine.
@@ -175,10 +176,14 @@ function(quorate_sources out tests)
 endfunction()
 
 function(quorate_library name)
-  cmake_parse_arguments(ARG "" "" "COLD;DEPS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "ALONE;COLD;DEPS" ${ARGN})
   quorate_sources(files FALSE)
   add_library(quorate_${name} STATIC)
   target_link_libraries(quorate_${name} PUBLIC quorate_options ${ARG_DEPS})
+  foreach(file ${ARG_ALONE})
+    list(REMOVE_ITEM files ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+    target_sources(quorate_${name} PRIVATE ${file})
+  endforeach()
   if(ARG_COLD)
     list(JOIN ARG_COLD "|" cold_paths)
     set(cold_files "")

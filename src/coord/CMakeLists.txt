@@ -1,4 +1,4 @@
-quorate_library(coord DEPS quorate_base quorate_store)
+quorate_library(coord ALONE large_variants.cc DEPS quorate_base quorate_store)
 quorate_tests(coord DEPS rapidcheck)
 
 find_package(benchmark QUIET)
