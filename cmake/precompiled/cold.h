@@ -1,4 +1,4 @@
-// The precompiled header of the code that no client request passes through.
+// The precompiled header of the code that no frequent request passes through.
 #pragma once
 
 #include <google/protobuf/generated_message_bases.h>

@@ -80,7 +80,7 @@ namespace internal {
 
 // A value or the Status that says why there is none. Reading value() of a failure is a CHECK.
 //
-// This is a plain union, because std::variant makes the compiler generate about a hundred functions for each T.
+// This is a plain union, because std::variant makes the compiler generate many helper functions for each T.
 template <class T>
 class [[nodiscard]] Result {
  public:
@@ -153,7 +153,7 @@ class [[nodiscard]] Result {
     if (!return_if_error_status_.ok()) return return_if_error_status_; \
   } while (false)
 
-// Evaluates `expr`, which is a Result. If it has failed, returns its Status from the current function. Otherwise moves
+// The second argument is a Result. If it has failed, returns its Status from the current function. Otherwise moves
 // its value into `target`, which may be a declaration: ASSIGN_OR_RETURN(const int port, ParsePort(text)).
 #define ASSIGN_OR_RETURN(target, ...) QUORATE_ASSIGN_OR_RETURN(QUORATE_NUMBERED(result_, __LINE__), target, __VA_ARGS__)
 
