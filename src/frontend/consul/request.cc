@@ -56,7 +56,9 @@ Status Request::ParseConsistency() {
   if (const std::string& text = (*this)["max_stale"]; !text.empty()) {
     const Result<std::int64_t> ns = ParseGoDuration(text);
     if (!ns.ok()) return BadRequest("Invalid max_stale value " + json::Quoted(text));
-    if (*ns > 0) stale_ns_max = static_cast<std::uint64_t>(*ns);
+    // Without these parameters, a read with a bound of zero is linearizable anyway.
+    if (*ns > 0 || Has("stale") || Has("cached"))
+      stale_ns_max = static_cast<std::uint64_t>(std::max<std::int64_t>(*ns, 1));
   }
   stale = Has("stale") || stale_ns_max != 0;
   consistent = Has("consistent");
