@@ -19,8 +19,9 @@ Driver::Driver(DriverEnv env, std::unique_ptr<consensus::Core> core, LogIndex lo
       applied_told_(std::max(env.machine.applied(), log_start)),
       apply_(env.machine, env.clock, applied_told_, [this] { SchedulePump(); }),
       installer_(env.machine, apply_,
-                 {[this] {
+                 {[this](const consensus::SnapshotMeta& loaded) {
                     TellApplied();
+                    listener_.OnMembershipDecided(loaded.members);
                     SchedulePump();
                   },
                   [this](const Status& status) { listener_.OnFailure(status); }}),

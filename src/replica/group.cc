@@ -609,9 +609,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
                               std::to_string(start.log_start.value);
     if (snapshots_ == nullptr) return Status::DataLoss(where);
     if (start.alone && !snapshots_->Find(start.log_start)) {
-      return Status::DataLoss(where +
-                              "; there is no other member to get the rest from: bring a snapshot back with `quorate "
-                              "snapshot restore` into a new data directory");
+      return Status::DataLoss(
+          where + "; there is no other member to get the rest from" +
+          (options_.group == GroupId(1)
+               ? ": try `quorate recover --force --data-dir DIR`, or restore a backup with `quorate snapshot restore`"
+               : ""));
     }
     LogWarn(where + ": loading a snapshot before anything is served");
     return Status::Ok();

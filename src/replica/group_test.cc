@@ -613,6 +613,29 @@ TEST_F(GroupTest, ALearnerThatIsRemovedHearsOfIt) {
   EXPECT_TRUE(Of(4).removed);
 }
 
+TEST_F(GroupTest, LearnerThatJoinedByASnapshotHearsOfItsRemoval) {
+  Begin(4, 3);
+  Of(4).Crash();
+  const consensus::Membership without = Leader()->group().membership();
+  const auto change = [this](const consensus::Membership& target) {
+    std::optional<Fate> fate;
+    Leader()->group().ChangeMembers(target, 0, [&fate](Fate f) { fate = f; });
+    RunUntil([&fate] { return fate.has_value(); });
+    EXPECT_EQ(fate, Fate::kApplied);
+  };
+  Fill(1);
+  change({without.voters, {}, {ReplicaId(4)}});
+  Fill(70);
+  Flush();
+  ASSERT_TRUE(Of(4).Start().ok());
+  const auto caught_up = [this] { return Of(4).group().status().applied == Leader()->group().status().applied; };
+  RunUntil(caught_up);
+  ASSERT_EQ(Of(4).group().status().snapshots_installed, 1U);
+  change(without);
+  RunUntil(caught_up);
+  EXPECT_TRUE(Of(4).removed);
+}
+
 // Crashes, cut links, slow flushes, cold data and lost keyspaces in any order: nothing answered is lost, and in the end
 // all have the same.
 class RandomGroupTest : public GroupTest, public ::testing::WithParamInterface<std::uint64_t> {

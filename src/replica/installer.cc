@@ -88,7 +88,7 @@ void Installer::OnLoaded(const consensus::SnapshotMeta& meta, const Status& stat
       candidate_.reset();
       queue_.Unblock();
     }
-    calls_.installed();
+    calls_.installed(meta);
   }
   Next();
 }

@@ -35,7 +35,7 @@ class InstallerTest : public ::testing::Test {
   Status failure_;
   Installer installer_{machine_,
                        queue_,
-                       {[this] { installed_.push_back(machine_.applied().value); },
+                       {[this](const auto&) { installed_.push_back(machine_.applied().value); },
                         [this](const Status& status) { failure_ = status; }}};
 };
 
