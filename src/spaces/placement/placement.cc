@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/bug.h"
 #include "base/check.h"
 
 namespace quorate::spaces {
@@ -91,9 +92,9 @@ ReplicaId ChooseReplicaToRemove(const coord::Space& space, const Nodes& nodes) {
 }
 
 // Returns a replica that could move to a zone with fewer replicas of the space, or 0. After a site was lost for long,
-// the other site has a majority of the replicas, and a tie-breaker would no longer let the space survive its loss.
+// another site has a majority of the replicas, and the space would not survive the loss of that one.
 ReplicaId FindCrowdedReplica(const coord::Space& space, const Nodes& nodes) {
-  if (space.moving() || std::ranges::count(nodes, coord::NodeRole::kTieBreaker, &NodeInfo::role) == 0) return {};
+  if (space.moving() || QUORATE_BUG(replicas_stay_in_one_site)) return {};
   for (const ReplicaId replica : space.desired) {
     const NodeInfo* from = FindNode(nodes, replica);
     const NodeInfo* to = BestNode(space, replica, nodes);
@@ -163,6 +164,12 @@ std::size_t LeaderRank(const NodeInfo& node, const std::vector<std::string>& lea
 
 Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId replaced, const Nodes& nodes) {
   std::string_view rejection = RejectionReason(space, node, replaced, nodes);
+  const NodeInfo* from = FindNode(nodes, replaced);
+  const bool could_stay =
+      from != nullptr && from->healthy() && !from->zone.empty() && !IsMisplaced(space, replaced, nodes);
+  if (rejection.empty() && could_stay &&
+      ReplicasInZone(space, node.zone, replaced, nodes) > ReplicasInZone(space, from->zone, replaced, nodes))
+    rejection = "is in a zone with more of the space's replicas, so the move would be undone: use space update --on";
   if (node.degraded) rejection = "is degraded";
   if (node.quarantined) rejection = "is quarantined";
   if (!node.reachable) rejection = "cannot be reached";

@@ -178,11 +178,9 @@ TEST(Placement, NodesThatNeverVoteGetOnlyReadReplicas) {
   EXPECT_EQ(NodeTags(space.readers), "5") << "a standby has every space";
 }
 
-TEST(Placement, WithATieBreakerNoSiteKeepsAMajority) {
+TEST(Placement, NoSiteKeepsAMajorityEvenWithoutATieBreaker) {
   Nodes nodes = NodesInZones("aabbt");
   coord::Space space = SpaceOnNodes("125");
-  EXPECT_FALSE(FixPlacement(space, nodes));
-  nodes[4].role = coord::NodeRole::kTieBreaker;
   ASSERT_TRUE(FixPlacement(space, nodes));
   std::string zones;
   for (const ReplicaId replica : space.desired) zones += FindNode(nodes, replica)->zone;
