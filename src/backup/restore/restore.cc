@@ -47,10 +47,6 @@ constexpr GroupId kGroup{1};
 constexpr std::size_t kReadBytes = 1 << 20;
 constexpr std::uint64_t kLogReadBytes = 4 << 20;
 
-SpaceFilePart WholeFile() {
-  return {std::nullopt, 0, UINT64_MAX};
-}
-
 std::uint64_t SizeOfRows(const std::vector<SnapshotRow>& rows) {
   std::uint64_t bytes = 0;
   for (const SnapshotRow& row : rows) bytes += row.key.size() + row.value.size();

@@ -33,8 +33,10 @@ std::string ReadBytesAt(std::ifstream& file, std::uint64_t offset, std::size_t l
 }
 
 bool PartEndsAt(std::ifstream& file, std::uint64_t end) {
-  return end >= kChecksumFieldBytes + kPartMagic.size() &&
-         ReadBytesAt(file, end - kPartMagic.size(), kPartMagic.size()) == kPartMagic;
+  if (end < kChecksumFieldBytes + kPartMagic.size()) return false;
+  std::string magic = ReadBytesAt(file, end - kPartMagic.size(), kPartMagic.size());
+  if (magic.ends_with(kInconsistentVersion)) magic.back() = kPartMagic.back();
+  return magic == kPartMagic;
 }
 
 std::optional<SpaceFilePart> ReadPartEndingAt(std::ifstream& file, std::uint64_t end) {
@@ -86,6 +88,7 @@ Result<std::vector<SpaceFilePart>> ReadSpaceFileParts(const std::string& path) {
     if (!part || part->parts_following != parts.size() || (!part->space && part->offset != 0)) {
       return Status::DataLoss(path + ": damaged or cut off at offset " + std::to_string(end));
     }
+    part->inconsistent = ReadBytesAt(file, end - 1, 1).ends_with(kInconsistentVersion);
     end = part->offset;
     parts.push_back(*std::move(part));
   }

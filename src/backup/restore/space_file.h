@@ -22,10 +22,19 @@ struct SpaceFilePart {
   std::uint64_t parts_following = 0;
   std::uint64_t snapshot_bytes = 0;
   std::uint64_t log_bytes = 0;
-  std::uint64_t offset = 0;  // The start of the part in the file. Computed, not stored.
+  std::uint64_t offset = 0;   // The start of the part in the file. Computed, not stored.
+  bool inconsistent = false;  // Set in the last part of a backup that could not pause cross-space transactions.
 
   std::string name() const { return space ? space->name : std::string(coord::kDefaultSpace); }
 };
+
+// Stands for a file that is one snapshot without a footer.
+inline SpaceFilePart WholeFile() {
+  return {std::nullopt, 0, UINT64_MAX};
+}
+
+// Replaces the last byte of a file to set SpaceFilePart::inconsistent.
+inline constexpr char kInconsistentVersion = '2';
 
 std::string EncodePartEntry(const consensus::Entry& entry);
 std::string EncodePartFooter(const SpaceFilePart& part);
