@@ -250,6 +250,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is degraded: its disk hangs or is full"
           description: "quorate doctor names the cause. The member returns automatically once its disk works. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateOldSiteUnfenced
+        expr: |-
+          quorate_old_site_unfenced{job=~".*quorate.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports that two sites run after a promotion"
+          description: "Stop the old site's nodes, because both sites grant the same locks. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiskErrors
         expr: |-
           increase(quorate_keyspace_failures_total{job=~".*quorate.*"}[5m]) > 0

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "agent/agent.h"
+#include "cli/common/connection_flags.h"
 #include "import/consul/import.h"
 
 namespace quorate::cli::consul {
@@ -21,6 +22,7 @@ void AddServersOptions(CLI::App& command, const std::string& flag_prefix, const 
   command.add_option(flag_prefix + "cert", servers->connection.cert,
                      "PEM client certificate to present to " + server_description);
   command.add_option(flag_prefix + "key", servers->connection.key, "private key of the client certificate");
+  if (flag_prefix == "--") UseTlsVariables(command);
 }
 
 void AddAgentNodeOptions(CLI::App& command, AgentArguments* arguments) {
@@ -89,7 +91,12 @@ void AddAgent(CLI::App& app, Action* action) {
       "Examples:\n"
       "  quorate agent --servers a:8500,b:8500 --data-dir agent --config-dir consul.d\n"
       "  quorate agent --validate --config-dir consul.d");
-  command->callback([arguments, action] { *action = [arguments] { return RunAgent(*arguments); }; });
+  command->callback([arguments, action] {
+    *action = [arguments] {
+      const Status space = RefuseSelectedSpace("--servers");
+      return space.ok() ? RunAgent(*arguments) : FailToRun("agent", space.message());
+    };
+  });
 }
 
 void AddImport(CLI::App& parent, Action* action) {
@@ -116,7 +123,12 @@ void AddImport(CLI::App& parent, Action* action) {
       "changes. To finish, stop all writes to Consul and press Ctrl-C. SIGTERM aborts.\n"
       "Examples:\n"
       "  quorate import consul a:8500,b:8500,c:8500 --to a:8510,b:8510,c:8510");
-  command->callback([arguments, action] { *action = [arguments] { return RunImport(*arguments); }; });
+  command->callback([arguments, action] {
+    *action = [arguments] {
+      const Status space = RefuseSelectedSpace("--to");
+      return space.ok() ? RunImport(*arguments) : FailToRun("import consul", space.message());
+    };
+  });
 }
 
 }  // namespace quorate::cli::consul

@@ -37,7 +37,9 @@ class GroupHostImpl final : public GroupHost {
     control_.emplace(*group_);
     catch_up_state_.emplace(*group_, hooks_.on_caught_up);
     quorum_guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
-    downloads_.emplace(MakeSnapshotMaker(), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
+    replica::SnapshotMaker backup_maker = MakeSnapshotMaker();
+    if (options_.parent_cluster) backup_maker.cluster = options_.parent_cluster;
+    downloads_.emplace(std::move(backup_maker), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
     backend_.emplace(options_, *group_, *machine_, *catch_up_state_, node_.executor, node_.clock, hooks_.problems,
                      *quorum_guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);

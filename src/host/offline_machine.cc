@@ -11,7 +11,7 @@ using replica::SnapshotRow;
 constexpr std::size_t kWalkBytes = 256 << 10;
 
 Status TooSlow() {
-  return Status::Internal("the state machine does not answer");
+  return Status::Internal("the temporary state cannot be written or read: is its disk full?");
 }
 
 }  // namespace

@@ -37,6 +37,7 @@ struct StorageProgress {
 
 struct HostOptions {
   ClusterId cluster;
+  ClusterId parent_cluster;  // Set for a space, whose `cluster` is its own id. Its backups name this cluster.
   // The group's id, protocol, initial voters, limits and failure callbacks. The host overwrites `make_snapshots`,
   // `on_applied` and `on_wake`, and adds its own conditions to `hold` and `may_sleep`.
   replica::GroupOptions group;

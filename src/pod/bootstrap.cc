@@ -1,12 +1,12 @@
 #include "pod/bootstrap.h"
 
-#include <filesystem>
-#include <system_error>
 #include <utility>
 
+#include "backup/restore/backup_identity.h"
 #include "backup/restore/restore.h"
 #include "base/log.h"
 #include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
 #include "toolkit/json.h"
 
 namespace quorate::cli::kubernetes {
@@ -98,15 +98,13 @@ Status CreateOrJoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId* id)
                                                         : RequestMembership(pod, record, *id);
 }
 
-Result<std::string> NewestBackup(const std::string& from) {
-  std::error_code error;
-  if (!std::filesystem::is_directory(from, error)) return from;
-  std::set<std::pair<std::filesystem::file_time_type, std::string>> backups;
-  for (const auto& file : std::filesystem::directory_iterator(from, error)) {
-    if (file.path().extension() == ".snap") backups.emplace(file.last_write_time(error), file.path().string());
-  }
-  if (backups.empty()) return Status::NotFound("there is no *.snap file in " + from);
-  return backups.rbegin()->second;
+// Nobody has looked at a file that was chosen from a folder, so it must hold a whole cluster.
+std::vector<std::string> SpacesLackingIn(const server::BackupIdentity& backup, const server::RestoreReport& restored) {
+  std::vector<std::string> losses;
+  if (!backup.has_default()) losses.push_back("space default: the newest backup holds " + backup.ToString());
+  for (const std::string& name : restored.spaces_left_out)
+    losses.push_back("space " + name + ": the newest backup lacks it");
+  return losses;
 }
 
 Status CheckScaledToZero(const Pod& pod) {
@@ -133,16 +131,23 @@ Status BootstrapVolume(Pod& pod, TerminationSignal& termination) {
   return Status::Ok();
 }
 
-Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision> bump) {
+Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision> bump, bool accept_loss) {
   if (pod.names.own_ordinal() != 0)
     return Status::InvalidArgument("QUORATE_NAME: a restore must run as " + pod.names.Name(0));
   RETURN_IF_ERROR(CheckScaledToZero(pod));
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
   ASSIGN_OR_RETURN(const ClusterRecord record, pod.api.ReadRecord());
-  ASSIGN_OR_RETURN(const std::string file, NewestBackup(from));
+  ASSIGN_OR_RETURN(const std::string file, server::ChooseBackup(from));
+  ASSIGN_OR_RETURN(const server::BackupIdentity backup, server::ReadBackupIdentity(file));
+  LogInfo(JsonString(file) + " holds " + backup.ToString());
   server::RestoreOptions options;
   options.file = file;
   options.bump = bump;
+  options.now_ns = env::PosixClock().WallNs();
+  options.accept_loss = accept_loss;
+  options.before_commit = [&](const server::RestoreReport& restored) {
+    return server::RefuseLosses(SpacesLackingIn(backup, restored), accept_loss || file == from);
+  };
   options.progress = LogInfo;
   options.config = pod.config;
   options.config.join.reset();
@@ -152,6 +157,8 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   server::SetIdentities(&options.config);
   RETURN_IF_ERROR(pod.volume.Delete(Volume::kNext));
   ASSIGN_OR_RETURN(const server::RestoreReport report, server::Restore(options));
+  for (const std::string& name : report.spaces_left_out) LogWarn("the backup lacks the space " + name);
+  for (const server::CutTransaction& cut : report.rebuild.transactions) LogWarn("transaction " + cut.ToString());
 
   const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);  // May be damaged.
   const ClusterId old_cluster = identity.ok() && identity->cluster ? identity->cluster : record.cluster;

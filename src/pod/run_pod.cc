@@ -63,7 +63,7 @@ Status ServeInPod(const PodArguments& arguments) {
 Status RestoreInPod(const PodArguments& arguments) {
   Pod pod;
   RETURN_IF_ERROR(OpenPod(arguments, &pod));
-  return RestoreCluster(pod, arguments.backup, arguments.bump);
+  return RestoreCluster(pod, arguments.backup, arguments.bump, arguments.accept_loss);
 }
 
 }  // namespace quorate::cli::kubernetes

@@ -15,6 +15,7 @@ struct PodArguments {
   std::string listen_probes;
   std::string backup;
   std::optional<Revision> bump;
+  bool accept_loss = false;
 };
 
 // Runs the pod's member. If that member leaves the cluster, the pod bootstraps its volume again and runs a new one.

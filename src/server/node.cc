@@ -25,10 +25,12 @@
 #include "net/reactor.h"
 #include "node/config/secrets.h"
 #include "node/config/zookeeper/settings.h"
+#include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
 #include "node/directory/log_location.h"
+#include "node/directory/sealed_file.h"
 #include "node/directory/start_reserve.h"
 #include "node/membership/join.h"
 #include "node/membership/join_handler.h"
@@ -45,11 +47,13 @@
 #include "server/ports/client_endpoints.h"
 #include "server/ports/startup_probe_server.h"
 #include "server/services/etcd_layout.h"
+#include "server/services/old_site_fencer.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/join_detection.h"
 #include "server/zookeeper/server_list_watcher.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
+#include "wal/segment_jobs.h"
 
 namespace quorate::server {
 namespace {
@@ -75,6 +79,10 @@ constexpr const char* kEtcdRemoved = "the member has been permanently removed fr
 constexpr const char* kAwaitsConvertedData =
     "this member refuses clients until it has a leader and the data that was converted from etcd";
 
+std::string CutShortMarker() {
+  return "wal/" + std::string(wal::kCutShortName);
+}
+
 class Node {
  public:
   Node(ServeConfig config, NodeParts parts, ServiceManager& manager, PromotionState& promotion)
@@ -89,7 +97,8 @@ class Node {
   Status Start() {
     const ServiceManager::TimeoutExtender starting(manager_);
     RETURN_IF_ERROR(serving_.LoadFlagFiles());  // before anything is touched
-    early_port_.emplace(config_);
+    // `quorate standby promote` tells from the open etcd port that the node is still at work.
+    early_port_.emplace(config_, /*switching=*/promotion_.pending.has_value());
     if (promotion_.pending) early_port_->SetStatus("promoting this standby");
     promotion_.RunPending();
     RETURN_IF_ERROR(PrepareDirectory());
@@ -166,6 +175,7 @@ class Node {
     stopping_ = true;
     serving_.StopDrivers();
     const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
+    flush_deadline_ns_ = clock_.MonotonicNs() + 2 * patience_ns;
     spaces_->manager().replicas().Stop(patience_ns, [this, patience_ns] {
       host_->Stop(patience_ns, [this](const Status& status) {
         if (!status.ok()) LogWarn("the keyspace was not flushed: " + status.message());
@@ -215,6 +225,7 @@ class Node {
     Result<std::unique_ptr<wal::Log>> log = wal::Log::Open(*disk_, executor_, std::move(options));
     if (!log.ok()) return log.status();
     log_ = *std::move(log);
+    log_was_cut_ = disk_->Exists(CutShortMarker());
     return Status::Ok();
   }
 
@@ -238,11 +249,7 @@ class Node {
     options.on_forgotten = [this] { OnForgotten(); };
     options.on_removed = [this] { BeganInVain() ? OnForgotten() : Leave(); };
     options.superseded = SupersededClusters(config_.token);
-    options.on_superseded = [this] {
-      Return(
-          "belongs to a cluster that was given up: a recovery, or the promotion of a standby, has replaced that "
-          "cluster");
-    };
+    options.on_superseded = [this] { OnSuperseded(); };
     options.other_addresses = AlternatePeerAddresses(config_);
     memory_.emplace(directory_->lives(), [this](const env::KnownPeers& peers) { directory_->KeepLives(peers); });
     options.memory = &*memory_;
@@ -252,13 +259,18 @@ class Node {
     options.starts = *std::move(starts);
     options.position = [this] { return log_->position(); };
     options.on_set_back = [this] {
-      Return("was set back: " + config_.data_dir + " is older than what this member had promised the others");
+      Return("was set back: " + config_.data_dir + " is older than what this member had promised the others",
+             /*rolled_back=*/true);
     };
     options.feature_level = config_.feature_level_max;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
     options.tls = *tls;
-    options.on_join = [this](std::string_view request) { return AnswerNewcomer(request); };
+    peer_tls_ = *tls;
+    options.on_join = [this](std::string_view request, bool authenticated) {
+      const std::optional<std::string> answer = old_site_->HandleRequest(request, authenticated);
+      return answer ? *answer : AnswerNewcomer(request);
+    };
     Result<std::unique_ptr<env::TcpTransport>> transport =
         env::TcpTransport::Open(executor_, random_, std::move(options));
     if (!transport.ok()) return transport.status();
@@ -318,6 +330,11 @@ class Node {
                                     "Bring the old directory back, or move this one away and start again"));
   }
 
+  void OnSuperseded() {
+    Return(
+        "belongs to a cluster that was given up: a recovery, or the promotion of a standby, has replaced that cluster");
+  }
+
   // This member was removed from the cluster. The removal is committed, because this member or a peer has applied it.
   void Leave() {
     if (std::exchange(leaving_, true)) return;
@@ -332,9 +349,13 @@ class Node {
   }
 
   // It must not promise anything again under its id.
-  void Return(const std::string& why) {
+  void Return(const std::string& why, bool rolled_back = false) {
     if (std::exchange(returns_, true)) return;
     const Result<std::string> folder = directory_->Disown();
+    if (folder.ok() && rolled_back) {
+      const Status marked = WriteWhole(*disk_, *folder + "/" + kRolledBackMarker, "");
+      if (!marked.ok()) LogWarn("cannot mark " + *folder + " as rolled back: " + marked.message());
+    }
     Fail(Status::FailedPrecondition(
         "member " + config_.name + " " + why + ". It does not go on under its id" +
         (folder.ok() ? "" : "; marking the directory failed: " + folder.status().message())));
@@ -454,12 +475,14 @@ class Node {
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
+    old_site_.emplace(config_, spaces_->manager(), executor_, peer_tls_, [this] { OnSuperseded(); });
     if (config_.uses_etcd_flags) etcd_layout_.emplace(*disk_, host_->backend());
     const auto switched_at = SwitchedAt(config_.token);
     awaits_converted_data_ = switched_at && machine().applied().value <= switched_at->second;
     if (awaits_converted_data_) LogInfo(kAwaitsConvertedData);
-    RETURN_IF_ERROR(serving_.Open({*host_, *spaces_, *transport_, *memory_, services, [this] { return Linked(); },
-                                   [this] { return OutOfRoom(); }, ReasonToHoldClients()}));
+    RETURN_IF_ERROR(
+        serving_.Open({*host_, *spaces_, *old_site_, *transport_, *memory_, services, [this] { return Linked(); },
+                       [this] { return OutOfRoom(); }, ReasonToHoldClients()}));
     spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
   }
@@ -531,6 +554,10 @@ class Node {
 
   void DoChores() {
     const std::uint64_t now = clock_.MonotonicNs();
+    if (now >= flush_deadline_ns_ && store_->out_of_room()) {
+      LogWarn("the keyspace was not flushed, because the disk is full. The log has its data");
+      executor_.Stop();
+    }
     leader_report_->Poll(now);
     serving_.Poll(now);
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
@@ -543,12 +570,24 @@ class Node {
     if (etcd_layout_) etcd_layout_->Tick(now);
     if (etcd_peers_) etcd_peers_->Tick(now, UnmetMembers());
     spaces_->Tick();
+    old_site_->Tick();
+    if (log_was_cut_ && host_->catch_up_state().caught_up()) ClearCutShortMarker();
     if (now >= positions_kept_ns_ + kKeepPositionsNs) {
       positions_kept_ns_ = now;
       memory_->PersistIfChanged();
       RefillStartReserves(*disk_);
     }
     transport_->AdmitUnknown(!host_->catch_up_state().caught_up());
+  }
+
+  // The leader has accepted this member's log, and sends what it lacks. For a sole voter, only an operator can say so.
+  void ClearCutShortMarker() {
+    log_was_cut_ = false;
+    if (host_->group().membership().voters == std::vector{config_.self}) return;
+    for (const auto& [group, space] : machine().spaces().all()) {
+      if (space.voters.size() == 1 && coord::ReplicaOnNode(config_.self, space.voters)) return;
+    }
+    if (const Status removed = disk_->Remove(CutShortMarker()); !removed.ok()) LogWarn(removed.message());
   }
 
   void FollowServerList() {
@@ -627,6 +666,8 @@ class Node {
   const DescriptorPlan descriptors_;
   Status failure_;
   bool leaving_ = false;
+  bool log_was_cut_ = false;
+  std::uint64_t flush_deadline_ns_ = UINT64_MAX;  // A stopping node waits this long for free disk space.
   bool returns_ = false;
   bool stopping_ = false;
   bool restarts_ = false;
@@ -648,6 +689,8 @@ class Node {
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<host::GroupHost> host_;
   std::optional<SpaceNode> spaces_;
+  std::shared_ptr<env::TlsContext> peer_tls_;
+  std::optional<OldSiteFencer> old_site_;
   std::optional<MemberReplacer> set_back_;
   std::optional<JoinHandler> reception_;
   std::optional<PeerUrlUpdater> relocation_;

@@ -88,6 +88,7 @@ class Simulation {
                       tenants_.AwaitConvergence() && transactions_.StopAndCheck() && Settle() && Rest();
     if (calm) Judge();
     if (options_.scenario.lasting && !cluster_.monitor().violated()) lasting_fault_ = lasting_.Run();
+    if (!options_.scenario.lasting && !cluster_.monitor().violated()) sites_.LoseSiteAndBringItBack();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
   }

@@ -64,6 +64,16 @@ void UseAdminSocket(const std::string& data_dir, ConnectionArguments* arguments)
   for (std::string* unused : {&arguments->cacert, &arguments->cert, &arguments->key, &arguments->user}) unused->clear();
 }
 
+Status RefuseSelectedSpace(const std::string& address_flag) {
+  const char* const variable = std::getenv("QUORATE_SPACE");
+  const std::string space = variable == nullptr ? "" : variable;
+  if (space.empty() || space == "default") return Status::Ok();
+  return Status::InvalidArgument("QUORATE_SPACE selects the space " + space +
+                                 ", but this command can select a space only by its port. "
+                                 "Unset the variable, and give the space's port to " +
+                                 address_flag);
+}
+
 Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& arguments) {
   Remember(arguments);
   if (arguments.cert.empty() != arguments.key.empty()) {

@@ -45,6 +45,10 @@ struct ConnectionArguments {
 // need.
 void UseAdminSocket(const std::string& data_dir, ConnectionArguments* arguments);
 
+// For a command whose address alone selects the space. Fails if QUORATE_SPACE selects a space other than `default`.
+// `address_flag` is the flag that takes the address.
+Status RefuseSelectedSpace(const std::string& address_flag);
+
 // A user's password that was not given is asked for.
 Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments);
 Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& arguments);

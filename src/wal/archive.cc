@@ -16,6 +16,22 @@ namespace {
 
 constexpr std::uint64_t kReadMax = std::uint64_t{8} << 30;
 
+using GroupLogs = std::map<GroupId, GroupLog>;
+
+std::map<GroupId, ArchiveRange> RangesOf(const GroupLogs& groups) {
+  std::map<GroupId, ArchiveRange> ranges;
+  for (const auto& [id, group] : groups) {
+    ArchiveRange& range = ranges[id];
+    range = {group.index.last(), group.index.last(), group.snapshot, group.end(), group.spec};
+    for (auto slot = group.index.end(); slot != group.index.begin();) {
+      --slot;
+      if (slot->index.value + 1 < range.first.value) break;
+      range.first = slot->index;
+    }
+  }
+  return ranges;
+}
+
 class ArchiveReaderImpl final : public ArchiveReader {
  public:
   ArchiveReaderImpl(env::Disk& disk, std::string directory)
@@ -29,30 +45,40 @@ class ArchiveReaderImpl final : public ArchiveReader {
 
   const Identity& identity() const override { return identity_; }
   std::map<GroupId, ArchiveRange> ranges() const override { return ranges_; }
+  std::map<GroupId, ArchiveRange> removed_ranges() const override { return RangesOf(removed_); }
   const std::string& gap() const override { return gap_; }
   const std::string& damage() const override { return damage_; }
   Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
-  Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
+  Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) override {
+    return ReadFrom((groups_.contains(group) ? groups_ : removed_), group, first, bytes_max);
+  }
+  Result<std::vector<consensus::Entry>> ReadBeforeGap(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
 
  private:
   Result<std::map<SegmentNumber, std::string>> Look() const;  // the path of each segment
   Status Scan(SegmentNumber number);
   Status ReplayWrite(SegmentNumber number, std::uint32_t offset, const ParsedWrite& write);
   bool ReplayRecord(RecordPlace place, const Record& record);
-  void Break(const std::string& why);  // what was read so far is not connected to what follows
-  void FindRanges();
+  void NoteDamage(const std::string& what);
+  void NoteEnd(const SegmentContent& segment, const WritePlace& place, const ParsedWrite& write);
+  void CheckLastWrite(Incarnation last_start);
+  Result<std::vector<consensus::Entry>> ReadFrom(const GroupLogs& groups, GroupId group, LogIndex first,
+                                                 std::uint64_t bytes_max);
   Result<std::string> ReadAt(SegmentNumber segment, std::uint32_t offset, std::uint64_t length);
 
   env::Disk& disk_;
   std::string directory_;
   Identity identity_;
   std::map<SegmentNumber, std::string> paths_;
-  std::map<GroupId, GroupLog> groups_;
+  GroupLogs groups_, removed_;
+  std::vector<GroupLogs> before_gaps_;
   std::map<GroupId, ArchiveRange> ranges_;
   std::string gap_;
-  std::string damage_;
-  std::uint64_t number_ = 0;         // of the last write; 0 = whatever comes next
-  std::optional<std::string> torn_;  // a bad write that nothing has followed so far
+  std::string damage_;  // The first damage after last_write_. It becomes the gap if the log goes on.
+  WriteHeader last_write_;
+  SegmentNumber last_segment_ = 0;        // The segment that has last_write_.
+  std::optional<std::string> torn_;       // a bad write that nothing has followed so far
+  std::optional<std::string> cut_short_;  // A truncated segment that nothing has followed so far.
   SegmentNumber open_segment_ = 0;
   std::unique_ptr<env::File> open_file_;
   RecordReader reader_;
@@ -88,21 +114,45 @@ Status ArchiveReaderImpl::Start() {
   paths_ = std::move(*paths);
   for (auto at = paths_.begin(); at != paths_.end(); ++at) {
     if (at != paths_.begin() && std::prev(at)->first + 1 != at->first) {
-      Break(directory_ + "/" + SegmentName(at->first - 1) + ": the segment is missing");
+      NoteDamage(directory_ + "/" + SegmentName(at->first - 1) + ": the segment is missing");
     }
     RETURN_IF_ERROR(Scan(at->first));
   }
+  if (last_write_.number == 0)
+    return Status::DataLoss(damage_.empty() ? directory_ + ": no write in the log can be read" : damage_);
+  CheckLastWrite(identity->incarnation);
   if (!damage_.empty()) LogWarn(damage_ + ". The rest of the log is skipped, and may hold acknowledged writes");
-  if (number_ == 0) return Status::DataLoss(gap_.empty() ? directory_ + ": no write in the log can be read" : gap_);
-  FindRanges();
+  ranges_ = RangesOf(groups_);
   return Status::Ok();
 }
 
-void ArchiveReaderImpl::Break(const std::string& why) {
-  gap_ = why;
-  groups_.clear();
-  number_ = 0;
-  torn_.reset();
+void ArchiveReaderImpl::NoteDamage(const std::string& what) {
+  if (damage_.empty()) damage_ = what;
+}
+
+// Tells the ordinary end of a segment, and a torn write, from damage.
+void ArchiveReaderImpl::NoteEnd(const SegmentContent& segment, const WritePlace& place, const ParsedWrite& write) {
+  const std::string where = segment.path + ": offset " + std::to_string(place.offset) + ": ";
+  if (write.kind == ParsedWrite::Kind::kBad) {
+    if (torn_ || HasLaterWrite(segment, place, last_write_.number)) NoteDamage(torn_.value_or(where + write.reason));
+    torn_ = where + write.reason;
+  }
+  if (EndsEarly(segment, place.offset, write) && segment.size < LogOptions().segment_bytes)
+    cut_short_ = where + "the file is cut short";
+}
+
+// Looks for evidence that the log went on after the last write that can be read.
+void ArchiveReaderImpl::CheckLastWrite(Incarnation last_start) {
+  const SegmentNumber newest = paths_.rbegin()->first;
+  if (cut_short_) NoteDamage(*cut_short_);
+  if (disk_.Exists(directory_ + "/" + std::string(kCutShortName)))
+    NoteDamage(directory_ + ": a start found the newest segment cut short");
+  if (last_write_.newest_segment > newest)
+    NoteDamage(directory_ + "/" + SegmentName(newest + 1) + ": the segment is missing");
+  if (newest > last_segment_ + 1)
+    NoteDamage(directory_ + "/" + SegmentName(last_segment_ + 1) + ": the segment's writes are missing");
+  if (last_write_.incarnation < last_start)
+    NoteDamage(paths_[last_segment_] + ": the log ends before the member's last start");
 }
 
 // A file that cannot be read is as good as missing, unless it is of a newer build.
@@ -110,7 +160,7 @@ Status ArchiveReaderImpl::Scan(SegmentNumber number) {
   const std::string& path = paths_[number];
   Result<SegmentContent> segment = ReadSegment(disk_, path, number);
   if (!segment.ok()) {
-    Break(segment.status().message());
+    NoteDamage(segment.status().message());
     return Status::Ok();
   }
   const Result<SegmentHeader> header = HeaderOf(*segment);
@@ -119,26 +169,28 @@ Status ArchiveReaderImpl::Scan(SegmentNumber number) {
   }
   if (!header.ok() || header->number != number || header->cluster != identity_.cluster ||
       header->self != identity_.self) {
-    Break(path + ": offset 0: " + (header.ok() ? "this is another log's segment" : header.status().message()));
+    NoteDamage(path + ": offset 0: " + (header.ok() ? "this is another log's segment" : header.status().message()));
     return Status::Ok();
   }
   std::uint32_t offset = kSegmentHeaderBytes;
   for (;;) {
     const WritePlace place{identity_.cluster, identity_.self, number, offset};
     const ParsedWrite write = ParseWrite(*segment, place);
-    if (write.kind == ParsedWrite::Kind::kEnd) return Status::Ok();
-    if (write.kind == ParsedWrite::Kind::kBad) {
-      torn_ = path + ": offset " + std::to_string(offset) + ": " + write.reason;
-      if (damage_.empty() && HasLaterWrite(*segment, place, number_)) damage_ = *torn_;
+    if (write.kind != ParsedWrite::Kind::kGood) {
+      NoteEnd(*segment, place, write);
       return Status::Ok();
     }
-    if (number_ != 0 && write.header.number != number_ + 1) {
-      Break(torn_.value_or(path + ": offset " + std::to_string(offset) + ": writes are missing before it"));
+    if (last_write_.number != 0 && write.header.number != last_write_.number + 1)
+      NoteDamage(torn_.value_or(path + ": offset " + std::to_string(offset) + ": writes are missing before it"));
+    if (!damage_.empty()) {
+      if (offset != kSegmentHeaderBytes) return Status::Ok();  // Only a segment's first write has all groups' states.
+      gap_ = std::exchange(damage_, {});
+      before_gaps_.push_back(std::exchange(groups_, {}));
     }
-    if (number_ == 0 && offset != kSegmentHeaderBytes) return Status::Ok();  // the next segment begins with all states
     torn_.reset();
-    damage_.clear();  // The history goes on, and gap_ names the damage.
-    number_ = write.header.number;
+    cut_short_.reset();
+    last_write_ = write.header;
+    last_segment_ = number;
     RETURN_IF_ERROR(ReplayWrite(number, offset, write));
     offset += static_cast<std::uint32_t>(write.bytes.size());
   }
@@ -196,28 +248,18 @@ bool ArchiveReaderImpl::ReplayRecord(RecordPlace place, const Record& record) {
       }
       return true;
     }
-    case RecordType::kBegins:
-      return DecodeBegins(body).has_value();
+    case RecordType::kBegins: {
+      const std::optional<Begins> begins = DecodeBegins(body);
+      if (begins) groups_[begins->group].spec = begins->spec;
+      return begins.has_value();
+    }
     case RecordType::kGone: {
       const std::optional<GroupId> gone = DecodeGone(body);
-      if (gone) groups_.erase(*gone);
+      if (gone && groups_.contains(*gone)) removed_[*gone] = std::move(groups_.extract(*gone).mapped());
       return gone.has_value();
     }
   }
   return false;
-}
-
-void ArchiveReaderImpl::FindRanges() {
-  for (const auto& [id, group] : groups_) {
-    ArchiveRange& range = ranges_[id];
-    range.snapshot = group.snapshot;
-    range.first = range.last = group.index.last();
-    for (auto slot = group.index.end(); slot != group.index.begin();) {
-      --slot;
-      if (slot->index.value + 1 < range.first.value) break;
-      range.first = slot->index;
-    }
-  }
 }
 
 Result<std::string> ArchiveReaderImpl::ReadAt(SegmentNumber segment, std::uint32_t offset, std::uint64_t length) {
@@ -242,10 +284,20 @@ Result<std::vector<consensus::Entry>> ArchiveReaderImpl::Read(GroupId group, Log
   return ReadRun(group, first, bytes_max);
 }
 
-Result<std::vector<consensus::Entry>> ArchiveReaderImpl::ReadRun(GroupId group, LogIndex first,
-                                                                 std::uint64_t bytes_max) {
+Result<std::vector<consensus::Entry>> ArchiveReaderImpl::ReadBeforeGap(GroupId group, LogIndex first,
+                                                                       std::uint64_t bytes_max) {
+  for (auto groups = before_gaps_.rbegin(); groups != before_gaps_.rend(); ++groups) {
+    Result<std::vector<consensus::Entry>> entries = ReadFrom(*groups, group, first, bytes_max);
+    if (!entries.ok() || !entries->empty()) return entries;
+  }
+  return std::vector<consensus::Entry>();
+}
+
+Result<std::vector<consensus::Entry>> ArchiveReaderImpl::ReadFrom(const GroupLogs& groups, GroupId group,
+                                                                  LogIndex first, std::uint64_t bytes_max) {
   std::vector<consensus::Entry> entries;
-  const EntryIndex& index = groups_[group].index;
+  if (!groups.contains(group)) return entries;
+  const EntryIndex& index = groups.at(group).index;
   RecordPlace place;
   std::map<LogIndex, consensus::Entry> record;
   std::uint64_t bytes = 0;

@@ -1,7 +1,7 @@
 // ArchiveReader: reads a log's entries back from the files of a directory that no server uses: live segments and those
 // that LogOptions::retention_ns kept, as one history. And what makes a log for a restored data directory.
 //
-// Called by `quorate snapshot restore`. Blocking; thread rule: one thread. Reads only; takes no lock, so it can be
+// Called by restores and recoveries. Blocking; thread rule: one thread. Reads only; takes no lock, so it can be
 // given a copy, but a directory in use moves under it.
 //
 // What it gives is the log as its last member knew it: entries that were cut or overwritten are not there. It cannot
@@ -27,6 +27,8 @@ struct ArchiveRange {
   LogIndex first;
   LogIndex last;
   consensus::SnapshotMeta snapshot;  // what a start would find as the group's snapshot
+  LogIndex end;                      // The last index that the member had stored, whether or not it can be read.
+  std::optional<Bytes> spec;         // See Log::Begin.
 };
 
 class ArchiveReader {
@@ -38,6 +40,8 @@ class ArchiveReader {
 
   virtual const Identity& identity() const = 0;
   virtual std::map<GroupId, ArchiveRange> ranges() const = 0;
+  // The groups that have left the member, as they were at that time. ReadRun still reads their entries.
+  virtual std::map<GroupId, ArchiveRange> removed_ranges() const = 0;
   // What cut the history short, for people: file and reason. Empty: it reaches back to the oldest file that is there.
   virtual const std::string& gap() const = 0;
   // If damage ends the history before the last write, returns its place and kind. Open also logs a warning then. Damage
@@ -49,6 +53,9 @@ class ArchiveReader {
   // The same from any index on, up to the next one that is missing: Paxos leaves holes, and the range begins behind the
   // last of them. None when `first` is missing.
   virtual Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) = 0;
+  // Like ReadRun, but reads the history before gap(). The missing writes may have replaced its last entries.
+  virtual Result<std::vector<consensus::Entry>> ReadBeforeGap(GroupId group, LogIndex first,
+                                                              std::uint64_t bytes_max) = 0;
 };
 
 // A log whose first batch installs `meta` as the group's snapshot; the incarnation is 1, and the next Open makes it 2.

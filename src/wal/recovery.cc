@@ -89,6 +89,7 @@ Status Recovery::ScanSegment(SegmentContent& segment) {
   std::uint32_t offset = kSegmentHeaderBytes;
   for (;;) {
     const ParsedWrite write = ParseWrite(segment, PlaceOf(segment, offset));
+    if (EndsEarly(segment, offset, write)) out_.cut_size = segment.size;
     if (write.kind == ParsedWrite::Kind::kEnd) return Status::Ok();
     if (write.kind == ParsedWrite::Kind::kBad) {
       if (HasLaterWrite(segment, PlaceOf(segment, offset), out_.number)) {
@@ -128,6 +129,7 @@ Status Recovery::Accept(const SegmentContent& segment, std::uint32_t offset, con
     bad_.reset();
     out_.cuts.clear();
   }
+  out_.cut_size.reset();
   out_.number = write.header.number;
   out_.incarnation = write.header.incarnation;
   out_.current = segment.number;

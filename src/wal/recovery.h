@@ -47,7 +47,8 @@ struct RecoveredLog {
     RecordPlace from;
     std::uint64_t end = 0;  // of what is not zero
   };
-  std::vector<Cut> cuts;  // torn tails: zeros are wanted there
+  std::vector<Cut> cuts;                  // torn tails: zeros are wanted there
+  std::optional<std::uint64_t> cut_size;  // The size of the file, if it ends where the next write should be.
 };
 
 // `segments`: the numbers that the directory holds, ascending, not empty.

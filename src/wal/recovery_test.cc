@@ -21,6 +21,8 @@ namespace {
 
 using testing::HasSubstr;
 
+const std::string kUnusedSpace(kWriteHeaderBytes, '\0');
+
 class RecoveryTest : public testing::Test {
  protected:
   static constexpr GroupId kId{1};
@@ -225,9 +227,27 @@ TEST_F(RecoveryTest, ArchiveWarnsOfDamageInTheNewestSegmentButNotOfATornTail) {
 
 TEST_F(RecoveryTest, DamageInAnOlderSegmentIsOnlyAGapOfTheArchive) {
   Segment(1, 1, {Ops({Put(1)}), "not a record", ""});
-  Segment(2, 4, {State(1, 1), Ops({Put(2)})});
+  Segment(2, 4, {State(1, 1), Ops({Put(2)})}, kUnusedSpace);
+  EXPECT_EQ(Indexes(*(*ArchiveReader::Open(disk_))->ReadBeforeGap(kId, LogIndex(1), 99)), "1");
   EXPECT_THAT(Archived(), HasSubstr("1:2 after wal/0000000001.segment"));
   EXPECT_EQ((*ArchiveReader::Open(disk_))->damage(), "");
+}
+
+TEST_F(RecoveryTest, ArchiveReportsEachSignThatItsLastWritesAreMissing) {
+  const auto damage = [this] { return (*ArchiveReader::Open(disk_))->damage(); };
+  Segment(1, 1, {Ops({Put(1)})});
+  EXPECT_THAT(damage(), HasSubstr("cut short"));
+  Segment(1, 1, {Ops({Put(1)})}, kUnusedSpace);
+  EXPECT_EQ(damage(), "");
+  disk_.Install("wal/identity", EncodeIdentityFile({identity_, kFirst.Next()}));
+  EXPECT_THAT(damage(), HasSubstr("before the member's last start"));
+  Segment(2, 2, {}, kUnusedSpace);
+  EXPECT_EQ(damage(), "");
+  Segment(3, 2, {}, kUnusedSpace);
+  EXPECT_THAT(damage(), HasSubstr("2.segment: the segment's writes are missing"));
+  disk_.Install("wal/" + SegmentName(2), "garbage");
+  EXPECT_THAT(damage(), HasSubstr("2.segment: offset 0"));
+  EXPECT_EQ(Archived(), "0:1");
 }
 
 TEST_F(RecoveryTest, ArchiveWithoutReadableWritesDoesNotOpen) {

@@ -17,6 +17,9 @@ namespace quorate::wal {
 
 inline constexpr std::string_view kReserveName = "reserve";
 inline constexpr std::string_view kArchiveName = "archive";
+// A start repairs a truncated segment like a torn write. This empty file keeps the evidence for ArchiveReader, until
+// the log's owner knows that nothing is missing, and removes it.
+inline constexpr std::string_view kCutShortName = "cut-short";
 inline constexpr std::string_view kUnfinishedSuffix = ".new";  // of files that have not got their name yet
 
 // A segment with its header, `bytes` of room and nothing else. What was half made is removed when it fails.

@@ -83,6 +83,10 @@ ParsedWrite ParseWrite(SegmentContent& segment, const WritePlace& place) {
   return write;
 }
 
+bool EndsEarly(const SegmentContent& segment, std::uint64_t offset, const ParsedWrite& write) {
+  return segment.size < offset + kWriteHeaderBytes + write.header.body_bytes;
+}
+
 bool HasLaterWrite(const SegmentContent& segment, WritePlace place, std::uint64_t last_good) {
   const std::string_view content = segment.content;
   for (std::size_t at = content.find(kWriteMagic, place.offset + 1); at != std::string_view::npos;

@@ -39,6 +39,9 @@ ParsedWrite ParseWrite(SegmentContent& segment, const WritePlace& place);
 // Returns whether a write with a number above `last_good` begins after the bad write at `place`. If so, the bad write
 // was damaged after it became durable, and is not a torn tail.
 bool HasLaterWrite(const SegmentContent& segment, WritePlace place, std::uint64_t last_good);
+// Returns whether the file ends before the write at `offset` does. Space is allocated before it is written, so a file
+// that does and is smaller than a segment was truncated, and not torn by a crash.
+bool EndsEarly(const SegmentContent& segment, std::uint64_t offset, const ParsedWrite& write);
 
 // Reads records back, neighbours with one call to the disk.
 class RecordReader {

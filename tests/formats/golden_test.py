@@ -206,6 +206,17 @@ def spaces_of_an_earlier_build_are_opened_and_restored():
         assert spaces.read_state(member) == expected
 
 
+def a_backup_that_is_marked_inconsistent_is_restored_and_says_so():
+    with Cluster(1, start=False) as cluster:
+        member, snapshot = cluster.members[0], cluster.directory / "all.snap"
+        snapshot.write_bytes(golden_snapshot("spaces-2"))
+        report = subprocess.check_output([QUORATE, "snapshot", "restore", snapshot, "--name", "n1", "--data-dir", member.data_dir,
+                                          "--protocol", cluster.protocol, "--json"])
+        assert json.loads(report)["backup"]["consistent"] is False
+        member.start()
+        assert wait_for("the key", lambda: call(spaces.within(member, "a"), "kv/range", {"key": text("k")}))["kvs"][0]["value"] == text("v")
+
+
 def a_standby_of_an_earlier_build_is_opened_and_promoted():
     with Cluster(1, protocol="raft", start=False) as cluster:
         member = cluster.members[0]
@@ -265,7 +276,7 @@ if __name__ == "__main__":
     run([a_log_written_before_there_was_a_keyspace_on_disk_is_opened, a_directory_with_a_released_log_and_a_keyspace_is_opened,
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
-         a_standby_of_an_earlier_build_is_opened_and_promoted,
+         a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])

@@ -1,12 +1,21 @@
 """Provides a cluster whose nodes are in zones. Relays on loopback delay the traffic between zones, and can hold it back."""
 import contextlib
+import json
 import queue
 import threading
 import time
+import urllib.request
 
 from harness.bench.servers import caller
-from harness.cluster import Member, Proxy, free_ports, wait_for
+from harness.cluster import PATIENCE_SECONDS, Member, Proxy, free_ports, wait_for
 from harness.spaces import SpacesCluster, b64
+
+
+def consul(address, path, body=None):
+    """Sends a GET to a Consul port, or a PUT if there is a body, and returns the parsed response."""
+    request = urllib.request.Request(f"http://{address}/v1/{path}", body and json.dumps(body).encode(), method="PUT" if body else "GET")
+    with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
+        return json.loads(answer.read() or "true")
 
 
 class ZoneRelay(Proxy):

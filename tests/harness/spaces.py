@@ -35,7 +35,8 @@ class SpacesCluster(Cluster):
     def wait_healthy(self):
         """Also waits until every node has published its name, because a node gets no replicas before that."""
         super().wait_healthy()
-        wait_for("all nodes to be up", lambda: all(node["state"] != "unstarted" for node in self.call("spaces/set-policy")["nodes"]))
+        wait_for("all nodes to be up", lambda: (nodes := self.call("spaces/set-policy").get("nodes"))
+                 and all(node["state"] != "unstarted" for node in nodes))
 
     def running(self):
         return [member for member in self.members if member.process and member.process.poll() is None]

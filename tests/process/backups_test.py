@@ -31,7 +31,8 @@ def scheduled_backups_keep_the_newest_files_and_resume_after_quorum_loss():
                                          "--endpoints", cluster.endpoints], stdout=output, stderr=output)
         try:
             wait_for("a failure", lambda: "quorate snapshot save: " in log.read_text())
-            assert names() == old | foreign, "a member without a majority pushed a backup out"
+            backups = {name for name in names() if not name.endswith(".lock")}  # The next attempt reserves its name.
+            assert backups == old | foreign, "a member without a majority pushed a backup out"
             cluster.members[1].start()
             wait_for("the old ones to go", lambda: not names() & old)
             schedule.terminate()

@@ -7,20 +7,13 @@ import json
 import shutil
 import subprocess
 import time
-import urllib.request
 
 from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, run, wait_for
-from harness.sites import SitesCluster
+from harness.sites import SitesCluster, consul
 from harness.spaces import b64
 from harness.zookeeper import wire as zk
 
 PATIENT = ("--election-timeout", "1s")
-
-
-def consul(node, path, body=None):
-    request = urllib.request.Request(f"http://{node.consul}/v1/{path}", body and json.dumps(body).encode(), method="PUT" if body else "GET")
-    with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
-        return json.load(answer)
 
 
 def acquire(cluster, space, at):
@@ -48,8 +41,8 @@ def a_promoted_standby_takes_over_and_fences_the_old_site():
             wait_for("a lock", lambda: acquire(cluster, space, old))
         session = zk.Connection(old.zookeeper)
         session.all_ok([zk.create("/kept"), zk.create("/ephemeral", b"", zk.OPEN, zk.EPHEMERAL)])
-        held = wait_for("a session", lambda: consul(old, "session/create", {"Name": "held"}))["ID"]
-        assert consul(old, f"kv/lock?acquire={held}", "v")
+        held = wait_for("a session", lambda: consul(old.consul, "session/create", {"Name": "held"}))["ID"]
+        assert consul(old.consul, f"kv/lock?acquire={held}", "v")
         for space in spaces:
             cluster.get(space, "kept", standby)
         wait_for("a bound for each space", lambda: all("staleness_ms" in replica for replica in status(cluster, standby)["replicas"]))
@@ -78,7 +71,7 @@ def a_promoted_standby_takes_over_and_fences_the_old_site():
             assert acquire(cluster, space, standby) > lost_tokens[space]
         with wait_for("ZooKeeper", lambda: zk.Connection(standby.zookeeper)) as fresh:
             assert sorted(fresh.ok(zk.get_children("/"))) == ["kept", "zookeeper"]
-        assert wait_for("Consul", lambda: [consul(standby, "session/list")]) == [[]] and "Session" not in consul(standby, "kv/lock")[0]
+        assert wait_for("Consul", lambda: [consul(standby.consul, "session/list")]) == [[]] and "Session" not in consul(standby.consul, "kv/lock")[0]
         assert cluster.get("tenant", "lost", old) == "v"  # The old site cannot know.
 
         def voters(space):

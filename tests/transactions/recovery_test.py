@@ -9,15 +9,17 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
 import urllib.request
 
 from harness import databases
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Proxy, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Proxy, copy_data_dir, free_ports, run, wait_for
 from harness.etcd.peer import EtcdCluster
 from shop import START, Shop, call_gateway
 
@@ -64,7 +66,7 @@ def a_member_resolves_branches_left_by_dead_clients():
 
 
 def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
-    with Shop(recovers=True) as shop:
+    with Shop(recovers=False) as shop:
         (member,) = shop.cluster.members
         at = ["--endpoints", member.etcd]
 
@@ -90,6 +92,62 @@ def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
                 recovery.terminate()
 
 
+def a_member_recovers_every_space_but_not_the_copy_of_one():
+    with Shop(recovers=True) as shop:
+        (member,) = shop.cluster.members
+
+        def quorate(*words):
+            subprocess.run([QUORATE, *map(str, words), "--endpoints", member.etcd], check=True, capture_output=True)
+        address, file = f"127.0.0.1:{free_ports(1)[0]}", shop.cluster.directory / "eu.snap"
+        quorate("space", "create", "eu", "--listen", address)
+        for command in (["user", "add", "root:secret"], ["auth", "enable"]):
+            wait_for(command, lambda: shop.cluster.etcdctl(*command, endpoints=address))
+        abandon_branch(shop, address, token=call_gateway(address, "auth/authenticate", name="root", password="secret")["token"])
+        quorate("space", "save", "eu", file)
+        quorate("space", "restore", "copy", file)
+        wait_for("the branch to be committed", lambda: shop.orders.prepared() == [])
+        assert shop.orders.amounts() == [START - 1]
+        wait_for("the copy to be skipped", lambda: "space copy is not recovered" in member.log_text())
+        (password := shop.cluster.directory / "password").write_text("secret")
+        password.chmod(0o600)
+        with subprocess.Popen([QUORATE, "dtx", "recover", "--databases", shop.databases, "--endpoints", address, "--user", "root",
+                               "--password-file", password], stderr=subprocess.PIPE, text=True) as own:
+            try:
+                wait_for("the space's own recovery to take over", lambda: f"by={socket.gethostname()}\n" in shop.cluster.etcdctl(
+                    "--user", "root:secret", "get", "quorate/dtx/recovering", endpoints=address).stdout)
+            finally:
+                own.terminate()
+
+
+def after_a_restore_branches_of_every_space_are_shown_even_if_their_ledger_is_lost():
+    with Shop(recovers=True) as shop:
+        (member,) = shop.cluster.members
+
+        def quorate(*words):
+            return subprocess.run([QUORATE, *map(str, words), "--endpoints", member.etcd], capture_output=True, text=True).stdout
+
+        def prepare(space):
+            address = f"127.0.0.1:{free_ports(1)[0]}"
+            quorate("space", "create", space, "--listen", address)
+            begun = wait_for("a transaction", lambda: call_gateway(address, "dtx/begin", databases=["orders"], limit_ms=600_000))
+            shop.orders.query(f"BEGIN; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
+            return begun["id"]
+        call_gateway(member.etcd, "dtx/list")
+        kept = prepare("kept")
+        member.kill()
+        copy_data_dir(member.data_dir, shop.cluster.directory / "copy")
+        member.start()
+        shop.cluster.wait_healthy()
+        lost = prepare("lost")
+        member.kill()
+        member.data_dir = shop.cluster.directory / "copy"
+        report = subprocess.check_output([QUORATE, "recover", "--force", "--data-dir", member.data_dir], text=True)
+        member.start("--listen-peer", member.peer)
+        wait_for("the lost one to be shown", lambda: lost in quorate("dtx", "ls") and lost in quorate("doctor"))
+        quorate(*re.search(r"Run: \S+ (.*)", report)[1].replace("commit|", "").split())
+        assert " abort " in quorate("dtx", "show", kept, "--space", "kept")
+
+
 def an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it():
     with Shop(recovers=True) as shop:
         (member,) = shop.cluster.members
@@ -109,7 +167,9 @@ def an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it():
         wait_for("a person to be asked for", lambda: metric('quorate_transactions_for_people{database="orders"}') == 1)
         assert metric("quorate_transactions_oldest_in_doubt_seconds") >= 40
         assert len(shop.orders.prepared()) == 1
-        result = shop.dtx("resolve", f"{made}-lost", "commit", "--why", "the books say so")
+        doctor = [QUORATE, "doctor", "--endpoints", member.etcd]
+        wait_for("the doctor to name it", lambda: f"{made}-lost" in subprocess.run(doctor, capture_output=True, text=True).stdout)
+        result = shop.dtx(*shop.dtx("ls").stdout.partition("quorate dtx ")[2].replace("|abort", "").split())
         assert result.returncode == 0 and "did not know it" in result.stdout, (result.stdout, result.stderr)
         wait_for("it to be committed", lambda: shop.orders.prepared() == [])
         assert shop.orders.amounts() == [START - 1]
@@ -245,7 +305,9 @@ if __name__ == "__main__":
     if databases.missing():
         print(f"skipped: {databases.missing()} is not installed")
         sys.exit(77)
-    run([a_member_resolves_branches_left_by_dead_clients, a_space_without_recovery_is_a_finding_until_recovery_runs_for_it,
+    run([a_member_resolves_branches_left_by_dead_clients, a_member_recovers_every_space_but_not_the_copy_of_one,
+         after_a_restore_branches_of_every_space_are_shown_even_if_their_ledger_is_lost,
+         a_space_without_recovery_is_a_finding_until_recovery_runs_for_it,
          an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it,
          dtx_resolve_leads_to_a_report_of_a_branch_that_was_finished_manually, recovery_on_a_member_works_with_auth_enabled,
          dtx_serve_commits_and_recovers_transactions_with_etcd_as_its_store, a_restored_store_rolls_nothing_back_until_an_operator_confirms,

@@ -1,11 +1,11 @@
 #include "backup/restore/promote.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
+#include "backup/restore/rebuild.h"
+#include "backup/restore/recover.h"
 #include "backup/restore/restore_spaces.h"
-#include "backup/restore/scratch_directory.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "coord/cluster/members.h"
@@ -19,7 +19,7 @@
 #include "node/directory/lineage.h"
 #include "node/directory/sealed_file.h"
 #include "node/membership/join.h"
-#include "spaces/standby/promotion.h"
+#include "node/membership/old_site.h"
 
 namespace quorate::server {
 namespace {
@@ -37,69 +37,52 @@ class StandbyPromoter {
       : disk_(disk), options_(options), cluster_(std::move(cluster)) {}
 
   Result<v1::PromotionReport> Run() {
-    RETURN_IF_ERROR(disk_.CreateDirectory("recovery.scratch"));
-    RecoverReport loaded;
-    ASSIGN_OR_RETURN(SourceState old, recovery_.LoadState(&loaded));
-    RETURN_IF_ERROR(promotion_.Inspect(recovery_.system_group()));
-    RETURN_IF_ERROR(InspectSpaces(&old));
-    AddTransactions();
+    ASSIGN_OR_RETURN(const auto reader,
+                     DataDirectoryReader::Open(options_.data_dir, rebuild_.stores(), /*is_locked=*/true));
     RestoreOptions restore;
     restore.bump = options_.bump;
+    restore.now_ns = env::PosixClock().WallNs();
     restore.keeps_identity = true;
-    restore.config.protocol = loaded.protocol;
-    restore.config.data_dir = options_.data_dir + "/" + kRecoveredDirectory;
-    RETURN_IF_ERROR(promotion_.Prepare(recovery_.system_group(), wall_ns_));
+    restore.config.protocol = reader->identity().protocol;
+    rebuild_.PromoteAt(restore.now_ns);
+    RETURN_IF_ERROR(rebuild_.Load([&](const coord::Space& row) { return LoadSpace(*reader, row); },
+                                  reader->LoggedSpaces(/*with_removed=*/false)));
+    AddToReport(rebuild_.Report());
+    ASSIGN_OR_RETURN(SourceState old, rebuild_.ClusterState(options_.accept_loss));
     RETURN_IF_ERROR(ChooseMembers(&restore.config, &old));
-    DescribeState(recovery_.machine(), &old);
-    RETURN_IF_ERROR(disk_.CreateDirectory(kRecoveryFolder));
-    RETURN_IF_ERROR(disk_.SyncDirectory(""));
     // The report must be durable before the commit point, because it cannot be made again afterwards.
     restore.before_commit = [this](const RestoreReport& restored) {
       report_.set_revision(restored.revision);
-      report_.set_sessions_ended(promotion_.sessions_ended());
+      report_.set_sessions_ended(rebuild_.sessions_ended());
       return WriteWhole(disk_, std::string(kRecoveryFolder) + "/" + kPromotionFile, PromotionText(report_));
     };
-    RETURN_IF_ERROR(RestoreFrom(old, restore).status());
+    RETURN_IF_ERROR(RestoreInPlace(disk_, options_.data_dir, old, restore).status());
     return report_;
   }
 
  private:
-  Status InspectSpaces(SourceState* old) {
-    const auto inspect = [this](host::OfflineMachine& space) { return promotion_.Inspect(space); };
-    const auto prepare = [this](host::OfflineMachine& space) { return promotion_.Prepare(space, wall_ns_); };
-    for (const auto& [group, row] : recovery_.machine().spaces().all()) {
-      if (row.phase != coord::Space::Phase::kServing) continue;
-      Status status = Status::DataLoss("the replica is not usable");
-      if (options_.committed.contains(group)) status = recovery_.LoadSpace(group, inspect).status();
-      if (!status.ok() && status.code() != StatusCode::kDataLoss) return status;
-      status.ok() ? report_.add_spaces(row.name) : report_.add_missing_spaces(row.name);
-      if (!status.ok()) continue;
-      coord::Space unconstrained = row;  // The nodes and zones of the first site are gone.
-      unconstrained.nodes.clear();
-      unconstrained.distinct_zones = false;
-      unconstrained.leader_zones.clear();
-      old->spaces.push_back({unconstrained, [this, id = group, prepare] { return recovery_.LoadSpace(id, prepare); }});
+  Result<RebuiltSpace> LoadSpace(DataDirectoryReader& reader, const coord::Space& row) const {
+    if (options_.quarantined.contains(row.group)) return RebuiltSpace::Absent(row, "the replica is quarantined");
+    const KnownCommit commit =
+        options_.committed.contains(row.group) ? options_.committed.at(row.group) : KnownCommit();
+    ASSIGN_OR_RETURN(RebuiltSpace space, reader.LoadLatest(row, commit));
+    if (space.state == nullptr && space.report.loss.empty()) space.report.loss = "the standby has no replica of it yet";
+    return space;
+  }
+
+  void AddToReport(const RebuildReport& rebuilt) {
+    for (const RebuiltSpaceReport& space : rebuilt.spaces) {
+      report_.add_replicas(space.ToString());
+      if (space.name == coord::kDefaultSpace) continue;
+      *(space.last_index ? report_.add_spaces() : report_.add_missing_spaces()) = space.name;
     }
-    std::sort(report_.mutable_spaces()->begin(), report_.mutable_spaces()->end());
-    std::sort(report_.mutable_missing_spaces()->begin(), report_.mutable_missing_spaces()->end());
-    return Status::Ok();
-  }
-
-  std::string SpaceName(GroupId group) {
-    if (group == coord::kSystemGroup) return std::string(coord::kDefaultSpace);
-    const coord::Space* row = recovery_.machine().spaces().Find(group);
-    return row != nullptr ? row->name : "(" + Hex(group.value) + ")";
-  }
-
-  void AddTransactions() {
-    constexpr std::array kStates = {"partial", "rolled back", "undecided", "decision lost"};
-    for (const spaces::IncompleteTransaction& found : promotion_.IncompleteTransactions()) {
+    for (const CutTransaction& cut : rebuilt.transactions) {
       v1::PromotionReport::Transaction& transaction = *report_.add_transactions();
-      transaction.set_id(found.id);
-      transaction.set_state(kStates.at(static_cast<std::size_t>(found.state)));
-      for (const GroupId group : found.present_in) transaction.add_present_in(SpaceName(group));
-      for (const GroupId group : found.missing_in) transaction.add_missing_in(SpaceName(group));
-      for (const std::string& database : found.databases) transaction.add_databases(database);
+      transaction.set_id(cut.id);
+      transaction.set_state(cut.state);
+      transaction.mutable_present_in()->Assign(cut.present_in.begin(), cut.present_in.end());
+      transaction.mutable_missing_in()->Assign(cut.missing_in.begin(), cut.missing_in.end());
+      transaction.mutable_databases()->Assign(cut.databases.begin(), cut.databases.end());
     }
   }
 
@@ -111,12 +94,14 @@ class StandbyPromoter {
     config->token = RestoredToken(RecoveredToken(cluster_.token, cluster_.cluster), Hex(env::OsRandom().Next()));
     config->members = {{MakeReplicaId(self->name, self->peer, config->token), self->name, self->peer}};
     SetIdentities(config);
-    coord::PlacementPolicy policy = recovery_.machine().spaces().policy();
-    for (coord::MemberInfo member : recovery_.machine().members()) {
+    ReplayMachine& system_group = *rebuild_.system_group();
+    coord::PlacementPolicy policy = system_group.machine().spaces().policy();
+    for (coord::MemberInfo member : system_group.machine().members()) {
       const bool is_self = member.id == cluster_.self;
       const std::vector<Member> addresses = AddressesOf({member});
       const bool joins = policy.RoleOf(member.name, member.learner) == coord::NodeRole::kStandby &&
                          policy.ZoneOf(member.name) == policy.ZoneOf(self->name) && !addresses.empty();
+      if (!is_self && !addresses.empty()) AddOldAddress(addresses.front().peer, cluster_.cluster, &policy);
       if (!is_self && !joins) continue;
       if (!is_self) report_.add_joining_nodes(member.name);
       member = is_self
@@ -132,28 +117,23 @@ class StandbyPromoter {
     policy.roles.clear();
     policy.leader_zones.clear();
     ++policy.version;
-    return recovery_.system_group().Execute({{}, coord::PutPolicy{coord::EncodeRow(policy)}}).status();
+    for (const coord::Alarm& alarm : system_group.machine().alarms())  // An alarm could refuse the policy.
+      RETURN_IF_ERROR(system_group.Execute({{}, coord::AlarmRequest{false, alarm}}).status());
+    return system_group.Execute({{}, coord::PutPolicy{coord::EncodeRow(policy)}}).status();
   }
 
   env::Disk& disk_;
   const PromoteOptions& options_;
   const ClusterFile cluster_;
-  const std::int64_t wall_ns_ = env::PosixClock().WallNs();
-  const ScratchDirectory scratch_{options_.data_dir + "/recovery.scratch"};
-  NodeRecovery recovery_{disk_, options_.data_dir, scratch_.path(), options_.committed};
-  spaces::Promotion promotion_;
+  Rebuild rebuild_{options_.data_dir + "/recovery.scratch"};
   v1::PromotionReport report_;
 };
 
 std::string TransactionLine(const v1::PromotionReport::Transaction& transaction) {
-  std::string line = "  " + ShellQuote(transaction.id()) + ": " + transaction.state();
-  if (!transaction.present_in().empty()) line += "; written in " + ListOf(transaction.present_in());
-  if (!transaction.missing_in().empty()) line += "; not written in " + ListOf(transaction.missing_in());
-  if (!transaction.databases().empty()) line += "; has the databases " + ListOf(transaction.databases());
-  if (transaction.state() == "decision lost")
-    line +=
-        "\n    It has committed. Run: quorate dtx resolve " + ShellQuote(transaction.id()) + " commit --why promotion";
-  return line + "\n";
+  const auto names = [](const auto& field) { return std::vector<std::string>(field.begin(), field.end()); };
+  const CutTransaction cut{transaction.id(), transaction.state(), names(transaction.present_in()),
+                           names(transaction.missing_in()), names(transaction.databases())};
+  return "  " + cut.ToString() + "\n";
 }
 
 }  // namespace
@@ -177,6 +157,8 @@ std::string PromotionText(const v1::PromotionReport& report) {
   if (!report.missing_spaces().empty())
     text += "LEFT OUT, because the node had no usable replica: " + ListOf(report.missing_spaces()) +
             ". Restore them from a backup.\n";
+  if (!report.replicas().empty()) text += "The node had:\n";
+  for (const std::string& line : report.replicas()) text += "  " + line + "\n";
   if (!report.joining_nodes().empty())
     text += "Standbys that join it as voters: " + ListOf(report.joining_nodes()) + "\n";
   text += "Leases and sessions ended: " + std::to_string(report.sessions_ended()) + ". All locks are free.\n";
@@ -189,9 +171,11 @@ std::string PromotionText(const v1::PromotionReport& report) {
             ShellQuote(report.old_data_path()) + ".\n";
   return text +
          "\nNext steps:\n"
-         "  1. Keep clients away from the old site. It stops when it reaches this node, and may serve until then.\n"
-         "  2. If transactions use SQL databases, decide each open one: quorate dtx resolve ID commit|abort\n"
+         "  1. Keep clients away from the old site. It may serve until it is fenced, which quorate doctor shows.\n"
+         "  2. If transactions use SQL databases, decide each open one: quorate dtx resolve ID commit|abort --why "
+         "promotion\n"
          "     Then run this, which rolls back all that are still open: quorate dtx resolve --restored\n"
+         "     Each space has its own transactions, so repeat both with --space wherever clients use SQL.\n"
          "  3. Add the old site's machines again, for example: quorate member add NAME --peer HOST:PORT --role "
          "standby\n";
 }

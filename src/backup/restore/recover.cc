@@ -10,9 +10,8 @@
 #include <system_error>
 #include <utility>
 
-#include "backup/restore/node_recovery.h"
-#include "backup/restore/scratch_directory.h"
-#include "coord/space/space_table.h"
+#include "backup/restore/rebuild.h"
+#include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
@@ -23,19 +22,6 @@ namespace quorate::server {
 namespace {
 
 namespace fs = std::filesystem;
-
-Status AddSpaces(NodeRecovery& recovery, SourceState* old, RecoverReport* report) {
-  for (const auto& [group, row] : recovery.machine().spaces().all()) {
-    if (row.phase != coord::Space::Phase::kServing) continue;
-    Status status = recovery.LoadSpace(group).status();
-    if (!status.ok() && status.code() != StatusCode::kDataLoss) return status;
-    (status.ok() ? report->spaces : report->skipped_spaces).push_back(row.name);
-    if (status.ok()) old->spaces.push_back({row, [&recovery, id = group] { return recovery.LoadSpace(id); }});
-  }
-  std::ranges::sort(report->spaces);
-  std::ranges::sort(report->skipped_spaces);
-  return Status::Ok();
-}
 
 // Returns true if the member is the only voter.
 bool ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
@@ -79,13 +65,26 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
     return Status::FailedPrecondition(
         options.data_dir + " does not record which member it belongs to: start its member once with this build");
   std::sort(report->peers.begin(), report->peers.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-  const ScratchDirectory scratch(options.data_dir + "/recovery.scratch");
-  RETURN_IF_ERROR(disk.CreateDirectory("recovery.scratch"));
-  NodeRecovery recovery(disk, options.data_dir, scratch.path());
-  ASSIGN_OR_RETURN(SourceState old, recovery.LoadState(report));
-  RETURN_IF_ERROR(AddSpaces(recovery, &old, report));
-  const bool is_sole_voter = ProbePeers(recovery.machine().members(), report);
-  if (options.dry_run || (is_sole_voter && options.skip_sole_voter)) return Status::Ok();
+  Rebuild rebuild(options.data_dir + "/recovery.scratch");
+  ASSIGN_OR_RETURN(const auto reader,
+                   DataDirectoryReader::Open(options.data_dir, rebuild.stores(), /*is_locked=*/true));
+  RETURN_IF_ERROR(rebuild.LoadDirectory(*reader));
+  report->old_cluster = reader->identity().cluster;
+  report->protocol = reader->identity().protocol;
+  report->log_damage = reader->lost_end().empty() ? reader->gap() : reader->lost_end();
+  report->rebuild = rebuild.Report();
+  ReplayMachine* const system_group = rebuild.system_group();
+  const bool is_sole_voter = ProbePeers(
+      system_group == nullptr ? std::vector<coord::MemberInfo>() : system_group->machine().members(), report);
+  // A damaged member cannot rely on the majority that it has on its own.
+  const bool is_intact = std::ranges::all_of(report->rebuild.spaces, [](const RebuiltSpaceReport& space) {
+    return space.loss.empty() && space.keyspace_damage.empty();
+  });
+  if (is_sole_voter && !is_intact) report->has_majority = false;
+  if (is_sole_voter && options.skip_sole_voter && is_intact) return Status::Ok();
+  const Result<SourceState> old = rebuild.ClusterState(options.accept_loss);
+  report->refusal = old.status();
+  if (options.dry_run || !old.ok()) return Status::Ok();
   if (report->has_majority && !options.force) {
     std::string peer_list;
     for (const std::string& name : report->reachable_peers)
@@ -97,37 +96,25 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   }
   RestoreOptions restore;
   restore.bump = options.bump;
+  restore.now_ns = env::PosixClock().WallNs();
   restore.config.name = report->self.name;
-  restore.config.data_dir = options.data_dir + "/" + kRecoveredDirectory;
   restore.config.protocol = report->protocol;
   restore.config.token = RecoveredToken(cluster.token, cluster.cluster);
   restore.config.members = {report->self};
-  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
-  RETURN_IF_ERROR(disk.SyncDirectory(""));
-  const Result<RestoreReport> restored = RestoreFrom(old, restore);
-  if (restored.ok()) report->restored = *restored;
-  return restored.status();
+  ASSIGN_OR_RETURN(report->restored, RestoreInPlace(disk, options.data_dir, *old, restore));
+  return Status::Ok();
 }
 
 }  // namespace
 
-Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name,
-                                           const std::string& scratch) {
-  if (std::error_code error; !fs::is_directory(directory + "/wal", error)) {
-    return Status::NotFound(directory + " is not a member's data directory: it has no folder \"wal\"");
-  }
-  env::AsioExecutor executor;
-  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(directory, executor));
-  if (disk->Exists("lock")) RETURN_IF_ERROR(disk->Lock("lock"));
-  NodeRecovery recovery(*disk, directory, scratch);
-  RecoverReport unused;
-  RETURN_IF_ERROR(recovery.LoadState(&unused).status());
-  const coord::Space* row = recovery.machine().spaces().FindByName(name);
-  if (row == nullptr) return Status::NotFound(directory + " has no space named " + name);
-  Result<SourceState> state = recovery.LoadSpace(row->group);
-  if (state.status().code() == StatusCode::kDataLoss)
-    return Status::NotFound(directory + " has no complete replica of space " + name);
-  return SourceSpace{*row, [state] { return state; }};
+Result<RestoreReport> RestoreInPlace(env::Disk& disk, const std::string& data_dir, const SourceState& old,
+                                     RestoreOptions options) {
+  options.config.data_dir = data_dir + "/" + kRecoveredDirectory;
+  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
+  RETURN_IF_ERROR(disk.SyncDirectory(""));
+  Result<RestoreReport> restored = RestoreFrom(old, options);
+  if (std::error_code ignored; !restored.ok()) fs::remove(data_dir + "/" + kRecoveryFolder, ignored);  // Only if empty.
+  return restored;
 }
 
 Result<RecoverReport> Recover(const RecoverOptions& options) {

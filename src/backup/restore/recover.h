@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "backup/restore/restore_source.h"
+#include "env/disk.h"
 
 namespace quorate::server {
 
@@ -23,7 +24,8 @@ struct RecoverOptions {
   bool dry_run = false;
   bool force = false;            // Recover even if a majority is reachable.
   bool skip_sole_voter = false;  // If the member is its cluster's only voter, succeed without changing anything.
-  Revision bump = kDefaultBump;
+  bool accept_loss = false;      // See rebuild_report.h.
+  std::optional<Revision> bump;  // The default comes from the clock.
 };
 
 struct RecoverReport {
@@ -33,16 +35,9 @@ struct RecoverReport {
   std::vector<Member> peers;
   std::vector<std::string> reachable_peers;  // The names of the peers that answered.
   bool has_majority = false;                 // This member and the reachable peers form a majority.
-  // The position of the recovered state.
-  Revision revision = 0;
-  LogIndex last_index;
-  std::uint64_t term = 0;
-  std::int64_t last_wall_ns = 0;            // The time of the last command. Zero if the log has none.
-  std::uint64_t writes_in_last_minute = 0;  // In the minute before that command, as far as the log reaches.
-  std::uint64_t unusable_entries = 0;       // Entries after a gap in the log.
-  std::string log_damage;                   // Not empty if the replay ended at damage in the log.
-  std::vector<std::string> spaces;          // The spaces with a usable replica on this member.
-  std::vector<std::string> skipped_spaces;
+  RebuildReport rebuild;
+  std::string log_damage;  // Where the log is damaged, even if no space needs that part.
+  Status refusal;          // DATA_LOSS if nothing was recovered, or would be, because of a loss that is not accepted.
   // The outcome. Not set in a dry run.
   std::optional<RestoreReport> restored;
   std::string old_data_path;  // Where the old data was moved.
@@ -51,13 +46,11 @@ struct RecoverReport {
 // Recovers the directory. A process that runs as root permanently switches to the user who owns the directory.
 //
 // Returns FAILED_PRECONDITION if the member is running, or if a majority is reachable and `force` is not set. The only
-// member of a cluster is a majority by itself. Returns DATA_LOSS if the directory has no state that its log continues
-// from.
+// member of a cluster is a majority by itself. A loss is returned as RecoverReport::refusal.
 Result<RecoverReport> Recover(const RecoverOptions& options);
 
-// Reads the latest state of the space `name` from the directory of a stopped member, without changing the directory.
-// `scratch` is a working directory that must outlive the result. Returns NOT_FOUND if there is no usable replica.
-Result<SourceSpace> ReadSpaceFromDirectory(const std::string& directory, const std::string& name,
-                                           const std::string& scratch);
+// Restores `old` inside `data_dir`, which `disk` has locked. FinishRecovery() then moves the result into place.
+Result<RestoreReport> RestoreInPlace(env::Disk& disk, const std::string& data_dir, const SourceState& old,
+                                     RestoreOptions options);
 
 }  // namespace quorate::server

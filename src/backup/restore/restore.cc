@@ -12,6 +12,7 @@
 #include "backup/etcd/etcd_missing_writes.h"
 #include "backup/etcd/state.h"
 #include "backup/restore/content_counts.h"
+#include "backup/restore/point_in_time.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore_etcd.h"
@@ -20,13 +21,13 @@
 #include "backup/restore/scratch_directory.h"
 #include "base/codec.h"
 #include "base/hex.h"
-#include "base/quantities.h"
 #include "base/sha256.h"
-#include "coord/command.h"
+#include "coord/consul/restore.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "host/restore_rows.h"
+#include "host/revision_bump.h"
 #include "host/snapshot_check.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/lineage.h"
@@ -45,7 +46,6 @@ using replica::SnapshotRow;
 
 constexpr GroupId kGroup{1};
 constexpr std::size_t kReadBytes = 1 << 20;
-constexpr std::uint64_t kLogReadBytes = 4 << 20;
 
 std::uint64_t SizeOfRows(const std::vector<SnapshotRow>& rows) {
   std::uint64_t bytes = 0;
@@ -89,210 +89,6 @@ class FileRows {
   std::optional<SnapshotReader> reader_;
 };
 
-// The log of an old directory, and what it can be replayed on.
-class OldLog {
- public:
-  explicit OldLog(const RestoreOptions& options) : options_(options) {}
-
-  Status Open() {
-    if (!fs::is_directory(options_.from_data_dir)) {
-      return Status::NotFound("--from-data-dir: there is no directory " + options_.from_data_dir);
-    }
-    Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(options_.from_data_dir, executor_);
-    if (!disk.ok()) return disk.status();
-    disk_ = *std::move(disk);
-    RETURN_IF_ERROR(disk_->Lock("lock"));  // a directory in use moves under the reader
-    Result<std::unique_ptr<wal::ArchiveReader>> reader = wal::ArchiveReader::Open(*disk_);
-    if (!reader.ok()) return reader.status();
-    reader_ = *std::move(reader);
-    const auto ranges = reader_->ranges();
-    const auto range = ranges.find(kGroup);
-    if (range != ranges.end()) range_ = range->second;
-    return Status::Ok();
-  }
-
-  const wal::ArchiveRange& range() const { return range_; }
-  const std::string& gap() const { return reader_->gap(); }
-  const std::string& damage() const { return reader_->damage(); }
-  ClusterId cluster() const { return reader_->identity().cluster; }
-  LogIndex before_first() const { return range_.first ? range_.first.Prev() : LogIndex(); }
-
-  // Entries after `applied`, until `visit` says that it is enough.
-  Status Read(LogIndex applied, const std::function<Result<bool>(const consensus::Entry&)>& visit) {
-    LogIndex next = applied.Next();
-    while (range_.last && next <= range_.last) {
-      const Result<std::vector<consensus::Entry>> entries = reader_->Read(kGroup, next, kLogReadBytes);
-      if (!entries.ok()) return entries.status();
-      if (entries->empty()) break;
-      for (const consensus::Entry& entry : *entries) {
-        const Result<bool> more = visit(entry);
-        if (!more.ok()) return more.status();
-        if (!*more) return Status::Ok();
-        next = entry.index.Next();
-      }
-    }
-    return Status::Ok();
-  }
-
-  // The snapshot to begin with: the one that was given, else the oldest of the directory's own that the log goes on
-  // from; empty: none is needed, the log has everything.
-  Result<std::string> Base() {
-    if (!options_.file.empty()) return options_.file;
-    if (range_.first <= LogIndex(1) && range_.last) return std::string();
-    for (const std::uint64_t id : replica::ListSnapshots(*disk_)) {
-      const std::string path = replica::SnapshotPath(id);
-      const Result<SnapshotHeader> header = replica::ReadSnapshotHeader(*disk_, path);
-      if (header.ok() && header->meta.last >= before_first()) return options_.from_data_dir + "/" + path;
-    }
-    return Status::OutOfRange("the log in " + options_.from_data_dir + " has " + Text() +
-                              ": a snapshot to begin with is needed, made at entry " +
-                              std::to_string(before_first().value) + " or later (quorate snapshot save)");
-  }
-  std::string Text() const {
-    if (!range_.last) return "no entries";
-    std::string text = "entries " + std::to_string(range_.first.value) + " to " + std::to_string(range_.last.value);
-    return gap().empty() ? text : text + " (" + gap() + ")";
-  }
-
- private:
-  const RestoreOptions& options_;
-  env::AsioExecutor executor_;
-  std::unique_ptr<env::PosixDisk> disk_;
-  std::unique_ptr<wal::ArchiveReader> reader_;
-  wal::ArchiveRange range_;
-};
-
-class Replay {
- public:
-  Replay(const RestoreOptions& options, std::string scratch)
-      : options_(options), scratch_(std::move(scratch)), log_(options) {}
-
-  // Base and machine are ready; nothing of the log was replayed.
-  Status Begin() {
-    RETURN_IF_ERROR(log_.Open());
-    Result<std::unique_ptr<ReplayMachine>> machine = ReplayMachine::Open(scratch_);
-    if (!machine.ok()) return machine.status();
-    machine_ = *std::move(machine);
-    const Result<std::string> base = log_.Base();
-    if (!base.ok()) return base.status();
-    header_.cluster = log_.cluster();
-    if (base->empty()) return Status::Ok();
-    const Result<std::vector<SpaceFilePart>> parts = ReadSpaceFileParts(*base);
-    if (!parts.ok()) return parts.status();
-    FileRows file(*base, parts->empty() ? WholeFile() : parts->front());
-    RETURN_IF_ERROR(file.Walk([](const auto&) { return Status::Ok(); }));  // whole, before anything is made of it
-    header_ = file.header();
-    if (header_.cluster != log_.cluster()) {
-      return Status::FailedPrecondition(*base + " and the log in " + options_.from_data_dir +
-                                        " are of different clusters");
-    }
-    if (header_.meta.last < log_.before_first()) {
-      return Status::OutOfRange(*base + " ends at entry " + std::to_string(header_.meta.last.value) +
-                                ", and the log has " + log_.Text() +
-                                ": what is between them is missing; a newer snapshot is needed");
-    }
-    return machine_->Install(header_.meta.last, header_.state_hash,
-                             [&file](const Visit& visit) { return file.Walk(visit); });
-  }
-
-  // Up to the revision or moment that was asked for.
-  Result<SourceState> Run() {
-    const Revision base = revision();
-    if (options_.to_revision && *options_.to_revision < base) {
-      RETURN_IF_ERROR(Range().status());  // goes on to the end, for the message
-      return Outside("revision " + std::to_string(*options_.to_revision), base);
-    }
-    const std::int64_t base_wall_ns = header_.created_wall_ns;
-    if (options_.to_wall_ns && base_wall_ns > *options_.to_wall_ns) {
-      RETURN_IF_ERROR(Range().status());
-      return OutsideTime("the snapshot was made later than that: begin with an older one", base_wall_ns);
-    }
-    bool there = false;
-    RETURN_IF_ERROR(log_.Read(header_.meta.last, [&](const consensus::Entry& entry) -> Result<bool> {
-      there = IsThere(entry);
-      if (there) return false;
-      return Apply(entry);
-    }));
-    if (options_.to_revision && revision() < *options_.to_revision) {
-      return Outside("revision " + std::to_string(*options_.to_revision), base);
-    }
-    if (options_.to_wall_ns && !there) {
-      return OutsideTime(
-          "the log ends before that (--to-revision " + std::to_string(revision()) + " restores all of it)",
-          base_wall_ns);
-    }
-    return Old();
-  }
-
-  Result<RestoreRange> Range() {
-    RestoreRange range;
-    range.first = log_.range().first;
-    range.last = log_.range().last;
-    range.gap = log_.gap();
-    range.log_damage = log_.damage();
-    range.from_revision = revision();
-    RETURN_IF_ERROR(log_.Read(log_.before_first(), [&](const consensus::Entry& entry) -> Result<bool> {
-      if (const std::int64_t wall = WallOf(entry); wall != 0) {
-        if (range.first_wall_ns == 0) range.first_wall_ns = wall;
-        range.last_wall_ns = std::max(range.last_wall_ns, wall);
-      }
-      return entry.index <= header_.meta.last ? Result<bool>(true) : Apply(entry);
-    }));
-    range.to_revision = revision();
-    return range;
-  }
-  const OldLog& log() const { return log_; }
-
- private:
-  Revision revision() const { return machine_->machine().revision(); }
-
-  // Whether the state before `entry` is what was asked for.
-  bool IsThere(const consensus::Entry& entry) const {
-    if (options_.to_revision && revision() >= *options_.to_revision) return true;
-    return options_.to_wall_ns && WallOf(entry) > *options_.to_wall_ns;
-  }
-  Result<bool> Apply(const consensus::Entry& entry) {
-    RETURN_IF_ERROR(machine_->Apply(entry));
-    header_.meta.last = entry.index;
-    header_.meta.ballot = entry.ballot;
-    header_.created_wall_ns = std::max(header_.created_wall_ns, WallOf(entry));
-    if (options_.progress && entry.index.value % 100'000 == 0) {
-      options_.progress("replayed up to entry " + std::to_string(entry.index.value));
-    }
-    return true;
-  }
-  SourceState Old() {
-    SourceState old;
-    old.header = header_;
-    old.header.revision = revision();
-    old.header.state_hash = machine_->machine().StateHash();
-    old.header.feature_level = machine_->machine().feature_level();
-    old.walk = [machine = machine_](const Visit& visit) { return machine->Walk(visit); };
-    return old;
-  }
-  Status Outside(const std::string& wanted, Revision base) const {
-    return Status::OutOfRange(wanted + " is not there: from here, revisions " + std::to_string(base) + " to " +
-                              std::to_string(revision()) + " can be restored, the log has " + log_.Text());
-  }
-  // Of a base without a snapshot (0) the log's first moment is not known here.
-  Status OutsideTime(const std::string& why, std::int64_t base_wall_ns) const {
-    const std::string from = base_wall_ns == 0 ? "the log's beginning" : FormatTime(base_wall_ns);
-    return Status::OutOfRange(FormatTime(*options_.to_wall_ns) + " is not there: " + why +
-                              ". From here, moments from " + from + " to " + FormatTime(header_.created_wall_ns) +
-                              " can be restored, the log has " + log_.Text());
-  }
-
-  const RestoreOptions& options_;
-  const std::string scratch_;
-  OldLog log_;
-  std::shared_ptr<ReplayMachine> machine_;
-  SnapshotHeader header_;  // of the state that the machine is at
-};
-
-Revision BumpOf(const RestoreOptions& options, const SourceState& old) {
-  return options.bump.value_or(old.is_complete ? 0 : kDefaultBump);
-}
-
 // The same for all members that restore the same: a part of the new token, so that ids of members and cluster are new.
 std::string NewToken(const RestoreOptions& options, const SourceState& old, Revision bump) {
   Writer w;
@@ -302,6 +98,7 @@ std::string NewToken(const RestoreOptions& options, const SourceState& old, Revi
   w.Put64(old.header.state_hash);
   w.PutVarint(static_cast<std::uint64_t>(bump));
   if (!old.spaces.empty()) w.PutSigned(old.header.created_wall_ns);  // two backups may differ in those alone
+  if (old.spaces_hash != 0) w.Put64(old.spaces_hash);
   Sha256 sha;
   sha.Add(w.str());
   return RestoredToken(options.config.token, HexBytes(sha.Digest()).substr(0, 16));
@@ -332,15 +129,16 @@ Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const Sourc
 }
 
 // Those that are placed on this member.
-Status WriteSpaces(env::PosixDisk& disk, const SourceState& old, const std::vector<coord::Space>& spaces, Revision bump,
-                   wal::RestoredLog* log, RestoreReport* report) {
+Status WriteSpaces(env::PosixDisk& disk, const SourceState& old, const std::vector<coord::Space>& spaces,
+                   const RestoreOptions& options, wal::RestoredLog* log, RestoreReport* report) {
   for (std::size_t i = 0; i < spaces.size(); ++i) {
     const coord::Space& space = spaces[i];
     report->spaces.push_back(space.name);
     const ReplicaId copy = coord::ReplicaOnNode(log->identity.self, space.desired);
     if (!copy) continue;
-    const Result<SourceState> state = old.spaces[i].open();
+    Result<SourceState> state = old.spaces[i].open();
     if (!state.ok()) return state.status();
+    ASSIGN_OR_RETURN(const Revision bump, PrepareBump(options, &*state));
     SnapshotHeader header = state->header;
     header.cluster = ClusterId(space.group.value);
     header.group = space.group;
@@ -385,9 +183,9 @@ Status WriteClusterFile(env::PosixDisk& disk, const ServeConfig& config) {
 }
 
 // Everything below the directory that gets its name at the end.
-Status Fill(const std::string& part, const SourceState& old, const RestoreOptions& options, ServeConfig config,
+Status Fill(const std::string& part, SourceState old, const RestoreOptions& options, ServeConfig config,
             RestoreReport* report) {
-  const Revision bump = BumpOf(options, old);
+  ASSIGN_OR_RETURN(const Revision bump, PrepareBump(options, &old));
   if (!options.keeps_identity) {
     config.token = NewToken(options, old, bump);
     for (Member& member : config.members) member.id = MakeReplicaId(member.name, member.peer, config.token);
@@ -410,7 +208,7 @@ Status Fill(const std::string& part, const SourceState& old, const RestoreOption
   log.identity = {header.cluster, config.self, config.protocol};
   log.group = kGroup;
   log.meta = header.meta;
-  RETURN_IF_ERROR(WriteSpaces(disk, old, spaces, bump, &log, report));
+  RETURN_IF_ERROR(WriteSpaces(disk, old, spaces, options, &log, report));
   RETURN_IF_ERROR(disk.SyncDirectory(replica::kSnapshotDirectory));
   RETURN_IF_ERROR(wal::CreateRestored(disk, log));
   RETURN_IF_ERROR(WriteClusterFile(disk, config));
@@ -455,12 +253,42 @@ Status MoveInPlace(const std::string& part, const std::string& directory) {
   return disk.ok() ? (*disk)->SyncDirectory("") : disk.status();
 }
 
+Result<SourceState> ReadSource(const RestoreOptions& options, const std::string& scratch, Rebuild* rebuild) {
+  if (!options.etcd_directories.empty()) return ReadEtcdState(options, scratch);
+  if (options.from_data_dirs.empty()) {
+    ASSIGN_OR_RETURN(const std::vector<SpaceFilePart> parts, ReadSpaceFileParts(options.file));
+    if (parts.empty() || !parts.back().inconsistent) return FromFile(options);
+    RETURN_IF_ERROR(rebuild->LoadInconsistentBackup(options.file, parts));
+  } else {
+    RETURN_IF_ERROR(LoadPointInTime(options, std::string(coord::kDefaultSpace), rebuild));
+  }
+  return rebuild->ClusterState(options.accept_loss);
+}
+
+Status CheckBump(Revision revision, Revision bump) {
+  if (bump >= 0 && revision <= replica::kRestoredRevisionMax - bump) return Status::Ok();
+  return Status::InvalidArgument("--bump-revision: the revision would be out of range");
+}
+
 }  // namespace
 
-std::int64_t WallOf(const consensus::Entry& entry) {
-  if (entry.kind != consensus::EntryKind::kCommand) return 0;
-  const Result<coord::Command> command = coord::DecodeCommand(entry.payload);
-  return command.ok() ? command->envelope.wall_time_ns : 0;
+Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision) {
+  const Revision highest = std::max(state->header.revision, replaced_revision);
+  RETURN_IF_ERROR(CheckBump(highest, 0));
+  Revision bump =
+      options.now_ns == 0 ? kDefaultBump : host::BumpFromClock(highest, state->header.created_wall_ns, options.now_ns);
+  bump += highest - state->header.revision;
+  bump = options.bump.value_or(state->is_complete && replaced_revision == 0 ? 0 : bump);
+  RETURN_IF_ERROR(CheckBump(state->header.revision, bump));
+  if (state->finish) RETURN_IF_ERROR(std::exchange(state->finish, nullptr)(bump, state));
+  // Members that restore separately may run different builds, so their rows must stay as older builds write them.
+  if (options.now_ns == 0 || bump == 0) return bump;
+  state->adjust_row = [adjust = state->adjust_row, revision = state->header.revision + bump](SnapshotRow* row) {
+    if (adjust) adjust(row);
+    if (row->table == static_cast<std::uint8_t>(store::Table::kConsul))
+      row->value = Bytes(coord::consul::RowWithLockIndex(row->key, row->value.view(), revision));
+  };
+  return bump;
 }
 
 Status SourceState::WalkWithProgress(const std::string& verb, const Visit& visit) const {
@@ -531,9 +359,7 @@ Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part,
 Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader header, Revision bump,
                                     const std::vector<SnapshotRow>& spaces,
                                     const std::function<Status(std::string_view)>& write) {
-  if (bump < 0 || old.header.revision > replica::kRestoredRevisionMax - bump) {
-    return Status::InvalidArgument("--bump-revision: the revision would be out of range");
-  }
+  RETURN_IF_ERROR(CheckBump(old.header.revision, bump));
   header.revision += bump;
   std::vector<SnapshotRow> added = old.member_rows;
   added.insert(added.end(), spaces.begin(), spaces.end());
@@ -574,21 +400,12 @@ Result<RestoreReport> Restore(const RestoreOptions& options) {
   RETURN_IF_ERROR(CheckSelf(options.config));
   const std::string directory = WithoutSlash(options.config.data_dir);
   RETURN_IF_ERROR(CheckTarget(directory));
-  const ScratchDirectory scratch(directory + ".replay");
-  Replay replay(options, scratch.path());
-  if (!options.from_data_dir.empty()) RETURN_IF_ERROR(replay.Begin());
-  Result<SourceState> old = !options.etcd_directories.empty() ? ReadEtcdState(options, scratch.path())
-                            : options.from_data_dir.empty()   ? FromFile(options)
-                                                              : replay.Run();
-  if (!old.ok()) return old.status();
-  return RestoreFrom(*old, options);
-}
-
-Result<RestoreRange> ShowRestoreRange(const RestoreOptions& options) {
-  const ScratchDirectory scratch(WithoutSlash(options.from_data_dir) + ".replay");
-  Replay replay(options, scratch.path());
-  RETURN_IF_ERROR(replay.Begin());
-  return replay.Range();
+  const std::string scratch = directory + ".replay";
+  Rebuild rebuild(scratch);
+  ASSIGN_OR_RETURN(const SourceState old, ReadSource(options, scratch, &rebuild));
+  ASSIGN_OR_RETURN(RestoreReport report, RestoreFrom(old, options));
+  report.rebuild = rebuild.Report();
+  return report;
 }
 
 }  // namespace quorate::server

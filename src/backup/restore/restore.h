@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/restore/rebuild_report.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "node/config/config.h"
@@ -23,15 +24,19 @@ inline constexpr Revision kDefaultBump = 1'000'000'000;  // more writes than a c
 struct RestoreReport;
 
 struct RestoreOptions {
-  std::string file;                           // the snapshot; may be empty with from_data_dir or etcd_directories
-  std::string from_data_dir;                  // whose log goes on where the snapshot ends; empty: the snapshot as it is
-  std::vector<std::string> etcd_directories;  // data directories of one etcd's members, in place of a snapshot
+  std::string file;                               // the snapshot; may be empty with from_data_dirs or etcd_directories
+  std::vector<std::string> from_data_dirs;        // Their logs are replayed after the snapshot; see point_in_time.h.
+  std::vector<std::string> etcd_directories;      // data directories of one etcd's members, in place of a snapshot
   std::vector<std::string> etcd_wal_directories;  // where their logs are, in the same order; empty: in them
   std::optional<Revision> to_revision;
   std::optional<std::int64_t> to_wall_ns;
   // By how much the revision is raised; 0: revisions go on as they were. Nothing: that, when no client can have seen
   // what is missing (all that an etcd's members have was there to read), else kDefaultBump.
   std::optional<Revision> bump;
+  // The time, if one process builds the state for all members. The default bump then comes from it
+  // (host/revision_bump.h). Members that restore separately must get the same state, so they leave it 0.
+  std::int64_t now_ns = 0;
+  bool accept_loss = false;                          // See rebuild_report.h.
   ServeConfig config;                                // the new member's; its token is only a part of the new one
   bool keeps_identity = false;                       // Uses the token, ids and voters of `config` as they are.
   std::function<void(const std::string&)> progress;  // one line for people; may be empty
@@ -49,21 +54,11 @@ struct RestoreReport {
   std::vector<std::string> spaces;           // that the new cluster has
   std::vector<std::string> spaces_left_out;  // that the old one had besides
   std::uint64_t released_locks = 0;          // A restore releases every lock that was held.
+  RebuildReport rebuild;                     // Empty if the source was a consistent backup.
 };
 
 // FAILED_PRECONDITION: the directory exists, or file and old directory are of different clusters. OUT_OF_RANGE: what
 // was asked for is not there; the message says what is. DATA_LOSS and others: about the file.
 Result<RestoreReport> Restore(const RestoreOptions& options);
-
-// What Restore could go to.
-struct RestoreRange {
-  LogIndex first, last;                              // entries of the old log
-  std::int64_t first_wall_ns = 0, last_wall_ns = 0;  // of the commands among them
-  // Empty: nothing is there that the log could be replayed on.
-  std::optional<Revision> from_revision, to_revision;
-  std::string gap;         // why it goes back no further
-  std::string log_damage;  // Not empty if the range ends at damage in the log.
-};
-Result<RestoreRange> ShowRestoreRange(const RestoreOptions& options);
 
 }  // namespace quorate::server

@@ -29,6 +29,9 @@ struct SourceState {
   std::function<void(replica::SnapshotRow*)> adjust_row;  // If set, may change the values of the small tables.
   std::string title = "the snapshot";                     // Names the state in progress lines.
   std::uint64_t row_bytes = 0;                            // The size of all keys and values, or 0 if it is unknown.
+  std::uint64_t spaces_hash = 0;  // Tells apart sources that have the same header and other states of their spaces.
+  // If set, makes the last changes, which must know the bump. It updates `header` and `walk`, without adding the bump.
+  std::function<Status(Revision bump, SourceState*)> finish;
 
   // Calls `walk`, and shows its progress under a verb such as "Loading".
   Status WalkWithProgress(const std::string& verb, const Visit& visit) const;
@@ -39,6 +42,9 @@ Result<SourceState> FromFile(const RestoreOptions& options);
 // Reads one part of a file of spaces. If the part has log entries, they are replayed in the directory `scratch`, which
 // is removed when the result is destroyed.
 Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch);
+// Chooses the bump as `options` say, gets `state` ready for WriteRestored, and returns the bump. The default bump also
+// covers the revisions up to `replaced_revision`.
+Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision = 0);
 // Transforms the rows of `old` as restore_rows.h describes, and passes the resulting snapshot file to `write` in
 // pieces. `header` must hold the old revision and hash, which this function adjusts. Returns the number of rows.
 Result<std::uint64_t> WriteRestored(const SourceState& old, replica::SnapshotHeader header, Revision bump,
@@ -46,7 +52,5 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, replica::SnapshotHea
                                     const std::function<Status(std::string_view)>& write);
 // Creates options.config.data_dir from `old`, atomically.
 Result<RestoreReport> RestoreFrom(const SourceState& old, const RestoreOptions& options);
-// Returns the leader's wall-clock time stamped on the entry, or 0 if the entry is not a command.
-std::int64_t WallOf(const consensus::Entry& entry);
 
 }  // namespace quorate::server

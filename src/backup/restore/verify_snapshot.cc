@@ -78,6 +78,7 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
   ASSIGN_OR_RETURN(const SourceState state, FromFile(options));
   ASSIGN_OR_RETURN(const std::unique_ptr<ReplayMachine> loaded, ReplayMachine::Open(scratch.path() + "/keyspace"));
   VerifiedSnapshot summary{report.old_revision, state.header.created_wall_ns};
+  summary.spaces_left_out = report.spaces_left_out;
   summary.others.locks = report.released_locks;  // The restored state has none.
   RETURN_IF_ERROR(LoadAndRead(state, *loaded, &summary));
   for (const auto& [group, space] : loaded->machine().spaces().all()) {

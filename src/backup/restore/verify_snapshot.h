@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "backup/restore/content_counts.h"
 #include "base/ids.h"
@@ -18,7 +19,8 @@ struct VerifiedSnapshot {
   std::uint64_t value_bytes = 0;
   std::uint64_t leases = 0;
   ContentCounts others = {};
-  std::uint64_t spaces = 0;  // Excludes the first space. The totals above cover all spaces.
+  std::uint64_t spaces = 0;                       // Excludes the first space. The totals above cover all spaces.
+  std::vector<std::string> spaces_left_out = {};  // The cluster had them, and the backup does not.
 };
 
 // Blocks. The temporary directory is created in `scratch_parent`, and is removed before this returns.

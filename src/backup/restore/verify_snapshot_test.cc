@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/restore/point_in_time.h"
 #include "backup/restore/recover.h"
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore.h"
@@ -94,7 +95,7 @@ TEST_F(SnapshotLoadingTest, ReplayMachineWalksEachInstalledRowOnce) {
 TEST_F(SnapshotLoadingTest, RestoreRangeIncludesWritesAfterALogPrefixThatTheSnapshotCovers) {
   RestoreOptions options;
   options.file = SaveSnapshot();
-  options.from_data_dir = scratch_.path() + "/old";
+  options.from_data_dirs = {scratch_.path() + "/old"};
   coord::Command put;
   put.body = coord::MachineHarness::MakePut("d", "written after the snapshot");
   consensus::WriteBatch batch;
@@ -111,7 +112,7 @@ TEST_F(SnapshotLoadingTest, RestoreRangeIncludesWritesAfterALogPrefixThatTheSnap
   }
   {
     env::QueueExecutor executor;
-    const std::unique_ptr<env::PosixDisk> disk = env::PosixDisk::Open(options.from_data_dir, executor).value();
+    const std::unique_ptr<env::PosixDisk> disk = env::PosixDisk::Open(options.from_data_dirs[0], executor).value();
     wal::LogOptions log_options;
     log_options.identity = {ClusterId(7), ReplicaId(1)};
     const std::unique_ptr<wal::Log> log = wal::Log::Open(*disk, executor, log_options).value();
@@ -120,7 +121,7 @@ TEST_F(SnapshotLoadingTest, RestoreRangeIncludesWritesAfterALogPrefixThatTheSnap
     ASSERT_TRUE(executor.RunUntil([&] { return durable; }));
     ASSERT_TRUE(log->Close().ok());
   }
-  const Result<RestoreRange> range = ShowRestoreRange(options);
+  const Result<RestoreRange> range = ShowRestoreRange(options, scratch_.path() + "/range");
   ASSERT_TRUE(range.ok()) << range.status().message();
   EXPECT_EQ(range->from_revision, source_->revision());
   EXPECT_EQ(range->to_revision, source_->revision() + 1);
@@ -135,7 +136,10 @@ TEST_F(SnapshotLoadingTest, ReadingADataDirectoryFailsIfItsKeyspaceCannotBeCopie
   ASSERT_TRUE(restored.ok()) << restored.status().message();
   std::filesystem::create_directories(directory + "/keyspace");
   std::filesystem::create_symlink("missing", directory + "/keyspace/dangling");
-  const Status status = ReadSpaceFromDirectory(directory, "default", scratch_.path()).status();
+  ReplayStores stores(scratch_.path() + "/stores");
+  const auto reader = DataDirectoryReader::Open(directory, stores, /*is_locked=*/false);
+  ASSERT_TRUE(reader.ok()) << reader.status().message();
+  const Status status = (*reader)->LoadLatest(DefaultSpaceRow()).status();
   EXPECT_NE(status.message().find("cannot copy"), std::string::npos) << status.message();
 }
 

@@ -9,6 +9,7 @@
 #include "backup/restore/restore_spaces.h"
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
+#include "cli/common/rebuild_output.h"
 #include "cli/common/start_command.h"
 #include "node/config/zoo_cfg.h"
 #include "toolkit/connection.h"
@@ -24,55 +25,60 @@ struct RecoverArguments {
   bool json = false;
 };
 
+std::vector<std::string> OtherSpaces(const server::RecoverReport& report, bool kept) {
+  std::vector<std::string> names;
+  for (const server::RebuiltSpaceReport& space : report.rebuild.spaces) {
+    if (space.name != coord::kDefaultSpace && static_cast<bool>(space.last_index) == kept) names.push_back(space.name);
+  }
+  return names;
+}
+
 void PrintRecoveryAsJson(const server::RecoverReport& report) {
+  const server::RebuiltSpaceReport& system = report.rebuild.spaces.front();
   JsonObject line;
   line.AddBytes("name", report.self.name).AddHex("old_cluster_id", report.old_cluster.value);
-  line.Add("old_revision", std::int64_t{report.revision})
-      .Add("term", report.term)
-      .Add("last_index", report.last_index.value);
-  if (report.last_wall_ns != 0) line.Add("last_write", FormatTime(report.last_wall_ns));
-  line.Add("writes_in_last_minute", report.writes_in_last_minute).Add("unusable_entries", report.unusable_entries);
+  line.Add("old_revision", std::int64_t{system.revision})
+      .Add("term", system.term)
+      .Add("last_index", system.last_index.value);
+  if (system.last_wall_ns != 0) line.Add("last_write", FormatTime(system.last_wall_ns));
+  line.Add("writes_in_last_minute", system.writes_in_last_minute).Add("unusable_entries", system.entries_left_out);
   line.Add("log_damage", report.log_damage);
   line.Add("answering", report.reachable_peers)
       .Add("majority", report.has_majority)
       .Add("recovered", report.restored.has_value());
-  line.Add("spaces", report.spaces).Add("spaces_left_out", report.skipped_spaces);
+  line.Add("spaces", OtherSpaces(report, /*kept=*/true)).Add("spaces_left_out", OtherSpaces(report, /*kept=*/false));
   if (report.restored) {
     line.AddHex("cluster_id", report.restored->cluster.value).Add("revision", std::int64_t{report.restored->revision});
     line.AddBytes("kept_in", report.old_data_path);
   }
-  PrintLine(line.Line());
+  PrintLine(AddRebuildReport(report.rebuild, line).Line());
 }
 
 void PrintPossibleDataLoss(const server::RecoverReport& report) {
+  const server::RebuiltSpaceReport& system = report.rebuild.spaces.front();
   const std::string name = QuoteForShell(report.self.name);
-  const bool has_write_time = report.last_wall_ns != 0;
+  const bool has_write_time = system.last_wall_ns != 0;
   PrintLine(name + " has cluster " + Hex(report.old_cluster.value) + " up to revision " +
-            std::to_string(report.revision) + " (term " + std::to_string(report.term) + ", entry " +
-            std::to_string(report.last_index.value) + ").");
+            std::to_string(system.revision) + " (term " + std::to_string(system.term) + ", entry " +
+            std::to_string(system.last_index.value) + ").");
   PrintLine("May be missing: what the others acknowledged after " +
-            (has_write_time ? FormatTime(report.last_wall_ns) : "that revision") + ".");
-  if (report.log_damage.empty()) {
+            (has_write_time ? FormatTime(system.last_wall_ns) : "that revision") + ".");
+  if (report.rebuild.Losses().empty()) {
     PrintLine("  If " + name +
               " was in contact with them until they failed, only their very last writes can be missing.");
-  } else {
-    PrintLine("  Its log is DAMAGED, and the writes after the damage are left out: " + report.log_damage);
-    PrintLine("  If another member's directory has survived, recover that one instead.");
   }
   if (has_write_time) {
-    PrintLine("  If they went on without it, about " + std::to_string(report.writes_in_last_minute) +
+    PrintLine("  If they went on without it, about " + std::to_string(system.writes_in_last_minute) +
               " writes for each minute, going by its last one.");
-  }
-  if (report.unusable_entries != 0) {
-    PrintLine("  " + std::to_string(report.unusable_entries) +
-              " later entries are left out: its log has a hole before them.");
   }
   for (const std::string& peer : report.reachable_peers)
     PrintLine(QuoteForShell(peer) + " answers, and may have more.");
-  if (!report.spaces.empty())
-    PrintLine("It has copies of these spaces, which go on: " + server::AbbreviateNames(report.spaces));
-  if (report.skipped_spaces.empty()) return;
-  PrintLine("It has NO copy of these, which are left out: " + server::AbbreviateNames(report.skipped_spaces));
+  if (!report.log_damage.empty()) PrintLine("Its log is DAMAGED: " + Printable(report.log_damage));
+  PrintLine("Its replicas:");
+  PrintRebuildReport(report.rebuild, stdout);
+  const std::vector<std::string> left_out = OtherSpaces(report, /*kept=*/false);
+  if (left_out.empty()) return;
+  PrintLine("It has NO copy of these, which are left out: " + server::AbbreviateNames(left_out));
   PrintLine(WithProgramName("  quorate space restore") +
             " restores each one from a backup, or with --from-data-dir from a node that had a replica.");
 }
@@ -101,9 +107,12 @@ int RunRecover(const RecoverArguments& arguments) {
   }
   if (arguments.json) {
     PrintRecoveryAsJson(*report);
-    return kExitGood;
+  } else {
+    PrintPossibleDataLoss(*report);
   }
-  PrintPossibleDataLoss(*report);
+  std::fflush(stdout);
+  if (!report->refusal.ok()) return Fail("recover", report->refusal);
+  if (arguments.json) return kExitGood;
   if (report->restored) {
     PrintRecoveryNextSteps(*report, arguments.options.data_dir);
   } else {
@@ -127,16 +136,17 @@ void AddRecover(CLI::App& app, Action* action) {
   recover->add_flag("--force", arguments->options.force, "recover even if a majority of the members responds");
   recover
       ->add_option("--bump-revision", arguments->options.bump,
-                   "amount to add to the revision; must exceed what the other members may have written")
-      ->check(CLI::Range(Revision{1}, Revision{1} << 62))
-      ->capture_default_str();
+                   "amount to add to the revision; must exceed what the other members may have written (default: from "
+                   "the clock)")
+      ->check(CLI::Range(Revision{1}, Revision{1} << 62));
+  AddAcceptLossOption(*recover, &arguments->options.accept_loss);
   recover->add_flag("--json", arguments->json, "print one JSON object");
   recover->footer(
       "Creates a one-member cluster with a new cluster ID from this member's data.\n"
       "Acknowledged writes may be lost. If the other members can be restarted, restart\n"
       "them instead.\n"
       "Run this on only one survivor: the one with the highest term and log entry, as\n"
-      "shown by --dry-run.\n"
+      "shown by --dry-run. Exit status is 1 if the member lacks writes that it had stored.\n"
       "Example:\n"
       "  quorate recover --data-dir /var/lib/quorate");
   recover->callback([arguments, action] {

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <cstddef>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <utility>
@@ -224,6 +225,13 @@ void PrintCell(const Compare& arguments, const CompareCell& cell, const std::vec
 }
 
 int RunComparison(Compare& arguments) {
+  if (const Status space = RefuseSelectedSpace("--target"); !space.ok())
+    return FailToRun("bench compare", space.message());
+  for (const char* name : {"QUORATE_CACERT", "QUORATE_CERT"}) {
+    const char* const value = std::getenv(name);
+    if (value != nullptr && *value != '\0')
+      return FailToRun("bench compare", std::string(name) + " is set, but this command does not use TLS");
+  }
   for (const std::string& text : arguments.targets) {
     Result<CompareTarget> target = ParseTarget(text);
     if (!target.ok()) return FailToRun("bench compare", target.status().message());

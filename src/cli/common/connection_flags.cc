@@ -37,6 +37,15 @@ void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArgu
   command.add_flag(to + "insecure-transport", unused)->group("");
   command.add_option(to + "password", arguments->password,
                      "password for " + to + "user, which must then be a name only");
+  if (!of.empty()) return;
+  UseTlsVariables(command);
+  command.get_option("--insecure-skip-tls-verify")->envname("QUORATE_INSECURE_SKIP_TLS_VERIFY");
+}
+
+void UseTlsVariables(CLI::App& command) {
+  command.get_option("--cacert")->envname("QUORATE_CACERT");
+  command.get_option("--cert")->envname("QUORATE_CERT");
+  command.get_option("--key")->envname("QUORATE_KEY");
 }
 
 void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {

@@ -14,9 +14,12 @@ namespace quorate::cli {
 // The environment variable that may say what a flag does not: QUORATE_NAME, or ETCDCTL_NAME where only that is set.
 std::string Variable(const std::string& name);
 
-// Registers the flags for TLS and for a user: --cacert and so on, --dest-cacert when `of` is "dest-".
+// Registers the flags for TLS and for a user: --cacert and so on, --dest-cacert when `of` is "dest-". If `of` is
+// empty, the flags for TLS also read their QUORATE_* variables.
 void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
-// The same of --space.
+// Makes the command's --cacert, --cert and --key read their environment variables.
+void UseTlsVariables(CLI::App& command);
+// Registers --space, or --dest-space when `of` is "dest-".
 void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
 // Registers --endpoints, those flags and --json, and --timeout with its default.
 void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments);

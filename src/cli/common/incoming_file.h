@@ -1,8 +1,8 @@
-// IncomingFile writes a download to PATH.part, so that PATH never holds a partial file. Commit syncs the file and
-// renames it to PATH. Without a Commit, the destructor removes it. The methods block and are not thread-safe.
+// Classes for files that must not appear under their name until they are complete, even if several runs of a command
+// overlap or are killed. The methods block and are not thread-safe.
 #pragma once
 
-#include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -13,58 +13,46 @@
 
 namespace quorate::cli {
 
-class IncomingFile {
+// TemporaryFile creates an empty file, locks it, and removes it at the end. The lock tells other processes that the
+// file is in use, and was not left behind by a process that was killed.
+class TemporaryFile {
  public:
-  explicit IncomingFile(const std::string& path) : location_(path), temp_name_(location_.name + ".part") {}
-  ~IncomingFile() {
-    if (file_ == nullptr) return;
-    file_ = nullptr;
-    if (!committed_ && !disk_->Remove(temp_name_).ok())
-      std::fprintf(stderr, "could not remove the temporary file %s\n", temp_name_.c_str());
-  }
-  IncomingFile(const IncomingFile&) = delete;
-  IncomingFile& operator=(const IncomingFile&) = delete;
+  // Returns null if another process uses `path`.
+  static Result<std::unique_ptr<TemporaryFile>> Create(const std::string& path);
+  static void RemoveIfAbandoned(const std::string& path);
 
-  Status Open() {
-    Result<std::unique_ptr<env::PosixDisk>> disk = env::PosixDisk::Open(location_.directory, executor_);
-    if (!disk.ok()) return disk.status();
-    disk_ = *std::move(disk);
-    if (disk_->Exists(temp_name_)) RETURN_IF_ERROR(disk_->Remove(temp_name_));
-    Result<std::unique_ptr<env::File>> file = disk_->Create(temp_name_);
-    if (!file.ok()) return file.status();
-    file_ = *std::move(file);
-    return Status::Ok();
-  }
-  Status Append(std::string_view bytes) {
-    offset_ += bytes.size();
-    return file_->Write(offset_ - bytes.size(), bytes);
-  }
-  Status Commit() {
-    RETURN_IF_ERROR(file_->Sync());
-    RETURN_IF_ERROR(disk_->Rename(temp_name_, location_.name));
-    committed_ = true;
-    return disk_->SyncDirectory("");
-  }
+  TemporaryFile(const TemporaryFile&) = delete;
+  TemporaryFile& operator=(const TemporaryFile&) = delete;
+  ~TemporaryFile();
+
+  const std::filesystem::path& path() const { return path_; }
+  bool exists() const;  // Returns false once the file was renamed, removed or replaced.
 
  private:
-  // The destination path, split into the directory that is opened as a disk and the file name within it.
-  struct Location {
-    explicit Location(const std::string& file) {
-      const std::size_t slash = file.rfind('/');
-      directory = slash == std::string::npos ? "." : slash == 0 ? "/" : file.substr(0, slash);
-      name = slash == std::string::npos ? file : file.substr(slash + 1);
-    }
-    std::string directory;
-    std::string name;
-  };
+  TemporaryFile(std::filesystem::path path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
 
-  const Location location_;
-  const std::string temp_name_;
+  const std::filesystem::path path_;
+  const int descriptor_;
+};
+
+// IncomingFile writes a download to PATH.part, or to PATH.N.part if another process uses that. Commit syncs the file
+// and renames it to PATH. Without a Commit, the destructor removes it.
+class IncomingFile {
+ public:
+  explicit IncomingFile(const std::string& path) : path_(path) {}
+
+  Status Open();
+  Status Append(std::string_view bytes);
+  Status Commit();
+  std::string temporary_path() const { return temporary_->path(); }
+
+ private:
+  const std::filesystem::path path_;
   env::AsioExecutor executor_;
   std::unique_ptr<env::PosixDisk> disk_;
+  std::unique_ptr<TemporaryFile> temporary_;
   std::unique_ptr<env::File> file_;
   std::uint64_t offset_ = 0;
-  bool committed_ = false;
 };
 
 }  // namespace quorate::cli

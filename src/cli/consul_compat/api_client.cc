@@ -6,6 +6,7 @@
 #include "agent/config/ca_directory.h"
 #include "env/posix/text_file.h"
 #include "toolkit/blocking_http.h"
+#include "toolkit/connection.h"
 #include "toolkit/go_text.h"
 #include "toolkit/json.h"
 
@@ -45,6 +46,7 @@ Result<std::shared_ptr<env::TlsContext>> OpenConsulApiTls(const GoArguments& arg
 }
 
 Result<client::Endpoint> ConsulApiEndpoint(const GoArguments& arguments) {
+  RETURN_IF_ERROR(RefuseSelectedSpace("-http-addr"));
   std::string address = FlagOrVariable(arguments, "http-addr", "CONSUL_HTTP_ADDR");
   if (address.empty()) address = "127.0.0.1:8500";
   if (address.starts_with(env::kSocketFileScheme)) return client::Endpoint{address};

@@ -21,6 +21,7 @@
 #include "toolkit/json.h"
 #include "toolkit/output.h"
 #include "txn/sql/names.h"
+#include "txn/sql/report.h"
 
 namespace quorate::cli {
 namespace {
@@ -73,6 +74,31 @@ void PrintLedgerEntry(const txn::Entry& entry, bool json) {
               entry.reason.empty() ? "" : " why ", Printable(entry.reason).c_str());
 }
 
+// Only recovery sees the databases, so these come from its report.
+Status PrintUnknownBranches(client::EtcdClient& client, const DtxArguments& arguments) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(std::string(txn::kReportKey));
+  ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse read, client.Range(request));
+  const txn::RecoveryReport report = txn::ParseReport(read.kvs().empty() ? "" : read.kvs(0).value());
+  for (const txn::UnknownBranch& branch : report.unknown) {
+    JsonObject line;
+    line.Add("id", branch.id)
+        .Add("attempt", std::uint64_t{branch.attempt})
+        .Add("outcome", "unknown")
+        .Add("databases", branch.database);
+    std::string advice = "decide it with: quorate dtx resolve " + branch.id + " commit|abort --attempt " +
+                         std::to_string(branch.attempt) + " --why REASON";
+    if (!arguments.space.empty()) advice += " --space " + arguments.space;
+    if (!branch.lost_ledger.empty()) {
+      advice = "no space has its ledger: unless it belongs to another cluster, end it in the database itself";
+      line.AddBytes("lost_ledger", branch.lost_ledger);
+    }
+    PrintLine(arguments.json ? line.Line()
+                             : branch.id + " unknown, but prepared in " + branch.database + "; " + advice);
+  }
+  return Status::Ok();
+}
+
 int ListTransactions(const DtxArguments& arguments) {
   const Result<LedgerConnection> connection = ConnectToLedger(arguments);
   if (!connection.ok()) return FailToRun("dtx ls", connection.status().message());
@@ -86,7 +112,8 @@ int ListTransactions(const DtxArguments& arguments) {
   if (entries->size() == kListedTransactionsMax)
     std::fprintf(stderr, "there may be more transactions: only the oldest %lld are shown\n",
                  static_cast<long long>(kListedTransactionsMax));
-  return intents_exit;
+  const Status printed = PrintUnknownBranches(*connection->client, arguments);
+  return printed.ok() ? intents_exit : Fail("dtx ls", printed);
 }
 
 int ShowTransaction(const DtxArguments& arguments) {
@@ -138,7 +165,8 @@ int ResolveTransaction(const DtxArguments& arguments) {
   if (!decision.ok()) return Fail("dtx resolve", decision.status());
   std::printf("%s%s\n", std::string(txn::OutcomeName(decision->outcome)).c_str(),
               decision->repeated  ? ", as it was decided before"
-              : decision->adopted ? ". The store did not know it: if a database holds a branch of it, that ends so, too"
+              : decision->adopted ? ". The store did not know it: if a database holds a branch of it, that ends so, "
+                                    "too. If it began in another space, this has no effect: use --space"
                                   : "");
   return txn::OutcomeName(decision->outcome) == arguments.outcome ? kExitGood : kExitRefused;
 }

@@ -215,6 +215,7 @@ int RunZnode(const ZnodeArguments& arguments) {
   if (!coord::IsValidPath(arguments.path + (arguments.sequential ? "0" : ""))) {
     return FailToRun(command, "\"" + Printable(arguments.path) + "\" is not a znode path, like /a/b");
   }
+  if (const Status space = RefuseSelectedSpace("--servers"); !space.ok()) return FailToRun(command, space.message());
   const Result<Ensemble> ensemble = EnsembleOf(arguments);
   if (!ensemble.ok()) return FailToRun(command, ensemble.status().message());
   const Result<std::string> data =

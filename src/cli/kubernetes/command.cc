@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
+#include "cli/common/rebuild_output.h"
 #include "pod/run_pod.h"
 #include "toolkit/connection.h"
 
@@ -39,8 +40,9 @@ void AddKubernetes(CLI::App& app, Action* action) {
   CLI::App* restore =
       add("restore", "Create a new cluster from a backup, on pod 0's volume.", kubernetes::RestoreInPod);
   restore->add_option("FILE", arguments->backup, "snapshot, or a directory to use its newest *.snap")->required();
-  restore->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: one billion)")
+  restore->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: from the clock)")
       ->envname("QUORATE_BUMP_REVISION");
+  AddAcceptLossOption(*restore, &arguments->accept_loss);
 }
 
 }  // namespace quorate::cli

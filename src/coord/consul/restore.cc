@@ -28,6 +28,12 @@ std::string RowWithRevision(std::string_view key, std::string_view row, Revision
   return RewriteRow<Entry>(key, row, [revision](Entry& entry) { entry.modify_index = static_cast<Index>(revision); });
 }
 
+std::string RowWithLockIndex(std::string_view key, std::string_view row, Revision revision) {
+  return RewriteRow<Entry>(key, row, [revision](Entry& entry) {
+    entry.lock_index = std::max(entry.lock_index, static_cast<std::uint64_t>(revision));
+  });
+}
+
 std::string RowWithRebasedTimer(std::string_view key, std::string_view row, std::uint64_t now_ns) {
   return RewriteRow<Timer>(key, row, [now_ns](Timer& timer) { timer.due_ns -= std::min(timer.due_ns, now_ns); });
 }

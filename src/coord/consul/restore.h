@@ -16,6 +16,9 @@ inline constexpr std::string_view kFloorKey = "\x01";
 std::string FloorRow(Revision revision);
 std::string RowWithRevision(std::string_view key, std::string_view row, Revision revision);
 
+// Raises the lock index of an entry to `revision`. Each acquisition uses a revision, so no lost write had a higher one.
+std::string RowWithLockIndex(std::string_view key, std::string_view row, Revision revision);
+
 // Adapts a timer row to a cluster whose time restarts at zero, keeping the time that remained at `now_ns`. Other rows
 // are returned unchanged.
 std::string RowWithRebasedTimer(std::string_view key, std::string_view row, std::uint64_t now_ns);

@@ -629,7 +629,8 @@ void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
 
 void TcpTransport::Impl::OnJoin(Session& session, const PeerFrame& frame) {
   session.stage = Stage::kRejected;  // as far as links are concerned
-  session.connection->Send(PeerFrameKind::kJoinAnswer, Bytes(options_.on_join(frame.payload.view())));
+  const bool authenticated = session.connection->certificate() != nullptr && CheckCertificate(session, {}).ok();
+  session.connection->Send(PeerFrameKind::kJoinAnswer, Bytes(options_.on_join(frame.payload.view(), authenticated)));
   session.connection->FinishSending();
 }
 

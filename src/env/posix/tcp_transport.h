@@ -78,7 +78,8 @@ struct TcpTransportOptions {
 
   std::uint32_t feature_level = 1;  // the highest that this build knows
   // Answers kJoin frames; may be empty: they are refused then.
-  std::function<std::string(std::string_view request)> on_join;
+  // `authenticated`: the caller has shown a certificate with which it could be a member.
+  std::function<std::string(std::string_view request, bool authenticated)> on_join;
   bool only_join = false;  // Closes all other connections silently. For a node that has no identity yet.
 
   std::uint64_t queue_bytes_max = 64 << 20;            // per peer; over it the link is closed

@@ -70,12 +70,6 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
                               });
 }
 
-std::unique_ptr<net::CallHandler> EtcdFrontend::OpenAsServer(std::string_view path, net::ServerCall& call) {
-  const RpcMethod* method = FindRpcMethod(path);
-  if (method == nullptr) return nullptr;
-  return OpenPassed(*services_, *method, call, std::make_shared<CallAuth>(coord::ServerIdentity()));
-}
-
 bool EtcdFrontend::HasService(std::string_view service) const {
   const std::string prefix = "/" + std::string(service) + "/";
   return std::ranges::any_of(RpcMethods(),

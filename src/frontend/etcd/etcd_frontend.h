@@ -34,8 +34,6 @@ class EtcdFrontend final : public net::GrpcService, public net::HttpService {
   const Options& options() const;
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
-  // The same in the server's own name: for a port that nobody else can reach.
-  std::unique_ptr<net::CallHandler> OpenAsServer(std::string_view path, net::ServerCall& call);
   bool HasService(std::string_view service) const override;
   std::optional<bool> MayHaveRun(const Status& failed) const override;
   // "/package.Service/Method" of every method that opens, in order.

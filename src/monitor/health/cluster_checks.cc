@@ -4,8 +4,10 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "monitor/health/diagnosis.h"
 #include "monitor/health/quota_advice.h"
+#include "txn/sql/report.h"
 
 namespace quorate::server::health {
 namespace {
@@ -94,12 +96,62 @@ void CheckRecovery(const ClusterHealth& cluster, Findings* out) {
   for (const HealthReport& member : cluster.reports())
     problems.insert(member.database_problems.begin(), member.database_problems.end());
   for (const std::string& problem : problems) {
+    if (problem.find(txn::kNeedsOperatorProblem) != std::string::npos) {
+      out->push_back(
+          {Severity::kWarning,
+           Check::kTransactions,
+           "",
+           Concat("the database ", problem),
+           {{"Decide it as docs/guide/transactions.md explains. To list them all, with --space for another space",
+             "quorate dtx ls"}}});
+      continue;
+    }
     out->push_back({Severity::kWarning,
                     Check::kTransactions,
                     "",
                     Concat("recovery has a problem with the database ", problem),
                     {{"Fix the database, or correct the --databases file and restart the members; until then, prepared "
                       "branches may keep their locks"}}});
+  }
+}
+
+void CheckOldSite(const ClusterHealth& cluster, Findings* out) {
+  std::map<std::string, OldAddress> merged;
+  for (const HealthReport& member : cluster.reports()) {
+    for (const OldAddress& old : member.old_site.addresses) {
+      if (old.address.empty() && old.fenced && old.problem.empty()) continue;  // Redacted addresses share one finding.
+      OldAddress& known = merged[old.address];
+      known.fenced = known.fenced || old.fenced;
+      if (!old.problem.empty()) known.problem = old.problem;
+    }
+    if (!member.old_site.told_to_stop) continue;
+    out->push_back(
+        {Severity::kCritical,
+         Check::kClusters,
+         member.name,
+         Concat(member.name,
+                " is told that a promoted standby has replaced this cluster. It is not fenced, because no peer TLS "
+                "authenticates the caller"),
+         {{"If a standby was promoted, stop all nodes of this cluster, because both clusters grant the same locks"}}});
+  }
+  for (const auto& [address, old] : merged) {
+    const std::string subject = address.empty() ? "some address (see the status page, or doctor --data-dir)" : address;
+    const std::string forget = "quorate standby forget " + ShellQuote(address, "ADDRESS");
+    if (!old.problem.empty()) {
+      out->push_back({Severity::kCritical,
+                      Check::kClusters,
+                      "",
+                      Concat("the old site is not fenced: ", subject, " ", old.problem),
+                      {{"Stop that node, because its clients can take the same locks as this cluster's"},
+                       {"If it is meant to run", forget}}});
+    } else if (!old.fenced) {
+      out->push_back({Severity::kNote,
+                      Check::kClusters,
+                      "",
+                      Concat("nobody answers at ", subject,
+                             " of the old site. Its node is down or fenced, or runs unfenced behind a partition"),
+                      {{"The members keep calling it. If its machine will never return", forget}}});
+    }
   }
 }
 
@@ -238,6 +290,7 @@ void CheckBlockedProbes(const ClusterHealth& cluster, Findings* out) {
 
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out) {
   CheckData(cluster, out);
+  CheckOldSite(cluster, out);
   CheckBackup(cluster, backup_age_seconds, out);
   CheckTransactions(cluster.best_report(), out);
   CheckRecovery(cluster, out);

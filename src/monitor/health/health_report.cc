@@ -38,6 +38,17 @@ void ForEachField(Is<MemberStatus> auto& record, auto visit) {
   visit("echo_us", record.echo_us);
 }
 
+void ForEachField(Is<OldAddress> auto& record, auto visit) {
+  visit("address", record.address);
+  visit("problem", record.problem);
+  visit("fenced", record.fenced);
+}
+
+void ForEachField(Is<OldSite> auto& record, auto visit) {
+  visit("addresses", record.addresses);
+  visit("told_to_stop", record.told_to_stop);
+}
+
 void ForEachField(Is<Certificate> auto& record, auto visit) {
   visit("flag", record.flag);
   visit("file", record.file);
@@ -132,6 +143,7 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("in_doubt_seconds", record.in_doubt_seconds);
   visit("recovery_problem", record.recovery_problem);
   visit("database_problems", record.database_problems);
+  visit("old_site", record.old_site);
   visit("backup_ms", record.backup_ms);
   visit("disk", record.disk);
   visit("disk_full", record.disk_full);
@@ -139,6 +151,7 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("sync_mean_us", record.sync_mean_us);
   visit("sync_waits_ms", record.sync_in_flight_ms);
   visit("degradation", record.degradation);
+  visit("log_was_cut", record.log_was_cut);
   visit("set_aside", record.archive_folder);
   visit("open_files_max", record.open_files_max);
   visit("connections", record.connections);
@@ -251,6 +264,10 @@ void RedactReport(HealthReport* report) {
   }
   for (BlockedChecks& blocked : report->blocked_checks) {
     if (blocked.space != "default") blocked.space.clear();
+  }
+  for (OldAddress& old : report->old_site.addresses) {
+    old.address.clear();
+    if (!old.problem.empty()) old.problem = "runs a node; the status page has the details";
   }
   report->access.Redact();
   for (MemberStatus& peer : report->members) {

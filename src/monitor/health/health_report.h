@@ -88,6 +88,19 @@ struct BlockedChecks {
   std::int64_t refused = 0;  // Their targets are outside the networks.
 };
 
+// A peer address of the site that a promotion has replaced (node/membership/old_site.h).
+struct OldAddress {
+  std::string address;
+  std::string
+      problem;  // Set if a node runs there and is not fenced. Completes a sentence that begins with the address.
+  bool fenced = false;  // The reporter has fenced a node there.
+};
+
+struct OldSite {
+  std::vector<OldAddress> addresses;
+  bool told_to_stop = false;  // An unauthenticated caller says that it has replaced the reporter's cluster.
+};
+
 struct HealthReport {
   ClusterId cluster;
   ReplicaId id;
@@ -136,6 +149,7 @@ struct HealthReport {
   std::int64_t sync_in_flight_ms = 0;  // How long the current write or sync of the log has been running.
   Degradation degradation;
   std::string archive_folder;  // The folder with this member's data from before a rollback, if any.
+  bool log_was_cut = false;    // See wal::kCutShortName.
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;
@@ -144,6 +158,7 @@ struct HealthReport {
   std::string port_problem;        // The errors of the first few such ports.
   std::vector<Certificate> certificates;
   Integrity integrity;
+  OldSite old_site;
   AccessReport access;
   std::vector<BlockedChecks> blocked_checks;  // For the first few spaces that have any.
 

@@ -1,6 +1,7 @@
 #include "monitor/health/health_reporter.h"
 
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -14,6 +15,7 @@
 #include "coord/znode/tree.h"
 #include "env/posix/sync_times.h"
 #include "monitor/health/host_probes.h"
+#include "wal/segment_jobs.h"
 
 namespace quorate::server::health {
 namespace {
@@ -79,6 +81,7 @@ struct HealthReporter::HostProbe {
   void Refresh() {
     pending.disk = DiskSpaceAt(pending.data_dir);
     pending.certificates = certificates.Scan();
+    pending.log_was_cut = ::access((pending.data_dir + "/wal/").append(wal::kCutShortName).c_str(), F_OK) == 0;
     if (!pending.archive_folder.empty())
       pending.archive_folder = FindArchiveFolder(pending.data_dir);  // Only a restart can add a new one.
   }
@@ -212,6 +215,7 @@ HealthReport HealthReporter::LocalReport() const {
   }
   for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
     report.connections += thread.metrics.connections_open;
+  report.old_site = sources_.old_site();
   report.access = sources_.access;
   report.connections_max = sources_.connections_max;
   report.spaces = std::ssize(sources_.backend.machine().spaces().all());

@@ -47,6 +47,7 @@ class HealthReporter {
     std::function<Integrity()> integrity;
     const AccessReport& access;
     std::function<std::vector<BlockedChecks>()> blocked_checks;
+    std::function<OldSite()> old_site;
   };
 
   explicit HealthReporter(Sources sources);

@@ -189,6 +189,16 @@ void CheckMember(const HealthReport& member, Findings* out) {
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
   CheckDescriptors(member, out);
   CheckPorts(member, out);
+  if (member.log_was_cut) {
+    out->push_back(
+        {Severity::kWarning,
+         Check::kDirectory,
+         member.name,
+         Concat(member.name,
+                " has started on a truncated log, so a space with no other voter may lack acknowledged writes"),
+         {{"Restore a newer backup if there is one. To accept the loss instead",
+           Concat("rm ", ShellQuote(member.data_dir, "DIR"), "/wal/cut-short")}}});
+  }
   if (member.archive_folder.empty()) return;
   out->push_back(
       {Severity::kNote,

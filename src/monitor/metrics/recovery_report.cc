@@ -12,6 +12,7 @@ namespace {
 constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // Another member takes over well within this time.
 constexpr std::size_t kOpenKeysPerPoll = 10'000;
 constexpr std::int64_t kOldestKeysRead = 100;
+constexpr std::size_t kProblemBytesShown = 400;  // A space's clients can write its report.
 
 using StoredValues = std::vector<txn::StoredValue>;
 
@@ -85,21 +86,31 @@ class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinde
 
 }  // namespace
 
-void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std::string database)> done) {
-  const auto examine = [done](const StoredValues& oldest) {
+void FindRecoveryProblem(coord::Machine& machine, const std::string& space,
+                         std::function<void(std::string problem)> done) {
+  const auto examine = [done, space](const StoredValues& oldest) {
     for (const txn::Entry& entry : txn::ParseEntries(oldest)) {
-      if (!entry.databases.empty()) return done(entry.databases.front());
+      if (entry.databases.empty()) continue;
+      done(entry.databases.front() + ": the space " + space +
+           " has transactions with it, but no recovery; start the members with --databases, "
+           "or run quorate dtx recover --space " +
+           space + " --databases FILE. For a copy of a space, see docs/guide/transactions.md instead");
+      return;
     }
     done({});
   };
-  ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1,
-                 [&machine, examine, done = std::move(done)](const StoredValues& report) {
-                   if (!report.empty()) return done({});
-                   const txn::KeyRange all = txn::AllEntriesRange({});
-                   const std::string stop =
-                       machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
-                   ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
-                 });
+  ReadLedgerKeys(
+      machine, {std::string(txn::kReportKey), {}}, 1,
+      [&machine, space, examine, done = std::move(done)](const StoredValues& report) {
+        if (!report.empty()) {
+          const std::vector<std::string> problems = txn::ParseReport(report[0].value).Problems();
+          done(problems.empty() ? "" : problems.front().substr(0, kProblemBytesShown) + " (space " + space + ")");
+          return;
+        }
+        const txn::KeyRange all = txn::AllEntriesRange({});
+        const std::string stop = machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
+        ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
+      });
 }
 
 RecoveryReport::ReadFunction RecoveryReport::MakeLocalReader(coord::Machine& machine) {
@@ -130,9 +141,7 @@ std::string RecoveryReport::RecoveryProblem() const {
 
 std::vector<std::string> RecoveryReport::DatabaseProblems() const {
   std::vector<std::string> problems = space_problems_ ? space_problems_() : std::vector<std::string>();
-  for (const txn::DatabaseSummary& line : last_report_.databases) {
-    if (!line.problem.empty()) problems.push_back(line.name + ": " + line.problem);
-  }
+  std::ranges::move(last_report_.Problems(), std::back_inserter(problems));
   return problems;
 }
 

@@ -16,9 +16,10 @@
 
 namespace quorate::server {
 
-// Finds a database that is named by one of the oldest transactions in `machine`, and passes its name to `done`. The
-// name is empty if there is no such database, or if a recovery is running. `done` is not called if a read fails.
-void FindDatabaseWithoutRecovery(coord::Machine& machine, std::function<void(std::string database)> done);
+// Passes to `done` the first problem of the recovery in `space`, as "DATABASE: problem", or an empty string. It is also
+// a problem if the space has transactions and no recovery runs. `done` is not called if a read fails.
+void FindRecoveryProblem(coord::Machine& machine, const std::string& space,
+                         std::function<void(std::string problem)> done);
 
 class RecoveryReport {
  public:

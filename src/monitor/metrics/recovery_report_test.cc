@@ -12,11 +12,12 @@
 namespace quorate::server {
 namespace {
 
-TEST(RecoveryReportTest, DatabaseOfATransactionIsNamedOnlyWhileNoRecoveryRuns) {
+TEST(RecoveryReportTest, DatabaseIsNamedIfNoRecoveryRunsOrItHoldsAnUnknownBranch) {
   coord::MachineHarness store;
   const auto find_database = [&] {
     std::string found = "(no result)";
-    FindDatabaseWithoutRecovery(store.machine(), [&](std::string database) { found = std::move(database); });
+    FindRecoveryProblem(store.machine(), "eu",
+                        [&](const std::string& problem) { found = problem.substr(0, problem.find(':')); });
     store.Settle();
     return found;
   };
@@ -29,6 +30,11 @@ TEST(RecoveryReportTest, DatabaseOfATransactionIsNamedOnlyWhileNoRecoveryRuns) {
 
   store.Put(std::string(txn::kReportKey), "a report");
   EXPECT_EQ(find_database(), "");
+
+  store.Put(
+      std::string(txn::kReportKey),
+      txn::EncodeReport({"n1", {{.name = "stock", .problem = ""}}, {{txn::MakeTransactionId(1'000, 2), 1, "stock"}}}));
+  EXPECT_EQ(find_database(), "stock");
 }
 
 }  // namespace

@@ -28,6 +28,10 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
         report.integrity.quarantined);
   gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",
         report.integrity.differing);
+  const auto has_problem = [](const health::OldAddress& old) { return !old.problem.empty(); };
+  gauge("quorate_old_site_unfenced",
+        "1 while a node runs at the site that a promotion has replaced, or this is such a node",
+        report.old_site.told_to_stop || std::ranges::any_of(report.old_site.addresses, has_problem));
   if (report.disk.size_bytes > 0) {
     gauge("quorate_disk_free_bytes", "free space on the data directory's file system", report.disk.free_bytes);
     gauge("quorate_disk_size_bytes", "size of the data directory's file system", report.disk.size_bytes);

@@ -25,6 +25,8 @@ Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::str
 // Returns true if DIR has an archive folder. If it also lacks the cluster file, the node has yet to rejoin.
 bool HasArchive(const env::Disk& disk);
 bool IsArchiveFolder(const std::string& name);
+// An empty file in the archive of a node that was rolled back. It tells a recovery that the data is incomplete.
+inline constexpr char kRolledBackMarker[] = "cluster.rolled-back";
 
 // `quorate recover` builds a complete data directory. The recovery is committed once that directory has the name
 // kRecoveredDirectory.

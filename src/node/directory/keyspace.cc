@@ -1,9 +1,11 @@
 #include "node/directory/keyspace.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "base/log.h"
+#include "base/quantities.h"
 #include "node/directory/sealed_file.h"
 
 namespace quorate::server {
@@ -24,9 +26,8 @@ std::string ReasonIn(env::Disk& disk, const std::string& marker) {
   return reason.ok() ? *std::move(reason) : "";
 }
 
-std::string DivergedMarker(GroupId group, ReplicaId replica) {
-  return std::string(Keyspace::kDirectory) + "/diverged-" + std::to_string(group.value) + "-" +
-         std::to_string(replica.value);
+std::string DivergedMarker(const std::string& folder, GroupId group, ReplicaId replica) {
+  return folder + "/diverged-" + std::to_string(group.value) + "-" + std::to_string(replica.value);
 }
 
 }  // namespace
@@ -49,19 +50,33 @@ Status Keyspace::MakeDirectory() {
 Status Keyspace::MarkDamaged(const Status& why) {
   const Status marked = WriteDurably(disk_, kMarker, why.message() + "\n");
   if (!marked.ok()) LogError("the damage could not be noted, so move the keyspace away by hand: " + marked.message());
-  return Status::DataLoss("the keyspace is damaged: " + why.message() +
-                          ". The log is whole: start this member again, and it moves the damaged keyspace aside and "
-                          "builds a new one from its log or from the leader's state");
+  return Status::DataLoss(
+      "the keyspace is damaged: " + why.message() +
+      ". To repair it, start this member again. It moves the keyspace aside, and rebuilds each space from its log or "
+      "from another "
+      "replica. A space that has no other replica may be lost: the log and quorate doctor then name it, and say how to "
+      "restore it");
 }
 
 Status Keyspace::MarkDiverged(GroupId group, ReplicaId replica, const std::string& why) {
-  RETURN_IF_ERROR(WriteDurably(disk_, DivergedMarker(group, replica), why));
+  RETURN_IF_ERROR(WriteDurably(disk_, DivergedMarker(kDirectory, group, replica), why));
   return disk_.SyncDirectory(kDirectory);
 }
 
-std::optional<std::string> Keyspace::WhyDiverged(GroupId group, ReplicaId replica) const {
-  const std::string path = DivergedMarker(group, replica);
+std::optional<std::string> Keyspace::WhyDiverged(GroupId group, ReplicaId replica, const std::string& folder) const {
+  const std::string path = DivergedMarker(folder, group, replica);
   return disk_.Exists(path) ? std::optional(ReasonIn(disk_, path)) : std::nullopt;
+}
+
+std::vector<std::string> Keyspace::DamagedFolders() const {
+  const std::string prefix = std::string(kMarker) + "-";
+  Result<std::vector<std::string>> names = disk_.List("");
+  if (!names.ok()) return {};
+  std::erase_if(*names, [&prefix](const std::string& name) { return !name.starts_with(prefix); });
+  std::ranges::sort(*names, std::greater(), [&prefix](const std::string& name) {
+    return ParseLeadingInteger<std::uint64_t>(name.substr(prefix.size()));
+  });
+  return *std::move(names);
 }
 
 Status Keyspace::MoveAsideIfMarked() {
@@ -79,9 +94,10 @@ Status Keyspace::MoveAside(const std::string& why) {
   RETURN_IF_ERROR(disk_.Rename(kDirectory, name()));
   RETURN_IF_ERROR(disk_.SyncDirectory(""));
   moved_to_ = name();
-  LogError(
-      "the keyspace was damaged and is now " + moved_to_ +
-      " (nobody reads it again; delete it when you have no use for it). A new one is built. What was wrong: " + why);
+  LogError("the keyspace was damaged and is now " + moved_to_ +
+           " (keep it until all spaces serve again, because a restore can use its intact parts). A new one is built. "
+           "What was wrong: " +
+           why);
   return Status::Ok();
 }
 

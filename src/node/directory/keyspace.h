@@ -13,6 +13,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
@@ -35,7 +36,10 @@ class Keyspace {
   // Records durably that a replica has diverged. The record lies in the keyspace directory and is moved aside with it.
   Status MarkDiverged(GroupId group, ReplicaId replica, const std::string& why);
   // Returns what MarkDiverged has recorded, if anything.
-  std::optional<std::string> WhyDiverged(GroupId group, ReplicaId replica) const;
+  std::optional<std::string> WhyDiverged(GroupId group, ReplicaId replica,
+                                         const std::string& folder = kDirectory) const;
+  // Returns the folders that Open has ever moved aside, newest first.
+  std::vector<std::string> DamagedFolders() const;
   const std::string& moved_to() const { return moved_to_; }  // by Open; empty = nowhere
 
  private:

@@ -319,6 +319,11 @@ JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
 }
 
 Status AskToJoin(ServeConfig* config) {
+  if (config->rejoining && config->join && config->join->empty()) {
+    return Status::FailedPrecondition(
+        "this node has set its data aside, and knows no other member. Add it to the running cluster with "
+        "quorate member add, and start it as that command says");
+  }
   if (config->join && config->join->empty()) {
     return Status::InvalidArgument("--join: --initial-cluster must name peer addresses of the running cluster");
   }

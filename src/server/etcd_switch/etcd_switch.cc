@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <future>
 #include <set>
 #include <thread>
@@ -14,6 +15,7 @@
 #include "backup/restore/recover.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/quantities.h"
 #include "env/posix/posix_disk.h"
 #include "env/posix/tcp_dial.h"
 #include "monitor/health/finding.h"
@@ -80,10 +82,15 @@ Status CheckNoRestoreIsIgnored(const env::Disk& disk, const etcd_file::EtcdDirec
 // --force-new-cluster on a directory of Quorate.
 Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
   const Result<ClusterFile> cluster = ReadClusterFile(disk);
-  if (cluster.ok() && cluster->members.size() == 1) return Status::Ok();  // This saves loading the state.
   RecoverOptions options;
   options.data_dir = config.data_dir;
   options.skip_sole_voter = true;
+  const char* const accept_loss = std::getenv(kAcceptLossVariable);  // Installers pass only etcd's flags.
+  const Result<bool> accepted = ParseBoolValue(accept_loss == nullptr || *accept_loss == '\0' ? "false" : accept_loss);
+  if (!accepted.ok()) return Status::InvalidArgument(Concat(kAcceptLossVariable, ": ", accepted.status().message()));
+  options.accept_loss = *accepted;
+  const bool is_alone = cluster.ok() && cluster->members.size() == 1;
+  if (is_alone && !options.accept_loss) return Status::Ok();  // This saves loading the state. The start checks it.
   const Result<RecoverReport> report = Recover(options);
   if (!report.ok()) {
     std::string message = report.status().message();
@@ -91,9 +98,15 @@ Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
       message.replace(advice, std::string::npos, "Start it without the flag. Nothing was changed");
     return {report.status().code(), "--force-new-cluster: " + message};
   }
+  if (!report->refusal.ok())
+    return Status::DataLoss("--force-new-cluster: " + report->refusal.message() +
+                            " (the flag belongs to quorate recover)");
   if (!report->restored) return Status::Ok();
+  for (const RebuiltSpaceReport& space : report->rebuild.spaces) LogWarn("--force-new-cluster: " + space.ToString());
+  for (const CutTransaction& cut : report->rebuild.transactions)
+    LogWarn("--force-new-cluster: transaction " + cut.ToString());
   LogWarn(Concat("--force-new-cluster: this member is now the only member of the new cluster ",
-                 Hex(report->restored->cluster.value), ". Writes after revision ", report->revision,
+                 Hex(report->restored->cluster.value), ". Writes after revision ", report->restored->old_revision,
                  " may be lost, and the revision was raised to ", report->restored->revision, ". The old data is in ",
                  report->old_data_path));
   return Status::Ok();
@@ -205,7 +218,7 @@ Status EtcdSwitch::ForceNewCluster(env::Disk& disk) {
   SetStatus("converting etcd's data");
   RETURN_IF_ERROR(PrepareRecoveredMember(disk, etcd_, config_));
   LogWarn(Concat("--force-new-cluster: this member is now the only member of a new cluster. Writes after ",
-                 DescribeEnd(state_.log.end), " may be lost, and the revision was raised by ", kDefaultBump));
+                 DescribeEnd(state_.log.end), " may be lost, and the revision was raised by at least ", kDefaultBump));
   return Status::Ok();
 }
 

@@ -91,7 +91,7 @@ Result<std::unique_ptr<StateExchange>> StateExchange::Open(const ServeConfig& co
   options.listen = config.listen_peer.ToString();
   options.also_listen = config.more_listen_peers;
   options.tls = std::move(tls);
-  options.on_join = std::bind_front(&StateExchange::Answer, exchange.get());
+  options.on_join = [self = exchange.get()](std::string_view request, bool) { return self->Answer(request); };
   options.only_join = true;
   ASSIGN_OR_RETURN(exchange->transport_,
                    env::TcpTransport::Open(exchange->executor_, exchange->random_, std::move(options)));

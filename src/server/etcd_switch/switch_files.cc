@@ -18,6 +18,7 @@
 #include "coord/cluster/members.h"
 #include "coord/session/record.h"
 #include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/lineage.h"
@@ -160,7 +161,7 @@ Status PrepareRecoveredMember(env::Disk& disk, const std::shared_ptr<etcd_file::
   const ReplicaId self(etcd->log().member());
   ASSIGN_OR_RETURN(std::vector<Member> members, MembersIncluding(self, *etcd->membership(), config));
   RestoreOptions options;
-  options.bump = kDefaultBump;
+  options.now_ns = env::PosixClock().WallNs();
   options.config = config;
   options.config.token = RecoveredToken(config.token, ClusterId(etcd->log().cluster()));
   options.config.members = {*std::ranges::find(members, self, &Member::id)};

@@ -8,13 +8,12 @@
 
 #include "base/log.h"
 #include "coord/auth/types.h"
+#include "env/posix/host_port.h"
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
 
 namespace quorate::server {
 namespace {
-
-constexpr std::size_t kAdminSocketConnectionsMax = 16;
 
 // Presents the owner's connection as one that has the administrator's certificate.
 class OwnerStream final : public net::Stream {
@@ -48,8 +47,9 @@ frontend::etcd::Wiring AdministratorWiring(frontend::etcd::Wiring wiring) {
   return wiring;
 }
 
-net::ServerLimits AdminSocketLimits(net::ServerLimits limits) {
-  limits.max_connections = kAdminSocketConnectionsMax;
+net::ServerLimits AdminSocketLimits(const AdminSocket::Dependencies& deps) {
+  net::ServerLimits limits = deps.limits;
+  limits.max_connections = deps.connections_max;
   limits.http_filter = nullptr;  // The filter protects against browsers and callers without credentials.
   return limits;
 }
@@ -63,7 +63,7 @@ AdminSocket::AdminSocket(const std::string& data_dir, const Dependencies& deps)
       wiring_(AdministratorWiring(deps.wiring)),
       frontend_(wiring_.backend, wiring_.executor, wiring_.random, wiring_.options),
       router_(frontend_, wiring_, deps.registry, nullptr, 0),
-      listener_(reactor_, AdminSocketLimits(deps.limits), deps.serves_grpc ? &router_ : nullptr, &deps.pages),
+      listener_(reactor_, AdminSocketLimits(deps), deps.serves_grpc ? &router_ : nullptr, &deps.pages),
       acceptor_(std::make_shared<net::Acceptor>(reactor_.context(), [this](net::Acceptor::Protocol::socket socket) {
         if (IsOwnerOrRoot(socket.native_handle()))
           listener_.Serve(std::make_unique<OwnerStream>(reactor_, std::move(socket)));
@@ -74,11 +74,16 @@ AdminSocket::~AdminSocket() {
 }
 
 void AdminSocket::Open() {
-  ::unlink(path_.path().c_str());  // A tool that copied the directory may have turned the socket into a plain file.
-  if (const Status bound = acceptor_->Bind(path_.url(), 0).status(); !bound.ok())
-    return LogWarn("commands cannot reach this member with --data-dir " + data_dir_ + ": " + bound.message());
-  ::chmod(path_.path().c_str(), S_IRUSR | S_IWUSR);
+  if (const Status opened = OpenAt(path_.path()); !opened.ok())
+    LogWarn("commands cannot reach this member with --data-dir " + data_dir_ + ": " + opened.message());
+}
+
+Status AdminSocket::OpenAt(const std::string& path) {
+  ::unlink(path.c_str());  // A tool that copied the directory may have turned the socket into a plain file.
+  RETURN_IF_ERROR(acceptor_->Bind(std::string(env::kSocketFileScheme) + path, 0).status());
+  ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
   acceptor_->Accept();
+  return Status::Ok();
 }
 
 void AdminSocket::Close() {

@@ -31,6 +31,7 @@ class AdminSocket {
     SpaceRegistry& registry;
     net::HttpService& pages;
     bool serves_grpc = true;
+    std::size_t connections_max = 16;
   };
 
   AdminSocket(const std::string& data_dir, const Dependencies& deps);
@@ -39,6 +40,8 @@ class AdminSocket {
   // Replaces the socket of an earlier process, if there is one. A failure is only logged, because some file systems
   // cannot hold a socket, and the member can serve without one.
   void Open();
+  // Listens at `path` instead, for a child process. The child cannot use the short form of a long path.
+  Status OpenAt(const std::string& path);
   void Close();  // Removes the socket, and ends the open calls.
 
  private:

@@ -1,6 +1,7 @@
 #include "server/ports/client_endpoints.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "base/log.h"
@@ -87,9 +88,14 @@ Status ClientEndpoints::AdmitClients() {
 
 Status ClientEndpoints::StartDrivers() {
   if (config_.databases.empty() || quarantined()) return Status::Ok();
-  drivers_.emplace(*frontend_, reactor_);
+  const std::string path = std::filesystem::absolute(config_.data_dir) / "drivers.sock";
+  if (const Status opened = drivers_socket_->OpenAt(path); !opened.ok())
+    return {opened.code(), "--databases: " + opened.message()};
+  drivers_.emplace(executor_, std::vector<std::string>{"--databases", config_.databases, "--endpoints",
+                                                       std::string(env::kSocketFileScheme) + path, "--name",
+                                                       config_.name, "--all-spaces"});
   recovery_->ExpectRecovery([this] { return drivers_ ? drivers_->problem() : ""; });
-  return drivers_->Start(config_, executor_);
+  return Status::Ok();
 }
 
 void ClientEndpoints::LogServing() const {
@@ -157,6 +163,7 @@ void ClientEndpoints::Close() {
   zookeeper_.reset();
   consul_.reset();
   drivers_.reset();
+  if (drivers_socket_) drivers_socket_->Close();
 }
 
 void ClientEndpoints::StartFrontends() {
@@ -275,12 +282,15 @@ void ClientEndpoints::StartConsole(const frontend::etcd::Options& options) {
 }
 
 void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {
-  admin_socket_.emplace(config_.data_dir, AdminSocket::Dependencies{reactor_,
-                                                                    etcd_listener_->limits(),
-                                                                    {*backend_, executor_, random_, options},
-                                                                    space_endpoints_->registry(),
-                                                                    fronts_.admin,
-                                                                    !quarantined()});
+  AdminSocket::Dependencies socket{reactor_,
+                                   etcd_listener_->limits(),
+                                   {*backend_, executor_, random_, options},
+                                   space_endpoints_->registry(),
+                                   fronts_.admin,
+                                   !quarantined()};
+  admin_socket_.emplace(config_.data_dir, socket);
+  socket.connections_max += coord::kSpacesMax;
+  if (!config_.databases.empty()) drivers_socket_.emplace(config_.data_dir, socket);
   // RKE2 copies etcd's data directory at each start, and fails on a socket. A member with etcd's flags has an etcd
   // port.
   if (!config_.uses_etcd_flags) admin_socket_->Open();
@@ -302,7 +312,8 @@ void ClientEndpoints::StartHealthReporter() {
       deps_->node.disk, clock_, *reactors_, backup_wall_ns_, *recovery_, descriptors_.client_connections,
       [this](health::HealthReport* report) { FillDiskState(report); }, [this] { return Problems(); },
       [this] { return deps_->spaces.integrity().Report(); }, access_->report(),
-      [this] { return space_endpoints_->services().BlockedChecks(consul_.get()); }});
+      [this] { return space_endpoints_->services().BlockedChecks(consul_.get()); },
+      [this] { return deps_->old_site.Report(); }});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());
     return health::EncodeHealthReports(health_reporter_->AllReports());

@@ -34,9 +34,10 @@
 #include "server/routing/space_endpoints.h"
 #include "server/routing/space_router.h"
 #include "server/services/cross_space_service.h"
+#include "server/services/old_site_fencer.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/port.h"
-#include "sql/service/drivers_service.h"
+#include "sql/service/drivers_process.h"
 
 namespace quorate::server {
 
@@ -45,6 +46,7 @@ class ClientEndpoints {
   struct Dependencies {  // Everything referenced here must outlive ClientEndpoints.
     host::GroupHost& host;
     SpaceNode& spaces;
+    const OldSiteFencer& old_site;
     env::TcpTransport& transport;
     const env::IncarnationTracker& peer_memory;
     host::NodeServices node;
@@ -135,7 +137,7 @@ class ClientEndpoints {
   Front refusal_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
   std::optional<console::Console> console_;
-  std::optional<DriversService> drivers_;
+  std::optional<DriversProcess> drivers_;
   std::optional<ProbePort> probes_;
   struct {
     Front etcd;
@@ -146,6 +148,7 @@ class ClientEndpoints {
   std::unique_ptr<net::Listener> admin_listener_;
   std::unique_ptr<net::Listener> probe_listener_;
   std::optional<AdminSocket> admin_socket_;
+  std::optional<AdminSocket> drivers_socket_;  // For quorate-drivers, which has one connection for each space.
   std::unique_ptr<zookeeper::Port> zookeeper_;
   std::unique_ptr<consul::Port> consul_;
   std::optional<Reactors> reactors_;  // Declared last, so that the worker threads stop first.

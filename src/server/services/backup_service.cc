@@ -116,17 +116,30 @@ class BackupServiceImpl final : public BackupService {
     const auto pin_sources = [this, request, wait_until_ns, reply](const spaces::Reports& reports) {
       const Result<v1::BackupParts> parts = ChooseSources(request, reports);
       if (!parts.ok()) return reply(parts.status());
-      PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(),
-                  [this, reply, chosen = *parts](const Status& status) {
-                    if (status.ok()) return reply(chosen.SerializeAsString());
-                    Broadcast(MessageType::kUnpin, chosen.parts(0));
-                    reply(status);
-                  });
+      const auto after_gate = [this, request, reply, chosen = *parts](const Status& status) {
+        if (status.ok() || status.code() == StatusCode::kAborted) {  // The client retries an aborted call.
+          ReplyWithParts(chosen, reply, status);
+        } else if (request.allow_inconsistent()) {
+          v1::BackupParts ungated = chosen;
+          ungated.set_inconsistent(true);
+          PinEach(ungated, std::bind_front(&BackupServiceImpl::ReplyWithParts, this, ungated, reply));
+        } else {
+          ReplyWithParts(chosen, reply,
+                         {status.code(),
+                          status.message() + ". With --allow-inconsistent, the backup does not pause transactions"});
+        }
+      };
+      PinTogether(*parts, wait_until_ns, kFirstGateMs + kGateMsPerSpace * parts->parts_size(), after_gate);
     };
     space_context_.system_group.backend().ReadBarrier({}, [this, reply, pin_sources](const Status& barrier_status) {
       if (!barrier_status.ok()) return reply(barrier_status);
       space_context_.table().all().empty() ? pin_sources({}) : manager_.status_collector().Collect({}, pin_sources);
     });
+  }
+
+  void ReplyWithParts(const v1::BackupParts& parts, const ReplyFn& reply, const Status& pinned) {
+    if (!pinned.ok()) Broadcast(MessageType::kUnpin, parts.parts(0));
+    reply(pinned.ok() ? Result<std::string>(parts.SerializeAsString()) : pinned);
   }
 
   Result<v1::BackupParts> ChooseSources(const v1::PinRequest& request, const spaces::Reports& reports) const {

@@ -29,21 +29,18 @@ void LedgerScanner::Tick() {
 }
 
 void LedgerScanner::Scan(spaces::Replica& replica) {
-  const auto record = [this, group = replica.spec().group, space = replica.spec().name](const std::string& database) {
+  const auto record = [this, group = replica.spec().group](const std::string& problem) {
     problems_.erase(group);
-    if (database.empty()) return;
-    problems_[group] = database + ": the space " + space +
-                       " has transactions with it, but no recovery; run quorate dtx recover --space " + space;
+    if (!problem.empty()) problems_[group] = problem;
   };
   // The replica may run on a worker thread, so the result is posted back.
-  const auto post = [&main = manager_.context().node.executor, record,
-                     alive = lifetime_.token()](std::string database) {
-    main.Post([record, alive, database = std::move(database)] {
-      if (!alive.expired()) record(database);
+  const auto post = [&main = manager_.context().node.executor, record, alive = lifetime_.token()](std::string problem) {
+    main.Post([record, alive, problem = std::move(problem)] {
+      if (!alive.expired()) record(problem);
     });
   };
-  replica.RunOnHost([post](host::GroupHost& host) {
-    if (!host.group().status().installing) FindDatabaseWithoutRecovery(host.machine(), post);
+  replica.RunOnHost([post, space = replica.spec().name](host::GroupHost& host) {
+    if (!host.group().status().installing) FindRecoveryProblem(host.machine(), space, post);
   });
 }
 

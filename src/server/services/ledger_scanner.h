@@ -1,8 +1,5 @@
-// LedgerScanner finds the spaces that have SQL transactions but no recovery.
-//
-// A client of a space records its SQL transactions in that space, but `serve --databases` recovers only `default`. If
-// nobody runs `quorate dtx recover --space`, the branches of a client that dies stay prepared. The scanner visits a few
-// local replicas each second, so its cost does not grow with the number of spaces.
+// LedgerScanner finds the spaces whose SQL transactions have no recovery, or a recovery that reports a problem. It
+// visits a few local replicas each second, so its cost does not grow with the number of spaces.
 //
 // Runs on the main thread.
 #pragma once

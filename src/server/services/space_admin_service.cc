@@ -5,6 +5,7 @@
 
 #include "coord/space/errors.h"
 #include "node/config/reserved_ports.h"
+#include "node/membership/old_site.h"
 #include "server/services/call_handler.h"
 #include "server/services/space_messages.h"
 #include "server/services/space_overrides.h"
@@ -20,6 +21,12 @@ Status ChangePolicy(const v1::FleetPolicyRequest& request, coord::PlacementPolic
   if (request.has_moves_at_once()) policy.moves_at_once = request.moves_at_once();
   if (policy.moves_at_once == 0 || policy.moves_at_once > kMovesMax) {
     return Status::InvalidArgument("quorate: 1 to " + std::to_string(kMovesMax) + " spaces may move at once");
+  }
+  if (!request.forget_old_address().empty()) {
+    ASSIGN_OR_RETURN(const HostPort address, ParseAddress(request.forget_old_address()));
+    if (!ForgetOldAddress(address, &policy))
+      return Status::NotFound("quorate: " + address.ToString() +
+                              " is not an address of the old site: quorate doctor lists them");
   }
   if (request.node().empty() && !request.has_zone() && !request.has_drain() && !request.has_role()) return Status::Ok();
   const Result<spaces::NodeInfo> node = spaces::FindNodeByName(nodes, request.node());

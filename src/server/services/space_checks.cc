@@ -20,18 +20,29 @@ bool HasReplicaWithRole(const v1::SpaceInfo& space, std::string_view role) {
                      [role](const auto& replica) { return replica.role() == role; });
 }
 
+bool AreAllVotersBroken(const v1::SpaceInfo& space) {
+  return !space.copies().empty() && std::ranges::all_of(space.copies(), [](const auto& replica) {
+    return replica.never_votes() || replica.role() == "broken";
+  });
+}
+
 struct SpaceProblem {
   health::Severity severity;
   bool (*matches)(const v1::SpaceInfo&);
   const char* description;
   const char* remedy = nullptr;   // Null selects QuotaRemedies.
   const char* command = nullptr;  // The space's name is appended.
+  const char* after_name = "";
 };
 // A space is reported only under the first problem that matches.
 constexpr SpaceProblem kSpaceProblems[] = {
     {health::Severity::kNote, [](const v1::SpaceInfo& space) { return space.state() == "deleting"; }, "not yet deleted",
      "The deletion is waiting for the space's nodes, its open transactions, or disk space for its snapshot",
      "quorate space describe "},
+    {health::Severity::kCritical, AreAllVotersBroken, "no replica can be opened, so clients are refused",
+     "Restore each of these spaces from a backup. Instead of FILE, --from-data-dir DIR tries a copy of its node's data "
+     "directory",
+     "quorate space restore --replace ", " FILE"},
     {health::Severity::kCritical, [](const v1::SpaceInfo& space) { return space.state() == "leaderless"; },
      "no leader, so clients are refused",
      "Bring back the nodes that have its replicas; if they are permanently lost, see quorate space recover --help",
@@ -84,7 +95,7 @@ std::vector<health::Remedy> QuotaRemedies(const v1::SpaceInfo& space) {
 
 std::vector<health::Remedy> RemediesFor(const SpaceProblem& problem, const v1::SpaceInfo& space) {
   if (problem.remedy == nullptr) return QuotaRemedies(space);
-  return {{problem.remedy, problem.command + ShellQuote(space.settings().name())}};
+  return {{problem.remedy, problem.command + ShellQuote(space.settings().name()) + problem.after_name}};
 }
 
 // Returns, for example, "space a" or "spaces a, b and c".

@@ -20,6 +20,7 @@ void PromotionState::RunPending() {
   }
   LogWarn("this standby is now a new cluster. Transactions that are not whole: " +
           std::to_string(report->transactions_size()) + ". The report is in " + report->old_data_path());
+  for (const std::string& line : report->replicas()) LogInfo(line);
   if (const int excess = report->transactions_size() - kTransactionsMax; excess > 0) {
     report->mutable_transactions()->DeleteSubrange(kTransactionsMax, excess);
     report->set_transactions_omitted(excess);
@@ -52,8 +53,14 @@ void StandbyService::StartPromotion(const v1::PromoteStandbyRequest& request, co
   constexpr std::uint64_t kReplyNs = 100 * kMillisecond;  // Lets the response leave before the ports close.
   if (const Status allowed = CheckPromotion(request); !allowed.ok()) return reply(allowed);
   LogWarn("an operator promotes this standby: it restarts as a new cluster");
-  state_.pending = {config_.data_dir, request.bump_revision() == 0 ? kDefaultBump : request.bump_revision(),
-                    UsableReplicas()};
+  PromoteOptions& options = state_.pending.emplace();
+  options.data_dir = config_.data_dir;
+  if (request.bump_revision() != 0) options.bump = request.bump_revision();
+  options.accept_loss = request.accept_data_loss();
+  options.committed = UsableReplicas();
+  for (const auto& [group, replica] : manager_.replicas().all()) {
+    if (replica->withdrawal() == spaces::Replica::Withdrawal::kDiverged) options.quarantined.insert(group);
+  }
   state_.last.reset();
   context_.node.executor.After(kReplyNs, lifetime_.Guard([this] { restart_(); }));
   reply(MakeStatus({}).SerializeAsString());
@@ -82,11 +89,13 @@ std::string StandbyService::ReachableLeader() const {
 }
 
 CommittedIndexes StandbyService::UsableReplicas() const {
-  CommittedIndexes usable{{coord::kSystemGroup, context_.system_group.machine().applied()}};
+  CommittedIndexes usable{{coord::kSystemGroup, {context_.system_group.machine().applied()}}};
   for (const auto& [group, replica] : manager_.replicas().all()) {
     const spaces::Replica::Stats stats = replica->stats();
-    if (stats.applied && replica->withdrawal() != spaces::Replica::Withdrawal::kDiverged) usable[group] = stats.applied;
+    if (stats.applied && replica->withdrawal() != spaces::Replica::Withdrawal::kDiverged)
+      usable[group] = {stats.applied};
   }
+  for (auto& [group, commit] : usable) commit.is_current = manager_.standby_monitor().StalenessNs(group).has_value();
   return usable;
 }
 
@@ -99,12 +108,15 @@ v1::StandbyStatus StandbyService::MakeStatus(const spaces::Reports& reports) con
   if (state_.last) *status.mutable_promotion() = *state_.last;
   if (!status.is_standby()) return status;
   const spaces::Nodes nodes = manager_.repairer().Members();
+  for (const spaces::NodeInfo& node : nodes) {
+    if (node.role == coord::NodeRole::kStandby && !node.reachable) status.add_unreachable_standbys(node.name);
+  }
   const CommittedIndexes usable = UsableReplicas();
   const auto add = [&](std::string_view name, GroupId group) {
     v1::StandbyStatus::Replica& replica = *status.add_replicas();
     replica.set_space(std::string(name));
     replica.set_missing(!usable.contains(group));
-    LogIndex furthest = replica.missing() ? LogIndex() : usable.at(group);
+    LogIndex furthest = replica.missing() ? LogIndex() : usable.at(group).index;
     const auto found = reports.find(group);
     for (const auto& report : found == reports.end() ? std::vector<spaces::ReplicaReport>() : found->second) {
       const spaces::NodeInfo* node = spaces::FindNode(nodes, report.replica);

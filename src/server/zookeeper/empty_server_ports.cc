@@ -67,7 +67,7 @@ void EmptyServerPorts::OpenPeerPort(const ServeConfig& config) {
   options.self = ReplicaId(1);
   options.incarnation = Incarnation(1);
   options.tls = *std::move(tls);
-  options.on_join = [token = config.token, answer = EncodeServerReport(report)](std::string_view request) {
+  options.on_join = [token = config.token, answer = EncodeServerReport(report)](std::string_view request, bool) {
     return DecodeReportRequest(request, token) ? answer : std::string();
   };
   Result<std::unique_ptr<env::TcpTransport>> transport =

@@ -70,6 +70,7 @@ Status Replica::Start(Hooks hooks) {
 
 host::HostOptions Replica::MakeHostOptions(Done on_damage) {
   host::HostOptions options = context_.options.host;
+  options.parent_cluster = options.cluster;
   options.cluster = ClusterId(spec_.group.value);
   options.self = {MemberIdOf(context_.self), spec_.name, {}, {}};
   replica::GroupOptions& group = options.group;

@@ -164,6 +164,13 @@ void ReplicaSet::OnReport(GroupId group, const Replica::Stats& stats) {
 
 void ReplicaSet::MarkBroken(const ReplicaSpec& spec, const Status& reason) {
   LogError("the replica of space " + spec.name + " cannot be opened: " + reason.message());
+  const coord::Space* row = context_.table().Find(spec.group);
+  if ((row != nullptr ? row->voters : spec.voters) == std::vector{spec.self}) {
+    const std::string& name = row != nullptr ? row->name : spec.name;
+    LogError("space " + name + " has no other voter, and serves no client. Restore it with `quorate space restore " +
+             name +
+             " --replace FILE`. Instead of a backup, `--from-data-dir DIR` tries a copy of this node's data directory");
+  }
   if (running_.contains(spec.group)) StopReplica(spec.group);
   broken_[spec.group] = {spec, reason};
 }

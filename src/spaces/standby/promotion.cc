@@ -1,5 +1,6 @@
 #include "spaces/standby/promotion.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/bug.h"
@@ -32,6 +33,12 @@ Status EndConsulSession(host::OfflineMachine& group, const std::string& id) {
 
 }  // namespace
 
+bool MayDecideSqlTransaction(const consensus::Entry& entry) {
+  // A command holds its keys as they are. See txn/sql/ledger.h for the key of an outcome.
+  const std::string_view command = entry.payload.view();
+  return command.find("/outcome", command.find(txn::kLedgerPrefix)) != std::string_view::npos;
+}
+
 // ---- Reading the groups
 
 Status Promotion::Inspect(host::OfflineMachine& group) {
@@ -42,9 +49,21 @@ Status Promotion::Inspect(host::OfflineMachine& group) {
     transaction.id_time_ms = intent.spec.id_time_ms;
     transaction.participants.insert(intent.spec.groups.begin(), intent.spec.groups.end());
     transaction.prepared[group.group()] = attempt;
+    transaction.votes[attempt].push_back(intent.state);
+    CountVotes(intent.spec, &transaction);
   }
   RETURN_IF_ERROR(ReadOutcomes(group));
-  return group.group() == coord::kSystemGroup ? ReadLedger(group) : Status();
+  return ReadLedger(group);
+}
+
+void Promotion::CountVotes(const txn_rows::AttemptSpec& spec, Transaction* transaction) {
+  using Vote = txn_rows::ParticipantState;
+  const std::vector<Vote>& votes = transaction->votes.at(spec.attempt);
+  if (spec.mode != txn_rows::CommitMode::kByVotes || votes.size() != spec.groups.size()) return;
+  const bool compares_hold = std::ranges::all_of(votes, &Vote::compares_hold);
+  if (!std::ranges::all_of(votes, compares_hold ? &Vote::can_run_success : &Vote::can_run_failure)) return;
+  transaction->outcome = compares_hold ? Stage::kCommittedSuccess : Stage::kCommittedFailure;
+  transaction->committed_attempt = spec.attempt;
 }
 
 Status Promotion::ReadOutcomes(host::OfflineMachine& group) {
@@ -86,6 +105,12 @@ Status Promotion::ReadLedger(host::OfflineMachine& group) {
   for (const store::KeyValue& kv : read.kvs)
     values.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
   for (const txn::Entry& entry : txn::ParseEntries(values)) {
+    if (group.group() != coord::kSystemGroup) {
+      if (entry.outcome == txn::Outcome::kOpen)
+        open_in_spaces_.push_back(
+            {entry.id, IncompleteTransaction::State::kUndecidedInSpace, {}, {group.group()}, entry.databases});
+      continue;
+    }
     const std::string key = entry.id + "/" + std::to_string(entry.attempt);
     ledger_[key] = entry;
     if (entry.outcome == txn::Outcome::kOpen) transactions_.try_emplace(key);
@@ -141,7 +166,7 @@ std::optional<IncompleteTransaction> Promotion::Diagnose(const std::string& key,
 }
 
 std::vector<IncompleteTransaction> Promotion::IncompleteTransactions() const {
-  std::vector<IncompleteTransaction> all;
+  std::vector<IncompleteTransaction> all = open_in_spaces_;
   for (const auto& [key, transaction] : transactions_) {
     if (std::optional<IncompleteTransaction> found = Diagnose(key, transaction)) all.push_back(*std::move(found));
   }
@@ -150,15 +175,23 @@ std::vector<IncompleteTransaction> Promotion::IncompleteTransactions() const {
 
 // ---- Changing a group
 
+bool Promotion::CommitsIn(host::OfflineMachine& group) const {
+  if (QUORATE_BUG(promotion_commits_at_used_revisions)) return false;
+  return std::ranges::any_of(group.machine().participant().intents().all(), [this](const auto& entry) {
+    const auto& [attempt, intent] = entry;
+    return intent.state.stage == Stage::kPrepared && txn_rows::IsCommitted(OutcomeOf(intent.spec.id, attempt));
+  });
+}
+
 Status Promotion::Prepare(host::OfflineMachine& group, std::int64_t wall_ns) {
-  for (const coord::Alarm& alarm : group.machine().alarms())  // An alarm would refuse some of the commands below.
-    RETURN_IF_ERROR(group.Execute({{}, coord::AlarmRequest{false, alarm}}).status());
   RETURN_IF_ERROR(FinishTransactions(group));  // First, because their intent locks would block the end of a session.
   return EndSessions(group, wall_ns);
 }
 
 Status Promotion::FinishTransactions(host::OfflineMachine& group) const {
   constexpr txn_rows::ParticipantMask kAllSpaces = UINT32_MAX;  // A sealed part ignores a sender that knows fewer.
+  for (const coord::Alarm& alarm : group.machine().alarms())  // An alarm would refuse some of the commands that follow.
+    RETURN_IF_ERROR(group.Execute({{}, coord::AlarmRequest{false, alarm}}).status());
   std::vector<txn_rows::PartAction> actions;
   for (const auto& [attempt, intent] : group.machine().participant().intents().all()) {
     if (intent.state.stage != Stage::kPrepared) continue;

@@ -110,7 +110,7 @@ class PromotedSpacesTest : public PromotionTest {
   }
   // Returns the incomplete transactions, with "+" before each group that has one and "-" before each that lacks it.
   std::string Promote() {
-    constexpr std::array kStates = {":partial", ":rolled-back", ":undecided", ":decision-lost"};
+    constexpr std::array kStates = {":partial", ":rolled-back", ":undecided", ":decision-lost", ":undecided-in-space"};
     for (host::OfflineMachine& group : groups_) EXPECT_EQ(promotion_.Inspect(group).message(), "");
     for (host::OfflineMachine& group : groups_) EXPECT_EQ(promotion_.Prepare(group, /*wall_ns=*/77).message(), "");
     std::string text;
@@ -154,6 +154,29 @@ TEST_F(PromotedSpacesTest, PreparedPartFollowsTheSpaceThatCommittedTheSameAttemp
   EXPECT_EQ(Keys(3), "failure-sealed+");
 }
 
+TEST_F(PromotedSpacesTest, TransactionThatAllSpacesHavePreparedCommitsOnlyIfItsVotesDecide) {
+  Prepare("votes", {2, 3});
+  Prepare("classic", {2, 3}, Mode::kClassic);
+  Prepare("withdrawn", {2, 3});
+  Act(2, {Action::Type::kWithdraw});
+  Prepare("two-attempts", {2});
+  Prepare("two-attempts", {3});
+  EXPECT_EQ(Promote(), "classic:rolled-back-2-3 two-attempts:rolled-back-2-3 withdrawn:rolled-back-2-3 ");
+  EXPECT_EQ(Keys(2), "votes+");
+  EXPECT_EQ(Keys(3), "votes+");
+}
+
+TEST(MayDecideSqlTransactionTest, IsTrueOnlyForAnOutcomeInTheLedger) {
+  const auto decides = [](const std::string& key) {
+    consensus::Entry entry;
+    entry.payload = Bytes(coord::EncodeCommand({{}, coord::PutRequest{key, {}}}));
+    return MayDecideSqlTransaction(entry);
+  };
+  EXPECT_TRUE(decides("quorate/dtx/t/1700000000000-a/01/outcome"));
+  EXPECT_FALSE(decides("quorate/dtx/t/1700000000000-a/01"));
+  EXPECT_FALSE(decides("game/outcome"));
+}
+
 TEST_F(PromotedSpacesTest, SpaceThatHasForgottenAnOutcomeStillHasTheTransaction) {
   for (const char* name : {"older", "old"}) {
     Prepare(name, {2, 3});
@@ -178,6 +201,7 @@ TEST_F(PromotedSpacesTest, TransactionWithDatabasesFollowsTheLedgerOrElseASpaceT
   Prepare("unknown/1", {3}, Mode::kByLedger);
   Apply(2, coord::PutRequest{"quorate/dtx/t/" + id_prefix_ + "not-in-default/01", {}});
   EXPECT_EQ(Promote(),
+            "not-in-default:undecided-in-space-2 "
             "lagging:partial+1+2-3 lost:decision-lost+2+3-1 nowhere:partial+1-2-3 open:undecided-2-3 "
             "unknown:undecided-2-3 ");
   EXPECT_EQ(Keys(3), "committed/1+lost/1+");

@@ -16,6 +16,8 @@ constexpr std::uint64_t kDrainPollNs = 20 * kMillisecond;
 // A client with SQL databases need not call Finish. A resolver then releases its locks within a second.
 constexpr std::uint64_t kDrainMs = 1'100;
 constexpr std::uint64_t kDrainBackoffNs = kSecond;
+constexpr std::uint64_t kFullDiskWaitNs =
+    3 * kSecond;  // By then a leader with a full disk has stepped aside, if it can.
 
 // Receives the oldest prepared parts of a space, and returns an error if the backup must wait for them.
 using LockVisitor = std::function<Status(GroupId, const std::vector<PreparedPartInfo>&)>;
@@ -161,6 +163,7 @@ struct GateRequest {
   std::vector<GroupId> groups;
   std::uint64_t closed_ms = 0;
   std::uint64_t deadline_ns = 0;
+  std::uint64_t full_disk_deadline_ns = 0;
   std::function<void(Result<BackupGate>)> done;
 };
 
@@ -172,7 +175,10 @@ void CloseAndDrain(TransactionContext& context, const std::shared_ptr<const Gate
   const auto on_drained = [&context, request, gate](const Status& drained) {
     if (drained.ok()) return request->done(gate);
     OpenGate(context, gate, [&context, request, drained](const Status&) {
-      if (context.now_ns() + 2 * kDrainBackoffNs >= request->deadline_ns) return request->done(drained);
+      const bool disks_stay_full =
+          coord::ReasonOf(drained) == coord::Reason::kDiskFull && context.now_ns() >= request->full_disk_deadline_ns;
+      if (disks_stay_full || context.now_ns() + 2 * kDrainBackoffNs >= request->deadline_ns)
+        return request->done(drained);
       context.After(kDrainBackoffNs, [&context, request] { WaitThenClose(context, request); });
     });
   };
@@ -190,9 +196,9 @@ void WaitThenClose(TransactionContext& context, const std::shared_ptr<const Gate
 
 void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupGateLimits limits,
                std::function<void(Result<BackupGate>)> done) {
-  const auto request = std::make_shared<const GateRequest>(
-      GateRequest{std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1),
-                  context.now_ns() + limits.wait_ms * kMillisecond, std::move(done)});
+  const auto request = std::make_shared<const GateRequest>(GateRequest{
+      std::move(groups), std::max<std::uint64_t>(limits.closed_ms, 1), context.now_ns() + limits.wait_ms * kMillisecond,
+      context.now_ns() + kFullDiskWaitNs, std::move(done)});
   context.ReadBarrier(coord::kSystemGroup, 0, [&context, request](const Status& status) {
     if (!status.ok()) return request->done(status);
     if (context.space_context.system_group.machine().feature_level() < coord::kTransactionsLevel)

@@ -35,6 +35,7 @@ struct Arguments {
   std::string steps_file;
   std::string name;
   bool with_parent = false;
+  bool all_spaces = false;
   double limit_seconds = 30;
   RunOptions run;
 };
@@ -87,6 +88,7 @@ int Main(int argc, char** argv) {
       app.add_subcommand("recover", "Resolve prepared transactions that clients left behind. Runs until stopped.");
   add_common_options(recover);
   recover->add_option("--space", arguments.space, "space whose transactions to recover (default: the space `default`)");
+  recover->add_flag("--all-spaces", arguments.all_spaces, "recover the transactions of every space")->group("");
   recover->add_option("--name", arguments.name, "name that identifies this recovery process (default: the host name)");
   // Used by `quorate serve --databases`, which cannot stop this process if it is killed itself.
   recover->add_flag("--with-parent", arguments.with_parent, "exit when the parent process exits")->group("");
@@ -117,8 +119,7 @@ int Main(int argc, char** argv) {
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent) return 0;  // The parent exited before prctl.
   }
-  client::EtcdClient etcd_client(store->endpoints, store->options);
-  RunRecovery(etcd_client, arguments.name.empty() ? HostName() : arguments.name, *databases, g_stop);
+  RunRecovery(*store, arguments.name.empty() ? HostName() : arguments.name, *databases, arguments.all_spaces, g_stop);
   return 0;
 }
 

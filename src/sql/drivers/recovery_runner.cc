@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "client/ledger/ledger_client.h"
 #include "env/posix/posix_clock.h"
+#include "sql/drivers/space_recoveries.h"
 #include "txn/sql/recovery.h"
 #include "txn/sql/report.h"
 
@@ -27,6 +28,8 @@ constexpr std::uint64_t kLockRenewIntervalMs = 4'000;
 constexpr std::uint64_t kCheckIntervalMs = 60'000;  // Between configuration checks, and between repeated warnings.
 constexpr std::uint64_t kReportIntervalMs = 1'000;  // Between updates of the report.
 constexpr std::size_t kForgetBatchSize = 32;        // An entry has four keys, and etcd allows 128 operations per Txn.
+
+constexpr char kForAllSpaces[] = " for all spaces";  // Ends the name under which a member recovers a space.
 
 struct Completion {
   std::uint64_t ticket = 0;
@@ -59,11 +62,8 @@ class CompletionQueue {
 // Runs the requests for one database, in order, on a dedicated thread.
 class DatabaseWorker {
  public:
-  DatabaseWorker(const DatabaseConfig& config, CompletionQueue* completions)
-      : name_(config.name),
-        database_(MakeDatabase(config)),
-        completions_(*completions),
-        thread_([this] { RunLoop(); }) {}
+  explicit DatabaseWorker(const DatabaseConfig& config)
+      : name_(config.name), database_(MakeDatabase(config)), thread_([this] { RunLoop(); }) {}
   ~DatabaseWorker() {
     {
       const std::lock_guard lock(mutex_);
@@ -72,10 +72,14 @@ class DatabaseWorker {
     }
     thread_.join();
   }
-  void Enqueue(txn::RecoveryRequest request) {
+  void Enqueue(txn::RecoveryRequest request, std::shared_ptr<CompletionQueue> completions) {
     const std::lock_guard lock(mutex_);
-    requests_.push_back(std::move(request));
+    requests_.push_back({std::move(request), std::move(completions)});
     condition_.notify_one();
+  }
+  std::vector<txn::PreparedBranch> last_listing() {
+    const std::lock_guard lock(mutex_);
+    return last_listing_;
   }
   // Returns why the database cannot take part, or an empty string.
   std::string config_problem() {
@@ -84,17 +88,22 @@ class DatabaseWorker {
   }
 
  private:
+  struct Job {
+    txn::RecoveryRequest request;
+    std::shared_ptr<CompletionQueue> completions;
+  };
+
   void RunLoop() {
     for (;;) {
-      txn::RecoveryRequest request;
+      Job job;
       {
         std::unique_lock lock(mutex_);
         condition_.wait(lock, [this] { return stopped_ || !requests_.empty(); });
         if (stopped_) return;
-        request = std::move(requests_.front());
+        job = std::move(requests_.front());
         requests_.pop_front();
       }
-      completions_.Push({request.id, Execute(request.body)});
+      job.completions->Push({job.request.id, Execute(job.request.body)});
     }
   }
   txn::RecoveryResponse Execute(const txn::RecoveryRequestBody& operation) {
@@ -107,6 +116,8 @@ class DatabaseWorker {
     }
     CheckConfigIfDue();
     ASSIGN_OR_RETURN(const std::vector<txn::PreparedBranch> prepared, database_->ListPrepared());
+    const std::lock_guard lock(mutex_);
+    last_listing_ = prepared;
     return prepared;
   }
   void CheckConfigIfDue() {
@@ -121,12 +132,12 @@ class DatabaseWorker {
 
   const std::string name_;
   const std::unique_ptr<Database> database_;
-  CompletionQueue& completions_;
   std::uint64_t next_check_ms_ = 0;
   std::mutex mutex_;
   std::condition_variable condition_;
-  std::deque<txn::RecoveryRequest> requests_;
+  std::deque<Job> requests_;
   std::string config_problem_;
+  std::vector<txn::PreparedBranch> last_listing_;
   bool stopped_ = false;
   std::thread thread_;  // Declared last, because the thread uses the other members.
 };
@@ -135,8 +146,8 @@ class DatabaseWorker {
 // the holder's lease. The key's value is the recovery report.
 class RecoveryLock {
  public:
-  RecoveryLock(client::EtcdClient& store, const std::string& name)
-      : store_(store), report_(txn::EncodeReport({name, {}})) {}
+  RecoveryLock(client::EtcdClient& store, const std::string& name, std::string log_prefix)
+      : store_(store), log_prefix_(std::move(log_prefix)), report_(txn::EncodeReport({name, {}})) {}
   ~RecoveryLock() {
     if (lease_ == 0) return;
     etcdserverpb::LeaseRevokeRequest request;
@@ -207,15 +218,31 @@ class RecoveryLock {
         response->succeeded() || (response->responses_size() == 1 && response->responses(0).response_txn().succeeded());
     LogIfChanged(acquired ? "this process is now recovering transactions"
                           : "another process is recovering transactions");
+    if (!acquired) RecordOwnRecovery();
     return acquired;
+  }
+  // If a member and an operator's process want the same space, the operator's wins from then on. It may have other
+  // databases under the same names. Either side records that, because the other may be an older build.
+  void RecordOwnRecovery() {
+    etcdserverpb::RangeRequest request;
+    request.set_key(std::string(txn::kReportKey));
+    const auto holder = store_.Range(request);
+    const auto is_member = [](const std::string& report) {
+      return txn::ParseReport(report).reporter.ends_with(kForAllSpaces);
+    };
+    if (!holder.ok() || holder->kvs().empty() || is_member(holder->kvs(0).value()) == is_member(report_)) return;
+    etcdserverpb::PutRequest put;
+    put.set_key(std::string(txn::kOwnRecoveryKey));
+    (void)store_.Put(put);  // After a failure, the next attempt to take the lock repeats this.
   }
   void LogIfChanged(std::string message) {
     if (message == last_message_) return;
-    LogInfo(message);
+    LogInfo(log_prefix_ + message);
     last_message_ = std::move(message);
   }
 
   client::EtcdClient& store_;
+  const std::string log_prefix_;
   std::string report_;
   std::int64_t lease_ = 0;
   std::uint64_t last_renew_ms_ = 0;
@@ -267,7 +294,7 @@ txn::RecoveryResponse ExecuteOnLedger(client::LedgerClient& ledger, const txn::R
 // Logs the problems that need an operator. Each is logged once, except that database errors repeat every minute.
 class ProblemLogger {
  public:
-  void LogProblems(const std::map<std::string, txn::DatabaseReport>& reports) {
+  void LogProblems(const std::string& prefix, const std::map<std::string, txn::DatabaseReport>& reports) {
     std::set<std::string> problems;
     for (const auto& [name, report] : reports) {
       if (!report.problem.empty()) problems.insert(name + ": " + report.problem);
@@ -283,7 +310,7 @@ class ProblemLogger {
         problems.insert(name + " holds " + stray.raw_name + " of a transaction that the store does not know (" +
                         stray.name->transaction +
                         "): was the database or the store restored? Commit or roll back the branch in the database, or "
-                        "use `quorate dtx resolve`");
+                        "use `quorate dtx resolve ID commit|abort --why REASON`");
       }
       for (const std::string& id : report.missing) {
         std::string message = name;
@@ -299,7 +326,7 @@ class ProblemLogger {
       }
     }
     for (const std::string& line : problems) {
-      if (!logged_.contains(line)) LogWarn(line);
+      if (!logged_.contains(line)) LogWarn(prefix + line);
     }
     logged_ = std::move(problems);
   }
@@ -309,30 +336,71 @@ class ProblemLogger {
   std::uint64_t last_repeat_ms_ = 0;
 };
 
-}  // namespace
+using DatabaseWorkers = std::map<std::string, std::unique_ptr<DatabaseWorker>>;
 
-std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config) {
-  return config.kind == "mariadb" ? MakeMariaDb(config) : MakePostgres(config);
+// The ids of the ledgers of all spaces. Thread-safe.
+class KnownLedgers {
+ public:
+  void Set(std::set<std::string> ids) {
+    const std::lock_guard lock(mutex_);
+    ids_ = std::move(ids);
+  }
+  bool IsMissing(const std::string& id) {
+    const std::lock_guard lock(mutex_);
+    return !ids_.empty() && !ids_.contains(id);
+  }
+
+ private:
+  std::mutex mutex_;
+  std::set<std::string> ids_;  // Empty until the spaces have been searched.
+};
+
+struct LedgerRun {
+  std::string log_prefix;
+  std::atomic<bool> holds_lock = false;
+  KnownLedgers ledgers = {};
+};
+
+// Returns true if a member must leave the space alone, or cannot find that out.
+bool HasOwnRecovery(client::EtcdClient& store) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(std::string(txn::kOwnRecoveryKey));
+  const auto response = store.Range(request);
+  return !response.ok() || !response->kvs().empty();
 }
 
-void RunRecovery(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
-                 const std::atomic<bool>& stop) {
-  const txn::RecoveryOptions options;
-  CompletionQueue completions;
-  std::map<std::string, std::unique_ptr<DatabaseWorker>> workers;
-  std::vector<std::string> names;
-  for (const DatabaseConfig& config : databases) {
-    workers[config.name] = std::make_unique<DatabaseWorker>(config, &completions);
-    names.push_back(config.name);
+// A restore can lose a space's whole ledger. Such a branch looks like one of another cluster, so it is only reported.
+void AddBranchesOfLostLedgers(const DatabaseWorkers& workers, KnownLedgers& ledgers, txn::RecoveryReport* report) {
+  for (const auto& [database, worker] : workers) {
+    for (const txn::PreparedBranch& branch : worker->last_listing()) {
+      if (branch.name && ledgers.IsMissing(branch.name->service) && report->unknown.size() < txn::kUnknownBranchesMax)
+        report->unknown.push_back({branch.name->transaction, branch.name->attempt, database, branch.name->service});
+    }
   }
-  RecoveryLock recovery_lock(store, name);
+}
+
+// Recovers the transactions of one space until `stop` becomes true.
+void RecoverLedger(client::EtcdClient& store, const std::string& name, const DatabaseWorkers& workers,
+                   const std::atomic<bool>& stop, LedgerRun* run) {
+  const txn::RecoveryOptions options;
+  const auto completions = std::make_shared<CompletionQueue>();
+  std::vector<std::string> names;
+  for (const auto& [database, worker] : workers) names.push_back(database);
+  bool was_restored = false;
+  std::uint64_t next_owner_check_ms = 0;
+  RecoveryLock recovery_lock(store, name, run->log_prefix);
   ProblemLogger problem_logger;
   client::LedgerClient ledger(store);
   std::optional<txn::Recovery> recovery;
   std::uint64_t last_identify_ms = 0;
   std::uint64_t last_report_ms = 0;
   while (!stop) {
-    if (!recovery_lock.AcquireOrRenew()) {
+    if (name.ends_with(kForAllSpaces) && env::MonotonicMs() >= next_owner_check_ms) {
+      if (HasOwnRecovery(store)) return;
+      next_owner_check_ms = env::MonotonicMs() + kLockRenewIntervalMs;
+    }
+    run->holds_lock = recovery_lock.AcquireOrRenew();
+    if (!run->holds_lock) {
       std::this_thread::sleep_for(milliseconds(500));
       continue;
     }
@@ -340,35 +408,61 @@ void RunRecovery(client::EtcdClient& store, const std::string& name, const std::
       ledger.InvalidateIdentity();
       const Result<txn::LedgerIdentity> identity = ledger.Identify();
       if (!identity.ok()) {
-        LogWarn("the ledger cannot be read: " + identity.status().message());
+        LogWarn(run->log_prefix + "the ledger cannot be read: " + identity.status().message());
         std::this_thread::sleep_for(std::chrono::seconds(1));
         continue;
       }
       if (!recovery) recovery.emplace(identity->service, identity->restore_revision, names, options);
       recovery->SetRestoreRevision(identity->restore_revision);
+      was_restored = identity->restore_revision != 0;
       last_identify_ms = env::MonotonicMs();
     }
     for (txn::RecoveryRequest& request : recovery->TakeRequests(env::MonotonicMs())) {
       const auto* list = std::get_if<txn::ListPreparedRequest>(&request.body);
       const auto* end = std::get_if<txn::EndBranchRequest>(&request.body);
       if (list == nullptr && end == nullptr) {
-        completions.Push({request.id, ExecuteOnLedger(ledger, request.body, options.page_size)});
+        completions->Push({request.id, ExecuteOnLedger(ledger, request.body, options.page_size)});
       } else {
-        workers.at(list != nullptr ? list->database : end->database)->Enqueue(std::move(request));
+        workers.at(list != nullptr ? list->database : end->database)->Enqueue(std::move(request), completions);
       }
     }
-    if (std::optional<Completion> completion = completions.Pop(milliseconds(200))) {
+    if (std::optional<Completion> completion = completions->Pop(milliseconds(200))) {
       recovery->OnResponse(completion->ticket, completion->answer, env::MonotonicMs(), env::WallMs());
     }
     if (env::MonotonicMs() < last_report_ms + kReportIntervalMs) continue;
     last_report_ms = env::MonotonicMs();
-    problem_logger.LogProblems(recovery->reports());
+    problem_logger.LogProblems(run->log_prefix, recovery->reports());
     txn::RecoveryReport report = txn::MakeReport(name, recovery->reports());
     for (txn::DatabaseSummary& line : report.databases) {
       if (line.problem.empty()) line.problem = workers.at(line.name)->config_problem();
     }
+    if (was_restored) AddBranchesOfLostLedgers(workers, run->ledgers, &report);
     recovery_lock.PublishReport(report);
   }
+}
+
+}  // namespace
+
+std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config) {
+  return config.kind == "mariadb" ? MakeMariaDb(config) : MakePostgres(config);
+}
+
+void RunRecovery(const client::StoreAccess& store, const std::string& name,
+                 const std::vector<DatabaseConfig>& databases, bool all_spaces, const std::atomic<bool>& stop) {
+  DatabaseWorkers workers;
+  for (const DatabaseConfig& config : databases) workers[config.name] = std::make_unique<DatabaseWorker>(config);
+  const auto recover_space = [&](const std::string& space, client::EtcdClient& client, const std::atomic<bool>& end) {
+    LedgerRun space_run{.log_prefix = "--space " + space + ": "};
+    RecoverLedger(client, name + kForAllSpaces, workers, end, &space_run);
+  };
+  LedgerRun run;
+  std::jthread spaces;
+  if (all_spaces)
+    spaces = std::jthread([&] {
+      RecoverSpaces(store, recover_space, std::bind_front(&KnownLedgers::Set, &run.ledgers), run.holds_lock, stop);
+    });
+  client::EtcdClient client(store.endpoints, store.options);
+  RecoverLedger(client, name, workers, stop, &run);
 }
 
 }  // namespace quorate::drivers

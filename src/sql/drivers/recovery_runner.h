@@ -1,8 +1,8 @@
 // Runs the recovery of SQL transactions (txn/sql/recovery.h), which ends the prepared branches that applications have
 // left behind. Only the process that holds a lock in the store is active. If it dies, another one takes over.
 //
-// Each database has its own thread, so that an unresponsive database does not delay the others. Everything else runs on
-// the calling thread.
+// Each database has its own thread, so that an unresponsive database does not delay the others. Each further space has
+// its own thread too, and shares the connections to the databases.
 #pragma once
 
 #include <atomic>
@@ -13,13 +13,15 @@
 #include "base/result.h"
 #include "client/etcd_client.h"
 #include "sql/drivers/database.h"
+#include "sql/steps/space_txn_client.h"
 
 namespace quorate::drivers {
 
 std::unique_ptr<Database> MakeDatabase(const DatabaseConfig& config);
 
 // Runs until `stop` becomes true. `name` identifies this process in the recovery report (txn/sql/report.h).
-void RunRecovery(client::EtcdClient& store, const std::string& name, const std::vector<DatabaseConfig>& databases,
-                 const std::atomic<bool>& stop);
+// With `all_spaces`, the process that recovers `default` also recovers the other spaces.
+void RunRecovery(const client::StoreAccess& store, const std::string& name,
+                 const std::vector<DatabaseConfig>& databases, bool all_spaces, const std::atomic<bool>& stop);
 
 }  // namespace quorate::drivers

@@ -28,6 +28,19 @@ std::uint64_t RecoveryReport::oldest_ms() const {
   return oldest;
 }
 
+std::vector<std::string> RecoveryReport::Problems() const {
+  std::vector<std::string> problems;
+  for (const DatabaseSummary& line : databases) {
+    if (!line.problem.empty()) problems.push_back(line.name + ": " + line.problem);
+    const auto first = std::ranges::find(unknown, line.name, &UnknownBranch::database);
+    if (first == unknown.end() && line.needs_operator == 0) continue;
+    problems.push_back(line.name + ": it " + std::string(kNeedsOperatorProblem) +
+                       (first == unknown.end() ? ", because the store was restored"
+                                               : ", because the store does not know " + first->id));
+  }
+  return problems;
+}
+
 RecoveryReport MakeReport(std::string reporter, const std::map<std::string, DatabaseReport>& reports) {
   RecoveryReport report{OneLine(std::move(reporter)), {}};
   for (const auto& [name, database] : reports) {
@@ -45,6 +58,10 @@ RecoveryReport MakeReport(std::string reporter, const std::map<std::string, Data
       }
     }
     report.databases.push_back(std::move(line));
+    for (std::size_t i = 0; i < std::min(database.unknown_branches.size(), kUnknownBranchesMax); ++i) {
+      if (const std::optional<BranchName>& branch = database.unknown_branches[i].name)
+        report.unknown.push_back({branch->transaction, branch->attempt, name});
+    }
   }
   return report;
 }
@@ -57,6 +74,9 @@ std::string EncodeReport(const RecoveryReport& report) {
             (line.missing == 0 ? "" : " missing=" + std::to_string(line.missing)) +
             (line.problem.empty() ? "" : " why=" + line.problem) + "\n";
   }
+  for (const UnknownBranch& branch : report.unknown)
+    text += "unknown=" + branch.id + " attempt=" + std::to_string(branch.attempt) + " in=" + branch.database +
+            " ledger=" + branch.lost_ledger + "\n";
   return text;
 }
 
@@ -66,6 +86,12 @@ RecoveryReport ParseReport(std::string_view text) {
     const std::string_view line = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), line.size() + 1));
     if (line.starts_with("by=")) report.reporter = line.substr(3);
+    if (line.starts_with("unknown=")) {
+      UnknownBranch branch{std::string(ParseField(line, "unknown")),
+                           ParseLeadingInteger<std::uint32_t>(ParseField(line, "attempt")),
+                           std::string(ParseField(line, "in")), std::string(ParseField(line, "ledger"))};
+      if (IdTimeMs(branch.id) && IsDatabaseName(branch.database)) report.unknown.push_back(std::move(branch));
+    }
     const std::string_view name = ParseField(line, "database");
     if (!IsDatabaseName(name)) continue;
     report.databases.push_back({std::string(name), ParseLeadingInteger<std::uint64_t>(ParseField(line, "prepared")),

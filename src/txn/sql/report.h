@@ -17,6 +17,8 @@
 namespace quorate::txn {
 
 inline constexpr std::string_view kReportKey = "quorate/dtx/recovering";
+// Exists in a space for which an operator runs a recovery. The members then leave that space alone.
+inline constexpr std::string_view kOwnRecoveryKey = "quorate/dtx/own-recovery";
 
 struct DatabaseSummary {
   std::string name;
@@ -27,10 +29,23 @@ struct DatabaseSummary {
   std::uint64_t missing = 0;         // Transactions that an operator has decided, but that had no branch here.
   friend bool operator==(const DatabaseSummary&, const DatabaseSummary&) = default;
 };
+// A prepared branch of a transaction that the ledger lacks, for example because it began just before a promotion.
+struct UnknownBranch {
+  std::string id;
+  std::uint32_t attempt = 1;
+  std::string database;
+  std::string lost_ledger = {};  // Set if no space has the ledger. The branch must then be ended in the database.
+  friend bool operator==(const UnknownBranch&, const UnknownBranch&) = default;
+};
+inline constexpr std::string_view kNeedsOperatorProblem = "holds a prepared transaction that an operator must decide";
+inline constexpr std::size_t kUnknownBranchesMax = 100;
+
 struct RecoveryReport {
   std::string reporter;  // Names the recovery process.
   std::vector<DatabaseSummary> databases;
-  std::uint64_t oldest_ms() const;  // The minimum over all databases, or 0 if no branch is prepared.
+  std::vector<UnknownBranch> unknown = {};    // At most 100 for each database.
+  std::vector<std::string> Problems() const;  // Returns lines of the form "DATABASE: problem".
+  std::uint64_t oldest_ms() const;            // The minimum over all databases, or 0 if no branch is prepared.
   friend bool operator==(const RecoveryReport&, const RecoveryReport&) = default;
 };
 

@@ -238,26 +238,6 @@ void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHe
   if (!view && local.report.members.size() > (local.running ? 0 : 1)) out->push_back(DiagnosePeerPorts(local));
 }
 
-void DiagnoseBackups(const BackupFolder& folder, std::int64_t age_max, Findings* out) {
-  // The files in the folder are better evidence than the members' memory of their last backup.
-  std::erase_if(*out, [](const Finding& entry) { return entry.check == Check::kBackup; });
-  if (folder.newest.empty()) {
-    out->push_back({Severity::kWarning,
-                    Check::kBackup,
-                    "",
-                    Concat("there is no backup in ", folder.path, folder.error.empty() ? "" : ": ", folder.error),
-                    {health::BackupRemedy(folder.path)}});
-  } else if (folder.age_seconds > age_max) {
-    out->push_back(
-        {Severity::kWarning,
-         Check::kBackup,
-         "",
-         Concat("the newest backup in ", folder.path, " is ", health::FormatSeconds(folder.age_seconds), " old"),
-         {health::BackupRemedy(folder.path),
-          {"Check that this backup can be restored", Concat("quorate snapshot verify ", ShellQuote(folder.newest))}}});
-  }
-}
-
 // Makes the suggested commands work on a member that has no etcd port.
 void AddDataDirToRemedies(const std::string& data_dir, Findings* findings) {
   for (Finding& finding : *findings) {
@@ -286,7 +266,9 @@ Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options) {
     }
   }
   if (facts.local) DiagnoseLocalMember(*facts.local, view, &findings);
-  if (facts.backups) DiagnoseBackups(*facts.backups, options.backup_age_seconds, &findings);
+  if (facts.backups)
+    DiagnoseBackups(*facts.backups, facts, view ? view->best_report().cluster : ClusterId(), options.backup_age_seconds,
+                    &diagnosis);
   findings.insert(findings.end(), facts.spaces.begin(), facts.spaces.end());
   health::HealthReport self;
   self.name = "this command";

@@ -21,9 +21,14 @@ struct DiagnoseOptions {
 
 struct Diagnosis {
   std::string summary;
-  health::Findings findings;  // Most severe first.
+  health::Findings findings;       // Most severe first.
+  std::string newest_backup = {};  // Describes the newest backup of the cluster in the folder, if there is one.
 };
 
 Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options);
+
+// Checks that `folder` has a recent backup of each space. `cluster` is zero if no member has responded.
+void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, ClusterId cluster, std::int64_t age_max_seconds,
+                     Diagnosis* diagnosis);
 
 }  // namespace quorate::cli::doctor

@@ -38,7 +38,7 @@ health::Remedy ListFailureRemedy(const Status& failure, const ProbeResult& probe
 
 }  // namespace
 
-Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection) {
+Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connection) {
   const std::string selected_space = std::exchange(connection.space, {});
   // Query the member that relayed the most health reports, because it is in contact with the most peers.
   const ProbeResult* best = nullptr;
@@ -64,6 +64,10 @@ Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments 
     const auto is_other = [&](const v1::SpaceInfo& space) { return space.settings().name() != selected_space; };
     spaces.erase(std::remove_if(spaces.begin(), spaces.end(), is_other), spaces.end());
     if (spaces.empty() && !only_default) return coord::errors::NoSuchSpace(selected_space);
+  }
+  for (const v1::SpaceInfo& space : list->spaces()) {
+    if (space.state() != "deleting" && space.state() != "restoring")
+      facts.serving_spaces.push_back({GroupId(space.id()), space.settings().name(), space.created_unix_ms()});
   }
   health::Findings findings = server::CheckSpaces(*list, facts.wall_ms);
   std::ranges::move(server::CheckZones(*list, selected_space.empty() || only_default), std::back_inserter(findings));

@@ -112,7 +112,8 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
     facts.certificates = scanner.Scan();
   }
   if (inspect_local) InspectLocalMember(arguments, config, &facts);
-  if (!arguments.backups.empty()) facts.backups = ReadBackupFolder(arguments.backups, facts.wall_ms);
+  if (!arguments.backups.empty())
+    facts.backups = BackupFolder{arguments.backups, server::ListBackupFiles(arguments.backups)};
   ASSIGN_OR_RETURN(facts.spaces, DiagnoseSpaces(facts, socket.value_or(arguments.connection)));
   if (arguments.connection.space.empty()) return facts;
   for (ProbeResult& probe : facts.probes) {

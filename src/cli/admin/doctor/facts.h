@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/restore/backup_identity.h"
 #include "monitor/health/finding.h"
 #include "monitor/health/health_report.h"
 
@@ -37,9 +38,13 @@ struct LocalMember {
 
 struct BackupFolder {
   std::string path;
-  std::string error;   // Set if the folder cannot be read.
-  std::string newest;  // Path of the newest backup. Empty if there is none.
-  std::int64_t age_seconds = 0;
+  Result<std::vector<server::BackupFile>> files;  // Newest first.
+};
+
+struct ServingSpace {
+  GroupId group;
+  std::string name;
+  std::int64_t created_ms = 0;
 };
 
 struct Facts {
@@ -49,7 +54,8 @@ struct Facts {
   std::optional<LocalMember> local;
   std::optional<BackupFolder> backups;
   health::Findings spaces;
-  bool needs_admin_socket = false;  // The local member responded on its admin socket, and has no etcd port.
+  std::vector<ServingSpace> serving_spaces;  // Those that the doctor was asked about, without `default`.
+  bool needs_admin_socket = false;           // The local member responded on its admin socket, and has no etcd port.
 };
 
 }  // namespace quorate::cli::doctor

@@ -25,13 +25,13 @@ void ProbeDefaultClientPorts(const LocalMember& local, const ConnectionArguments
 // Tries to connect to the peer port of every other member, and records the results in `local->report.members`.
 void ProbePeerPorts(double timeout_seconds, LocalMember* local);
 
-// These two functions report errors in the value that they return.
+// Reports errors in the value that it returns.
 LocalMember ReadDataDirectory(const std::string& path);
-BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms);
 
 // Returns the findings for all spaces, or only for the space that `connection` selects. If the space list cannot be
 // fetched, the result is a single note. Fails if the selected space does not exist. The list comes from
-// `connection` if that is an admin socket, and otherwise from a member that responded to a probe.
-Result<health::Findings> DiagnoseSpaces(const Facts& facts, ConnectionArguments connection);
+// `connection` if that is an admin socket, and otherwise from a member that responded to a probe. Also fills in
+// facts.serving_spaces.
+Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connection);
 
 }  // namespace quorate::cli::doctor

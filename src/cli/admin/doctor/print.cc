@@ -11,6 +11,7 @@ namespace quorate::cli::doctor {
 std::string FormatAsText(const Diagnosis& diagnosis) {
   using health::Concat;
   std::string text = Concat(VerdictOf(diagnosis.findings), ": ", Printable(diagnosis.summary), "\n");
+  if (!diagnosis.newest_backup.empty()) text += Concat("newest backup: ", Printable(diagnosis.newest_backup), "\n");
   for (const health::Finding& finding : diagnosis.findings) {
     text += Concat("\n", SeverityName(finding.severity), " [", CheckName(finding.check), "] ",
                    Printable(finding.message), "\n");
@@ -40,6 +41,7 @@ std::string FormatAsJsonLine(const Diagnosis& diagnosis) {
   }
   JsonObject line;
   line.Add("verdict", VerdictOf(diagnosis.findings)).Add("summary", Printable(diagnosis.summary));
+  if (!diagnosis.newest_backup.empty()) line.Add("newest_backup", Printable(diagnosis.newest_backup));
   return line.Add("findings", findings).Line() + "\n";
 }
 

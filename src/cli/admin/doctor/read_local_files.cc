@@ -1,4 +1,4 @@
-// Implements ReadDataDirectory and ReadBackupFolder, which gather.h declares.
+// Implements ReadDataDirectory, which gather.h declares.
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -84,13 +83,6 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
   return State::kDamaged;
 }
 
-// Prefers the time in the file name to the modification time, which changes when a backup is copied.
-std::int64_t BackupUnixTime(const fs::path& snapshot, const struct stat& file) {
-  std::tm time{};
-  const std::string name = snapshot.filename();
-  return ::strptime(name.c_str(), "quorate-%Y%m%dT%H%M%S", &time) != nullptr ? ::timegm(&time) : file.st_mtime;
-}
-
 }  // namespace
 
 LocalMember ReadDataDirectory(const std::string& path) {
@@ -102,23 +94,6 @@ LocalMember ReadDataDirectory(const std::string& path) {
   local.root_owned_file = FindRootOwnedFile(path);
   local.state = ReadIdentity(path, &local);
   return local;
-}
-
-BackupFolder ReadBackupFolder(const std::string& path, std::int64_t wall_ms) {
-  BackupFolder folder;
-  folder.path = path;
-  std::error_code error;
-  for (fs::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error)) {
-    struct stat file {};
-    const bool snapshot = entry->path().extension() == ".snap" || entry->path().extension() == ".db";
-    if (!snapshot || ::stat(entry->path().c_str(), &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0) continue;
-    const std::int64_t age = wall_ms / 1000 - BackupUnixTime(entry->path(), file);
-    if (!folder.newest.empty() && age >= folder.age_seconds) continue;
-    folder.newest = entry->path();
-    folder.age_seconds = age;
-  }
-  if (error) folder.error = error.message();
-  return folder;
 }
 
 }  // namespace quorate::cli::doctor

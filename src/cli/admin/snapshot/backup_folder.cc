@@ -10,8 +10,11 @@
 #include <thread>
 #include <utility>
 
+#include "backup/restore/backup_identity.h"
+#include "backup/restore/restore_source.h"
 #include "base/quantities.h"
 #include "cli/admin/snapshot/backup_program.h"
+#include "cli/common/incoming_file.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
@@ -23,38 +26,116 @@ namespace {
 
 constexpr std::string_view kBackupNamePattern = "quorate-########T######Z.snap";
 constexpr std::string_view kPendingFolder = "pending";
+constexpr char kReservationSuffix[] = ".lock";
 constexpr std::chrono::seconds kBackupRetryDelay(60);
 
-std::vector<std::string> ListMatchingFiles(const std::string& folder, std::string_view pattern) {
+// Returns what follows the name of a backup in the name of `path`, or nullopt if it does not begin with one.
+std::optional<std::string> SuffixAfterBackupName(const std::filesystem::path& path) {
   const auto matches = [](char c, char expected) { return expected == '#' ? c >= '0' && c <= '9' : c == expected; };
-  std::vector<std::string> paths;
-  std::error_code error;
-  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end; entry.increment(error)) {
-    const std::string name = entry->path().filename();
-    if (std::equal(name.begin(), name.end(), pattern.begin(), pattern.end(), matches)) paths.push_back(entry->path());
-  }
-  std::sort(paths.begin(), paths.end());
-  return paths;
+  const std::string name = path.filename();
+  if (!std::ranges::equal(name.substr(0, kBackupNamePattern.size()), kBackupNamePattern, matches)) return std::nullopt;
+  return name.substr(kBackupNamePattern.size());
 }
 
-// A backup whose name is later than `newest` means that the clock is or was wrong. Such a backup is kept and does not
-// count toward `keep_count`.
-int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
-  std::vector<std::string> old_backups = ListBackups(plan.folder);
-  old_backups.erase(std::upper_bound(old_backups.begin(), old_backups.end(), newest), old_backups.end());
-  if (plan.keep_count == 0 || old_backups.size() <= plan.keep_count) return kExitGood;
-  const std::string oldest_kept = old_backups[old_backups.size() - plan.keep_count];
-  old_backups.resize(old_backups.size() - plan.keep_count);
-  for (const std::string& part : ListMatchingFiles(plan.folder, std::string(kBackupNamePattern) + ".part")) {
-    if (part < oldest_kept) old_backups.push_back(part);  // Left by a run that was killed.
+// Removes what killed runs have left in `folder`.
+void RemoveAbandonedFiles(const std::string& folder) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end; entry.increment(error)) {
+    const std::string suffix = SuffixAfterBackupName(entry->path()).value_or("");
+    if (suffix.ends_with(".part") || suffix == kReservationSuffix) TemporaryFile::RemoveIfAbandoned(entry->path());
   }
+}
+
+// Names have a resolution of one second, so a run waits until it has one to itself.
+Result<std::unique_ptr<TemporaryFile>> ReserveBackupName(const std::string& folder) {
+  env::AsioExecutor executor;
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(folder, executor));
+  for (; Interrupted() == 0; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+    std::string time = FormatTime(env::PosixClock().WallNs());
+    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });  // Some file systems do not allow colons.
+    const std::string name = "quorate-" + time + ".snap";
+    ASSIGN_OR_RETURN(auto reservation,
+                     TemporaryFile::Create(std::filesystem::path(folder) / (name + kReservationSuffix)));
+    if (reservation != nullptr && !disk->Exists(name)) return reservation;
+  }
+  return Status(StatusCode::kCancelled, "interrupted");
+}
+
+bool IsSameSeries(const server::BackupIdentity& older, const server::BackupIdentity& newer) {
+  if (older.last_index > newer.last_index) return false;  // A cluster that starts again on empty disks keeps its id.
+  if (older.has_default() && newer.has_default()) return older.cluster == newer.cluster;
+  return older.spaces.begin()->first == newer.spaces.begin()->first;  // The id of a space is unique among all clusters.
+}
+
+bool HasIntactPart(const std::string& path, GroupId group) {
+  const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(path);
+  if (parts.ok() && parts->empty()) return server::FromPart(path, server::WholeFile(), {}).ok();
+  return parts.ok() && std::ranges::any_of(*parts, [&](const server::SpaceFilePart& part) {
+           const GroupId saved = part.space ? part.space->group : coord::kSystemGroup;
+           return saved == group && part.log_bytes == 0 && server::FromPart(path, part, {}).ok();
+         });
+}
+
+// Returns a space of `old` that none of the `kept` backups can stand in for. The first of them was just verified.
+std::optional<std::string> FindSpaceOnlyIn(const server::BackupIdentity& old,
+                                           const std::vector<server::BackupFile>& kept) {
+  for (const auto& space : old.spaces) {
+    const auto stands_in = [&](const server::BackupFile& newer) {
+      const bool has_space =
+          newer.identity->spaces.contains(space.first) && (old.inconsistent || !newer.identity->inconsistent);
+      return has_space && (&newer == &kept.front() || HasIntactPart(newer.path, space.first));
+    };
+    if (std::ranges::none_of(kept, stands_in)) return space.second;
+  }
+  return std::nullopt;
+}
+
+// A backup that is later than `newest` comes from another run or a wrong clock. It is kept, and does not count.
+int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
+  RemoveAbandonedFiles(plan.folder);
+  if (plan.keep_count == 0) return kExitGood;
+  const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(plan.folder);
+  if (!files.ok()) return FailToRun("snapshot save", files.status().message());
+  std::vector<server::BackupFile> kept;
   int exit = kExitGood;
-  for (const std::string& path : old_backups) {
+  for (const server::BackupFile& file : *files) {
+    if (SuffixAfterBackupName(file.path) != "" || (kept.empty() && file.path != newest)) continue;
+    if (!file.identity.ok()) {
+      const StatusCode code = file.identity.status().code();
+      const bool is_unusable = code == StatusCode::kDataLoss || code == StatusCode::kInvalidArgument;
+      if (!is_unusable || kept.size() < plan.keep_count) continue;
+    } else if (!kept.empty() && !IsSameSeries(*file.identity, *kept.front().identity)) {
+      continue;
+    } else if (kept.size() < plan.keep_count) {
+      kept.push_back(file);
+      continue;
+    } else if (const std::optional<std::string> space = FindSpaceOnlyIn(*file.identity, kept)) {
+      std::fprintf(stderr, "Kept %s, the newest good backup of the space %s.\n", file.path.c_str(), space->c_str());
+      kept.push_back(file);
+      continue;
+    }
     std::error_code error;
-    std::filesystem::remove(path, error);
-    if (error) exit = FailToRun("snapshot save", "cannot remove " + path + ": " + error.message());
+    std::filesystem::remove(file.path, error);
+    if (error) {
+      exit = FailToRun("snapshot save", "cannot remove " + file.path + ": " + error.message());
+    } else {
+      std::fprintf(stderr, "Removed %s, which held %s.\n", file.path.c_str(),
+                   file.identity.ok() ? file.identity->ToString().c_str() : "no usable backup");
+    }
   }
   return exit;
+}
+
+// Removes the backups before `newest` whose program has failed.
+void RemoveFailedBackups(const env::Disk& folder, const std::filesystem::path& newest) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(newest.parent_path(), error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::filesystem::path& path = entry->path();
+    const bool is_in_use = folder.Exists(path.filename().string() + kReservationSuffix);
+    if (std::error_code ignored; SuffixAfterBackupName(path) == "" && path < newest && !is_in_use)
+      std::filesystem::remove(path, ignored);
+  }
 }
 
 int SaveThroughProgram(const BackupPlan& plan, const std::string& name,
@@ -66,11 +147,9 @@ int SaveThroughProgram(const BackupPlan& plan, const std::string& name,
   const std::filesystem::path pending = std::filesystem::path(plan.folder) / kPendingFolder;
   const std::string file = pending / name;
   if (const int saved = save(file); saved != kExitGood) return saved;
-  for (const char* suffix : {"", ".part"}) {  // A killed run leaves a partial file.
-    for (const std::string& earlier : ListMatchingFiles(pending, std::string(kBackupNamePattern) + suffix)) {
-      if (std::error_code ignored; earlier < file) std::filesystem::remove(earlier, ignored);
-    }
-  }
+  RemoveAbandonedFiles(plan.folder);
+  RemoveAbandonedFiles(pending);
+  RemoveFailedBackups(**folder, file);
   const auto version = [&file] {
     std::error_code ignored;
     return std::pair(std::filesystem::file_size(file, ignored), std::filesystem::last_write_time(file, ignored));
@@ -86,11 +165,16 @@ int SaveThroughProgram(const BackupPlan& plan, const std::string& name,
   return kExitGood;
 }
 
-}  // namespace
-
-std::vector<std::string> ListBackups(const std::string& folder) {
-  return ListMatchingFiles(folder, kBackupNamePattern);
+int SaveUnderNewName(const BackupPlan& plan, const std::function<int(const std::string& file)>& save,
+                     const std::function<void(const std::string& file)>& confirm, std::string* file) {
+  const Result<std::unique_ptr<TemporaryFile>> reservation = ReserveBackupName(plan.folder);
+  if (!reservation.ok()) return FailToRun("snapshot save", reservation.status().message());
+  const std::string name = (*reservation)->path().stem();
+  *file = std::filesystem::path(plan.folder) / name;
+  return plan.program.empty() ? save(*file) : SaveThroughProgram(plan, name, save, confirm);
 }
+
+}  // namespace
 
 int SaveBackups(const BackupPlan& plan, const std::function<int(const std::string& file)>& save,
                 const std::function<void(const std::string& file)>& confirm) {
@@ -98,15 +182,13 @@ int SaveBackups(const BackupPlan& plan, const std::function<int(const std::strin
   const std::chrono::seconds interval(plan.interval_seconds);
   while (Interrupted() == 0) {
     const auto start = std::chrono::steady_clock::now();
-    std::string time = FormatTime(env::PosixClock().WallNs());
-    std::erase_if(time, [](char c) { return c == '-' || c == ':'; });  // Some file systems do not allow colons.
-    const std::string name = "quorate-" + time + ".snap";
-    const std::string file = std::filesystem::path(plan.folder) / name;
-    const int saved = plan.program.empty() ? save(file) : SaveThroughProgram(plan, name, save, confirm);
+    std::string file;
+    const int saved = SaveUnderNewName(plan, save, confirm, &file);
     const int exit = saved == kExitGood ? RemoveOldBackups(plan, file) : saved;
     std::fflush(stdout);
     if (plan.interval_seconds == 0) return exit;
-    const auto next = start + (saved == kExitGood ? interval : std::min(interval, kBackupRetryDelay));
+    const auto next = saved == kExitGood ? start + interval
+                                         : std::chrono::steady_clock::now() + std::min(interval, kBackupRetryDelay);
     while (Interrupted() == 0 && std::chrono::steady_clock::now() < next)
       std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }

@@ -2,7 +2,8 @@
 // Backups are taken once or on a schedule, and the oldest ones are removed.
 //
 // A backup is removed only after a newer one is complete and durable. Files with other names are never touched. The
-// functions block and are not thread-safe.
+// backups of each cluster, and those of each single space, are counted separately. The newest backup of a space is
+// never removed. The functions block and are not thread-safe.
 //
 // If the plan has a program, each backup is first saved to the subfolder `pending`, and moves to the folder only after
 // the program has succeeded. A failed backup therefore neither displaces older ones nor counts as the newest. It stays
@@ -24,8 +25,6 @@ struct BackupPlan {
   std::int64_t program_timeout_seconds = 3'600;
 };
 
-// Returns the paths of the backups in `folder`, oldest first.
-std::vector<std::string> ListBackups(const std::string& folder);
 // Calls `save` to write each backup, and removes old backups after each success. Both `save` and SaveBackups return an
 // exit status. A schedule retries a failed backup within a minute, and runs until SIGTERM or Ctrl-C. `confirm` is
 // called with the backup's final path each time that the plan's program has succeeded.

@@ -19,6 +19,7 @@
 #include "cli/admin/commands.h"
 #include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
+#include "cli/common/rebuild_output.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
 #include "store/engine.h"
@@ -127,7 +128,12 @@ int ShowParts(const StatusArguments& arguments, const std::vector<server::SpaceF
     one.Add("keys", count.keys()).Add("bytes", bytes).Add("log_entries", entries).Add("time", made);
     AddContentCounts(count.others(), one);
   }
-  std::fputs((arguments.json ? JsonObject().Add("spaces", spaces).Line() + "\n" : table.Text()).c_str(), stdout);
+  const Result<server::BackupIdentity> identity = server::ReadBackupIdentity(arguments.file);
+  std::fputs(
+      (arguments.json ? AddBackupIdentity(identity, JsonObject().Add("spaces", spaces)).Line() + "\n" : table.Text())
+          .c_str(),
+      stdout);
+  if (!arguments.json) PrintBackupIdentity(identity);
   return kExitGood;
 }
 
@@ -150,6 +156,7 @@ int ShowStatus(const StatusArguments& arguments) {
     line.Add("applied_index", header.meta.last.value).Add("term", header.meta.ballot.number);
     line.Add("members", std::uint64_t{header.meta.members.voters.size()}).AddHex("state_hash", header.state_hash);
     line.Add("feature_level", header.feature_level).Add("time", made);
+    AddBackupIdentity(server::ReadBackupIdentity(arguments.file), line);
     std::puts(AddContentCounts(count.others(), line).Line().c_str());
     return kExitGood;
   }
@@ -160,6 +167,7 @@ int ShowStatus(const StatusArguments& arguments) {
       count.others()));
   std::fputs(table.Text().c_str(), stdout);
   std::printf("SHA-256 %s\n", hash.c_str());
+  PrintBackupIdentity(server::ReadBackupIdentity(arguments.file));
   return kExitGood;
 }
 

@@ -34,8 +34,4 @@ struct SnapshotSummary {
 // Of a file in Quorate's format.
 Result<SnapshotSummary> Summarize(const std::string& path);
 
-// What FormatTime writes, with a fraction or an offset like +02:00 if wanted, or seconds since 1970. INVALID_ARGUMENT
-// says what it takes.
-Result<std::int64_t> ParseTime(std::string_view text);
-
 }  // namespace quorate::cli

@@ -1,9 +1,7 @@
 // `quorate snapshot restore`: a data directory for a member of a new cluster.
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
-#include <ctime>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -11,13 +9,17 @@
 #include <system_error>
 #include <vector>
 
+#include "backup/restore/point_in_time.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/restore.h"
 #include "backup/restore/restore_spaces.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
 #include "cli/common/action.h"
+#include "cli/common/rebuild_output.h"
 #include "cli/common/start_command.h"
+#include "cli/common/time_argument.h"
+#include "env/posix/os_random.h"
 #include "node/config/config.h"
 #include "toolkit/connection.h"
 #include "toolkit/json.h"
@@ -25,18 +27,17 @@
 namespace quorate::cli {
 namespace {
 
-constexpr std::int64_t kNsPerSecond = 1'000'000'000;
-
 struct RestoreArguments {
   server::ServeFlags flags;
   std::vector<std::string> from;  // a snapshot, or directories of an etcd
   std::vector<std::string> etcd_wal_dirs;
-  std::string from_data_dir;
+  std::vector<std::string> from_data_dirs;
   std::string to_time;
   std::string scratch = "/tmp";
   std::optional<Revision> to_revision;
   std::optional<Revision> bump;
   bool show_range = false;
+  bool accept_loss = false;
   bool json = false;
 };
 
@@ -48,18 +49,18 @@ void PrintRange(const server::RestoreRange& range, bool json) {
   if (json) {
     JsonObject line;
     line.Add("first_index", range.first.value).Add("last_index", range.last.value);
-    line.Add("from_revision", range.from_revision.value_or(0)).Add("to_revision", range.to_revision.value_or(0));
+    line.Add("from_revision", range.from_revision).Add("to_revision", range.to_revision);
     line.Add("from_time", FormatTime(range.first_wall_ns)).Add("to_time", FormatTime(range.last_wall_ns));
     line.Add("gap", range.gap).Add("log_damage", range.log_damage);
-    std::puts(line.Line().c_str());
+    std::puts(AddRebuildReport(range.latest, line).Line().c_str());
     return;
   }
-  std::printf("revisions %lld to %lld, %s to %s (entries %llu to %llu)\n",
-              static_cast<long long>(range.from_revision.value_or(0)),
-              static_cast<long long>(range.to_revision.value_or(0)), FormatTime(range.first_wall_ns).c_str(),
+  std::printf("revisions %lld to %lld, %s to %s (entries %llu to %llu)\n", static_cast<long long>(range.from_revision),
+              static_cast<long long>(range.to_revision), FormatTime(range.first_wall_ns).c_str(),
               FormatTime(range.last_wall_ns).c_str(), static_cast<unsigned long long>(range.first.value),
               static_cast<unsigned long long>(range.last.value));
   if (!range.gap.empty()) std::printf("it goes back no further because of %s\n", range.gap.c_str());
+  PrintRebuildReport(range.latest, stdout);
 }
 
 // By name. A directory that is called after this member is called after each.
@@ -77,7 +78,18 @@ std::vector<std::string> StartCommands(const server::ServeConfig& config) {
 }
 
 void PrintReport(const server::RestoreReport& report, const RestoreArguments& arguments,
-                 const std::vector<std::string>& commands) {
+                 const server::RestoreOptions& options) {
+  const std::vector<std::string> commands = StartCommands(options.config);
+  const Result<server::BackupIdentity> backup = server::ReadBackupIdentity(options.file);
+  if (!arguments.json) PrintBackupIdentity(backup);
+  PrintRebuildReport(report.rebuild, stderr);
+  if (!arguments.bump && report.revision != report.old_revision) {
+    std::fputs(
+        "warning: if this data was restored, recovered or promoted before, a second restore needs a larger "
+        "--bump-revision, "
+        "which lifts each space above its last revision there. Otherwise fencing tokens repeat.\n",
+        stderr);
+  }
   if (!report.spaces_left_out.empty()) {
     std::fprintf(stderr,
                  "warning: the old cluster had spaces that are NOT restored: %s\n  quorate space restore brings each "
@@ -91,7 +103,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
     line.Add("old_revision", std::int64_t{report.old_revision}).Add("applied_index", report.last.value);
     line.Add("rows", report.rows).Add("bytes", report.bytes).Add("serve", commands);
     line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
-    std::puts(line.Line().c_str());
+    std::puts(AddBackupIdentity(backup, AddRebuildReport(report.rebuild, line)).Line().c_str());
     return;
   }
   std::printf("restored member %s of the new cluster %s in %s: the state of revision %lld, now revision %lld\n",
@@ -119,7 +131,7 @@ Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* op
   if (arguments.from.size() > 1 && directories < arguments.from.size()) {
     return Status::InvalidArgument("one snapshot is restored, or the data directories of one etcd's members");
   }
-  if (directories > 0 && !arguments.from_data_dir.empty()) {
+  if (directories > 0 && !arguments.from_data_dirs.empty()) {
     return Status::InvalidArgument("--from-data-dir goes on from a snapshot: " + arguments.from.front() +
                                    " is a directory");
   }
@@ -131,7 +143,7 @@ Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* op
 }
 
 int RunRestore(const RestoreArguments& arguments) {
-  const bool with_log = !arguments.from_data_dir.empty();
+  const bool with_log = !arguments.from_data_dirs.empty();
   const bool with_goal = arguments.to_revision.has_value() || !arguments.to_time.empty();
   if (!with_log && (with_goal || arguments.show_range)) {
     return FailRestore(Status::InvalidArgument(
@@ -143,9 +155,10 @@ int RunRestore(const RestoreArguments& arguments) {
   if (!with_log && arguments.from.empty()) return FailRestore(Status::InvalidArgument("which FILE?"));
   server::RestoreOptions options;
   if (const Status good = ReadSources(arguments, &options); !good.ok()) return FailRestore(good);
-  options.from_data_dir = arguments.from_data_dir;
+  options.from_data_dirs = arguments.from_data_dirs;
   options.to_revision = arguments.to_revision;
   options.bump = arguments.bump;
+  options.accept_loss = arguments.accept_loss;
   options.progress = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
   if (!arguments.to_time.empty()) {
     const Result<std::int64_t> time = ParseTime(arguments.to_time);
@@ -168,73 +181,19 @@ int RunRestore(const RestoreArguments& arguments) {
     return FailRestore(from_stdin ? NameStdinIn(status, options.file) : status);
   };
   if (arguments.show_range) {
-    const Result<server::RestoreRange> range = server::ShowRestoreRange(options);
+    const std::string scratch = arguments.scratch + "/quorate-range-" + std::to_string(env::OsRandom().Next());
+    const Result<server::RestoreRange> range = server::ShowRestoreRange(options, scratch);
     if (!range.ok()) return fail(range.status());
     PrintRange(*range, arguments.json);
     return kExitGood;
   }
   const Result<server::RestoreReport> report = server::Restore(options);
   if (!report.ok()) return fail(report.status());
-  PrintReport(*report, arguments, StartCommands(options.config));
+  PrintReport(*report, arguments, options);
   return kExitGood;
 }
 
-// "+02:00" in seconds; 0 for "Z".
-std::optional<std::int64_t> ParseOffset(std::string_view text) {
-  if (text == "Z" || text == "z") return 0;
-  if (text.size() != 6 || (text[0] != '+' && text[0] != '-') || text[3] != ':') return std::nullopt;
-  int hours = 0;
-  int minutes = 0;
-  const auto digits = [&](std::size_t at, int* out) {
-    const auto [end, error] = std::from_chars(text.data() + at, text.data() + at + 2, *out);
-    return error == std::errc() && end == text.data() + at + 2;
-  };
-  if (!digits(1, &hours) || !digits(4, &minutes) || hours > 23 || minutes > 59) return std::nullopt;
-  const std::int64_t seconds = hours * 3600 + minutes * 60;
-  return text[0] == '-' ? -seconds : seconds;
-}
-
 }  // namespace
-
-Result<std::int64_t> ParseTime(std::string_view text) {
-  const Status wrong =
-      Status::InvalidArgument("\"" + std::string(text) +
-                              "\" is not a time like 2026-11-25T01:02:03Z, 2026-11-25T01:02:03.5+02:00, "
-                              "or seconds since 1970");
-  const std::string copy(text);
-  std::int64_t seconds = 0;
-  std::string_view rest;
-  if (copy.find('T') == std::string::npos) {
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-    if (error != std::errc()) return wrong;
-    rest = text.substr(static_cast<std::size_t>(end - text.data()));
-  } else {
-    std::tm parts{};
-    const char* end = strptime(copy.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);
-    if (end == nullptr) return wrong;
-    seconds = timegm(&parts);
-    rest = text.substr(static_cast<std::size_t>(end - copy.c_str()));
-  }
-  std::int64_t fraction_ns = 0;
-  if (rest.starts_with('.')) {
-    rest.remove_prefix(1);
-    std::int64_t unit = kNsPerSecond;
-    while (!rest.empty() && rest[0] >= '0' && rest[0] <= '9') {
-      unit /= 10;
-      fraction_ns += (rest[0] - '0') * unit;
-      rest.remove_prefix(1);
-    }
-  }
-  if (copy.find('T') != std::string::npos) {
-    const std::optional<std::int64_t> offset = ParseOffset(rest);
-    if (!offset) return wrong;
-    seconds -= *offset;
-  } else if (!rest.empty()) {
-    return wrong;
-  }
-  if (seconds < 0 || seconds > 9'000'000'000) return wrong;
-  return seconds * kNsPerSecond + fraction_ns;
-}
 
 void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   auto arguments = std::make_shared<RestoreArguments>();
@@ -242,7 +201,9 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   restore->add_option("FILE", arguments->from,
                       "Quorate or etcd snapshot, - for standard input, or the data directories of an etcd cluster; use "
                       "the same source for every member");
-  restore->add_option("--scratch", arguments->scratch, "temporary directory for a snapshot that arrives through a pipe")
+  restore
+      ->add_option("--scratch", arguments->scratch,
+                   "temporary directory for --show-range, and for a snapshot that arrives through a pipe")
       ->envname("TMPDIR")
       ->capture_default_str();
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
@@ -268,9 +229,14 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
       ->add_option("--etcd-wal-dir", arguments->etcd_wal_dirs,
                    "log directory of an etcd member that used --wal-dir; repeat for each data directory")
       ->allow_extra_args(false);
-  restore->add_option("--from-data-dir", arguments->from_data_dir,
-                      "data directory of a stopped member whose log to replay after the snapshot");
-  auto* revision = restore->add_option("--to-revision", arguments->to_revision, "replay the log up to this revision");
+  restore
+      ->add_option("--from-data-dir", arguments->from_data_dirs,
+                   "data directory of a stopped member whose log to replay after the snapshot; repeat it if no member "
+                   "has all spaces")
+      ->allow_extra_args(false);
+  AddAcceptLossOption(*restore, &arguments->accept_loss);
+  auto* revision = restore->add_option("--to-revision", arguments->to_revision,
+                                       "replay the log up to this revision of the space default");
   restore->add_option("--to-time", arguments->to_time, "replay the log up to this time, by the leader's clock")
       ->excludes(revision);
   restore->add_flag("--show-range", arguments->show_range,

@@ -18,6 +18,7 @@
 #include "cli/admin/space/transfer.h"
 #include "cli/common/connection_flags.h"
 #include "cli/common/incoming_file.h"
+#include "cli/common/rebuild_output.h"
 #include "coord/space/rows.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
@@ -41,7 +42,7 @@ struct SaveArguments {
   bool all_spaces = false;
   std::string ignore;
   std::string scratch = "/tmp";
-  int* unreported_spaces = nullptr;  // If set, it receives the number of spaces, and the caller reports the backup.
+  bool allow_inconsistent = false;
 };
 
 // Appends the serving spaces that the rows of `default` name.
@@ -53,11 +54,14 @@ void AppendSpaceNames(const std::vector<replica::SnapshotRow>& rows, std::vector
   }
 }
 
-void ReportAllSpaces(const std::string& path, int spaces, const SaveArguments& arguments) {
-  const std::string report = arguments.connection.json
-                                 ? JsonObject().AddBytes("file", path).Add("spaces", spaces).Line()
-                                 : path + ": default, and other spaces: " + std::to_string(spaces);
+void ReportAllSpaces(const std::string& path, const server::BackupIdentity& identity, const SaveArguments& arguments) {
+  const std::uint64_t spaces = identity.spaces.size() - 1;
+  const std::string report =
+      arguments.connection.json
+          ? AddBackupIdentity(identity, JsonObject().AddBytes("file", path).Add("spaces", spaces)).Line()
+          : path + ": default, and other spaces: " + std::to_string(spaces);
   std::fprintf(arguments.report_stream(), "%s\n", report.c_str());
+  if (!arguments.connection.json) PrintBackupIdentity(identity);
 }
 
 // A file with several spaces is verified only once it is complete, and a failed download starts again. It therefore
@@ -66,19 +70,16 @@ int SaveAllTo(const std::string& path, client::EtcdClient& client, const SaveArg
   v1::PinRequest request;
   for (const std::string_view name : SplitList(arguments.ignore)) request.add_ignore(std::string(name));
   request.set_needs_confirmation(!arguments.plan.program.empty());
-  int spaces = 0;
+  request.set_allow_inconsistent(arguments.allow_inconsistent);
+  server::BackupIdentity identity;
   const auto download = [&](const std::string& file) -> Status {
-    const Result<v1::BackupParts> parts = space::SaveSpaces(client, request, file);
-    if (parts.ok()) spaces = parts->parts_size() - 1;
-    return parts.status();
+    RETURN_IF_ERROR(space::SaveSpaces(client, request, file).status());
+    ASSIGN_OR_RETURN(identity, server::ReadBackupIdentity(file));
+    return Status::Ok();
   };
   const Status saved = path == kStandardStream ? SpoolToStdout(arguments.scratch, download) : download(path);
   if (!saved.ok()) return Fail("snapshot save", saved);
-  if (arguments.unreported_spaces != nullptr) {
-    *arguments.unreported_spaces = spaces;
-  } else {
-    ReportAllSpaces(path, spaces, arguments);
-  }
+  if (arguments.plan.program.empty()) ReportAllSpaces(path, identity, arguments);  // Otherwise it does not count yet.
   return kExitGood;
 }
 
@@ -86,13 +87,16 @@ void ReportDefaultSpace(const std::string& path, const replica::SnapshotReader& 
                         const SaveArguments& arguments) {
   const std::string hash = HexBytes(saved.digest());
   const std::int64_t revision = saved.header()->revision;
+  auto identity = server::BackupIdentity::OfSnapshot(*saved.header());
+  if (!source.space.empty()) identity.spaces.begin()->second = source.space;
   JsonObject json;
   json.Add("file", path).Add("bytes", saved.offset()).Add("sha256", hash).Add("revision", revision);
   const std::string report = arguments.connection.json
-                                 ? json.Add("endpoint", source.ToString()).Line()
+                                 ? AddBackupIdentity(identity, json.Add("endpoint", source.ToString())).Line()
                                  : path + ": " + std::to_string(saved.offset()) + " bytes, revision " +
                                        std::to_string(revision) + ", SHA-256 " + hash;
   std::fprintf(arguments.report_stream(), "%s\n", report.c_str());
+  if (!arguments.connection.json) PrintBackupIdentity(identity);
 }
 
 // Returns an exit status. With --to, returns nullopt and saves nothing if the cluster has other spaces, because nobody
@@ -188,12 +192,11 @@ int Save(SaveArguments arguments, const std::vector<std::string>& tail) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments.connection);
   if (!client.ok()) return FailToRun("snapshot save", client.status().message());
   if (arguments.file.empty()) {
-    int spaces = 0;
-    if (!arguments.plan.program.empty()) arguments.unreported_spaces = &spaces;
     return SaveBackups(
         arguments.plan, [&arguments](const std::string& path) { return SaveFromCurrentMember(path, arguments); },
         [&](const std::string& path) {
-          ReportAllSpaces(path, spaces, arguments);
+          if (const auto identity = server::ReadBackupIdentity(path); identity.ok())
+            ReportAllSpaces(path, *identity, arguments);
           ConfirmBackup(arguments.connection);
         });
   }
@@ -211,7 +214,7 @@ Status SaveEtcdSnapshot(client::EtcdClient& client, const std::string& path) {
   RETURN_IF_ERROR(file.Open());
   const auto add = [&file](const etcdserverpb::SnapshotResponse& piece) { return file.Append(piece.blob()); };
   RETURN_IF_ERROR(client.Snapshot(add, true));
-  const auto saved = server::etcd_file::EtcdFileReader::Open(path + ".part");
+  const auto saved = server::etcd_file::EtcdFileReader::Open(file.temporary_path());
   RETURN_IF_ERROR(saved.status());
   if ((*saved)->digest().empty()) return Status::DataLoss("what arrived has no SHA-256 at its end");
   return file.Commit();
@@ -239,6 +242,7 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
   CLI::Option* all =
       save->add_flag("--all-spaces", saving->all_spaces, "save all spaces in one file, at a single point in time");
   save->add_option("--ignore", saving->ignore, "comma-separated spaces to skip")->needs(all);
+  space::AddInconsistentOption(*save, &saving->allow_inconsistent);
   save->add_option("--scratch", saving->scratch, "temporary directory for --all-spaces to standard output")
       ->envname("TMPDIR")
       ->capture_default_str();
@@ -250,7 +254,8 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
   save->footer(
       "Saves the current state of the first endpoint that responds, without blocking\n"
       "writes. The file is verified as it arrives. With --to, all spaces are saved, and\n"
-      "only from a member that is in contact with the majority.\n"
+      "only from a member that is in contact with the majority. If a space is selected,\n"
+      "only that space is saved. Pruning never removes the newest backup of any space.\n"
       "With --to, the words after -- are a program that runs for each backup, without\n"
       "a shell. It reads the backup from standard input. In its arguments, {file} is\n"
       "the backup's path and {name} its file name. A backup counts only if the program\n"

@@ -1,17 +1,16 @@
 // Implements `quorate snapshot verify`, which restores a backup into a scratch directory and reads it back.
 #include <CLI/CLI.hpp>
-#include <filesystem>
 #include <memory>
 #include <string>
-#include <system_error>
 #include <vector>
 
 #include "backup/restore/progress.h"
+#include "backup/restore/restore_spaces.h"
 #include "backup/restore/verify_snapshot.h"
-#include "cli/admin/snapshot/backup_folder.h"
 #include "cli/admin/snapshot/content_columns.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
+#include "cli/common/rebuild_output.h"
 #include "toolkit/connection.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -34,14 +33,24 @@ std::string DescribeOthers(const server::ContentCounts& counts) {
          item("services", counts.consul_services) + item("locks", counts.locks);
 }
 
+// A schedule that saves one space to a folder with backups of the cluster must have its files tested too.
+int VerifyNewerSpaceBackup(const VerifyArguments& arguments, const std::string& verified) {
+  const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(arguments.file);
+  if (!files.ok() || files->empty()) return kExitGood;
+  const server::BackupFile& newest = files->front();
+  if (newest.path == verified || !newest.identity.ok() || newest.identity->has_default()) return kExitGood;
+  const Status status = server::VerifySnapshot(newest.path, arguments.scratch).status();
+  if (!status.ok()) return Fail("snapshot verify", status);
+  std::fprintf(stderr, "The newer %s was restored and read too. It holds %s.\n", newest.path.c_str(),
+               newest.identity->ToString().c_str());
+  return kExitGood;
+}
+
 int RunVerify(const VerifyArguments& arguments) {
-  std::string file = arguments.file;
-  const bool from_stdin = file == kStandardStream;
-  if (std::error_code ignored; !from_stdin && std::filesystem::is_directory(file, ignored)) {
-    const std::vector<std::string> backups = ListBackups(file);
-    if (backups.empty()) return Fail("snapshot verify", Status::NotFound("there is no backup in " + file));
-    file = backups.back();
-  }
+  const bool from_stdin = arguments.file == kStandardStream;
+  const Result<std::string> chosen = from_stdin ? arguments.file : server::ChooseBackup(arguments.file);
+  if (!chosen.ok()) return Fail("snapshot verify", chosen.status());
+  const std::string& file = *chosen;
   server::ProgressDisplay progress;
   const Result<std::string> path = from_stdin ? SpoolStdin(arguments.scratch) : Result<std::string>(file);
   if (!path.ok()) return FailToRun("snapshot verify", path.status().message());
@@ -49,11 +58,13 @@ int RunVerify(const VerifyArguments& arguments) {
   if (!verified.ok())
     return Fail("snapshot verify", from_stdin ? NameStdinIn(verified.status(), *path) : verified.status());
   const std::string created_at = verified->created_wall_ns == 0 ? "-" : FormatTime(verified->created_wall_ns);
+  const Result<server::BackupIdentity> identity = server::ReadBackupIdentity(*path);
   if (arguments.json) {
     JsonObject line;
     line.AddBytes("file", file).Add("revision", std::int64_t{verified->revision}).Add("time", created_at);
     if (verified->spaces != 0) line.Add("spaces", verified->spaces);
     line.Add("keys", verified->keys).Add("value_bytes", verified->value_bytes).Add("leases", verified->leases);
+    AddBackupIdentity(identity, line).Add("spaces_left_out", verified->spaces_left_out);
     PrintLine(AddContentCounts(verified->others, line).Line());
   } else {
     PrintLine(file + " was restored and read: revision " + std::to_string(verified->revision) + ", keys " +
@@ -61,8 +72,12 @@ int RunVerify(const VerifyArguments& arguments) {
               ", leases " + std::to_string(verified->leases) + ", made " + created_at +
               (verified->spaces == 0 ? "" : ", spaces " + std::to_string(verified->spaces)) +
               DescribeOthers(verified->others));
+    PrintBackupIdentity(identity);
+    if (!verified->spaces_left_out.empty())
+      std::fprintf(stderr, "warning: it lacks these spaces of its cluster: %s\n",
+                   server::AbbreviateNames(verified->spaces_left_out).c_str());
   }
-  return kExitGood;
+  return file == arguments.file ? kExitGood : VerifyNewerSpaceBackup(arguments, file);
 }
 
 }  // namespace

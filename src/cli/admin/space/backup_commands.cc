@@ -8,8 +8,8 @@
 #include <optional>
 #include <utility>
 
+#include "backup/restore/point_in_time.h"
 #include "backup/restore/progress.h"
-#include "backup/restore/recover.h"
 #include "backup/restore/restore_etcd.h"
 #include "backup/restore/restore_spaces.h"
 #include "backup/restore/scratch_directory.h"
@@ -20,7 +20,10 @@
 #include "cli/admin/space/spaces_client.h"
 #include "cli/admin/space/transfer.h"
 #include "cli/common/connection_flags.h"
+#include "cli/common/rebuild_output.h"
+#include "cli/common/time_argument.h"
 #include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "server/services/space_messages.h"
 #include "spaces/manager/space_restorer.h"
@@ -37,12 +40,14 @@ struct BackupArguments {
   v1::SpaceRequest settings;
   std::string file;
   std::vector<std::string> files;
-  std::string data_dir;
+  std::vector<std::string> data_dirs;
+  std::string to_time;
+  std::optional<Revision> to_revision;
   std::string id;
   std::string scratch = "/tmp";
   std::optional<Revision> bump;
   ConnectionArguments destination;
-  bool deleted = false, replace = false, dry_run = false;
+  bool deleted = false, replace = false, dry_run = false, accept_loss = false, allow_inconsistent = false;
 };
 
 struct RestoreSource {
@@ -71,19 +76,15 @@ class BackupCommand {
         scratch_(arguments.scratch + "/quorate-space-" + std::to_string(env::OsRandom().Next())) {}
 
   Status Save() {
-    const Result<v1::BackupParts> parts = SaveTo(arguments_.file);
-    return parts.ok() ? spaces_.Print(*parts, "Space " + arguments_.name + " saved in " + arguments_.file + "\n")
-                      : parts.status();
+    ASSIGN_OR_RETURN(const v1::BackupParts parts, SaveTo(arguments_.file));
+    RETURN_IF_ERROR(spaces_.Print(parts, "Space " + arguments_.name + " saved in " + arguments_.file + "\n"));
+    PrintBackupIdentity(server::ReadBackupIdentity(arguments_.file));
+    return Status::Ok();
   }
 
   Status Restore() {
-    if (int(!arguments_.files.empty()) + int(arguments_.deleted) + int(!arguments_.data_dir.empty()) != 1) {
-      return Status::InvalidArgument("specify exactly one source: FILE, --deleted or --from-data-dir");
-    }
     RETURN_IF_ERROR(MakeScratch());
-    Result<RestoreSource> source = arguments_.deleted         ? FromDeleted()
-                                   : arguments_.files.empty() ? FromDirectory()
-                                                              : FromFiles();
+    Result<RestoreSource> source = ReadSource();
     return source.ok() ? RestoreAs(arguments_.name, *std::move(source), spaces_, arguments_.replace) : source.status();
   }
 
@@ -132,6 +133,18 @@ class BackupCommand {
   }
 
  private:
+  Result<RestoreSource> ReadSource() {
+    if (arguments_.files.size() == 1) PrintBackupIdentity(server::ReadBackupIdentity(arguments_.files.front()));
+    if (arguments_.to_revision || !arguments_.to_time.empty()) return FromPointInTime();
+    if (int(!arguments_.files.empty()) + int(arguments_.deleted) + arguments_.data_dirs.size() != 1) {
+      return Status::InvalidArgument(
+          "specify exactly one source: FILE, --deleted or --from-data-dir. Only --to-time and --to-revision combine "
+          "them");
+    }
+    if (arguments_.deleted) return FromDeleted();
+    return arguments_.files.empty() ? FromDirectory() : FromFiles();
+  }
+
   // Returns OK only if the space has lost its majority. A node that is merely slow also reports no role in `space`, so
   // this additionally tries a normal backup, which must fail.
   Status CheckMajorityLost(const v1::SpaceInfo& space) {
@@ -159,6 +172,7 @@ class BackupCommand {
     v1::PinRequest request;
     request.set_name(arguments_.name);
     request.set_survivor(survivor);
+    request.set_allow_inconsistent(arguments_.allow_inconsistent);
     return SaveSpaces(spaces_.client(), request, path);
   }
 
@@ -177,9 +191,12 @@ class BackupCommand {
     if (parts.empty()) return Status::InvalidArgument("--of: " + path + " is not a snapshot of multiple spaces");
     std::vector<std::string> names;
     for (const server::SpaceFilePart& part : parts) {
-      if (part.name() == AlternateName() || (source_name.empty() && parts.size() == 1))
-        return MakeSource(server::FromPart(path, part, NewScratchPath()), part.space);
       names.push_back(part.name());
+      const bool is_chosen = part.name() == AlternateName() || (source_name.empty() && parts.size() == 1);
+      if (!is_chosen) continue;
+      if (!parts.back().inconsistent) return MakeSource(server::FromPart(path, part, NewScratchPath()), part.space);
+      RETURN_IF_ERROR(rebuild_.LoadInconsistentBackup(path, parts));
+      return FromRebuild(part.name());
     }
     std::ranges::sort(names);
     return Status::NotFound(path + " has no space " + AlternateName() + ": set --of to one of " +
@@ -197,10 +214,32 @@ class BackupCommand {
     return MakeSource(server::ReadEtcdState(etcd, NewScratchPath()), std::nullopt);
   }
 
+  Result<RestoreSource> FromRebuild(const std::string& name) {
+    ASSIGN_OR_RETURN(const server::SourceSpace space, rebuild_.SpaceState(name, arguments_.accept_loss));
+    PrintRebuildReport(rebuild_.Report(name), stderr);
+    return MakeSource(space.open(), name == coord::kDefaultSpace ? std::nullopt : std::optional(space.row));
+  }
+
   Result<RestoreSource> FromDirectory() {
-    const Result<server::SourceSpace> space =
-        server::ReadSpaceFromDirectory(arguments_.data_dir, AlternateName(), scratch_.path());
-    return space.ok() ? MakeSource(space->open(), space->row) : space.status();
+    ASSIGN_OR_RETURN(const auto reader, server::DataDirectoryReader::Open(arguments_.data_dirs.front(),
+                                                                          rebuild_.stores(), /*is_locked=*/false));
+    RETURN_IF_ERROR(rebuild_.LoadDirectory(*reader));
+    return FromRebuild(AlternateName());
+  }
+
+  Result<RestoreSource> FromPointInTime() {
+    if (arguments_.data_dirs.empty() || arguments_.files.size() > 1 || arguments_.deleted)
+      return Status::InvalidArgument(
+          "--to-time and --to-revision need --from-data-dir, and at most one FILE to begin with");
+    server::RestoreOptions options;
+    if (!arguments_.files.empty()) options.file = arguments_.files.front();
+    options.from_data_dirs = arguments_.data_dirs;
+    options.to_revision = arguments_.to_revision;
+    if (!arguments_.to_time.empty()) {
+      ASSIGN_OR_RETURN(options.to_wall_ns, ParseTime(arguments_.to_time));
+    }
+    RETURN_IF_ERROR(server::LoadPointInTime(options, AlternateName(), &rebuild_));
+    return FromRebuild(AlternateName());
   }
 
   Result<RestoreSource> FromDeleted() {
@@ -217,8 +256,6 @@ class BackupCommand {
   }
 
   Status RestoreAs(const std::string& name, RestoreSource source, SpacesClient& spaces, bool replace) const {
-    const Revision old_revision = source.state.header.revision;
-    Revision bump = source.state.is_complete ? 0 : server::kDefaultBump;
     if (source.settings.name() != name) {
       ClearPorts(&source.settings);
       source.settings.clear_trusted_ca();  // The original's certificates must not count in another space.
@@ -234,11 +271,15 @@ class BackupCommand {
             "the restored space keeps the ports of the space that it replaces: change them with quorate space update");
       }
       source.settings = existing->settings();
-      bump = server::kDefaultBump + std::max(existing->revision(), old_revision) - old_revision;
     } else if (existing.status().code() != StatusCode::kNotFound) {
       return existing.status();
     }
-    bump = arguments_.bump.value_or(bump);
+    server::RestoreOptions options;
+    options.bump = arguments_.bump;
+    options.now_ns = env::PosixClock().WallNs();
+    const Revision replaced_revision = existing.ok() ? std::max<Revision>(existing->revision(), 1) : 0;
+    ASSIGN_OR_RETURN(const Revision bump, server::PrepareBump(options, &source.state, replaced_revision));
+    const Revision old_revision = source.state.header.revision;
     if (!requested.nodes().empty()) source.settings.clear_copies();
     source.settings.MergeFrom(requested);
     source.settings.set_name(name);
@@ -263,6 +304,7 @@ class BackupCommand {
   const BackupArguments& arguments_;
   SpacesClient& spaces_;
   const server::ScratchDirectory scratch_;
+  server::Rebuild rebuild_{scratch_.path() + "/rebuild"};
   int scratch_file_count_ = 0;
 };
 
@@ -292,9 +334,9 @@ void AddBackupCommands(CLI::App& space, Action* action) {
     command.add_option("NAME", arguments->name, "space name")->required();
     return command;
   };
-  add("save", "Save one space, with its settings, to a file.", &BackupCommand::Save)
-      .add_option("FILE", arguments->file, "output file; written to FILE.part first")
-      ->required();
+  CLI::App& save = add("save", "Save one space, with its settings, to a file.", &BackupCommand::Save);
+  AddInconsistentOption(save, &arguments->allow_inconsistent);
+  save.add_option("FILE", arguments->file, "output file; written to FILE.part first")->required();
 
   CLI::App& restore =
       add("restore", "Create a space from a backup, a deleted space or etcd data.", &BackupCommand::Restore);
@@ -303,14 +345,22 @@ void AddBackupCommands(CLI::App& space, Action* action) {
       restore.add_flag("--deleted", arguments->deleted, "restore the snapshot kept when the space was last deleted");
   restore.add_option("--id", arguments->id, "ID of an earlier deleted space, as shown by `space deleted`")
       ->needs(deleted);
-  restore.add_option("--from-data-dir", arguments->data_dir,
-                     "restore from the replica in a stopped node's data directory");
+  restore
+      .add_option("--from-data-dir", arguments->data_dirs,
+                  "restore from the replica in a stopped node's data directory")
+      ->allow_extra_args(false);
+  CLI::Option* to_time =
+      restore.add_option("--to-time", arguments->to_time, "replay that node's log after FILE, up to this time");
+  restore.add_option("--to-revision", arguments->to_revision, "replay it up to this revision")->excludes(to_time);
+  AddAcceptLossOption(restore, &arguments->accept_loss);
   restore.add_option("--of", arguments->alternate_name, "name of the space in the source (default: NAME)");
 
   CLI::App& copy = add("copy", "Copy the current state of a space to another cluster.", &BackupCommand::Copy);
   copy.add_option("--to", arguments->destination.endpoints, "comma-separated endpoints of the destination cluster")
       ->required();
   copy.add_option("--as", arguments->alternate_name, "name of the space in the destination (default: NAME)");
+  AddInconsistentOption(copy, &arguments->allow_inconsistent);
+  AddAcceptLossOption(copy, &arguments->accept_loss);
   AddSecurityOptions(copy, "dest-", &arguments->destination);
 
   CLI::App& recover =
@@ -322,7 +372,7 @@ void AddBackupCommands(CLI::App& space, Action* action) {
       command->add_flag("--replace", arguments->replace,
                         "replace an existing space of the same name once the new one is complete");
     AddSettingsOptions(*command, &arguments->settings);
-    command->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: one billion)")
+    command->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: from the clock)")
         ->check(CLI::Range(Revision{0}, Revision{1} << 62));
     command
         ->add_option("--scratch", arguments->scratch,

@@ -1,16 +1,25 @@
 // Implements `quorate standby`, which shows how far behind a standby node is, and promotes it when the first site is
 // lost.
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <thread>
 
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "backup/restore/promote.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/spaces_client.h"
+#include "cli/common/rebuild_output.h"
+#include "env/posix/host_port.h"
 #include "toolkit/input.h"
 #include "toolkit/output.h"
 #include "toolkit/program_name.h"
@@ -35,9 +44,13 @@ std::string StandbyText(const v1::StandbyStatus& status) {
     table.Add({Printable(replica.space()), replica.missing() ? "-" : std::to_string(replica.revision()),
                LossText(replica), replica.ahead().empty() ? "-" : Printable(replica.ahead())});
   }
+  std::string warnings;
+  for (const std::string& other : status.unreachable_standbys())
+    warnings += "\nwarning: the standby " + Printable(other) +
+                " cannot be reached. It may have more data, or may have been promoted.\n";
   return "Standby " + node +
          (status.leader().empty() ? " reaches no leader" : " follows " + Printable(status.leader())) + ".\n\n" +
-         table.Text();
+         table.Text() + warnings;
 }
 
 Result<v1::StandbyStatus> DescribeStandby(SpacesClient& client) {
@@ -57,15 +70,32 @@ Status ShowStandby(SpacesClient& client) {
   return client.Print(status, StandbyText(status));
 }
 
+// While it is being promoted, a node keeps its etcd port open and its data directory locked.
+bool SeemsToHaveExited(const client::Endpoint& endpoint, const Status& last_call) {
+  if (!IsNobodyThere(last_call)) return false;
+  if (!endpoint.host.starts_with(env::kSocketFileScheme)) return true;
+  const std::filesystem::path socket = endpoint.host.substr(env::kSocketFileScheme.size());
+  const int lock = ::open((socket.parent_path() / "lock").c_str(), O_RDONLY | O_CLOEXEC);
+  if (lock < 0) return true;
+  const bool is_free = ::flock(lock, LOCK_SH | LOCK_NB) == 0;
+  ::close(lock);
+  return is_free;
+}
+
 // The node restarts, and takes as long as its data needs. So this waits without a deadline, and says why it waits.
 Result<v1::StandbyStatus> AwaitPromotion(const std::string& node, SpacesClient& client) {
   constexpr std::chrono::seconds kNoticeInterval(15);
+  bool seems_gone = false;
   for (auto notice_at = std::chrono::steady_clock::now() + kNoticeInterval;;) {
     std::this_thread::sleep_for(kPromotionPollInterval);
     Result<v1::StandbyStatus> status = DescribeStandby(client);
     if (status.ok() && status->node() == node && !status->promoting()) return status;
     if (std::chrono::steady_clock::now() < notice_at) continue;
     notice_at += kNoticeInterval;
+    const bool seemed_gone = std::exchange(seems_gone, SeemsToHaveExited(client.client().current(), status.status()));
+    if (seemed_gone && seems_gone)
+      return Status::FailedPrecondition(Printable(node) +
+                                        " seems to have exited. Its log says whether it was promoted");
     std::fprintf(stderr, "Still waiting for %s; its log shows the progress. %s\n", Printable(node).c_str(),
                  status.status().message().c_str());
   }
@@ -87,13 +117,23 @@ Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {
   v1::StandbyStatus accepted;
   RETURN_IF_ERROR(client.Write("PromoteStandby", request, &accepted));
   ASSIGN_OR_RETURN(const v1::StandbyStatus after, AwaitPromotion(accepted.node(), client));
-  if (!after.promotion().error().empty())
-    return Status::FailedPrecondition("the promotion failed: " + Printable(after.promotion().error()));
+  if (!after.promotion().error().empty()) {
+    std::vector<std::string> lines = absl::StrSplit(after.promotion().error(), '\n');
+    for (std::string& line : lines) line = Printable(line);
+    return Status::FailedPrecondition("the promotion failed: " + absl::StrJoin(lines, "\n"));
+  }
   if (after.has_promotion()) return client.Print(after, WithProgramName(server::PromotionText(after.promotion())));
   return Status::FailedPrecondition(
       after.is_standby()
           ? "the node was restarted before it was promoted: run this command again"
           : "the node was promoted and then restarted: read before-recovery-N/promotion.txt in its data directory");
+}
+
+Status ForgetOldSiteAddress(const v1::FleetPolicyRequest& request, SpacesClient& client) {
+  if (request.forget_old_address().empty()) return Status::InvalidArgument("the address is empty");
+  v1::ListSpacesResponse response;
+  RETURN_IF_ERROR(client.Write("SetPolicy", request, &response));
+  return client.Print(response, "The cluster no longer calls " + Printable(request.forget_old_address()) + ".\n");
 }
 
 }  // namespace
@@ -104,23 +144,33 @@ void AddStandby(CLI::App& app, Action* action) {
   standby.require_subcommand(1);
   AddCommand(standby, "status", "Show how far behind each space on a standby may be.", action, ShowStandby);
   const auto request = std::make_shared<v1::PromoteStandbyRequest>();
+  const auto accept_loss = std::make_shared<bool>();
   CLI::App& promote =
       AddCommand(standby, "promote", "Turn a standby into a new cluster. Acknowledged writes may be lost.", action,
-                 [request](SpacesClient& client) { return PromoteStandby(*request, client); });
+                 [request, accept_loss](SpacesClient& client) {
+                   request->set_accept_data_loss(*accept_loss);
+                   return PromoteStandby(*request, client);
+                 });
   promote.add_option("--confirm", *request->mutable_confirm(), "the standby's name, to skip the confirmation prompt");
   promote.add_flag_callback(
       "--force", [request] { request->set_force(true); }, "promote even if the first site still has a leader");
   promote
       .add_option_function<Revision>(
           "--bump-revision", [request](Revision bump) { request->set_bump_revision(bump); },
-          "amount to add to each revision; must exceed the number of lost writes (default: 1000000000)")
+          "amount to add to each revision; must exceed the number of lost writes (default: from the clock)")
       ->check(CLI::Range(Revision{1}, Revision{1} << 62));
+  AddAcceptLossOption(promote, accept_loss.get());
   promote.footer(
       "Promote only one standby. The others in its zone then join it as voters.\n"
       "Logging in needs a leader. If users are enabled, use root's certificate, or run\n"
       "this on the standby's machine with --data-dir.\n"
       "Example:\n"
       "  quorate standby promote --endpoints 10.1.0.1:2379");
+  const auto policy = std::make_shared<v1::FleetPolicyRequest>();
+  AddCommand(standby, "forget", "Stop calling an address of the old site after a promotion.", action,
+             [policy](SpacesClient& client) { return ForgetOldSiteAddress(*policy, client); })
+      .add_option("ADDRESS", *policy->mutable_forget_old_address(), "peer address, as `quorate doctor` shows it")
+      ->required();
 }
 
 }  // namespace quorate::cli::space

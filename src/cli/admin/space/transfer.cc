@@ -1,5 +1,6 @@
 #include "cli/admin/space/transfer.h"
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -59,6 +60,11 @@ Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& n
 
 }  // namespace
 
+void AddInconsistentOption(CLI::App& command, bool* allow) {
+  command.add_flag("--allow-inconsistent", *allow,
+                   "save even if cross-space transactions cannot be paused, as on full disks");
+}
+
 Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const std::string& path) {
   IncomingFile file(path);
   RETURN_IF_ERROR(file.Open());
@@ -71,15 +77,18 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
     for (v1::PartPiece chunk; !chunk.last(); request.set_offset(request.offset() + chunk.data().size())) {
       const Status read = CallBackupsService(client, "Read", request, &chunk);
       if (!read.ok()) return {read.code(), "space " + part.name() + ": " + read.message()};
+      const bool ends_file = chunk.last() && number == parts.parts_size() && !chunk.data().empty();
+      if (ends_file && parts.inconsistent()) chunk.mutable_data()->back() = server::kInconsistentVersion;
       RETURN_IF_ERROR(file.Append(chunk.data()));
       step.Advance(chunk.data().size());
     }
   }
-  ASSIGN_OR_RETURN(const std::vector<server::SpaceFilePart> received, server::ReadSpaceFileParts(path + ".part"));
+  ASSIGN_OR_RETURN(const std::vector<server::SpaceFilePart> received,
+                   server::ReadSpaceFileParts(file.temporary_path()));
   if (std::ssize(received) != parts.parts_size()) return Status::DataLoss("the downloaded snapshot is truncated");
   for (server::SpaceFilePart part : received) {
     part.log_bytes = 0;
-    RETURN_IF_ERROR(server::FromPart(path + ".part", part, {}).status());
+    RETURN_IF_ERROR(server::FromPart(file.temporary_path(), part, {}).status());
   }
   return file.Commit();
 }

@@ -5,10 +5,14 @@
 #include <string>
 
 #include "backup/restore/restore_source.h"
+#include "cli/common/connection_flags.h"
 #include "client/etcd_client.h"
 #include "quorate/backups.pb.h"
 
 namespace quorate::cli::space {
+
+// Registers --allow-inconsistent, for PinRequest.allow_inconsistent.
+void AddInconsistentOption(CLI::App& command, bool* allow);
 
 // SaveSpaces pins the requested spaces and downloads them. Download fetches parts that the cluster has already listed.
 // Both create the file at `path` only after its content is verified and durable.

@@ -99,9 +99,17 @@ int ReadConnectionFlags(Invocation& call) {
   connection.endpoints = EndpointsFromFlags(flags);
   connection.timeout_seconds = flags.GetSeconds("command-timeout");
   connection.patient = true;
+  if (const char* const space = std::getenv("QUORATE_SPACE")) connection.space = space;
   connection.cert = flags.GetString("cert");
   connection.key = flags.GetString("key");
   connection.cacert = flags.GetString("cacert");
+  if (connection.cert.empty() && connection.cacert.empty()) {
+    for (const auto& [name, file] : {std::pair("QUORATE_CACERT", &connection.cacert),
+                                     {"QUORATE_CERT", &connection.cert},
+                                     {"QUORATE_KEY", &connection.key}}) {
+      if (const char* const value = std::getenv(name)) *file = value;
+    }
+  }
   const bool secure = !connection.cert.empty() || !connection.cacert.empty() ||
                       connection.endpoints.find("https://") != std::string::npos;
   connection.insecure_skip_verify = secure && flags.GetBool("insecure-skip-tls-verify");

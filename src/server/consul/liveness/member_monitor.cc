@@ -64,6 +64,7 @@ void MemberMonitor::Tick() {
   }
   const std::vector<Peer> peers = hooks_.peers();
   UpdateContacts(peers);
+  FindLostMembers(peers);
   const std::uint64_t term = group_.view().term;
   led_ns_ = std::exchange(term_, term) == term && LeadsMajority(peers) ? led_ns_ + kMonitorTickNs : 0;
   if (!proposing_) Reconcile(peers);
@@ -88,8 +89,21 @@ void MemberMonitor::UpdateContacts(const std::vector<Peer>& peers) {
         contact.silent_ns >= (may_have_stopped ? options_.stopped_member_timeout_ns : options_.member_timeout_ns);
   }
   for (auto& [name, elapsed_ns] : removed_ns_) elapsed_ns += kMonitorTickNs;
-  for (const auto& [id, removed] : previous) removed_ns_.emplace(removed.name, 0);
-  for (const Peer& peer : peers) removed_ns_.erase(peer.name);
+  for (const auto& [id, removed] : previous) removed_ns_.emplace(Lower(removed.name), 0);
+  for (const Peer& peer : peers) removed_ns_.erase(Lower(peer.name));
+}
+
+void MemberMonitor::FindLostMembers(const std::vector<Peer>& peers) {
+  if (observed_ns_ == 0) {
+    for (const std::string& name : MembersBeforeRestore(group_.store())) maybe_lost_.insert(Lower(name));
+    for (const Note& note : group_.store().All<Note>(kRunningNotePrefix))
+      maybe_lost_.insert(note.id.substr(kRunningNotePrefix.size()));
+  }
+  observed_ns_ += kMonitorTickNs;
+  maybe_lost_.erase(Lower(options_.node));
+  for (const Peer& peer : peers) maybe_lost_.erase(Lower(peer.name));
+  if (observed_ns_ < options_.member_timeout_ns) return;
+  for (const std::string& name : std::exchange(maybe_lost_, {})) removed_ns_.emplace(name, observed_ns_);
 }
 
 bool MemberMonitor::LeadsMajority(const std::vector<Peer>& peers) const {

@@ -24,13 +24,16 @@
 //  - Only contact with a peer clears its checks. They survive leader changes and restarts.
 //  - A peer that is removed from the cluster is dead at once with end_sessions_of_dead_members, and otherwise after
 //    member_timeout, which leaves time for a replacement with the same name. Only members that saw the removal know of
-//    it, so a renamed member or a backup of another cluster fails nothing.
+//    it, so a renamed member fails nothing.
+//  - Nobody sees the removal of the members that a recovery or a restore leaves behind. If the catalog has a member's
+//    node from before that, or its note, and no member has that name for member_timeout, it counts as removed.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -72,6 +75,7 @@ class MemberMonitor {
 
   void Tick();
   void UpdateContacts(const std::vector<Peer>& peers);
+  void FindLostMembers(const std::vector<Peer>& peers);
   bool LeadsMajority(const std::vector<Peer>& peers) const;
   void AddNoteChanges(const std::vector<Peer>& peers, coord::consul::Operations* operations) const;
   std::size_t RetireRemovedMembers(coord::consul::Operations* operations);
@@ -83,6 +87,8 @@ class MemberMonitor {
   const bool started_after_clean_stop_;
   std::map<ReplicaId, Contact> contacts_;
   std::map<std::string, std::uint64_t> removed_ns_;  // The time since the removal, by the name of the former member.
+  std::set<std::string> maybe_lost_;                 // Lowercase names of former members that no peer has had so far.
+  std::uint64_t observed_ns_ = 0;
   std::uint64_t term_ = 0, led_ns_ = 0;  // `led_ns_` is the time for which LeadsMajority() has held in `term_`.
   std::uint64_t sessions_ended_ = 0;
   bool proposing_ = false, stopping_ = false, stop_announced_ = false;

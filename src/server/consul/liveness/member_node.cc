@@ -107,6 +107,21 @@ std::size_t RetireMemberNode(const coord::consul::Store& store, const std::strin
   return sessions;
 }
 
+std::vector<std::string> MembersBeforeRestore(const coord::consul::Store& store) {
+  std::vector<std::string> members;
+  const auto* floor = store.Find<coord::consul::TopicMark>("");  // See coord/consul/restore.h.
+  if (floor == nullptr) return members;
+  for (const Node& node : store.All<Node>()) {
+    // An import sets a floor too, and Consul's own servers may still run.
+    const Service* server = store.Find<Service>(NodeScopedKey(node.name, kConsulService));
+    const bool is_imported =
+        server != nullptr && std::ranges::count(server->meta, "raft_version", &coord::consul::Pair::name) != 0;
+    if (node.modify_index < floor->index && !is_imported && SerfCheckOfMember(store, node.name) != nullptr)
+      members.push_back(node.name);
+  }
+  return members;
+}
+
 void RestoreMemberNode(const coord::consul::Store& store, const std::string& member,
                        coord::consul::Operations* operations) {
   const Check* serf_check = SerfCheckOfMember(store, member);

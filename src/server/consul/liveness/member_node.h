@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <string>
+#include <vector>
 
 #include "coord/consul/operations.h"
 
@@ -19,6 +20,8 @@ std::size_t FailMemberNode(const coord::consul::Store& store, const std::string&
 // healthy.
 std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
                              coord::consul::Operations* operations);
+// Returns the members whose nodes were registered before the state was restored or recovered.
+std::vector<std::string> MembersBeforeRestore(const coord::consul::Store& store);
 void RestoreMemberNode(const coord::consul::Store& store, const std::string& member,
                        coord::consul::Operations* operations);
 

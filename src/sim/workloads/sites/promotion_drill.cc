@@ -8,6 +8,7 @@
 #include "base/time_units.h"
 #include "coord/txn/participant.h"
 #include "host/restore_rows.h"
+#include "host/revision_bump.h"
 #include "sim/world/space_runtime.h"
 #include "txn/sql/names.h"
 
@@ -15,7 +16,8 @@ namespace quorate::sim {
 namespace {
 
 constexpr std::string_view kMarkPrefix = "E/";  // Sorts before the keys that other workloads delete.
-constexpr Revision kPromotionBump = 1'000'000'000;
+constexpr std::int64_t kStartWallNs = 1'800'000'000 * kSecond;
+constexpr std::int64_t kNsPerWrite = 2'000;  // The pace at which a promoted cluster is taken to work.
 
 // Holds state machines on a scheduler of their own, so that they do not disturb the run.
 class OfflineMachines {
@@ -42,8 +44,8 @@ class OfflineMachines {
   std::list<host::OfflineMachine> machines_;
 };
 
-Status RestoreInto(host::OfflineMachine& old, host::OfflineMachine& restored) {
-  host::RestoreRows filter(old.machine().revision() + kPromotionBump, /*compacted=*/true);
+Status RestoreInto(host::OfflineMachine& old, Revision bump, host::OfflineMachine& restored) {
+  host::RestoreRows filter(old.machine().revision() + bump, /*compacted=*/true);
   std::vector<replica::SnapshotRow> rows;
   RETURN_IF_ERROR(old.Walk([&](std::vector<replica::SnapshotRow> some) {
     std::ranges::move(filter.Pass(std::move(some)), std::back_inserter(rows));
@@ -104,12 +106,47 @@ void PromotionDrill::Promote() {
   });
   SpacesById written;
   for (host::OfflineMachine* group : groups) {
+    const Revision standby_revision = group->machine().revision();
+    Promotions& earlier = promotions_[group->group()];
+    Revision bump = ChooseBump({standby_revision}, &earlier.last);
+    if (earlier.first) {
+      ChooseBump(*earlier.first, &earlier.last_of_rebuilt_site);
+    } else {
+      earlier.first = earlier.last;
+    }
+    if (promotion.CommitsIn(*group)) {
+      host::OfflineMachine& raised = machines.Open(group->group(), {});
+      Report(host::CopyWithBump(*group, std::exchange(bump, 0), raised));
+      group = &raised;
+    }
     Report(promotion.Prepare(*group, /*wall_ns=*/1));
+    CheckFinishedWrites(*group, standby_revision);
     host::OfflineMachine& promoted = machines.Open(group->group(), {});
-    Report(RestoreInto(*group, promoted));
+    Report(RestoreInto(*group, bump, promoted));
     CheckSpace(promoted, &written);
   }
   CheckTransactions(written, promotion.IncompleteTransactions());
+}
+
+Revision PromotionDrill::ChooseBump(const Position& state, std::optional<Position>* last_promotion) {
+  const std::int64_t now_ns = kStartWallNs + static_cast<std::int64_t>(cluster_.scheduler().now());
+  const Revision bump = host::BumpFromClock(state.revision, state.wall_ns, now_ns);
+  const std::optional<Position> last = std::exchange(*last_promotion, Position{state.revision + bump, now_ns});
+  if (last && state.revision + bump < last->revision + (now_ns - last->wall_ns) / kNsPerWrite)
+    Report(Status::Internal(Numbered("a second promotion repeats the revisions after ", state.revision + bump)));
+  return bump;
+}
+
+void PromotionDrill::CheckFinishedWrites(host::OfflineMachine& finished, Revision standby_revision) {
+  const std::string all_keys(1, '\0');
+  const Result<coord::RangeResponse> keys = finished.machine().Range({all_keys, all_keys});
+  Report(keys.status());
+  if (!keys.ok()) return;
+  const Revision highest = HighestRevision(finished.group());
+  for (const store::KeyValue& kv : keys->kvs) {
+    if (kv.mod_revision > standby_revision && kv.mod_revision <= highest)
+      Report(Status::Internal(Numbered("a transaction was finished at the used revision ", kv.mod_revision)));
+  }
 }
 
 void PromotionDrill::CheckSpace(host::OfflineMachine& promoted, SpacesById* written) {

@@ -1,6 +1,7 @@
 #include "sim/workloads/sites/site_workload.h"
 
 #include <algorithm>
+#include <map>
 #include <vector>
 
 #include "base/time_units.h"
@@ -142,6 +143,54 @@ bool SiteWorkload::AwaitLeaders() {
   // A standby keeps passing read barriers, and the checks that follow need a cluster at rest.
   return Await("liveness", [this] { return SetRole(*standby_, coord::NodeRole::kReadReplica); }) &&
          Await("placement", misplaced_leader);
+}
+
+std::string SiteWorkload::CrowdedSpace() const {
+  Member* leader = cluster_.leader();
+  if (leader == nullptr) return "no leader is elected";
+  const spaces::Nodes nodes = leader->spaces().manager().repairer().Members();
+  for (const auto& [group, space] : leader->machine().spaces().all()) {
+    if (space.phase != coord::Space::Phase::kServing) continue;
+    std::map<std::string, int> voters_in;
+    int most = 0;
+    for (const spaces::NodeInfo& node : nodes) {
+      if (coord::ReplicaOnNode(node.id, space.voters)) most = std::max(most, ++voters_in[node.zone]);
+    }
+    for (const spaces::NodeInfo& node : nodes) {
+      const bool is_free =
+          !coord::NeverVotes(node.role) && !node.draining && !coord::ReplicaOnNode(node.id, space.voters);
+      if (is_free && voters_in[node.zone] + 1 < most)
+        return "the replicas of " + space.name + " do not spread to zone " + node.zone;
+    }
+  }
+  return "";
+}
+
+void SiteWorkload::LoseSiteAndBringItBack() {
+  constexpr std::uint64_t kReplaceAfterMs = 1'000;
+  const auto replace_soon = [this]() -> std::string {
+    Member* leader = cluster_.leader();
+    if (leader == nullptr) return "no leader is elected";
+    if (leader->machine().spaces().policy().replace_after_ms == kReplaceAfterMs)
+      return SetRole(*tie_breaker_, coord::NodeRole::kRegular);
+    const auto change = [](coord::PlacementPolicy& policy, const spaces::Nodes&) {
+      policy.replace_after_ms = kReplaceAfterMs;
+      policy.draining.clear();
+      return Status();
+    };
+    leader->executor().Post(
+        [leader, change] { leader->spaces().manager().admin().SetPolicy(change, [](const Status&) {}); });
+    return "the policy cannot be set";
+  };
+  if (!enabled_ || !Await("liveness", replace_soon)) return;
+  std::vector<Member*> site;
+  for (const auto& member : cluster_.members()) {
+    if (member->zone() == "b" && member->running()) site.push_back(member.get());
+  }
+  for (Member* member : site) cluster_.Crash(*member, Exit::kHost, env::Survival::kNothing);
+  if (!cluster_.RunUntil(cluster_.scheduler().now() + 10 * kSecond)) return;
+  for (Member* member : site) cluster_.Restart(*member);
+  Await("placement", [this] { return CrowdedSpace(); });
 }
 
 }  // namespace quorate::sim

@@ -24,12 +24,16 @@ class SiteWorkload {
   void Start();  // Runs the simulation until the read replica and the standby have joined.
   void Stop();
   bool AwaitLeaders();  // Returns false after a violation.
+  // Takes the tie-breaker's role away, stops zone b until its replicas are replaced, and starts it again. Checks that
+  // the replicas spread over the zones again (`placement`).
+  void LoseSiteAndBringItBack();
 
  private:
   // Runs the simulation, and calls `step` regularly, until that returns no problem. Reports a problem that lasts.
   bool Await(const char* checker, const std::function<std::string()>& step);
   std::string SetRole(const Member& member, coord::NodeRole role);
   std::string Join(Member& newcomer);
+  std::string CrowdedSpace() const;
   void ChangeLeaderZones();
   std::string MisplacedLeader(GroupId group, const std::vector<std::string>& leader_zones) const;
 

@@ -1,0 +1,44 @@
+#include "node/membership/old_site.h"
+
+#include <gtest/gtest.h>
+
+namespace quorate::server {
+namespace {
+
+TEST(OldSiteTest, OnlyAnAncestorOfAnAuthenticatedCallerIsFenced) {
+  const ClusterLineage first{ClusterId(1), {}};
+  const ClusterLineage second{ClusterId(2), {first.cluster}};
+  const ClusterLineage third{ClusterId(3), {first.cluster, second.cluster}};
+  const ClusterLineage also_second{ClusterId(4), {first.cluster}};
+  const ClusterLineage restored{ClusterId(5), {}};
+  const std::tuple<ClusterLineage, ClusterLineage, FenceAnswer> cases[] = {
+      {second, first, FenceAnswer::kFenced},       {third, first, FenceAnswer::kFenced},
+      {third, second, FenceAnswer::kFenced},       {second, third, FenceAnswer::kRival},
+      {second, also_second, FenceAnswer::kRival},  {restored, first, FenceAnswer::kUnrelated},
+      {second, restored, FenceAnswer::kUnrelated}, {second, second, FenceAnswer::kSameCluster}};
+  for (const auto& [caller, own, expected] : cases) {
+    const ClusterLineage received = DecodeFenceRequest(EncodeFenceRequest(caller)).value_or(ClusterLineage());
+    EXPECT_EQ(DecodeFenceAnswer(EncodeFenceAnswer(AnswerFenceRequest(received, own, true))), expected);
+    EXPECT_NE(AnswerFenceRequest(received, own, false), FenceAnswer::kFenced);
+  }
+}
+
+TEST(OldSiteTest, TruncatedRequestDoesNotDecode) {
+  const std::string request = EncodeFenceRequest({ClusterId(2), {ClusterId(1)}});
+  for (std::size_t size = 0; size < request.size(); ++size) EXPECT_FALSE(DecodeFenceRequest(request.substr(0, size)));
+}
+
+TEST(OldSiteTest, AddressIsCalledUntilItIsForgottenAndNeverAfterARestore) {
+  const HostPort address{"::1", 2380};
+  coord::PlacementPolicy policy;
+  policy.SetZone("n1", "east");
+  AddOldAddress(address, ClusterId(UINT64_MAX), &policy);
+  EXPECT_EQ(OldAddresses(policy, {ClusterId(UINT64_MAX)}), std::vector{address});
+  EXPECT_TRUE(OldAddresses(policy, {}).empty());
+  EXPECT_TRUE(ForgetOldAddress(address, &policy));
+  EXPECT_FALSE(ForgetOldAddress(address, &policy));
+  EXPECT_EQ(policy.ZoneOf("n1"), "east");
+}
+
+}  // namespace
+}  // namespace quorate::server
