@@ -104,7 +104,7 @@ def wait_for(what, condition):
 
 def copy_data_dir(source, target):
     """Copies a folder that holds a member's files. shutil cannot copy the admin socket, which a killed member leaves behind."""
-    shutil.copytree(source, target, ignore=shutil.ignore_patterns("admin.sock"))
+    shutil.copytree(source, target, ignore=shutil.ignore_patterns("*.sock"))
 
 
 class Proxy:

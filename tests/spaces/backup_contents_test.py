@@ -193,7 +193,8 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
         for table in member.data_dir.glob("keyspace/db/*.sst"):
             table.write_bytes(table.read_bytes().replace(value[9_000:9_016], bytes(16)))
         member.start()
-        wait_for("the member to find the damage", lambda: member.process.poll() or cluster.call("kv/range", {"key": b64("large")}, at=member) and False)
+        wait_for("the member to find the damage",
+                 lambda: member.process.poll() or cluster.call("kv/range", {"key": b64("large")}, at=member) and False)
         member.start()
         advice = wait_for("the advice", lambda: re.search(r"`quorate (space restore lone .*?)`", member.log_text()))[1]
         wait_for("the finding", lambda: "space restore --replace lone FILE" in cluster.quorate("doctor", check=False).stdout)
@@ -210,5 +211,6 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
 if __name__ == "__main__":
     run([overlapping_saves_never_damage_a_backup, pruning_verifying_and_the_doctor_go_by_the_content,
          a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one, a_sole_voter_that_has_started_on_a_truncated_log_stays_marked,
-         on_a_full_disk_all_spaces_are_saved_on_request_and_the_backup_says_so, a_point_in_time_has_every_space_and_names_the_transactions_that_it_cuts,
+         on_a_full_disk_all_spaces_are_saved_on_request_and_the_backup_says_so,
+         a_point_in_time_has_every_space_and_names_the_transactions_that_it_cuts,
          the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_space])

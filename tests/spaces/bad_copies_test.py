@@ -176,7 +176,8 @@ DIRECTORY_STATES = [
     State("a_flipped_manifest", edit("keyspace/db/MANIFEST-*", flip)),
     State("no_keyspace", replace("keyspace", None)),
     State("damage_to_a_table_and_to_the_log", both(UNFLUSH, FLIP_VALUE, edit(SEGMENTS, flip, b"shop-flushed-value")), "failure"),
-    *(State(f"a_flipped_{name.replace('/', '_')}_file", edit(name, flip), "either") for name in ("cluster", "peers", "lives", "starts", "wal/identity")),
+    *(State(f"a_flipped_{name.replace('/', '_')}_file", edit(name, flip), "either")
+      for name in ("cluster", "peers", "lives", "starts", "wal/identity")),
     State("a_quarantined_member", quarantine, "loss", (*REPLAYS, "restore_space")),
     State("a_rolled_back_keyspace", both(replace("", "clean"), replace("keyspace", "old"))),
     State("a_rolled_back_log", both(replace("", "clean"), replace("wal", "old")), "failure"),

@@ -120,7 +120,7 @@ def a_member_recovers_every_space_but_not_the_copy_of_one():
 
 
 def after_a_restore_branches_of_every_space_are_shown_even_if_their_ledger_is_lost():
-    with Shop(recovers=True) as shop:
+    with Shop() as shop:
         (member,) = shop.cluster.members
 
         def quorate(*words):
@@ -129,7 +129,7 @@ def after_a_restore_branches_of_every_space_are_shown_even_if_their_ledger_is_lo
         def prepare(space):
             address = f"127.0.0.1:{free_ports(1)[0]}"
             quorate("space", "create", space, "--listen", address)
-            begun = wait_for("a transaction", lambda: call_gateway(address, "dtx/begin", databases=["orders"], limit_ms=600_000))
+            begun = wait_for("a transaction", lambda: call_gateway(address, "dtx/begin", databases=["orders"], limit_ms=1))
             shop.orders.query(f"BEGIN; PREPARE TRANSACTION '{begun['branches'][0]['postgresql_name']}'")
             return begun["id"]
         call_gateway(member.etcd, "dtx/list")
@@ -142,10 +142,12 @@ def after_a_restore_branches_of_every_space_are_shown_even_if_their_ledger_is_lo
         member.kill()
         member.data_dir = shop.cluster.directory / "copy"
         report = subprocess.check_output([QUORATE, "recover", "--force", "--data-dir", member.data_dir], text=True)
-        member.start("--listen-peer", member.peer)
+        member.start("--listen-peer", member.peer, "--databases", shop.databases)
         wait_for("the lost one to be shown", lambda: lost in quorate("dtx", "ls") and lost in quorate("doctor"))
         quorate(*re.search(r"Run: \S+ (.*)", report)[1].replace("commit|", "").split())
         assert " abort " in quorate("dtx", "show", kept, "--space", "kept")
+        wait_for("the decided one to be rolled back", lambda: len(shop.orders.prepared()) == 1)
+        shop.orders.query(f"ROLLBACK PREPARED '{shop.orders.prepared()[0]}'")
 
 
 def an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it():
