@@ -39,8 +39,9 @@ class DtxLoad {
   DtxLoad(const ConnectionArguments& connection, const DtxLoadOptions& options) : options_(options) {
     for (const std::string_view space : SplitList(options.spaces)) spaces_.emplace_back(space);
     const bool skip_verify = connection.insecure_skip_verify;
-    const quorate::ClientOptions client_options{
-        .tls = {skip_verify, connection.cacert, connection.cert, connection.key, skip_verify}};
+    const quorate::ClientOptions client_options{.tls = {skip_verify || !connection.insecure_transport,
+                                                        connection.cacert, connection.cert, connection.key,
+                                                        skip_verify}};
     for (const std::string_view first : SplitList(connection.endpoints)) {
       clients_.emplace_back(std::string(first) + "," + connection.endpoints, client_options);
     }

@@ -79,7 +79,8 @@ Result<std::vector<client::Endpoint>> Endpoints(const ConnectionArguments& argum
   if (arguments.cert.empty() != arguments.key.empty()) {
     return Status::InvalidArgument("a certificate needs its key: give both --cert and --key");
   }
-  const bool asked = !arguments.cacert.empty() || !arguments.cert.empty() || arguments.insecure_skip_verify;
+  const bool asked = !arguments.cacert.empty() || !arguments.cert.empty() || arguments.insecure_skip_verify ||
+                     !arguments.insecure_transport;
   if (!asked && arguments.endpoints.find("https://") == std::string::npos) {
     return client::InSpace(arguments.space, client::ParseEndpoints(arguments.endpoints));
   }

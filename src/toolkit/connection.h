@@ -29,7 +29,8 @@ struct ConnectionArguments {
   std::string cert;
   std::string key;
   bool insecure_skip_verify = false;
-  std::string user;  // NAME or NAME:PASSWORD
+  bool insecure_transport = true;  // If false, an endpoint without a scheme uses TLS even without certificates.
+  std::string user;                // NAME or NAME:PASSWORD
   std::string password;
   std::string space;
   FenceArguments fence;                         // of the commands that write

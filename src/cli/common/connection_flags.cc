@@ -33,8 +33,7 @@ void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArgu
                    "use TLS without verifying the server's certificate");
   command.add_option(to + "user", arguments->user,
                      "user to log in as: NAME:PASSWORD, or NAME to be prompted for the password");
-  static bool unused = false;  // what has https:// or a CA speaks TLS, the rest does not
-  command.add_flag(to + "insecure-transport", unused)->group("");
+  command.add_flag(to + "insecure-transport", arguments->insecure_transport)->group("");
   command.add_option(to + "password", arguments->password,
                      "password for " + to + "user, which must then be a name only");
   if (!of.empty()) return;
@@ -68,6 +67,7 @@ void AddEndpointOptions(CLI::App& command, ConnectionArguments* arguments) {
     command.get_option("--" + std::string(name))->envname(Variable(variable));
   }
   command.get_option("--insecure-skip-tls-verify")->envname(Variable("INSECURE_SKIP_TLS_VERIFY"));
+  command.get_option("--insecure-transport")->envname(Variable("INSECURE_TRANSPORT"));
   command.add_flag("--json", arguments->json, "print one JSON object per line");
   AddIgnoredOptions(command);
 }

@@ -16,7 +16,8 @@ Result<Ensemble> EnsembleOf(const ConnectionArguments& arguments) {
     return Status::InvalidArgument("a client certificate and its key must be given together");
   }
   Result<std::shared_ptr<env::TlsContext>> tls = std::shared_ptr<env::TlsContext>();
-  if (!arguments.cacert.empty() || !arguments.cert.empty() || arguments.insecure_skip_verify) {
+  if (!arguments.cacert.empty() || !arguments.cert.empty() || arguments.insecure_skip_verify ||
+      !arguments.insecure_transport) {
     env::TlsOptions options;
     options.certificate_file = arguments.cert;
     options.key_file = arguments.key;

@@ -86,7 +86,8 @@ Result<quorate::ClientOptions> MakeLibraryClientOptions(const ConnectionArgument
   const bool unverified = connection.insecure_skip_verify;
   return quorate::ClientOptions{.user = options.user,
                                 .password = options.password,
-                                .tls = {unverified, connection.cacert, connection.cert, connection.key, unverified},
+                                .tls = {unverified || !connection.insecure_transport, connection.cacert,
+                                        connection.cert, connection.key, unverified},
                                 .timeout = std::chrono::nanoseconds(options.timeout_ns),
                                 .space = connection.space};
 }

@@ -75,6 +75,7 @@ int MakeMirror(Invocation& call) {
   arguments.to.timeout_seconds = call.connection.timeout_seconds;
   arguments.to.max_request_bytes = call.connection.max_request_bytes;
   arguments.to.max_response_bytes = call.connection.max_response_bytes;
+  arguments.to.insecure_transport = flags.GetBool("dest-insecure-transport");
   arguments.to.cacert = flags.GetString("dest-cacert");
   arguments.to.cert = flags.GetString("dest-cert");
   arguments.to.key = flags.GetString("dest-key");
