@@ -44,7 +44,8 @@ struct ClusterView {
   std::uint64_t term = 0;  // the ballot's number
   LogIndex commit;
   LogIndex applied;
-  bool self_is_learner = false;  // False for a read replica, which serves clients as a follower does.
+  bool self_is_learner = false;  // False for a read replica, which is never promoted.
+  bool is_joining = false;  // This learner has yet to catch up for the first time, so its clients must go elsewhere.
   // This node is degraded, and other members can serve (replica/step_aside.h). `leader` is then 0, and clients are sent
   // away without the grace period that an election gets.
   bool stepped_aside = false;

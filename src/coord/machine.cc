@@ -41,6 +41,19 @@ Status OpenState(const MachineOptions& options, store::Engine& engine, std::uniq
   return state.status();
 }
 
+// A sorted range reads all values before it applies its limit. This reads only the values that are returned.
+// REQUIRES a request for the latest revision.
+RangeResponse ExecuteRangeKeysFirst(const store::Keyspace& keys, RangeRequest request, store::ReadSet* reads,
+                                    store::ReadBudget* budget) {
+  request.keys_only = true;
+  RangeResponse response = ExecuteRange(keys, request, reads, budget);
+  for (store::KeyValue& kv : response.kvs) {
+    if (!budget->TryConsume(keys.SizeOf(kv.key.view(), {}))) break;
+    if (std::optional<store::KeyValue> whole = keys.Get(kv.key.view(), 0, reads)) kv = *std::move(whole);
+  }
+  return response;
+}
+
 class GroupMachine final : public Machine {
  public:
   GroupMachine(MachineOptions options, store::Engine& engine, std::unique_ptr<State> state)
@@ -71,8 +84,8 @@ class GroupMachine final : public Machine {
 
   Revision revision() const override { return keyspace().revision(); }
   Revision compact_revision() const override { return keyspace().compact_revision(); }
-  void ReadRange(const Identity& who, const RangeRequest& request,
-                 std::function<void(Result<RangeResponse>)> done) override;
+  void ReadRange(const Identity& who, const RangeRequest& request, std::function<void(Result<RangeResponse>)> done,
+                 const std::shared_ptr<const void>& pin_owner) override;
   void ReadTxn(const Identity& who, const TxnRequest& request, std::function<void(Result<TxnResponse>)> done) override;
   void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) override;
   void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) override;
@@ -80,14 +93,15 @@ class GroupMachine final : public Machine {
   std::uint64_t ReadBytes(const CommandBody& body) const override { return Plan(body).read_bytes(keyspace()); }
   std::uint64_t ReadBytes(const RangeRequest& request) const override { return coord::ReadBytes(keyspace(), request); }
   std::string StopOf(const RangeRequest& request, std::size_t max_keys, std::uint64_t max_bytes) const override {
-    return keyspace().FindChunkEnd(request.key, request.end, max_keys, max_bytes);
+    return keyspace().FindChunkEnd(request.key, request.end, max_keys, max_bytes,
+                                   std::max<Revision>(request.revision, 0));
   }
   std::string FindCountChunkEnd(const RangeRequest& request, std::size_t max_keys) const override {
     return keyspace().FindCountChunkEnd(request.key, request.end, std::max<Revision>(request.revision, 0), max_keys);
   }
   std::uint64_t answer_bytes_max() const override { return options_.answer_bytes_max; }
   Result<RangeResponse> Range(const RangeRequest& request) const override {
-    return RangeWith(ServerIdentity(), request, nullptr);
+    return RangeWith(ServerIdentity(), request, nullptr, nullptr);
   }
   Result<TxnResponse> ReadTxn(const TxnRequest& request) const override {
     return ReadTxnWith(ServerIdentity(), request, nullptr);
@@ -132,6 +146,7 @@ class GroupMachine final : public Machine {
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
   void LimitCache(std::uint64_t bytes) override { timeline().set_cache_bytes(state_->cache_capacity = bytes); }
+  void DropCompactedPins() override { keyspace().DropCompactedPins(); }
   MachineStats stats() const override;
   Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;
@@ -147,10 +162,13 @@ class GroupMachine final : public Machine {
   store::Keyspace& keyspace() const { return timeline().keyspace(store::Model::kEtcd); }
 
   void Execute(const Command& command, CommandOutcome* outcome);
+  std::uint64_t CountLiveLeases(const ExpireRequest& request) const;
+  void CountOperation(const ResponseBody& response);
   void NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome);
   std::function<void(Status)> WhenLoaded(std::function<void()> ready);
 
-  Result<RangeResponse> RangeWith(const Identity& who, const RangeRequest& request, store::ReadSet* reads) const;
+  Result<RangeResponse> RangeWith(const Identity& who, const RangeRequest& request,
+                                  const std::shared_ptr<const void>& pin_owner, store::ReadSet* reads) const;
   Result<TxnResponse> ReadTxnWith(const Identity& who, const TxnRequest& request, store::ReadSet* reads) const;
   store::ReadBudget Budget() const;
   Status TooLarge(store::ReadSet* reads) const;
@@ -188,6 +206,7 @@ class GroupMachine final : public Machine {
   LockPeriodicTasks lock_chores_;
   std::optional<Prepared> prepared_;
   Status halted_;
+  OperationCounts operations_;
   bool overtaken_ = false;            // the engine has another state than state_
   std::uint64_t changes_before_ = 0;  // of the member tables of earlier states
   LogIndex applied_;
@@ -316,6 +335,8 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   outcome->status = state_->admission.Judge(command.envelope, Plan(command.body));
   if (!outcome->status.ok()) return;
   const Execution run{*state_, watches_, locks_, znodes_, command.envelope, applied_.Next()};
+  const auto* expiry = std::get_if<ExpireRequest>(&command.body);
+  const std::uint64_t leases_before = expiry == nullptr ? 0 : CountLiveLeases(*expiry);
   std::visit(
       [&](const auto& body) {
         auto response = coord::Execute(body, run);
@@ -326,6 +347,20 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
         }
       },
       command.body);
+  if (expiry != nullptr) operations_.leases_expired += leases_before - CountLiveLeases(*expiry);
+  CountOperation(outcome->body);
+}
+
+std::uint64_t GroupMachine::CountLiveLeases(const ExpireRequest& request) const {
+  return std::ranges::count_if(request.leases, [this](std::int64_t id) { return Lease(id, false).has_value(); });
+}
+
+void GroupMachine::CountOperation(const ResponseBody& response) {
+  if (std::holds_alternative<TxnResponse>(response)) ++operations_.txns;
+  if (std::holds_alternative<LeaseGrantResponse>(response)) ++operations_.leases_granted;
+  if (std::holds_alternative<LeaseRevokeResponse>(response)) ++operations_.leases_revoked;
+  const auto* renewal = std::get_if<LeaseRenewResponse>(&response);
+  if (renewal != nullptr && renewal->ttl > 0) ++operations_.leases_renewed;
 }
 
 void GroupMachine::NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome) {
@@ -380,12 +415,23 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
 }
 
 Result<RangeResponse> GroupMachine::RangeWith(const Identity& who, const RangeRequest& request,
+                                              const std::shared_ptr<const void>& pin_owner,
                                               store::ReadSet* reads) const {
   RETURN_IF_ERROR(state_->admission.JudgeRead(who, request));
   RETURN_IF_ERROR(CheckRange(request));
-  if (request.revision > 0) RETURN_IF_ERROR(CheckRevision(keyspace(), request.revision));
+  const bool is_pinned =
+      pin_owner != nullptr && keyspace().PinRevision(pin_owner, request.revision > 0 ? request.revision : revision());
+  if (request.revision > 0 && !is_pinned) RETURN_IF_ERROR(CheckRevision(keyspace(), request.revision));
   store::ReadBudget budget = Budget();
   RangeResponse response = ExecuteRange(keyspace(), request, reads, &budget);
+  const bool sorts_by_metadata = !request.keys_only && request.target != RangeRequest::SortTarget::kValue;
+  // At an older revision, even the metadata comes from the records.
+  if (budget.exceeded && request.revision <= 0 && request.limit > 0 && LimitOfReading(request) == 0 &&
+      sorts_by_metadata) {
+    if (reads != nullptr) reads->missing.clear();
+    budget = Budget();
+    response = ExecuteRangeKeysFirst(keyspace(), request, reads, &budget);
+  }
   if (budget.exceeded) return TooLarge(reads);
   return response;
 }
@@ -435,16 +481,20 @@ void GroupMachine::Answer(std::function<Result<Response>(store::ReadSet*)> attem
 }
 
 void GroupMachine::ReadRange(const Identity& who, const RangeRequest& request,
-                             std::function<void(Result<RangeResponse>)> done) {
+                             std::function<void(Result<RangeResponse>)> done,
+                             const std::shared_ptr<const void>& pin_owner) {
+  if (pin_owner == nullptr) ++operations_.ranges;
   store::ReadSet reads;
-  Result<RangeResponse> response = RangeWith(who, request, &reads);
+  Result<RangeResponse> response = RangeWith(who, request, pin_owner, &reads);
   if (reads.missing.empty()) return done(std::move(response));
-  Answer<RangeResponse>([this, who, request](store::ReadSet* set) { return RangeWith(who, request, set); },
-                        std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
+  Answer<RangeResponse>(
+      [this, who, request, pin_owner](store::ReadSet* set) { return RangeWith(who, request, pin_owner, set); },
+      std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
 }
 
 void GroupMachine::ReadTxn(const Identity& who, const TxnRequest& request,
                            std::function<void(Result<TxnResponse>)> done) {
+  ++operations_.txns;
   store::ReadSet reads;
   Result<TxnResponse> response = ReadTxnWith(who, request, &reads);
   if (reads.missing.empty()) return done(std::move(response));
@@ -497,7 +547,8 @@ Contents GroupMachine::contents() const {
 }
 
 MachineStats GroupMachine::stats() const {
-  return {keyspace().stats(), engine_.stats(), backlog_bytes(), state_->buffer->bytes(), state_->cache_capacity};
+  return {keyspace().stats(),     engine_.stats(), backlog_bytes(), state_->buffer->bytes(),
+          state_->cache_capacity, operations_,     watches_.stats()};
 }
 
 std::shared_ptr<replica::SnapshotSource> GroupMachine::OpenSnapshot() {

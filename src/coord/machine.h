@@ -55,6 +55,7 @@ struct MachineOptions {
   // index has no bound of its own: the cache gives way to it, down to an eighth.
   std::uint64_t memory_bytes = 0;
   std::uint64_t answer_bytes_max = 0;  // values in the answer of one read outside the log; 0 = no bound
+  bool limits_command_reads = true;    // Applies kReadBytesMax. Only the replay of an etcd log may turn it off.
   WatchLimits watches;
   LockLimits locks;
   std::uint64_t reap_znodes_every_ns = 60'000'000'000;  // containers and TTL nodes
@@ -65,6 +66,16 @@ struct MachineOptions {
   std::function<void(std::uint64_t records, std::uint64_t of)> open_progress;
 };
 
+// Counts since the machine was opened. They are not replicated.
+struct OperationCounts {
+  std::uint64_t ranges = 0;  // Without those that pin their revision.
+  std::uint64_t txns = 0;
+  std::uint64_t leases_granted = 0;
+  std::uint64_t leases_renewed = 0;
+  std::uint64_t leases_revoked = 0;
+  std::uint64_t leases_expired = 0;
+};
+
 // In bytes and counts, for metrics.
 struct MachineStats {
   store::KeyspaceStats keyspace;
@@ -72,6 +83,8 @@ struct MachineStats {
   std::uint64_t backlog = 0;         // applied and not yet durable
   std::uint64_t buffered = 0;        // with the recent past
   std::uint64_t cache_capacity = 0;  // what the index leaves of memory_bytes
+  OperationCounts operations;
+  WatchStats watches;
 };
 
 class Machine : public replica::StateMachine {
@@ -90,7 +103,8 @@ class Machine : public replica::StateMachine {
   // executor, once it was read from the disk; revision() is then that of the answer.
   // `who` must be allowed to when the answer is made.
   virtual void ReadRange(const Identity& who, const RangeRequest& request,
-                         std::function<void(Result<RangeResponse>)> done) = 0;
+                         std::function<void(Result<RangeResponse>)> done,
+                         const std::shared_ptr<const void>& pin_owner = nullptr) = 0;
   // REQUIRES IsReadOnly(request)
   virtual void ReadTxn(const Identity& who, const TxnRequest& request,
                        std::function<void(Result<TxnResponse>)> done) = 0;
@@ -144,6 +158,7 @@ class Machine : public replica::StateMachine {
   // Makes everything that was applied durable: for a clean shutdown.
   virtual void FlushAll(std::function<void(Status)> done) = 0;
   virtual void LimitCache(std::uint64_t bytes) = 0;  // for one without memory_bytes of its own
+  virtual void DropCompactedPins() = 0;              // See store::Keyspace.
   virtual MachineStats stats() const = 0;
   virtual Accounts accounts() const = 0;
 

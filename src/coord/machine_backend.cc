@@ -249,7 +249,8 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
       [this, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
         if (!read.ok()) return done(read.status());
         done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}});
-      });
+      },
+      query.pin_owner);
 }
 
 void MachineBackend::RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done) {

@@ -35,6 +35,9 @@ struct RangeQuery {  // RangeAnswer
   PageLimits page;
   bool single_page_only = false;  // If the range is longer than one page, read nothing.
   bool serializable = false;      // If true, do not wait for cross-space transactions.
+  // If set, later pages with the same owner can read this page's revision even if it is compacted meanwhile. The pin
+  // is not forwarded to other nodes.
+  std::shared_ptr<const void> pin_owner = nullptr;
 };
 struct RangeAnswer {
   RangeResponse range;

@@ -47,7 +47,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       access(auth, sessions, fencing),
       participant(std::make_shared<cross_space::Participant>(*this)),
       admission(options.group, spaces.desired_config(), access, alarms, level, sessions, *participant),
-      kv(*timeline, sessions, fencing) {
+      kv(*timeline, sessions, fencing, options.limits_command_reads) {
   if (!sessions.empty()) cluster_time.HoldUntilFirstCommand();
 }
 

@@ -62,6 +62,12 @@ struct WatchLimits {
   std::size_t chunk_bytes = 4 << 20;  // of history or previous values, read from the disk at once
 };
 
+struct WatchStats {
+  std::uint64_t events_sent = 0;
+  std::uint64_t events_pending = 0;  // Applied, and not yet dispatched.
+  std::uint64_t slow_watches = 0;    // They read from history, or wait for their client.
+};
+
 class WatchHub {
  public:
   virtual ~WatchHub() = default;

@@ -382,6 +382,7 @@ void AppliedWatchHub::DeliverTo(Watch* watch, const std::vector<std::uint32_t>& 
   }
   const Revision newest = events.back().event.kv.mod_revision;
   if (watch->where == Where::kSynced) watch->next = std::max(watch->next, newest + 1);
+  events_sent_ += events.size();
   watch->sink->OnEvents(watch->id, newest, std::move(events));
 }
 

@@ -54,6 +54,7 @@ class AppliedWatchHub final : public WatchHub {
   bool Pump() override;
   std::size_t size() const override { return watches_.size(); }
   Accounts accounts() const;
+  WatchStats stats() const { return {events_sent_, queued_events_, behind_.size() + blocked_.size()}; }
   void SetWake(std::function<void()> wake) override { wake_ = std::move(wake); }
 
  private:
@@ -122,6 +123,7 @@ class AppliedWatchHub final : public WatchHub {
   std::set<WatchHandle> blocked_;
   std::deque<Applied> queue_;
   std::size_t queued_events_ = 0;
+  std::uint64_t events_sent_ = 0;
   Revision delivered_ = 0;
   std::vector<WatchEvent> batch_;  // what is being delivered
   std::deque<Due> due_;            // and to whom

@@ -273,6 +273,8 @@ void GroupBackend::UpdateRole() {
 }
 
 void GroupBackend::OnApplied() {
+  // Pinned records count against the quota, and a slow reader must not make writes fail.
+  if (OverQuota(static_cast<std::uint64_t>(quota_bytes_) / 5)) machine_.DropCompactedPins();
   UpdateRole();
   if (blocked_requests_) blocked_requests_->SchedulePoll();
 }
@@ -328,6 +330,7 @@ coord::ClusterView GroupBackend::cluster() const {
   view.commit = group_.decided();
   view.applied = machine_.applied();
   view.self_is_learner = leadership.role == consensus::Role::kLearner && !coord::NeverVotes(role_);
+  view.is_joining = view.self_is_learner && !catch_up_state_.caught_up_once();
   view.read_replicas = read_replicas_;
   view.revision = machine_.revision();
   view.auth_enabled = machine_.auth().enabled();

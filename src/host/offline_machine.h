@@ -31,6 +31,7 @@ class OfflineMachine {
 
   // Replaces the state with the rows of a snapshot, as `walk` gives them.
   Status Install(LogIndex last, std::uint64_t state_hash, const std::function<Status(const Visit&)>& walk);
+  Result<std::unique_ptr<replica::Outcome>> ApplyEntry(const consensus::Entry& entry);
   Status Apply(const consensus::Entry& entry) { return ApplyEntry(entry).status(); }
   // Applies `command` as the next entry, in the server's name. Returns the error if the machine refuses the command.
   Result<coord::CommandOutcome> Execute(coord::Command command);
@@ -41,7 +42,6 @@ class OfflineMachine {
   coord::Machine& machine() { return *machine_; }
 
  private:
-  Result<std::unique_ptr<replica::Outcome>> ApplyEntry(const consensus::Entry& entry);
   Status Await(const std::function<void(std::function<void(Status)>)>& begin);
 
   GroupId group_;

@@ -39,14 +39,17 @@ void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
 bool ApplyQueue::Run(const Executed& executed) {
   if (queue_.empty()) return false;
   const LogIndex before = machine_.applied();
-  const std::uint64_t slice_end_ns = clock_.MonotonicNs() + kSliceNs;
+  std::uint64_t now_ns = clock_.MonotonicNs();
+  const std::uint64_t slice_end_ns = now_ns + kSliceNs;
   std::size_t count = 0;
   while (!queue_.empty()) {
     if (blocked_ && !QUORATE_BUG(replica_applies_while_installing)) break;
-    if (count == kSliceEntries || (count > 0 && clock_.MonotonicNs() >= slice_end_ns)) {
+    if (count == kSliceEntries || now_ns >= slice_end_ns) {
       wake_();
       break;
     }
+    const std::uint64_t started_ns = first_started_ns_.value_or(now_ns);
+    first_started_ns_ = started_ns;
     if (!Prepared(queue_.front())) break;
     ++count;
     const consensus::Entry entry = std::move(queue_.front());
@@ -55,6 +58,9 @@ bool ApplyQueue::Run(const Executed& executed) {
     std::unique_ptr<Outcome> outcome = machine_.Apply(entry);
     CHECK(machine_.applied() == entry.index);
     executed(entry, std::move(outcome));
+    first_started_ns_.reset();
+    now_ns = clock_.MonotonicNs();
+    if (now_ns > started_ns + kSlowApplyNs) ++slow_applies_;
   }
   return machine_.applied() != before;
 }
@@ -69,6 +75,7 @@ bool ApplyQueue::Prepared(const consensus::Entry& entry) {
 }
 
 void ApplyQueue::StopWaiting() {
+  first_started_ns_.reset();
   waiting_ = false;
   ready_ = [this, generation = ++generation_, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired() || generation != generation_) return;

@@ -15,6 +15,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/ids.h"
@@ -28,6 +29,7 @@ class ApplyQueue {
  public:
   static constexpr std::size_t kSliceEntries = 2'000;
   static constexpr std::uint64_t kSliceNs = 20'000'000;
+  static constexpr std::uint64_t kSlowApplyNs = 100'000'000;  // As in etcd. It includes the wait for the disk.
   static constexpr std::uint64_t kEntryOverheadBytes = 96;
 
   using Executed = std::function<void(const consensus::Entry& entry, std::unique_ptr<Outcome> outcome)>;
@@ -49,6 +51,7 @@ class ApplyQueue {
   LogIndex decided() const { return decided_; }
   std::uint64_t bytes() const { return bytes_; }
   std::size_t entries() const { return queue_.size(); }
+  std::uint64_t slow_applies() const { return slow_applies_; }
 
  private:
   bool Prepared(const consensus::Entry& entry);
@@ -61,6 +64,8 @@ class ApplyQueue {
   std::deque<consensus::Entry> queue_;
   std::uint64_t bytes_ = 0;
   LogIndex decided_;
+  std::optional<std::uint64_t> first_started_ns_;  // When the first entry had its turn.
+  std::uint64_t slow_applies_ = 0;
   bool blocked_ = false;
   bool waiting_ = false;          // for Prepare's call
   std::uint64_t generation_ = 0;  // calls of Prepare for entries that were dropped since are told by it

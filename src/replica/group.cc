@@ -189,6 +189,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     status.log_first = release_.start().Next();
     status.snapshots_installed = driver_.installer().installed();
     status.read_barriers = read_barriers_;
+    status.read_barriers_failed = reads_.failures();
+    status.slow_read_rounds = reads_.slow_rounds();
+    status.slow_applies = driver_.queue().slow_applies();
     status.asleep = sleep_.quiesced();
     if (snapshots_ != nullptr) {
       const SnapshotTraffic traffic = snapshots_->traffic();

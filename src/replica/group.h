@@ -128,6 +128,9 @@ struct GroupStatus {
   std::uint64_t snapshot_sending_ns = 0;  // SnapshotTraffic::sending_ns
   std::uint64_t snapshots_installed = 0;
   std::uint64_t read_barriers = 0;  // asked for, since the start
+  std::uint64_t read_barriers_failed = 0;
+  std::uint64_t slow_read_rounds = 0;  // They took longer than Reads::kRoundTimeoutNs.
+  std::uint64_t slow_applies = 0;      // They took longer than ApplyQueue::kSlowApplyNs.
   bool asleep = false;
 };
 

@@ -29,6 +29,7 @@ void Reads::Ready(ReadId id, LogIndex index, std::uint64_t now_ns) {
   const auto it = rounds_.find(id);
   if (it == rounds_.end()) return;
   rounds_max_ = now_ns >= it->second.began_ns + kSlowRoundNs ? kSlowRoundsMax : kRoundsMax;
+  if (now_ns >= it->second.began_ns + kRoundTimeoutNs) ++slow_rounds_;
   MoveInto(confirmed_[index], std::move(it->second.barriers));
   rounds_.erase(it);
 }
@@ -54,6 +55,7 @@ void Reads::FailAll(Fate fate) {
   for (auto& [index, barriers] : confirmed_) MoveInto(all, std::move(barriers));
   rounds_.clear();
   confirmed_.clear();
+  failures_ += all.size();
   for (const Barrier& barrier : all) barrier.done(fate);
 }
 
@@ -76,11 +78,13 @@ void Reads::Expire(std::uint64_t now_ns, bool leader_known, std::uint64_t electi
     const std::uint64_t timeout_ns = std::max(kRoundTimeoutNs, id > last_id_before_link_ ? election_timeout_ns : 0);
     if (round.began_ns + timeout_ns <= now_ns) given_up.push_back(id);
   }
+  slow_rounds_ += given_up.size();
   for (const ReadId id : given_up) Failed(id);
   Barriers late;
   TakeLate(waiting_, now_ns, &late);
   for (auto& [id, round] : rounds_) TakeLate(round.barriers, now_ns, &late);
   for (auto& [index, barriers] : confirmed_) TakeLate(barriers, now_ns, &late);
+  failures_ += late.size();
   for (const Barrier& barrier : late) barrier.done(leader_known ? Fate::kTimedOut : Fate::kNoLeader);
 }
 

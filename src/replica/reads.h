@@ -44,6 +44,8 @@ class Reads {
   // The rounds in flight may have been sent without a link, so they get only kRoundTimeoutNs.
   void OnLeaderReconnected() { last_id_before_link_ = last_id_; }
   std::size_t size() const;  // barriers that are not answered
+  std::uint64_t failures() const { return failures_; }
+  std::uint64_t slow_rounds() const { return slow_rounds_; }
 
  private:
   struct Barrier {
@@ -61,6 +63,8 @@ class Reads {
   ReadId last_id_;
   ReadId last_id_before_link_;  // The last round that began before the current link to the leader.
   std::size_t rounds_max_ = kRoundsMax;
+  std::uint64_t failures_ = 0;
+  std::uint64_t slow_rounds_ = 0;
   Barriers waiting_;                               // for a round
   absl::btree_map<ReadId, Round> rounds_;          // under way
   absl::btree_map<LogIndex, Barriers> confirmed_;  // waiting for the applied index

@@ -60,7 +60,12 @@ void Compactor::Wake() {
 // Every record of the range is in the engine before the pass begins, so that only the engine is to be looked at.
 void Compactor::BeginPass() {
   first_ = timeline_.buffer.local().compacted[parts_.model];
-  at_ = parts_.compact_revision;
+  at_ = parts_.pins.OldestNeeded(parts_.compact_revision);
+  if (at_ <= first_) {
+    parts_.pins.ChargeDelay(parts_.compact_revision, kRetryNs);
+    Retry([this] { BeginPass(); });
+    return;
+  }
   next_ = first_;
   timeline_.buffer.Flush([this, alive = timeline_.lifetime.token()](const Status& status) {
     if (alive.expired()) return;
@@ -155,6 +160,7 @@ void Compactor::Take(const Row& row, bool keep, Step* step) {
 void Compactor::LoadOlder(std::shared_ptr<Step> step, std::function<void()> next) {
   const auto drop = [this, next](const Step& ready) {
     if (ready.records != 0) timeline_.buffer.Drop(ready.dropped, ready.runs, ready.records, ready.hash);
+    records_removed_ += ready.records;
     next();
   };
   if (step->older.empty()) return drop(*step);

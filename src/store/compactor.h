@@ -31,6 +31,7 @@ class Compactor {
   // Something is to be done, or may be.
   void Wake();
   Revision behind() const;
+  std::uint64_t records_removed() const { return records_removed_; }
 
  private:
   struct Row {
@@ -57,6 +58,7 @@ class Compactor {
   Revision first_ = 0;  // the pass covers the records of [first_, at_]
   Revision at_ = 0;
   Revision next_ = 0;  // not yet read
+  std::uint64_t records_removed_ = 0;
 };
 
 }  // namespace quorate::store

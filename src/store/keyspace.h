@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -61,7 +62,7 @@ struct ReadBudget {
 };
 
 struct RangeOptions {
-  Revision revision = 0;   // Zero means latest. Otherwise it must be in [compact_revision(), revision()].
+  Revision revision = 0;   // Zero means latest. Otherwise it must be pinned, or in [compact_revision(), revision()].
   std::int64_t limit = 0;  // Zero means no limit. RangeResult::count ignores the limit.
   bool keys_only = false;  // Omits values and model data.
   bool count_only = false;
@@ -75,8 +76,12 @@ struct RangeResult {
 struct KeyspaceStats {
   std::uint64_t keys = 0;  // Keys with retained history, including deleted keys.
   std::uint64_t live_keys = 0;
-  std::uint64_t puts = 0;                // Since the keyspace was opened.
-  std::uint64_t deletes = 0;             // Since the keyspace was opened.
+  std::uint64_t puts = 0;               // Since the keyspace was opened.
+  std::uint64_t deletes = 0;            // Since the keyspace was opened.
+  std::uint64_t put_bytes = 0;          // Of keys and values, since the keyspace was opened.
+  std::uint64_t records_compacted = 0;  // Since the keyspace was opened.
+  std::uint64_t pins_added = 0;         // Since the keyspace was opened.
+  std::uint64_t pins = 0;
   std::uint64_t compaction_backlog = 0;  // Compacted revisions whose records are not yet removed.
   // The remaining fields cover the whole timeline.
   std::uint64_t index_bytes = 0;
@@ -105,9 +110,9 @@ class Keyspace {
   virtual std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at = 0,
                                std::int64_t limit = 0) const = 0;
   // Splits a range into chunks. Returns the first key after a chunk of at most `max_keys` keys and about `max_bytes`
-  // bytes, or an empty string if the whole range fits.
+  // bytes at revision `at`, or an empty string if the whole range fits.
   virtual std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
-                                   std::uint64_t max_bytes) const = 0;
+                                   std::uint64_t max_bytes, Revision at = 0) const = 0;
   // Like FindChunkEnd, for a chunk whose keys can be counted at `at` in about the time of visiting `max_keys` keys. The
   // result differs between replicas, so apply must not use it.
   virtual std::string FindCountChunkEnd(std::string_view key, std::string_view end, Revision at,
@@ -123,6 +128,10 @@ class Keyspace {
   // Records the new compact revision, in memory and in the tables. The records are removed later. REQUIRES:
   // compact_revision() < at <= revision(), and no open transaction.
   virtual void Compact(Revision at) = 0;
+  // Keeps `at` readable for `owner` across later compactions (store/revision_pins.h). Call it before each read. Returns
+  // false if `at` is not readable, as after the loss of the pin.
+  virtual bool PinRevision(const std::shared_ptr<const void>& owner, Revision at) = 0;
+  virtual void DropCompactedPins() = 0;  // Lets the removal of all compacted records proceed.
 
   // Returns a CRC-32C over this model's rows of kKv, up to revision `at`, that compaction at compact_revision() keeps.
   // The rows include the checksums of large values. The result does not depend on the progress of background removal.

@@ -29,9 +29,9 @@ Status ModelKeyspace::Load(const EngineView& view) {
 // Once an open transaction has written, its revision is readable too.
 void ModelKeyspace::CheckReadable(Revision at) const {
   const Revision newest = timeline().revision + (timeline().transaction.events.empty() ? 0 : 1);
-  CHECK(state_.compact_revision <= at && at <= newest)
-      << "read at revision " << at << ", but the readable revisions are " << state_.compact_revision << " to "
-      << newest;
+  const bool is_kept = state_.compact_revision <= at || state_.pins.OldestNeeded(state_.compact_revision) <= at;
+  CHECK(is_kept && at <= newest) << "read at revision " << at << ", but the readable revisions are "
+                                 << state_.compact_revision << " to " << newest;
 }
 
 std::optional<KeyValue> ModelKeyspace::Get(std::string_view key, Revision at, ReadSet* reads) const {
@@ -110,7 +110,7 @@ std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, 
 }
 
 std::string ModelKeyspace::FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
-                                        std::uint64_t max_bytes) const {
+                                        std::uint64_t max_bytes, Revision at) const {
   std::string chunk_end;
   std::size_t keys = 0;
   std::uint64_t bytes = 0;
@@ -120,7 +120,7 @@ std::string ModelKeyspace::FindChunkEnd(std::string_view key, std::string_view e
       return false;
     }
     ++keys;
-    bytes += history.newest().record_size;
+    if (const Point* point = at == 0 ? &history.newest() : history.At(at)) bytes += point->record_size;
     return true;
   });
   return chunk_end;
@@ -185,6 +185,7 @@ void ModelKeyspace::Put(std::string_view key, Bytes value, std::int64_t lease, s
   }
   Append(history, EncodePut(key, value.view(), create, next, version, lease, {state_.model, model_data}));
   ++puts_;
+  put_bytes_ += key.size() + value.size();
 }
 
 bool ModelKeyspace::Delete(std::string_view key, std::string_view model_data) {
@@ -206,6 +207,14 @@ void ModelKeyspace::Compact(Revision at) {
   buffer.engine().executor().Post(timeline().lifetime.Guard([this] { compactor_.Wake(); }));
 }
 
+bool ModelKeyspace::PinRevision(const std::shared_ptr<const void>& owner, Revision at) {
+  if (at > revision()) return false;
+  if (state_.pins.Use(owner, at)) return true;
+  if (at < compact_revision()) return false;
+  state_.pins.Add(owner, at);
+  return true;
+}
+
 std::uint32_t ModelKeyspace::Hash(Revision at) const {
   CheckReadable(at);
   const Result<std::uint32_t> hash = HashWalk::Blocking(state_, at);
@@ -224,6 +233,10 @@ KeyspaceStats ModelKeyspace::stats() const {
   stats.live_keys = state_.live_keys;
   stats.puts = puts_;
   stats.deletes = deletes_;
+  stats.put_bytes = put_bytes_;
+  stats.records_compacted = compactor_.records_removed();
+  stats.pins_added = state_.pins.added();
+  stats.pins = state_.pins.size();
   stats.compaction_backlog = static_cast<std::uint64_t>(compactor_.behind());
   for (const KeyIndex& index : timeline().indexes) stats.index_bytes += index.memory_bytes();
   stats.cache_bytes = timeline().cache.bytes();

@@ -35,8 +35,8 @@ class ModelKeyspace final : public Keyspace {
   }
   bool ChangedSince(std::string_view key, std::string_view end, Revision since) const override;
   std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const override;
-  std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
-                           std::uint64_t max_bytes) const override;
+  std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys, std::uint64_t max_bytes,
+                           Revision at) const override;
   std::string FindCountChunkEnd(std::string_view key, std::string_view end, Revision at,
                                 std::size_t max_keys) const override {
     return state_.range_counter.FindChunkEnd(key, end, at, max_keys);
@@ -46,6 +46,8 @@ class ModelKeyspace final : public Keyspace {
   void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data) override;
   bool Delete(std::string_view key, std::string_view model_data) override;
   void Compact(Revision at) override;
+  bool PinRevision(const std::shared_ptr<const void>& owner, Revision at) override;
+  void DropCompactedPins() override { state_.pins.ChargeDelay(compact_revision(), RevisionPins::kDelayMaxNs); }
 
   std::uint32_t Hash(Revision at) const override;
   void StartHash(Revision at, HashWalk::Done done) override;
@@ -62,6 +64,7 @@ class ModelKeyspace final : public Keyspace {
   KeyspaceState state_;
   Compactor compactor_;
   std::uint64_t puts_ = 0;
+  std::uint64_t put_bytes_ = 0;
   std::uint64_t deletes_ = 0;
 };
 

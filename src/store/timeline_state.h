@@ -16,6 +16,7 @@
 #include "store/keyspace.h"
 #include "store/range_counter.h"
 #include "store/record_counts.h"
+#include "store/revision_pins.h"
 #include "store/timeline.h"
 #include "store/value_cache.h"
 #include "store/write_buffer.h"
@@ -91,6 +92,7 @@ struct KeyspaceState {
   std::uint64_t size_in_use_bytes = 0;
   std::uint64_t live_keys = 0;
   RecordCounts counts;
+  RevisionPins pins;
 
   static std::uint64_t SizeOf(const Point& point) { return kRecordKeySize + point.record_size; }
   // Adds a record to the index and the counters. If `history` is null, creates the key's history. Returns the history.

@@ -32,9 +32,14 @@ const std::vector<RequestOp>& Branch(const TxnRequest& request, bool succeeded) 
 
 }  // namespace
 
+template <class Request>
+Status KvExecutor::CheckReadLimit(const Request& request) const {
+  return limits_reads_ ? CheckReadBytes(keys_, request) : Status();
+}
+
 Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckPut(request));
-  RETURN_IF_ERROR(CheckReadBytes(keys_, request));
+  RETURN_IF_ERROR(CheckReadLimit(request));
   RETURN_IF_ERROR(Validate(request, run.state));
   if (fencing_.AppliesTo(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, {}));
   timeline_.Begin();
@@ -43,7 +48,7 @@ Result<PutResponse> KvExecutor::Execute(const PutRequest& request, const Executi
 
 Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckDeleteRange(request));
-  RETURN_IF_ERROR(CheckReadBytes(keys_, request));
+  RETURN_IF_ERROR(CheckReadLimit(request));
   if (fencing_.AppliesTo(run.envelope)) RETURN_IF_ERROR(AdmitWrite(run.envelope, request.key, request.end));
   timeline_.Begin();
   return Run(request);
@@ -51,7 +56,7 @@ Result<DeleteRangeResponse> KvExecutor::Execute(const DeleteRangeRequest& reques
 
 Result<TxnResponse> KvExecutor::Execute(const TxnRequest& request, const Execution& run) {
   RETURN_IF_ERROR(CheckTxn(request, kNoOpsLimit));
-  RETURN_IF_ERROR(CheckReadBytes(keys_, request));
+  RETURN_IF_ERROR(CheckReadLimit(request));
   Path path;
   Choose(request, &path, nullptr);
   std::size_t at = 0;
@@ -200,11 +205,11 @@ void KvExecutor::Need(const PutRequest& request, store::ReadSet* reads) const {
 }
 
 void KvExecutor::Need(const DeleteRangeRequest& request, store::ReadSet* reads) const {
-  if (request.prev_kv && CheckReadBytes(keys_, request).ok()) keys_.Range(request.key, request.end, {}, reads);
+  if (request.prev_kv && CheckReadLimit(request).ok()) keys_.Range(request.key, request.end, {}, reads);
 }
 
 void KvExecutor::Need(const TxnRequest& request, store::ReadSet* reads) const {
-  if (!CheckTxn(request, kNoOpsLimit).ok() || !CheckReadBytes(keys_, request).ok()) return;
+  if (!CheckTxn(request, kNoOpsLimit).ok() || !CheckReadLimit(request).ok()) return;
   Path path;
   Choose(request, &path, reads);
   if (!reads->missing.empty()) return;  // which branches are taken is not known yet

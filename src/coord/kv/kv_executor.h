@@ -28,8 +28,12 @@ struct WriteSet;
 
 class KvExecutor {
  public:
-  KvExecutor(store::Timeline& timeline, Sessions& sessions, Fencing& fencing)
-      : timeline_(timeline), keys_(timeline.keyspace(store::Model::kEtcd)), sessions_(sessions), fencing_(fencing) {}
+  KvExecutor(store::Timeline& timeline, Sessions& sessions, Fencing& fencing, bool limits_reads)
+      : timeline_(timeline),
+        keys_(timeline.keyspace(store::Model::kEtcd)),
+        sessions_(sessions),
+        fencing_(fencing),
+        limits_reads_(limits_reads) {}
 
   Result<PutResponse> Execute(const PutRequest& request, const Execution& run);
   Result<DeleteRangeResponse> Execute(const DeleteRangeRequest& request, const Execution& run);
@@ -46,6 +50,8 @@ class KvExecutor {
   // which a walk meets them.
   using Path = std::vector<bool>;
 
+  template <class Request>
+  Status CheckReadLimit(const Request& request) const;
   void Choose(const TxnRequest& request, Path* path, store::ReadSet* reads) const;
   // `deleted`: by the operations before.
   void Need(const TxnRequest& request, const Path& path, std::size_t* at, KeyRanges* deleted, store::ReadSet* reads,
@@ -69,6 +75,7 @@ class KvExecutor {
   store::Keyspace& keys_;
   Sessions& sessions_;
   Fencing& fencing_;
+  const bool limits_reads_;
 };
 
 // A transaction of plain ranges, on local state, outside the log.

@@ -158,6 +158,7 @@ coord::ClusterView Replica::view() const {
   coord::ClusterView view = host_->backend().cluster();
   view.leader = MemberIdOf(context_.NodeOf(view.leader));
   view.self_is_learner = false;
+  view.is_joining = false;
   view.stepped_aside = false;  // The clients of a space stay, because their route moves to another replica.
   return view;
 }
