@@ -1,5 +1,5 @@
-// ByteQueue: output waiting for its turn, as the strings it came in; nothing is copied until it goes to the socket's
-// buffer. Thread rule: the owner's.
+// ByteQueue: output waiting for its turn, as the strings it came in; only a very large string is copied
+// before it goes to the socket's buffer. Thread rule: the owner's.
 #pragma once
 
 #include <algorithm>
@@ -16,6 +16,11 @@ class ByteQueue {
  public:
   void Push(std::string bytes) {
     if (bytes.empty()) return;
+    // A chunk is freed only as a whole. Without the split, size() could be far below the memory that the queue holds.
+    if (bytes.size() > kChunkBytesMax) {
+      for (std::size_t at = 0; at < bytes.size(); at += kChunkBytesMax) Push(bytes.substr(at, kChunkBytesMax));
+      return;
+    }
     size_ += bytes.size();
     chunks_.reserve(2);  // a message comes as its prefix and its body
     chunks_.push_back(std::move(bytes));
@@ -46,7 +51,8 @@ class ByteQueue {
   std::size_t size() const { return size_; }
 
  private:
-  static constexpr std::size_t kKeptChunks = 16;  // of a long stream's place for them once it is empty
+  static constexpr std::size_t kChunkBytesMax = (2 << 20) - 1;  // With its terminator, a chunk fills an allocation.
+  static constexpr std::size_t kKeptChunks = 16;                // of a long stream's place for them once it is empty
 
   std::vector<std::string> chunks_;
   std::size_t head_ = 0;    // the first chunk not wholly popped

@@ -281,7 +281,7 @@ def what_cannot_be_done_says_why():
         cluster.members.append(joiner)
         wait_for("the learner to have started", lambda: joiner.name in cluster.listed())
         assert joiner.status()["learner"]
-        assert "rpc not supported for learner" in cluster.cli("kv", "get", "a", endpoints=joiner.etcd).stderr
+        wait_for("the learner to serve", lambda: cluster.cli("kv", "get", "a", endpoints=joiner.etcd).returncode == 0)
         wait_for("the learner to be promoted", lambda: cluster.member("promote", joiner.name).returncode == 0)
         wait_for("the learner to vote", lambda: not joiner.status()["learner"])
 

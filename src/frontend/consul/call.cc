@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "base/limits/refusals.h"
 #include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/consul/check_tags.h"
@@ -376,6 +377,9 @@ void Call::Finish(const Status& status) {
   if (status.ok()) return;
   const int code = HttpStatusOf(status.code());
   CountRequest(code == 404 ? StatusCode::kOk : status.code());
+  if (code == 413) CountRefusal(Limit::kRequestSize, exchange_.peer());
+  if (code == 429) CountRefusal(Limit::kPendingRequests, exchange_.peer());
+  if (status.message() == ResponseTooLarge().message()) CountRefusal(Limit::kResponseSize, exchange_.peer());
   api.counts().denied += code == 403 ? 1 : 0;
   api.counts().failed += code == 500 ? 1 : 0;
   AddHeader("X-Content-Type-Options", "nosniff");

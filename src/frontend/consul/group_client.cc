@@ -1,5 +1,6 @@
 #include "frontend/consul/group_client.h"
 
+#include "base/limits/refusals.h"
 #include "coord/backend.h"
 #include "coord/errors.h"
 #include "frontend/consul/text_util.h"
@@ -20,7 +21,11 @@ Status ToConsulError(const Status& status) {
     case coord::Reason::kFenced:
       return {StatusCode::kAborted, status.message()};
     case coord::Reason::kNoSpace:
+      CountRefusal(Limit::kStorage, {});
       return Error("quorate: database space exceeded: `quorate doctor` shows which data fills the quota");
+    case coord::Reason::kDiskFull:
+      CountRefusal(Limit::kStorage, {});
+      return Error(status.message());
     case coord::Reason::kNotCapable:
       return Error("quorate: not all members know Consul's API yet: see `quorate upgrade`");
     default:

@@ -60,7 +60,7 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
   if (method->Has(RpcMethod::kOpenEnded) && !call.WhenDraining([&call] { call.Finish(ServerStopped()); }))
     return refuse(ServerStopped());
   const coord::ClusterView view = services_->wiring.backend.cluster();
-  if (view.self_is_learner && !method->Has(RpcMethod::kOnLearner)) return refuse(NotSupportedForLearner());
+  if (view.is_joining && !method->Has(RpcMethod::kOnLearner)) return refuse(NotSupportedForLearner(call));
   if (!view.leader && LeaderMonitor::Requires(call)) return refuse(WithoutEffect(NoLeader()));
   const bool awaits_changes = method->Has(RpcMethod::kOpenEnded) && !method->Has(RpcMethod::kOnLearner);
   if (view.stepped_aside && awaits_changes) return refuse(WithoutEffect(MemberDegraded()));

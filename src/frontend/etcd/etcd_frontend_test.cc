@@ -148,14 +148,19 @@ TEST_F(EtcdFrontendTest, AStreamIsRefusedBeforeItsClientHasSaidAnything) {
   handler->OnDone();
 }
 
-TEST_F(EtcdFrontendTest, ALearnerAnswersStatusAndSerializableRangesOnly) {
+TEST_F(EtcdFrontendTest, AJoiningLearnerAnswersStatusAndSerializableRangesOnly) {
+  backend_.view()->is_joining = true;
   backend_.view()->self_is_learner = true;
   const std::string text = "etcdserver: rpc not supported for learner";
   RangeRequest request;
   request.set_key("a");
-  ExpectError(Error("KV/Range", request.SerializeAsString()), StatusCode::kFailedPrecondition, text);
-  ExpectError(Error("KV/Put"), StatusCode::kFailedPrecondition, text);
-  ExpectError(Error("Watch/Watch"), StatusCode::kFailedPrecondition, text);
+  ExpectError(Error("KV/Range", request.SerializeAsString()), StatusCode::kUnavailable, text);
+  ExpectError(Error("KV/Put"), StatusCode::kUnavailable, text);
+  ExpectError(Error("Watch/Watch"), StatusCode::kUnavailable, text);
+  FakeCall newer;
+  newer.headers["client-api-version"] = "3.6";
+  frontend_.Open("/etcdserverpb.KV/Put", newer)->OnMessage("");
+  ExpectError(newer.finished.value_or(Status()), StatusCode::kFailedPrecondition, text);
   request.set_serializable(true);
   EXPECT_TRUE(Call<RangeResponse>("KV/Range", request).ok());
   const auto status = Call<etcdserverpb::StatusResponse>("Maintenance/Status", etcdserverpb::StatusRequest()).value();

@@ -18,7 +18,7 @@ using StreamMethod = std::unique_ptr<net::CallHandler> (*)(Services& services, n
 
 struct RpcMethod {
   enum Flag : unsigned {
-    kOnLearner = 1,  // A learner also serves the method.
+    kOnLearner = 1,  // A learner serves the method even before it has caught up.
     kPassive = 2,    // The call may stay open for long, and changes nothing that a backup would contain.
     kOpenEnded = 4,  // The call may wait indefinitely, so a member that stops ends it at once.
   };

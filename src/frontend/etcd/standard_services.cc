@@ -60,7 +60,7 @@ class StreamOfAnswers : public net::CallHandler {
   bool open() const { return call_ != nullptr; }
   void Send(const google::protobuf::MessageLite& message) { call_->Send(message.SerializeAsString()); }
   void End(const Status& status) {
-    if (call_ != nullptr) std::exchange(call_, nullptr)->Finish(status);
+    if (call_ != nullptr) FinishCall(*std::exchange(call_, nullptr), status);
   }
 
  private:

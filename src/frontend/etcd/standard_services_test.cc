@@ -69,7 +69,7 @@ TEST_F(StandardServicesTest, TheServerIsHealthyAndOtherServicesAreUnknown) {
 
 TEST_F(StandardServicesTest, AServerWithoutLeaderIsHealthyAsInEtcd) {
   backend_.view()->leader = ReplicaId();
-  backend_.view()->self_is_learner = true;
+  backend_.view()->is_joining = true;
   FakeCall call;
   EXPECT_EQ(Stream<HealthCheckResponse>("/grpc.health.v1.Health/Check", {""}, &call).size(), 1u);
 }

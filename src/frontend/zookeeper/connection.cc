@@ -93,6 +93,7 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
   const std::optional<std::string> answer = accepts_word ? handler(input) : std::nullopt;
   if (answer) output_ += *answer;
   if (answer && is_listing) service_.read_scheduler_.OnResponseBuilt(answer->size());
+  if (state_ != State::kNew) CountRefusal(Limit::kRequestSize, peer_);  // A new client may speak another protocol.
   Close(answer ? "" : "it sent an invalid ZooKeeper packet, or one larger than jute.maxbuffer");
   return true;
 }
@@ -174,7 +175,7 @@ void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   Enqueue(std::move(queued));
   service_.context_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command),
                                     [self = shared_from_this()](const Result<coord::CommandOutcome>& outcome) {
-                                      if (!outcome.ok()) self->Close("a write failed: " + outcome.status().message());
+                                      if (!outcome.ok()) self->CloseAfterFailedWrite(outcome.status());
                                     });
 }
 
@@ -193,18 +194,24 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
   if (written == nullptr) {
     service_.CountRequest(write.request.op, Code::kSystemError,
                           service_.context_.clock.MonotonicNs() - write.request.received_ns);
-    return Close("a write failed: " + outcome.status.message());
+    return CloseAfterFailedWrite(outcome.status);
   }
   Reply(write.request,
         [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.multi_ops, *written, out); });
   ServeQueuedReads();
 }
 
+void Connection::CloseAfterFailedWrite(const Status& status) {
+  if (coord::ReasonOf(status) == coord::Reason::kTooManyRequests) CountRefusal(Limit::kPendingRequests, peer_);
+  if (coord::ReasonOf(status) == coord::Reason::kDiskFull) CountRefusal(Limit::kStorage, peer_);
+  Close("a write failed: " + status.message());
+}
+
 void Connection::ServeQueuedReads() {
   while (!queue_.empty() && queue_.front().sequence == 0) {
     const bool write_follows = queued_reads_ < queue_.size();
     if (write_follows && output().size() > service_.options_.response_bytes_max)
-      return Close("it sends requests faster than it reads the responses");
+      return CloseForLimit(Limit::kUnreadResponses, "it sends requests faster than it reads the responses");
     QueuedRequest read = Dequeue();
     if (write_follows) {
       ServeRead(read.request, read.body, /*may_be_long=*/true);
@@ -275,7 +282,7 @@ bool Connection::ServeRead(const Request& request, std::string_view body, bool m
   const Watches& watches = service_.watches_;
   const std::uint64_t limit = service_.options_.watches_max;
   if (limit != 0 && watches.data.WatchesOf(id_).paths.size() + watches.children.WatchesOf(id_).paths.size() > limit) {
-    Close("it has too many watches (maxWatches)");
+    CloseForLimit(Limit::kObjects, "it has too many watches (maxWatches)");
   }
   return true;
 }
@@ -288,7 +295,7 @@ void Connection::OnEvent(const coord::ZnodeEvent& event) {
   out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
   EndFrame(frame);
   unread_event_bytes_ = std::min(output().size(), unread_event_bytes_ + output_.size() - frame);
-  if (unread_event_bytes_ > kUnreadEventBytesMax) Close("it does not read its events");
+  if (unread_event_bytes_ > kUnreadEventBytesMax) CloseForLimit(Limit::kUnreadResponses, "it does not read its events");
 }
 
 std::size_t Connection::BeginReply(const Request& request) {

@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/limits/refusals.h"
 #include "coord/znode/feed.h"
 #include "env/executor.h"
 #include "frontend/zookeeper/identity.h"
@@ -47,6 +48,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Stops processing requests, but does not end the session. The owner should still send the remaining output. A
   // non-empty `reason` is logged.
   void Close(std::string_view reason = {});
+  void CloseAfterFailedWrite(const Status& status);
+  void CloseForLimit(Limit limit, std::string_view reason) {
+    CountRefusal(limit, peer_);
+    Close(reason);
+  }
   // Stops asking for input. CloseIfDrained then closes the connection once all received requests are answered.
   void Drain() {
     draining_ = true;

@@ -89,7 +89,7 @@ void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_u
     granted.password = password.str();
     body = coord::OpenZnodeSession{session_, timeout_ms_, granted.password};
     if (!read_only_ && !service_.AdmitSession(session_, address_)) {
-      return Close("too many sessions (maxSessions, maxSessionsPerAddress)");
+      return CloseForLimit(Limit::kObjects, "too many sessions (maxSessions, maxSessionsPerAddress)");
     }
   }
   if (read_only_) return SendConnectResponse(granted);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/bug.h"
+#include "base/limits/refusals.h"
 #include "base/quantities.h"
 #include "coord/znode/tree.h"
 
@@ -332,6 +333,7 @@ std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_v
     const std::size_t bytes = MeasureRead(context, op, body, work_max);
     if (bytes > work_max) {
       *work += bytes;
+      CountRefusal(Limit::kResponseSize, {});
       return Code::kMarshalling;
     }
     out->Reserve(bytes);
@@ -339,6 +341,7 @@ std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_v
   ReadHandler handler(context, body, out, work_max, ReadHandler::Mode::kAnswer);
   const Code code = handler.Execute(op);
   *work += handler.work();
+  if (may_be_long && handler.work() > work_max) CountRefusal(Limit::kResponseSize, {});
   return may_be_long || handler.work() <= kShortResponseBytes ? std::optional(code) : std::nullopt;
 }
 

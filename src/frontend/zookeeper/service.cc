@@ -64,6 +64,7 @@ std::shared_ptr<Connection> Service::Accept(const std::string& peer, std::functi
   const bool full = LimitReached(connections_.size(), options_.connections_max);
   if (full || LimitReached(connections_per_address_[address], options_.connections_per_address_max)) {
     ++traffic_.connections_refused;
+    CountRefusal(Limit::kConnections, peer);
     LogClose(peer, full ? "too many connections (maxCnxns)" : "too many connections from its address (maxClientCnxns)");
     return nullptr;
   }
@@ -146,6 +147,7 @@ void Service::Tick() {
 void Service::CountRequest(Op op, Code code, std::uint64_t duration_ns) const {
   constexpr std::array kUpkeep{Op::kPing, Op::kAuth, Op::kSasl, Op::kSetWatches, Op::kSetWatches2, Op::kCloseSession};
   constexpr std::array kAnswers{Code::kOk, Code::kNoNode, Code::kNodeExists, Code::kBadVersion, Code::kNotEmpty};
+  if (code == Code::kQuotaExceeded) CountRefusal(Limit::kStorage, {});
   if (context_.requests == nullptr || std::ranges::count(kUpkeep, op) != 0) return;
   context_.requests->Get(IsWrite(op) ? RequestCounters::kWrite : RequestCounters::kRead)
       .CountEnd(std::ranges::count(kAnswers, code) != 0 ? StatusCode::kOk : StatusCode::kUnknown, duration_ns);
@@ -159,7 +161,8 @@ void Service::MaintainWaitingReads() {
   for (auto it = connections_.begin(); it != connections_.end() && read_scheduler_.waits_for_memory();) {
     Connection& connection = *it++->second;
     if (connection.output().empty() || ticks_ < connection.output_progress_tick() + kUnreadOutputTicks) continue;
-    connection.Close("it does not read its responses, and other clients are waiting for the memory");
+    connection.CloseForLimit(Limit::kUnreadResponses,
+                             "it does not read its responses, and other clients are waiting for the memory");
     connection.Drop();
   }
 }
@@ -203,21 +206,23 @@ void Service::ReleaseWriteBytes(std::uint64_t bytes) {
 }
 
 template <class Measure>
-void Service::DropLargest(Measure measure, const char* reason) {
+void Service::DropLargest(Limit limit, Measure measure, const char* reason) {
   Connection& largest = *std::ranges::max_element(connections_, {}, [&](const auto& candidate) {
                            return measure(*candidate.second);
                          })->second;
-  largest.Close(reason);
+  largest.CloseForLimit(limit, reason);
   largest.Drop();
 }
 
 void Service::EnforceMemoryLimits() {
   while (buffered_bytes_ > options_.buffered_bytes_max) {
-    DropLargest([](const Connection& candidate) { return candidate.buffered_bytes(); },
-                "client buffers exceed the memory limit, and this connection uses the most");
+    DropLargest(
+        Limit::kUnreadResponses, [](const Connection& candidate) { return candidate.buffered_bytes(); },
+        "client buffers exceed the memory limit, and this connection uses the most");
   }
   while (watches_.data.bytes() + watches_.children.bytes() > options_.watch_bytes_max) {
     DropLargest(
+        Limit::kObjects,
         [this](const Connection& candidate) {
           return watches_.data.WatchesOf(candidate.id()).bytes + watches_.children.WatchesOf(candidate.id()).bytes;
         },

@@ -15,6 +15,7 @@
 
 #include "base/accounts.h"
 #include "base/lifetime_guard.h"
+#include "base/limits/refusals.h"
 #include "base/request_counters.h"
 #include "coord/backend.h"
 #include "coord/znode/feed.h"
@@ -74,7 +75,7 @@ class Service final : private coord::ZnodeListener {
   void ReleaseWriteBytes(std::uint64_t bytes);
   void EnforceMemoryLimits();
   template <class Measure>
-  void DropLargest(Measure measure, const char* reason);
+  void DropLargest(Limit limit, Measure measure, const char* reason);
   void LogClose(const std::string& peer, std::string_view reason);
 
   const Options options_;

@@ -53,6 +53,7 @@ enum class Check : std::uint8_t {
   kCheckNetworks,
   kRoundTrip,
   kZones,
+  kLimits,
 };
 // Returns the names that --json and --ignore use, in the order of the enum.
 const std::vector<std::string>& CheckNames();

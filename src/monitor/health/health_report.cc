@@ -107,6 +107,11 @@ void ForEachField(Is<BlockedChecks> auto& record, auto visit) {
   visit("refused", record.refused);
 }
 
+void ForEachField(Is<Refusals> auto& record, auto visit) {
+  visit("limit", record.limit);
+  visit("count", record.count);
+}
+
 void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("cluster", record.cluster);
   visit("id", record.id);
@@ -144,6 +149,7 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("recovery_problem", record.recovery_problem);
   visit("database_problems", record.database_problems);
   visit("old_site", record.old_site);
+  visit("refusals", record.refusals);
   visit("backup_ms", record.backup_ms);
   visit("disk", record.disk);
   visit("disk_full", record.disk_full);

@@ -101,6 +101,12 @@ struct OldSite {
   bool told_to_stop = false;  // An unauthenticated caller says that it has replaced the reporter's cluster.
 };
 
+// The recent refusals by one limit (base/limits/refusals.h).
+struct Refusals {
+  std::string limit;
+  std::int64_t count = 0;
+};
+
 struct HealthReport {
   ClusterId cluster;
   ReplicaId id;
@@ -159,6 +165,7 @@ struct HealthReport {
   std::vector<Certificate> certificates;
   Integrity integrity;
   OldSite old_site;
+  std::vector<Refusals> refusals;
   AccessReport access;
   std::vector<BlockedChecks> blocked_checks;  // For the first few spaces that have any.
 

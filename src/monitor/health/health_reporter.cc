@@ -8,6 +8,7 @@
 #include <numeric>
 #include <system_error>
 
+#include "base/limits/refusals.h"
 #include "base/time_units.h"
 #include "base/version.h"
 #include "coord/consul/change_feed.h"
@@ -51,6 +52,16 @@ std::vector<std::string> Abridge(std::vector<std::string> problems, std::size_t 
   }
   for (std::string& problem : problems) problem.resize(std::min(problem.size(), kProblemBytesMax));
   return problems;
+}
+
+// A full quota or disk has its own check, which ends as soon as there is space again.
+std::vector<Refusals> RecentRefusals() {
+  std::vector<Refusals> refusals;
+  for (const RefusalCount& count : ReadRefusalCounts()) {
+    if (count.recent == 0 || count.limit == Limit::kStorage) continue;
+    refusals.push_back({std::string(InfoOf(count.limit).name), static_cast<std::int64_t>(count.recent)});
+  }
+  return refusals;
 }
 
 }  // namespace
@@ -216,6 +227,7 @@ HealthReport HealthReporter::LocalReport() const {
   for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
     report.connections += thread.metrics.connections_open;
   report.old_site = sources_.old_site();
+  report.refusals = RecentRefusals();
   report.access = sources_.access;
   report.connections_max = sources_.connections_max;
   report.spaces = std::ssize(sources_.backend.machine().spaces().all());

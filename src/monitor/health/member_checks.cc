@@ -1,6 +1,7 @@
 // Implements CheckMember(): the disk, certificates, lag and limits of one member.
 #include <utility>
 
+#include "base/limits/refusals.h"
 #include "monitor/health/diagnosis.h"
 
 namespace quorate::server::health {
@@ -180,6 +181,20 @@ void CheckPorts(const HealthReport& member, Findings* out) {
                    {"Or change or remove the space's port", "quorate space update --help"}}});
 }
 
+void CheckRefusals(const HealthReport& member, Findings* out) {
+  constexpr std::int64_t kRepeatedRefusals = 3;
+  for (const Refusals& refusals : member.refusals) {
+    const LimitInfo* limit = FindLimit(refusals.limit);
+    if (limit == nullptr || refusals.count < kRepeatedRefusals) continue;
+    out->push_back(
+        {Severity::kWarning,
+         Check::kLimits,
+         member.name,
+         Concat(member.name, " has recently refused clients ", refusals.count, " times, because ", limit->cause),
+         {{std::string(limit->remedy)}}});
+  }
+}
+
 }  // namespace
 
 void CheckMember(const HealthReport& member, Findings* out) {
@@ -189,6 +204,7 @@ void CheckMember(const HealthReport& member, Findings* out) {
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);
   CheckDescriptors(member, out);
   CheckPorts(member, out);
+  CheckRefusals(member, out);
   if (member.log_was_cut) {
     out->push_back(
         {Severity::kWarning,

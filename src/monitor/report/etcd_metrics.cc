@@ -68,6 +68,13 @@ void AddConsensus(const replica::GroupStatus& status, Exposition* out) {
   numbers.Gauge("etcd_server_proposals_applied_total", "Applied proposals.", status.applied.value);
   numbers.Gauge("etcd_server_proposals_pending", "Proposals without an answer yet.", status.proposals_pending);
   numbers.Counter("etcd_server_proposals_failed_total", "Proposals that failed.", status.proposals_failed);
+  numbers.Counter("etcd_server_slow_apply_total", "Log entries that took over 100 ms to apply.", status.slow_applies);
+  numbers.Counter("etcd_server_slow_read_indexes_total", "Read index requests without an answer after 500 ms.",
+                  status.slow_read_rounds);
+  numbers.Counter("etcd_server_read_indexes_failed_total", "Linearizable reads that got no read index in time.",
+                  status.read_barriers_failed);
+  numbers.Gauge("etcd_server_snapshot_apply_in_progress_total", "Whether a snapshot is being installed: 1 is yes.",
+                status.installing);
 }
 
 void AddIdAndQuota(ReplicaId self, std::int64_t quota_bytes, Exposition* out) {
@@ -115,6 +122,33 @@ void AddSize(std::uint64_t bytes, Exposition* out) {
   numbers.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", kSize, bytes);
 }
 
+void AddOperations(const coord::MachineStats& stats, Exposition* out) {
+  Numbers numbers(out);
+  const coord::OperationCounts& counts = stats.operations;
+  const std::uint64_t ranges = counts.ranges + stats.keyspace.pins_added;
+  numbers.Counter("etcd_mvcc_range_total", "Ranges read outside transactions.", ranges);
+  numbers.Counter("etcd_debugging_mvcc_range_total", "Ranges read outside transactions.", ranges);
+  numbers.Counter("etcd_mvcc_txn_total", "Transactions read or applied.", counts.txns);
+  numbers.Gauge("etcd_mvcc_db_open_read_transactions", "Long ranges that have pinned their revision.",
+                stats.keyspace.pins);
+  numbers.Gauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of the keys and values written.",
+                stats.keyspace.put_bytes);
+  numbers.Counter("etcd_debugging_mvcc_db_compaction_keys_total", "Records that compaction has removed.",
+                  stats.keyspace.records_compacted);
+  numbers.Counter("etcd_debugging_lease_granted_total", "Leases granted.", counts.leases_granted);
+  numbers.Counter("etcd_debugging_lease_renewed_total", "Lease renewals. Every member counts them.",
+                  counts.leases_renewed);
+  numbers.Counter("etcd_debugging_lease_revoked_total", "Leases revoked or expired.",
+                  counts.leases_revoked + counts.leases_expired);
+  numbers.Counter("etcd_debugging_server_lease_expired_total", "Leases expired. Every member counts them.",
+                  counts.leases_expired);
+  numbers.Counter("etcd_debugging_mvcc_events_total", "Events delivered to watches.", stats.watches.events_sent);
+  numbers.Gauge("etcd_debugging_mvcc_pending_events_total", "Events applied and not yet dispatched to watches.",
+                stats.watches.events_pending);
+  numbers.Gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that read from history or wait for their client.",
+                stats.watches.slow_watches);
+}
+
 void AddMvcc(coord::Machine& machine, Exposition* out) {
   AddSize(machine.size_bytes(), out);
   Numbers numbers(out);
@@ -126,6 +160,8 @@ void AddMvcc(coord::Machine& machine, Exposition* out) {
   numbers.Gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.",
                 machine.compact_revision());
   numbers.Gauge("etcd_debugging_mvcc_watcher_total", "Watches.", machine.watches().size());
+  numbers.Gauge("etcd_debugging_auth_revision", "The revision of the users and roles.", machine.auth().revision());
+  AddOperations(stats, out);
 }
 
 void AddPeers(const MetricsSources& sources, Exposition* out) {
@@ -153,6 +189,7 @@ void AddDiskAndNetwork(const MetricsSources& sources, Exposition* out) {
                  "How long it took to make batches durable in the keyspace's files.",
                  sources.machine.stats().engine.write_times);
   Numbers numbers(out);
+  numbers.Gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.", sources.log.stats().bytes);
   const env::TcpTransportCounters peers = sources.transport.counters();
   numbers.Counter("etcd_network_peer_sent_bytes_total", "Bytes to other members.", peers.bytes_sent);
   numbers.Counter("etcd_network_peer_received_bytes_total", "Bytes from other members.", peers.bytes_received);
@@ -207,7 +244,15 @@ void AddCallCounts(Methods methods, Exposition* out) {
 }
 
 void AddCalls(const ThreadCounters& reactors, Exposition* out) {
-  AddCallCounts(reactors.TotalMetrics().methods, out);
+  auto methods = reactors.TotalMetrics().methods;
+  methods.try_emplace("/etcdserverpb.KV/Range");  // So that each family has a sample before the first call.
+  out->Head("grpc_server_msg_received_total", "gRPC messages received.", "counter");
+  for (const auto& [path, method] : methods)
+    out->Sample("grpc_server_msg_received_total", LabelsOf(path), static_cast<double>(method.messages_received));
+  out->Head("grpc_server_msg_sent_total", "gRPC messages sent.", "counter");
+  for (const auto& [path, method] : methods)
+    out->Sample("grpc_server_msg_sent_total", LabelsOf(path), static_cast<double>(method.messages_sent));
+  AddCallCounts(std::move(methods), out);
   std::map<std::string, std::vector<TimeHistogram>> times;
   for (const ThreadCounters::Thread& thread : reactors.threads()) {
     for (const auto& [path, method] : thread.metrics.methods) times[path].push_back(method.times);

@@ -3,17 +3,21 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <ctime>
 #include <fstream>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/limits/refusals.h"
 #include "monitor/metrics/exposition.h"
 #include "monitor/report/etcd_metrics.h"
 #include "monitor/report/health_metrics.h"
 
 namespace quorate::server {
 namespace {
+
+const std::time_t kProcessStart = std::time(nullptr);
 
 void AddGroup(const replica::GroupStatus& status, Exposition* out) {
   const bool leads = status.leadership.role == consensus::Role::kLeader;
@@ -173,6 +177,12 @@ void AddProcess(Exposition* out) {
   out->Counter("process_cpu_seconds_total", "user and system CPU time",
                seconds(usage.ru_utime) + seconds(usage.ru_stime));
   out->Gauge("process_resident_memory_bytes", "resident memory", static_cast<double>(ResidentBytes()));
+  out->Gauge("process_start_time_seconds", "Unix time at which the process started",
+             static_cast<double>(kProcessStart));
+  std::vector<std::pair<std::string_view, double>> refusals;
+  for (const RefusalCount& count : ReadRefusalCounts()) refusals.emplace_back(InfoOf(count.limit).name, count.total);
+  out->Counters("quorate_limit_refusals_total",
+                "requests and connections that a limit has refused, in all spaces and protocols", "limit", refusals);
 }
 
 }  // namespace

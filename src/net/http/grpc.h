@@ -78,6 +78,10 @@ class MessageReader {
   }
   std::string Take() { return std::exchange(partial_, {}); }
   std::size_t buffered() const { return partial_.size(); }
+  // Returns the full size of the message that has begun to arrive, as far as it is known, or 0 if there is none.
+  std::size_t announced() const {
+    return partial_.size() < kMessagePrefixBytes ? partial_.size() : kMessagePrefixBytes + LengthOf(partial_);
+  }
   void Clear() { std::string().swap(partial_); }
 
  private:

@@ -47,6 +47,11 @@ class ServerCall {
     for (std::string& piece : pieces) message += std::exchange(piece, {});
     Send(std::move(message));
   }
+  // Sends the only message of a call in parts, so that it is never in memory as a whole. Each part consists of whole
+  // fields, and `bytes_after` more bytes follow it. If the call ends before the last part, it is reset.
+  // REQUIRES CanSendParts().
+  virtual void SendPart(std::string&& /*part*/, std::size_t /*bytes_after*/) {}
+  virtual bool CanSendParts() const { return false; }
   // Ends the call with trailers; without a message before it the answer is trailers-only.
   virtual void Finish(const Status& status) = 0;
   // Bytes queued on this call and not yet given to the socket; a streaming handler stops producing above its cap and

@@ -64,6 +64,8 @@ class HttpExchange {
   virtual void Begin(const HttpResponse& head) = 0;
   virtual void Write(std::string piece) = 0;
   virtual void End() = 0;
+  // Like End, but lets the client know that the body is incomplete, if the transport can.
+  virtual void Abort() { End(); }
   // The rest as of ServerCall (grpc_server.h).
   virtual std::size_t queued_bytes() const = 0;
   virtual bool HasRoom(AnswerSize size) const = 0;

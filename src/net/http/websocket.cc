@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/limits/refusals.h"
 #include "net/http/header_fields.h"
 
 namespace quorate::net {
@@ -107,6 +108,7 @@ std::optional<WebSocketReader::Head> WebSocketReader::ReadHead(std::string_view 
   if (input.size() < head.bytes) return std::nullopt;
   if (length_bytes > 0) head.payload_bytes = BigEndian(input.substr(2, length_bytes));
   if (!IsControl(head.type) && head.payload_bytes > max_message_bytes_ - message_.size()) {
+    CountRefusal(Limit::kRequestSize, {});
     end_ = {kTooBig, "at most " + std::to_string(max_message_bytes_) + " bytes in a message"};
     return std::nullopt;
   }

@@ -92,6 +92,12 @@ void H1Exchange::End() {
   session_.Touch();
 }
 
+void H1Exchange::Abort() {
+  chunked_ = false;  // The connection closes without the last chunk.
+  session_.CloseAfterAnswer();
+  End();
+}
+
 bool H1Exchange::HasRoom(AnswerSize size) const {
   return session_.HasRoom(size);
 }

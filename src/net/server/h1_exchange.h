@@ -41,6 +41,7 @@ class H1Exchange : public HttpExchange {
   void Begin(const HttpResponse& head) override;
   void Write(std::string piece) override;
   void End() override;
+  void Abort() override;
   std::size_t queued_bytes() const override { return output_.size(); }
   bool HasRoom(AnswerSize size) const override;
   void WhenRoom(AnswerSize size, std::function<void()> start) override;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/limits/refusals.h"
 #include "net/http/header_fields.h"
 
 namespace quorate::net {
@@ -149,6 +150,9 @@ void H1ServerSession::ReadWebSocket() {
 
 void H1ServerSession::Refuse(const H1Parser::Refusal& refusal, bool head_only) {
   CountFault();
+  if (refusal.status == 413 || refusal.status == 414 || refusal.status == 431)
+    CountRefusal(Limit::kRequestSize, peer());
+  if (refusal.status == 503) CountRefusal(Limit::kPendingRequests, peer());
   Disarm();
   HoldBody(0);
   flags_.keep_alive = false;
@@ -327,6 +331,7 @@ void H1ServerSession::AbortIfStuck(std::uint64_t since_ns) {
   const bool holds = output_sent_ < output_.size();
   if (holds && taken_at_ns_ < since_ns) {
     ++context_.metrics.stuck_closed;
+    CountRefusal(Limit::kUnreadResponses, peer());
     Close();
   }
 }

@@ -40,6 +40,10 @@ void H2Exchange::End() {
   call_.Finish(Status::Ok());
 }
 
+void H2Exchange::Abort() {
+  if (!std::exchange(ended_, true)) call_.Abort(StatusCode::kInternal);
+}
+
 std::size_t H2Exchange::queued_bytes() const {
   return call_.queued_bytes();
 }

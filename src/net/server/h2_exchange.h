@@ -28,6 +28,7 @@ class H2Exchange final : public HttpExchange, public CallHandler {
   void Begin(const HttpResponse& head) override;
   void Write(std::string piece) override;
   void End() override;
+  void Abort() override;
   std::size_t queued_bytes() const override;
   bool HasRoom(AnswerSize size) const override;
   void WhenRoom(AnswerSize size, std::function<void()> start) override;

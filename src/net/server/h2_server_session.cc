@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/limits/refusals.h"
+#include "base/log.h"
 #include "net/server/server_call.h"
 
 namespace quorate::net {
 namespace {
 
-constexpr int kWindowBytes = 1024 * 1024;
 constexpr int kMaxPingStrikes = 2;                                // grpc-go's
 constexpr std::uint64_t kIdlePingIntervalNs = 7'200'000'000'000;  // grpc-go's, with no call open
 // Cancelled streams: a burst as large as the calls one connection may have open, then so many a second (the HTTP/2
@@ -169,12 +170,12 @@ nghttp2_session* H2ServerSession::MakeSession() {
   CHECK(nghttp2_session_server_new2(&session, Callbacks::Get(), this, SessionOptions()) == 0);
   const nghttp2_settings_entry settings[] = {
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, context_.limits.max_streams_per_connection},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kWindowBytes},
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, RequestPacer::kWindowBytes},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(context_.limits.max_header_list_bytes)},
       {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},  // nobody uses them, and keeping their tree costs time for each call
   };
   nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, std::size(settings));
-  nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, kWindowBytes);
+  nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, RequestPacer::kWindowBytes);
   return session;
 }
 
@@ -193,6 +194,7 @@ void H2ServerSession::Attach(std::unique_ptr<ServerCallImpl> call) {
 void H2ServerSession::Detach(ServerCallImpl& call) {
   nghttp2_session_set_stream_user_data(session(), call.id(), nullptr);
   call.OnStreamClosed();
+  pacer_.Forget(session(), call.id());
   --context_.metrics.calls_open;
   const std::size_t slot = call.slot;
   const std::unique_ptr<ServerCallImpl> gone = std::exchange(calls_[slot], nullptr);
@@ -224,6 +226,12 @@ void H2ServerSession::AfterFlush() {
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
+  if (pacer_.throttled() && unfinished_bytes_ == 0) {
+    throttled_at_bytes_ = 0;
+    pacer_.SetThrottled(session(), false);
+    Touch();
+    return;
+  }
   if (!context_.better_elsewhere || !calls_.empty() || draining_ || last_goaway_submitted_) return;
   // A move would lose OnReset's count.
   if (resets_forgotten_at_ns_ != 0 && resets_forgotten_at_ns_ > Reactor::NowNs()) return;
@@ -261,6 +269,21 @@ void H2ServerSession::AddUnfinished(std::size_t before, std::size_t now) {
   unfinished_bytes_ += now - before;  // modulo 2^64: it may be less
   context_.metrics.unfinished_bytes += now - before;
   if (now != before) context_.OverTotalUnfinished();
+}
+
+void H2ServerSession::ThrottleIfNeeded() {
+  const ServerLimits& limits = context_.limits;
+  if (pacer_.throttled() || unfinished_bytes_ <= limits.max_unfinished_message_bytes / 2) return;
+  if (context_.unfinished.Update(context_.metrics.unfinished_bytes) <= limits.total_unfinished_message_bytes / 2)
+    return;
+  throttled_at_bytes_ = unfinished_bytes_;
+  pacer_.SetThrottled(session(), true);
+  LogDebug("receiving the large requests of " + peer() + " a few at a time");
+  std::vector<ServerCallImpl*> oldest_first;
+  oldest_first.reserve(calls_.size());
+  for (const auto& call : calls_) oldest_first.push_back(call.get());
+  std::ranges::sort(oldest_first, {}, &ServerCallImpl::id);
+  for (ServerCallImpl* call : oldest_first) call->UpdateWindow();
 }
 
 bool H2ServerSession::AdmitUnreserved(std::size_t bytes) {
@@ -305,6 +328,7 @@ void H2ServerSession::Starve() {
 void H2ServerSession::AbortIfStuck(std::uint64_t since_ns) {
   if (output_bytes_ + unsent_bytes() <= kLargeAnswerBytes || taken_at_ns_ > since_ns) return;
   ++context_.metrics.stuck_closed;
+  CountRefusal(Limit::kUnreadResponses, peer());
   Close("takes nothing of what it asked for");
 }
 
@@ -322,6 +346,7 @@ void H2ServerSession::OnPing() {
   if (last != 0 && last + least > now) ++pings_.strikes;
   if (pings_.strikes <= kMaxPingStrikes) return;
   ++context_.metrics.pings_refused;
+  CountRefusal(Limit::kControlFrames, peer());
   SubmitLastGoaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
   refusing_ = true;
 }
@@ -331,8 +356,9 @@ void H2ServerSession::OnReset() {
   constexpr std::uint64_t kNsPerReset = 1'000'000'000 / kResetsPerSecond;
   const std::uint64_t now = Reactor::NowNs();
   resets_forgotten_at_ns_ = std::max(resets_forgotten_at_ns_, now) + kNsPerReset;
-  if (resets_forgotten_at_ns_ - now > kResetBurst * kNsPerReset)
-    SubmitLastGoaway(NGHTTP2_INTERNAL_ERROR, "too_many_resets");
+  if (resets_forgotten_at_ns_ - now <= kResetBurst * kNsPerReset || last_goaway_submitted_) return;
+  CountRefusal(Limit::kControlFrames, peer());
+  SubmitLastGoaway(NGHTTP2_INTERNAL_ERROR, "too_many_resets");
 }
 
 void H2ServerSession::SubmitLastGoaway(std::uint32_t error_code, std::string_view reason) {

@@ -19,6 +19,7 @@
 
 #include "net/http/h2_transport.h"
 #include "net/server/listener.h"
+#include "net/server/request_pacer.h"
 #include "net/timer_wheel.h"
 
 namespace quorate::net {
@@ -60,8 +61,11 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   }
   bool over_output_cap() const { return output_bytes_ + unsent_bytes() > output_cap(); }
   void AddUnfinished(std::size_t before, std::size_t now);  // of one call
+  void ThrottleIfNeeded();
+  // Bounds what still arrives after throttling has begun.
   bool over_unfinished_cap() const {
-    return unfinished_bytes_ > context_.limits.max_unfinished_message_bytes && context_.OverTotalUnfinished();
+    return unfinished_bytes_ > throttled_at_bytes_ + context_.limits.max_unfinished_message_bytes &&
+           context_.OverTotalUnfinished();
   }
   // Call before adding output that was not reserved. Returns false if the output must be dropped. This bounds the
   // memory of methods that build their responses later, without a reservation and without waiting for capacity.
@@ -85,10 +89,12 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   std::vector<std::int32_t> waiting_;        // streams whose requests wait for output to drain
   std::vector<std::int32_t> want_writable_;  // streams over their queue's cap
   std::size_t output_bytes_ = 0;
-  std::size_t excess_bytes_ = 0;      // Unreserved output that was added over the cap, less what was sent since.
-  std::uint64_t taken_at_ns_ = 0;     // when kTakenBytesLeast more of it had left, or there was none
-  std::size_t taken_bytes_ = 0;       // since then
-  std::size_t unfinished_bytes_ = 0;  // of messages that have begun to arrive
+  std::size_t excess_bytes_ = 0;        // Unreserved output that was added over the cap, less what was sent since.
+  std::uint64_t taken_at_ns_ = 0;       // when kTakenBytesLeast more of it had left, or there was none
+  std::size_t taken_bytes_ = 0;         // since then
+  std::size_t unfinished_bytes_ = 0;    // of messages that have begun to arrive
+  std::size_t throttled_at_bytes_ = 0;  // unfinished_bytes_ when throttling began.
+  RequestPacer pacer_;
   struct {
     std::uint64_t last_ns = 0;
     int strikes = 0;

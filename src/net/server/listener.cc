@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/limits/refusals.h"
 #include "base/log.h"
 #include "net/acceptor.h"
 #include "net/server/h1_server_session.h"
@@ -251,6 +252,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
     const std::size_t open = assigned + AtOthers() + added.size() + static_cast<std::size_t>(place.use_count() - 1);
     if (open + own / 4 < limits.max_connections) return false;
     ++metrics.connections_refused;
+    CountRefusal(Limit::kConnections, {});
     return true;
   }
 
@@ -478,6 +480,8 @@ void ServerMetrics::Add(const ServerMetrics& other) {
   for (const auto& [path, theirs] : other.methods) {
     MethodMetrics& method = methods[path];
     method.started += theirs.started;
+    method.messages_received += theirs.messages_received;
+    method.messages_sent += theirs.messages_sent;
     for (std::size_t code = 0; code < method.ended.size(); ++code) method.ended[code] += theirs.ended[code];
   }
 }

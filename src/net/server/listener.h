@@ -46,7 +46,7 @@ struct ServerLimits {
   std::size_t max_message_bytes = 2 * 1024 * 1024;
   std::size_t max_header_list_bytes = 32 * 1024;
   // Messages that have begun to arrive: a connection may always have so much of them, and more while all connections
-  // together are below the total. One client that writes many large values at once has them all under way.
+  // together are below the total. RequestPacer slows a client down before it gets there.
   std::size_t max_unfinished_message_bytes = 8 * 1024 * 1024;
   std::size_t total_unfinished_message_bytes = 64 * 1024 * 1024;
   std::size_t connection_output_bytes = 16 * 1024 * 1024;  // over it, no new request of the connection is begun
@@ -69,6 +69,8 @@ struct MethodMetrics {
   static constexpr std::array<double, 11> kBounds = {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10};
 
   std::uint64_t started = 0;
+  std::uint64_t messages_received = 0;
+  std::uint64_t messages_sent = 0;
   std::array<std::uint64_t, 17> ended{};  // by the code of their status
   TimeHistogram times{kBounds};           // of the ended ones
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/limits/refusals.h"
 #include "net/http/header_fields.h"
 #include "net/http/nghttp2_fields.h"
 #include "net/server/h2_exchange.h"
@@ -135,6 +136,7 @@ Status ServerCallImpl::CheckHead(const RequestHead& head, int* http_status) {
   *http_status = 200;
   if (head.bytes > session_.context_.limits.max_header_list_bytes) {
     *http_status = 431;
+    CountRefusal(Limit::kRequestSize, peer());
     return Status::ResourceExhausted("request header fields larger than " +
                                      std::to_string(session_.context_.limits.max_header_list_bytes) + " bytes");
   }
@@ -264,11 +266,21 @@ void ServerCallImpl::CountEnd(StatusCode code) {
 }
 
 void ServerCallImpl::Consume(std::size_t bytes) {
-  nghttp2_session_consume(session_.session(), id_, bytes);
+  nghttp2_session_consume_connection(session_.session(), bytes);
+}
+
+void ServerCallImpl::UpdateWindow() {
+  const bool has_partial_body = state_.plain && reader_.buffered() > 0;  // Its size is not announced.
+  session_.pacer_.Update(session_.session(), id_,
+                         has_partial_body ? session_.context_.limits.http1_body_bytes : reader_.announced());
 }
 
 void ServerCallImpl::OnData(std::string_view data) {
-  if (state_.finished) return Consume(data.size());
+  if (state_.finished) {
+    Consume(data.size());
+    UpdateWindow();
+    return;
+  }
   if (waiting_ == nullptr && session_.over_output_cap()) Wait();
   if (waiting_ != nullptr) {
     waiting_->input.append(data);
@@ -283,14 +295,19 @@ void ServerCallImpl::Dispatch(std::string_view data) {
   const ServerLimits& limits = session_.context_.limits;
   const Status fed = state_.plain ? reader_.Keep(data, limits.http1_body_bytes)
                                   : reader_.Feed(data, limits.max_message_bytes, [this](std::string_view message) {
+                                      if (method_ != nullptr) ++method_->messages_received;
                                       handler_->OnMessage(message);
                                       return !state_.finished;
                                     });
   session_.AddUnfinished(before, reader_.buffered());
+  UpdateWindow();
   if (state_.finished) return;
+  if (fed.code() == StatusCode::kResourceExhausted) CountRefusal(Limit::kRequestSize, peer());
   const int http_status = state_.plain ? 413 : 200;
   if (!fed.ok()) return End(http_status, fed);
+  session_.ThrottleIfNeeded();
   if (reader_.buffered() > 0 && session_.over_unfinished_cap()) {
+    CountRefusal(Limit::kPendingRequests, peer());
     End(http_status, Status::ResourceExhausted("too many bytes in unfinished messages of this connection"));
   }
 }
@@ -300,6 +317,7 @@ void ServerCallImpl::OnRemoteEnd() {
   if (state_.finished || waiting_ != nullptr) return;
   if (state_.plain) {
     session_.AddUnfinished(reader_.buffered(), 0);
+    session_.pacer_.Forget(session_.session(), id_);
     handler_->OnMessage(reader_.Take());
   }
   if (reader_.buffered() > 0) return Finish(Status::Internal("unexpected EOF"));
@@ -327,7 +345,7 @@ void ServerCallImpl::OnTimer() {
   if (session_.closed()) return;
   ++session_.context_.metrics.deadlines_exceeded;
   // An answer that is already partly on its way cannot get other trailers; the client knows its deadline as well.
-  const bool unfinished_output = output_.size() > 0;
+  const bool unfinished_output = output_.size() > 0 || state_.in_message;
   DropOutput();
   Release();
   start_ = nullptr;
@@ -349,7 +367,7 @@ void ServerCallImpl::Reset(std::uint32_t http2_error, StatusCode counted_as) {
 void ServerCallImpl::Send(std::string message) {
   if (state_.finished || session_.closed()) return;
   const std::size_t before = output_.size();
-  output_.Push(MessagePrefix(message.size()));
+  BeginMessage(message.size());
   output_.Push(std::move(message));
   Submit(output_.size() - before);
 }
@@ -359,9 +377,30 @@ void ServerCallImpl::SendPieces(std::vector<std::string> pieces) {
   std::size_t size = 0;
   for (const std::string& piece : pieces) size += piece.size();
   const std::size_t before = output_.size();
-  output_.Push(MessagePrefix(size));
+  BeginMessage(size);
   for (std::string& piece : pieces) output_.Push(std::move(piece));
   Submit(output_.size() - before);
+}
+
+void ServerCallImpl::SendPart(std::string&& part, std::size_t bytes_after) {
+  if (state_.finished || session_.closed()) return;
+  const std::size_t before = output_.size();
+  if (!state_.in_message) BeginMessage(part.size() + bytes_after);
+  state_.in_message = bytes_after > 0;
+  output_.Push(std::move(part));
+  Submit(output_.size() - before);
+}
+
+void ServerCallImpl::BeginMessage(std::size_t bytes) {
+  if (method_ != nullptr) ++method_->messages_sent;
+  output_.Push(MessagePrefix(bytes));
+}
+
+void ServerCallImpl::Abort(StatusCode counted_as) {
+  if (state_.finished || session_.closed()) return;
+  DropOutput();
+  Release();
+  Reset(NGHTTP2_INTERNAL_ERROR, counted_as);
 }
 
 void ServerCallImpl::Submit(std::size_t bytes) {
@@ -371,8 +410,8 @@ void ServerCallImpl::Submit(std::size_t bytes) {
   session_.AddOutput(bytes);
   if (!admitted) {
     // The request may have taken effect, and an error status could make the client repeat it.
-    DropOutput();
-    return Reset(NGHTTP2_INTERNAL_ERROR, StatusCode::kResourceExhausted);
+    CountRefusal(Limit::kUnreadResponses, peer());
+    return Abort(StatusCode::kResourceExhausted);
   }
   if (output_.size() > kCallQueueCapBytes && !state_.over_cap) {
     state_.over_cap = true;
@@ -426,12 +465,17 @@ void ServerCallImpl::Finish(const Status& status) {
 
 void ServerCallImpl::End(int http_status, const Status& status) {
   if (state_.finished || session_.closed()) return;
+  if (state_.in_message) {
+    Abort(status.code());
+    return;
+  }
   state_.finished = true;
   status_ = status;
   CountEnd(status.code());
   Release();
   session_.AddUnfinished(reader_.buffered(), 0);
   reader_.Clear();
+  if (session_.pacer_.throttled()) UpdateWindow();
   if (!state_.responded) {
     SubmitTrailersOnly(http_status);
   } else if (state_.deferred) {

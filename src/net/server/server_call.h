@@ -51,6 +51,8 @@ class ServerCallImpl final : public ServerCall, private Timer {
 
   void Send(std::string message) override;
   void SendPieces(std::vector<std::string> pieces) override;
+  void SendPart(std::string&& part, std::size_t bytes_after) override;
+  bool CanSendParts() const override { return true; }
   void Finish(const Status& status) override;
   // After a reset the queue counts as full, so that a streaming handler stops producing.
   std::size_t queued_bytes() const override { return state_.reset ? kCallQueueCapBytes + 1 : output_.size(); }
@@ -68,6 +70,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.
   void BeginPlain(const HttpResponse& head);
   void SendPlain(std::string bytes);
+  void Abort(StatusCode counted_as);  // Discards the output, and resets the stream.
 
   void OnHeadersEnd(RequestHead& head);
   void OnData(std::string_view data);
@@ -75,6 +78,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void OnStreamClosed();  // the handler's OnDone; the call is deleted by the session afterwards
   bool Resume();          // the connection's output has drained: go on with what waited; false: it goes on waiting
   void OfferWritable();
+  void UpdateWindow();
   void EndWait();         // Runs the callback of WhenDraining.
   void OnTrailersSent();  // RST_STREAM(NO_ERROR) if the client is still sending
   ssize_t FillData(std::size_t max_bytes, std::uint32_t* flags);
@@ -94,6 +98,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void SubmitTrailers();
   void Wait();
   void Queue();
+  void BeginMessage(std::size_t bytes);
   void Submit(std::size_t bytes);  // so many were added to the output
   void Respond(const nghttp2_nv* fields, std::size_t count);
   void DropOutput();
@@ -125,9 +130,10 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::uint16_t preferred_ = 0;
   std::size_t reserved_ = 0;
   struct {
-    bool plain : 1 = false;      // no gRPC: an H2Exchange handles it
-    bool responded : 1 = false;  // response headers are submitted
-    bool deferred : 1 = false;   // nghttp2 waits for nghttp2_session_resume_data
+    bool plain : 1 = false;       // no gRPC: an H2Exchange handles it
+    bool responded : 1 = false;   // response headers are submitted
+    bool deferred : 1 = false;    // nghttp2 waits for nghttp2_session_resume_data
+    bool in_message : 1 = false;  // SendPart has yet to get the last part.
     bool finished : 1 = false;
     bool reset : 1 = false;
     bool remote_ended : 1 = false;

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/limits/refusals.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/output.h"
 #include "frontend/etcd/http/query.h"
@@ -40,8 +41,10 @@ void ServeConsulRoute(consul::Port& port, const DataRequest& request, JsonCallba
   if (http.target.empty() || !IsAllowed(http))
     return done(Status::InvalidArgument("the console does not make this request"));
   port.ServeLocal(std::move(http), request.peer, request.root, [done = std::move(done)](const net::HttpResponse& got) {
-    if (got.body.size() > kConsulResponseBytesMax)
+    if (got.body.size() > kConsulResponseBytesMax) {
+      CountRefusal(Limit::kResponseSize, {});
       return done(Status(StatusCode::kResourceExhausted, "the list is too long for the console: use Consul's API"));
+    }
     done(frontend::consul::Output().Object().Signed("status", got.status).Text("body", got.body).Take());
   });
 }

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/limits/refusals.h"
+
 namespace quorate::server::consul {
 namespace {
 
@@ -55,7 +57,11 @@ LocalRequests::~LocalRequests() {
 void LocalRequests::Start(net::HttpRequest request, const std::string& peer, bool as_root, Done done) {
   const std::uint64_t id = ++last_id_;
   Exchange& exchange = *(running_[id] = std::make_unique<Exchange>(*this, id, peer, std::move(done)));
-  if (running_.size() > kLocalRequestsMax) return exchange.Respond({.status = 429, .body = "too many requests"});
+  if (running_.size() > kLocalRequestsMax) {
+    CountRefusal(Limit::kPendingRequests, peer);
+    exchange.Respond({.status = 429, .body = "too many requests"});
+    return;
+  }
   exchange.handler = api_.Open(request, exchange, as_root);
   if (exchange.handler == nullptr) exchange.Respond({.status = 400, .body = "Consul's API has no such path"});
 }

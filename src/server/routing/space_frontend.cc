@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "coord/errors.h"
+#include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/http/gateway_call.h"
 #include "frontend/etcd/rpc_methods.h"
 
@@ -50,7 +51,7 @@ class SpaceFrontend::TrackedCall final : public net::CallHandler {
     net::ServerCall* const call = call_;
     OnDone();
     Detach();
-    if (call != nullptr) call->Finish(error);
+    if (call != nullptr) frontend::etcd::FinishCall(*call, error);
   }
   void Detach() {
     inner_.reset();

@@ -120,22 +120,38 @@ std::unique_ptr<net::HttpHandler> SpaceRouter::OpenConsole(net::HttpRequest& req
     exchange.Respond(frontend::etcd::ErrorResponse(bound.status()));
     return handler;
   }
-  auto start = [this, call = ConsoleRequest{request, exchange.peer(), *bound}, respond = std::move(respond)]() mutable {
-    if (!console_calls_) return registry_.console(std::move(call), std::move(respond));
-    console_calls_->Start(std::move(call), std::move(respond), [this](auto& pending) {
-      registry_.console(std::move(pending.request), pending.ReplyCallback());
-    });
-  };
+  ConsoleRequest call{request, exchange.peer(), *bound};
   if (IsConsoleDataPath(request.target)) {
-    // The response is built later, so it must count against the output limits before it exists.
-    exchange.WhenRoom(net::AnswerSize::kLarge, [&exchange, start = std::move(start)]() mutable {
-      exchange.Reserve(kConsoleDataResponseBytes);
-      start();
-    });
+    ServeConsoleData(call, kConsoleDataResponseBytes, exchange, handler->lifetime.token());
   } else {
-    start();
+    CallConsole(std::move(call), std::move(respond));
   }
   return handler;
+}
+
+void SpaceRouter::CallConsole(ConsoleRequest request, std::function<void(net::HttpResponse)> done) {
+  if (!console_calls_) return registry_.console(std::move(request), std::move(done));
+  console_calls_->Start(std::move(request), std::move(done), [this](auto& pending) {
+    registry_.console(std::move(pending.request), pending.ReplyCallback());
+  });
+}
+
+// The response is built later, so it must count against the output limits before it exists. If it outgrows its
+// reservation and the limit, it is discarded and built again. Only a read has such a large response.
+void SpaceRouter::ServeConsoleData(const ConsoleRequest& request, std::size_t bytes, net::HttpExchange& exchange,
+                                   const LifetimeGuard::Token& alive) {
+  const auto respond = [this, request, bytes, &exchange, alive](net::HttpResponse response) {
+    if (alive.expired()) return;
+    if (response.body.size() > bytes && !exchange.HasRoom(net::AnswerSize::kLarge)) {
+      ServeConsoleData(request, response.body.size() + kConsoleDataResponseBytes, exchange, alive);
+    } else {
+      exchange.Respond(std::move(response));
+    }
+  };
+  exchange.WhenRoom(net::AnswerSize::kLarge, [this, request, bytes, &exchange, respond] {
+    exchange.Reserve(bytes);
+    CallConsole(request, respond);
+  });
 }
 
 Result<std::optional<std::string>> SpaceRouter::BoundSpace(const net::ConnectionOrigin* entrance,

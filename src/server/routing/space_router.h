@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime_guard.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "frontend/etcd/gateway.h"
 #include "server/routing/space_registry.h"
@@ -53,6 +54,10 @@ class SpaceRouter final : public net::GrpcService, public net::HttpService {
   Result<SpaceFrontend*> Route(const net::ConnectionOrigin* entrance, const std::optional<std::string>& requested);
   Result<SpaceFrontend*> GetOrCreateFrontend(const std::string& name);
   void ServeMetrics(const std::string& space, std::function<void(net::HttpResponse)> done);
+  void CallConsole(ConsoleRequest request, std::function<void(net::HttpResponse)> done);
+  // Waits for output capacity, and then answers a request whose response is expected to have at most `bytes`.
+  void ServeConsoleData(const ConsoleRequest& request, std::size_t bytes, net::HttpExchange& exchange,
+                        const LifetimeGuard::Token& alive);
   std::unique_ptr<net::HttpHandler> OpenConsole(net::HttpRequest& request, net::HttpExchange& exchange);
   void OnResolved(const std::string& name, SpaceRegistry::ResolveResult resolved);
   FrontendMap::iterator Close(FrontendMap::iterator space);

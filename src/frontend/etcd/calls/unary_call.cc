@@ -39,9 +39,21 @@ void Reply::SendPieces(std::vector<std::string> pieces) const {
   call->Finish(Status::Ok());
 }
 
+void Reply::SendPart(std::string part, std::size_t bytes_after) const {
+  if (!live()) return;
+  state_->call->SendPart(std::move(part), bytes_after);
+  if (bytes_after == 0) std::exchange(state_->call, nullptr)->Finish(Status::Ok());
+}
+
+void Reply::WhenWritable(std::function<void()> resume) const {
+  if (!live()) return;
+  state_->on_writable = std::move(resume);
+  if (state_->call->queued_bytes() <= net::kCallQueueCapBytes) OnWritable();
+}
+
 void Reply::Fail(const Status& status) const {
   net::ServerCall* call = std::exchange(state_->call, nullptr);
-  if (call != nullptr) call->Finish(status);
+  if (call != nullptr) FinishCall(*call, status);
 }
 
 coord::RequestContext Reply::context() const {

@@ -5,6 +5,7 @@
 // thread.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -35,7 +36,11 @@ class Reply {
   bool live() const { return state_->call != nullptr; }
   void Send(const google::protobuf::MessageLite& message) const;  // the answer, with status ok
   void SendEncoded(std::string message) const;
-  void SendPieces(std::vector<std::string> pieces) const;  // of an encoded message
+  void SendPieces(std::vector<std::string> pieces) const;          // of an encoded message
+  const net::ServerCall& call() const { return *state_->call; }    // REQUIRES live()
+  void SendPart(std::string part, std::size_t bytes_after) const;  // See net::ServerCall. The last part ends the call.
+  // Runs `resume` once the client has read most of what was sent, or never if the call ends first.
+  void WhenWritable(std::function<void()> resume) const;
   void Fail(const Status& status) const;
   coord::RequestContext context() const;             // REQUIRES live()
   bool ShowFences(coord::Envelope* envelope) const;  // the same; false: they are none, and the call has failed
@@ -56,13 +61,20 @@ class Reply {
   }
 
   // From the handler only: the call is over.
-  void Abandon() const { state_->call = nullptr; }
+  void Abandon() const {
+    state_->call = nullptr;
+    state_->on_writable = nullptr;
+  }
+  void OnWritable() const {
+    if (state_->on_writable) std::exchange(state_->on_writable, nullptr)();
+  }
 
  private:
   struct State {
     net::ServerCall* call;
     std::shared_ptr<CallAuth> who;  // null: nobody
     std::uint64_t max_staleness_ns = 0;
+    std::function<void()> on_writable = nullptr;
   };
   std::shared_ptr<State> state_;
 };
@@ -78,6 +90,7 @@ class UnaryHandler final : public net::CallHandler {
 
   void OnMessage(std::string_view message) override;
   void OnHalfClose() override;
+  void OnWritable() override { reply_.OnWritable(); }
   void OnDone() override { reply_.Abandon(); }
 
  private:

@@ -93,10 +93,9 @@ TEST_F(ClusterServiceTest, ReplacingIsQuoratesOwnMethod) {
   handler->OnDone();
 }
 
-TEST_F(ClusterServiceTest, ALearnerRefuses) {
-  backend_.view()->self_is_learner = true;
-  ExpectError(Add("http://p2:1").status(), StatusCode::kFailedPrecondition,
-              "etcdserver: rpc not supported for learner");
+TEST_F(ClusterServiceTest, AJoiningLearnerRefuses) {
+  backend_.view()->is_joining = true;
+  ExpectError(Add("http://p2:1").status(), StatusCode::kUnavailable, "etcdserver: rpc not supported for learner");
 }
 
 }  // namespace

@@ -76,7 +76,7 @@ void SnapshotCall::OnPiece(const Result<coord::SnapshotDownload::Piece>& piece) 
 
 void SnapshotCall::End(const Status& status) {
   net::ServerCall* call = std::exchange(call_, nullptr);
-  if (call != nullptr) call->Finish(status);
+  if (call != nullptr) FinishCall(*call, status);
 }
 
 }  // namespace quorate::frontend::etcd

@@ -1,9 +1,39 @@
 #include "frontend/etcd/common/errors.h"
 
+#include "base/limits/refusals.h"
+#include "base/quantities.h"
 #include "coord/errors.h"
 #include "frontend/etcd/common/passwords.h"
 
 namespace quorate::frontend::etcd {
+namespace {
+
+std::optional<Limit> LimitThatRefused(const Status& status) {
+  switch (coord::ReasonOf(status)) {
+    case coord::Reason::kTooManyOps:
+    case coord::Reason::kReadsTooMuch:
+      return Limit::kTransactionSize;
+    case coord::Reason::kAnswerTooLarge:
+      return Limit::kResponseSize;
+    case coord::Reason::kNoSpace:
+    case coord::Reason::kDiskFull:
+      return Limit::kStorage;
+    default:
+      break;
+  }
+  if (status.message() == RequestTooLarge().message()) return Limit::kRequestSize;
+  if (status.code() != StatusCode::kResourceExhausted) return std::nullopt;
+  if (status.message().ends_with("disk is full")) return Limit::kStorage;
+  return status.message() == TooManyRequests().message() ? Limit::kPendingRequests : Limit::kObjects;
+}
+
+}  // namespace
+
+void FinishCall(net::ServerCall& call, const Status& status) {
+  const std::optional<Limit> limit = status.ok() ? std::nullopt : LimitThatRefused(status);
+  if (limit) CountRefusal(*limit, call.peer());
+  call.Finish(status);
+}
 
 Status RequestTooLarge() {
   return Status::InvalidArgument("etcdserver: request is too large");
@@ -25,8 +55,12 @@ Status ServerStopped() {
   return Status::Unavailable("etcdserver: server stopped");
 }
 
-Status NotSupportedForLearner() {
-  return Status::FailedPrecondition("etcdserver: rpc not supported for learner");
+Status NotSupportedForLearner(const net::ServerCall& call) {
+  // Go's client tries another member only if the code is that of its own version.
+  const std::string version = call.metadata("client-api-version").value_or("");
+  const bool is_3_6_or_later = version.starts_with("3.") && ParseLeadingInteger<unsigned>(version.substr(2)) >= 6;
+  const StatusCode code = is_3_6_or_later ? StatusCode::kFailedPrecondition : StatusCode::kUnavailable;
+  return WithoutEffect({code, "etcdserver: rpc not supported for learner"});
 }
 
 Status PermissionNotGiven() {

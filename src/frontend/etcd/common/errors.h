@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::etcd {
 
@@ -17,7 +18,7 @@ Status NoLeader();
 // Ends a stream that does not require a leader. etcd's client would give up after NoLeader, but reconnects after this.
 Status MemberDegraded();
 Status ServerStopped();
-Status NotSupportedForLearner();
+Status NotSupportedForLearner(const net::ServerCall& call);
 Status PermissionNotGiven();
 Status UserWithoutPassword();
 // Of a request that failed: whether it may have been executed all the same. Nothing: the code says so (a refusal), or
@@ -34,5 +35,8 @@ Status MalformedRequest(std::string_view type_name);
 Status MissingRequest();
 // A method or a part of one that this server does not have (yet): `what` is a sentence for the person at etcdctl.
 Status NotAvailable(std::string_view what);
+
+// Ends the call with `status`. If that is the refusal by a limit, also counts it (base/limits/refusals.h).
+void FinishCall(net::ServerCall& call, const Status& status);
 
 }  // namespace quorate::frontend::etcd

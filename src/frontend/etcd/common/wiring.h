@@ -38,8 +38,9 @@ struct Options {
   // What clients switch features on by: kube-apiserver asks for 3.5.13 or later before it requests watch progress.
   std::string server_version{kEtcdVersion};
   std::size_t max_learners = 1;
-  std::size_t max_request_bytes = 3 << 19;  // etcd's 1.5 MiB; more is refused
-  std::size_t max_txn_operations = 128;     // nested ones get what is left
+  std::size_t max_request_bytes = 3 << 19;     // etcd's 1.5 MiB; more is refused
+  std::size_t max_response_bytes = INT32_MAX;  // What protobuf and the clients of gRPC accept.
+  std::size_t max_txn_operations = 128;        // nested ones get what is left
   std::int64_t quota_bytes = std::int64_t{2} << 30;
   std::uint64_t election_timeout_ns = 1'000'000'000;  // three of them without a leader end a stream that requires one
   std::uint64_t progress_interval_ns = 600'000'000'000;  // of an idle watch that asked for progress; at least 100 ms

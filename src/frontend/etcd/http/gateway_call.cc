@@ -230,23 +230,51 @@ void GatewayCall::CancelTimer() {
   if (timer_ != 0) executor_.Cancel(std::exchange(timer_, 0));
 }
 
-void GatewayCall::Send(std::string message) {
-  if (state_.finished) return;
+bool GatewayCall::AppendAsJson(std::string message, std::string* json) {
   const std::unique_ptr<google::protobuf::Message> answer(method_.response->New());
   google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(message.data()),
                                                static_cast<int>(message.size()));
   input.SetRecursionLimit(json::kMessageDepthMax);
-  if (!answer->ParseFromCodedStream(&input)) return Fail(Status::Internal("the answer is malformed"));
+  if (!answer->ParseFromCodedStream(&input)) {
+    Fail(Status::Internal("the answer is malformed"));
+    return false;
+  }
   message = {};
+  json::AppendMessage(*answer, json);
+  return true;
+}
+
+void GatewayCall::Send(std::string message) {
+  std::string text = method_.gives_stream ? "{\"result\":" : "";
+  if (state_.finished || !AppendAsJson(std::move(message), &text)) return;
   if (!method_.gives_stream) {
-    answer_.emplace();
-    return json::AppendMessage(*answer, &*answer_);
+    answer_ = std::move(text);
+    return;
   }
   if (!std::exchange(state_.begun, true)) exchange_.Begin(WithUnknownFields(Success()));
-  std::string line = "{\"result\":";
-  json::AppendMessage(*answer, &line);
-  line += "}\n";
-  exchange_.Write(std::move(line));
+  text += "}\n";
+  exchange_.Write(std::move(text));
+}
+
+// Joins the parts into one object. Adjacent parts that consist of the same repeated field become one list.
+void GatewayCall::SendPart(std::string&& part, std::size_t bytes_after) {
+  std::string object;
+  if (state_.finished || !AppendAsJson(std::move(part), &object)) return;
+  std::string_view fields = std::string_view(object).substr(1, object.size() - 2);
+  std::string text = state_.begun ? "," : "{";
+  if (!std::exchange(state_.begun, true)) exchange_.Begin(WithUnknownFields(Success()));
+  const std::string previous_list = std::exchange(open_list_, {});
+  if (fields.ends_with(']') && bytes_after > 0) {
+    open_list_ = fields.substr(0, fields.find('[') + 1);
+    fields.remove_suffix(1);
+  }
+  if (fields.starts_with(previous_list)) {
+    fields.remove_prefix(previous_list.size());
+  } else {
+    text = "],";
+  }
+  text.append(fields).append(bytes_after == 0 ? "}" : "");
+  exchange_.Write(std::move(text));
 }
 
 void GatewayCall::Finish(const Status& status) {
@@ -255,7 +283,7 @@ void GatewayCall::Finish(const Status& status) {
   state_.finished = true;
   counted_.End(StatusCode::kOk);
   net::HttpResponse response = WithUnknownFields(Success());
-  if (!method_.gives_stream) {
+  if (!method_.gives_stream && !state_.begun) {
     response.body = answer_.has_value() ? std::move(*answer_) : "{}";
     return exchange_.Respond(std::move(response));
   }
@@ -267,6 +295,10 @@ void GatewayCall::Fail(const Status& status) {
   if (std::exchange(state_.finished, true)) return;
   counted_.End(status.code());
   if (!state_.begun) return exchange_.Respond(WithUnknownFields(ErrorResponse(status)));
+  if (!method_.gives_stream) {
+    exchange_.Abort();
+    return;
+  }
   exchange_.Write(ErrorLine(status));
   exchange_.End();
 }

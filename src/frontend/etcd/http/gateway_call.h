@@ -59,6 +59,8 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   void OnDone() override;
 
   void Send(std::string message) override;
+  void SendPart(std::string&& part, std::size_t bytes_after) override;
+  bool CanSendParts() const override { return !goes_on_; }  // A websocket needs one message.
   void Finish(const Status& status) override;
   std::size_t queued_bytes() const override { return exchange_.queued_bytes(); }
   bool HasRoom(net::AnswerSize size) const override { return exchange_.HasRoom(size); }
@@ -78,6 +80,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   // The next message of the body, encoded. Nothing: there is none, or (with `error`) it is malformed.
   std::optional<std::string> NextRequest(std::string* error);
   net::HttpResponse WithUnknownFields(net::HttpResponse response) const;
+  bool AppendAsJson(std::string message, std::string* json);  // Fails the call if it returns false.
   void Feed();
   void HalfClose();
   void Fail(const Status& status);
@@ -96,6 +99,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   CountedRequest counted_;
   std::size_t read_ = 0;  // of the body
   std::optional<std::string> answer_;
+  std::string open_list_;  // If the last part was a list that the next may continue, the text before its first element.
   UnknownFields unknown_fields_;
   std::uint64_t deadline_ns_ = 0;
   env::TimerId timer_ = 0;

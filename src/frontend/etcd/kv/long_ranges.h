@@ -1,8 +1,12 @@
 // LongRanges: answers to KV.Range that take longer than one turn of the reactor's loop should: read and encoded part by
 // part, so that everybody else waits for a part at most.
 //
+// A response of up to kBufferedBytesMax is built in memory. Of a larger one, the first pass computes only the size,
+// which gRPC sends first. The second pass reads each part again when the client is ready for it. Both passes read one
+// pinned revision. If the second pass fails, the call is reset, so a client never receives a short message.
+//
 // Owned by KvService. Thread rule: the reactor's thread.
-// Invariants: at most kAtOnce answers are being made by all reactors together, but each may always make one; the
+// Invariants: at most kAtOnce first passes run in all reactors together, but each may always run one; the
 // others hold nothing until it is their turn. A client that goes away ends its reading with the part in hand.
 #pragma once
 
@@ -21,6 +25,7 @@ namespace quorate::frontend::etcd {
 class LongRanges {
  public:
   static constexpr std::size_t kAtOnce = 4;  // more than one, since one may have to wait for the disk
+  static constexpr std::size_t kBufferedBytesMax = 4 << 20;
   // A range that cannot be split is long if it exceeds this.
   static constexpr coord::PageLimits kShortWhole = {.keys = 4'000, .bytes = UINT64_MAX};
 
@@ -28,7 +33,7 @@ class LongRanges {
 
   // REQUIRES RangeReader::Takes(request); its read barrier is passed.
   void Answer(const Reply& reply, const coord::RangeRequest& request);
-  // For a sorted or filtered range, which cannot be split. It is read in one step, in a turn of its own.
+  // For a sorted range, which cannot be split. It is read in one step, in a turn of its own.
   void AnswerWhole(const Reply& reply, const coord::RangeRequest& request, bool serializable);
 
  private:
@@ -39,6 +44,10 @@ class LongRanges {
   void ReadWhole(const TaskPtr& task);
   void ReadPart(const TaskPtr& task);
   void OnPart(const TaskPtr& task, const Result<RangeReader::Part>& part);
+  Status AddPart(const std::vector<store::KeyValue>& kvs, Task* task) const;
+  void Respond(const TaskPtr& task);
+  void StreamWhenWritable(const TaskPtr& task);
+  void StreamPart(const TaskPtr& task, const Result<RangeReader::Part>& part);
   void End();  // of one that was begun
 
   const Wiring& wiring_;

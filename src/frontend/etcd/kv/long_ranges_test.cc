@@ -74,11 +74,27 @@ TEST_F(LongRangesTest, TheAnswerIsThatOfOneReadAndTakesSeveralTurns) {
     request.set_keys_only(limit % 2 == 1);
     etcdserverpb::RangeResponse in_parts;
     EXPECT_GT(TurnsOf(request, &in_parts), limit == 0 ? 3 : 1) << limit;
-    // One with a bound on revisions is read in one piece.
-    request.set_min_create_revision(1);
+    // A sorted range is read in one piece. All versions are equal, so the order stays.
+    request.set_sort_target(etcdserverpb::RangeRequest::VERSION);
+    request.set_sort_order(etcdserverpb::RangeRequest::ASCEND);
     etcdserverpb::RangeResponse whole;
     TurnsOf(request, &whole);
     EXPECT_EQ(in_parts.SerializeAsString(), whole.SerializeAsString()) << limit;
+  }
+}
+
+TEST_F(LongRangesTest, FilteredRangeHasMoreOnlyIfAnotherKeyMatches) {
+  Put(KeyOf(7), "new");
+  Put(KeyOf(2'000), "new");
+  for (const std::int64_t limit : {0, 1, 2, 3}) {
+    etcdserverpb::RangeRequest request = All();
+    request.set_min_mod_revision(backend_.machine().revision() - 1);
+    request.set_limit(limit);
+    etcdserverpb::RangeResponse answer;
+    TurnsOf(request, &answer);
+    EXPECT_EQ(answer.kvs_size(), limit == 1 ? 1 : 2);
+    EXPECT_EQ(answer.more(), limit == 1);
+    EXPECT_EQ(answer.count(), kKeys);
   }
 }
 
@@ -126,7 +142,7 @@ TEST_F(LongRangesTest, WritesOnTheWayAreNotInIt) {
   EXPECT_EQ(answer.header().revision(), 1 + kKeys / 100);
 }
 
-TEST_F(LongRangesTest, OneThatIsCompactedOnTheWayReadsWhatIsNewestThen) {
+TEST_F(LongRangesTest, OneThatIsCompactedOnTheWayKeepsItsRevision) {
   FakeCall call;
   const auto handler = Ask(&call);
   RunFirstPart(call);
@@ -138,8 +154,8 @@ TEST_F(LongRangesTest, OneThatIsCompactedOnTheWayReadsWhatIsNewestThen) {
   handler->OnDone();
   const etcdserverpb::RangeResponse answer = AnswerOf(call);
   ASSERT_EQ(answer.kvs_size(), kKeys);
-  EXPECT_EQ(answer.kvs(0).value(), "changed");
-  EXPECT_EQ(answer.header().revision(), newest);
+  EXPECT_EQ(answer.kvs(0).value(), "v");
+  EXPECT_EQ(answer.header().revision(), newest - 1);
 }
 
 TEST_F(LongRangesTest, WhoGoesAwayEndsItsReadingAndOthersHaveTheirTurn) {

@@ -15,20 +15,21 @@ constexpr std::size_t kCountedKeysFactor = 16;  // Counting a key is about this 
 }  // namespace
 
 bool RangeReader::Takes(const RangeRequest& request) {
-  const bool in_key_order =
-      request.target == RangeRequest::SortTarget::kKey && request.order != RangeRequest::SortOrder::kDescend;
-  return in_key_order && request.min_mod == 0 && request.max_mod == 0 && request.min_create == 0 &&
-         request.max_create == 0;
+  return request.target == RangeRequest::SortTarget::kKey && request.order != RangeRequest::SortOrder::kDescend;
 }
 
-RangeReader::RangeReader(coord::Backend& backend, RangeRequest request)
-    : backend_(backend), rest_(std::move(request)), limit_(std::max<std::int64_t>(0, rest_.limit)) {}
+RangeReader::RangeReader(coord::Backend& backend, RangeRequest request, std::shared_ptr<const void> pin_owner)
+    : backend_(backend),
+      rest_(std::move(request)),
+      pin_owner_(std::move(pin_owner)),
+      limit_(std::max<std::int64_t>(0, rest_.limit)) {}
 
 void RangeReader::Next(const coord::RequestContext& context, const coord::PageLimits& limits,
                        std::function<void(Result<Part>)> done) {
-  coord::RangeQuery query{rest_, limits, false, passes_held_keys_};
-  query.range.count_only = rest_.count_only || (limit_ > 0 && taken_ == limit_);
-  if (limit_ > 0) query.range.limit = limit_ - taken_;
+  coord::RangeQuery query{rest_, limits, false, passes_held_keys_, pin_owner_};
+  query.range.count_only = rest_.count_only || more_;
+  // Once the limit is reached, one more key shows whether the range goes on.
+  if (limit_ > 0) query.range.limit = std::max<std::int64_t>(1, limit_ - taken_);
   if (query.range.count_only) {
     query.page = {limits.keys * kCountedKeysFactor, std::numeric_limits<std::uint64_t>::max()};
   }
@@ -39,6 +40,9 @@ void RangeReader::Next(const coord::RequestContext& context, const coord::PageLi
       if (rest_.revision <= 0) rest_.revision = header_revision_;
     }
     auto& part = std::get<coord::RangeAnswer>(read->body);
+    const bool is_past_limit = limit_ > 0 && taken_ == limit_ && !part.range.kvs.empty();
+    if (is_past_limit) part.range.kvs.clear();
+    more_ = more_ || part.range.more || is_past_limit;
     taken_ += static_cast<std::int64_t>(part.range.kvs.size());
     count_ += part.range.count;
     rest_.key = part.next_key;

@@ -2,12 +2,13 @@
 //
 // Used by LongRanges and RangeStreamCall. Thread rule: the reactor's thread.
 // Invariants: the parts lie side by side and cover the range; together they say what one read at header_revision(), or
-// at the revision that was asked for, would have said. A compaction above that revision ends the reading: Next then
-// gives the error.
+// at the revision that was asked for, would have said. Unless the revision is pinned, a compaction above it ends
+// the reading, and Next returns the error.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "base/result.h"
@@ -24,11 +25,11 @@ class RangeReader {
     bool last = false;
   };
 
-  // Whether a range is in key order and without bounds on revisions, so that its parts do not depend on each other.
+  // Whether a range is in key order, so that its parts do not depend on each other.
   static bool Takes(const coord::RangeRequest& request);
 
   // REQUIRES Takes(request)
-  RangeReader(coord::Backend& backend, coord::RangeRequest request);
+  RangeReader(coord::Backend& backend, coord::RangeRequest request, std::shared_ptr<const void> pin_owner = nullptr);
   // For a linearizable read that has not yet waited for transactions across spaces.
   void WaitForHeldKeys() { passes_held_keys_ = false; }
 
@@ -38,12 +39,16 @@ class RangeReader {
 
   Revision header_revision() const { return header_revision_; }  // the newest at the first part
   std::int64_t count() const { return count_; }                  // all keys so far, whatever the limit
-  bool more() const { return limit_ > 0 && count_ > limit_; }
+  bool more() const { return more_; }
+  // Makes the remaining parts only count their keys, and sets more().
+  void Truncate() { more_ = true; }
 
  private:
   bool passes_held_keys_ = true;
   coord::Backend& backend_;
   coord::RangeRequest rest_;
+  const std::shared_ptr<const void> pin_owner_;
+  bool more_ = false;
   const std::int64_t limit_;  // 0 = none
   std::int64_t taken_ = 0;
   std::int64_t count_ = 0;

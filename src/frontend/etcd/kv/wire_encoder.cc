@@ -128,6 +128,10 @@ void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* 
   WriteKeyValues(kvs, writer);
 }
 
+std::size_t EncodedSizeOf(const std::vector<store::KeyValue>& kvs) {
+  return KeyValuesSize(kvs);
+}
+
 void AppendRangeCount(bool more, std::int64_t count, std::string* encoded) {
   FieldWriter writer(encoded, NumberSize(more) + NumberSize(count));
   WriteCount(more, count, writer);

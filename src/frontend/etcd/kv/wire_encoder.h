@@ -22,6 +22,7 @@ std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, cons
 // The same in parts, each appended where the former ended; key-value pairs as often as there are more.
 void AppendRangeHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded);
 void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* encoded);
+std::size_t EncodedSizeOf(const std::vector<store::KeyValue>& kvs);  // What AppendRangeKeyValues appends.
 void AppendRangeCount(bool more, std::int64_t count, std::string* encoded);
 // An etcdserverpb.RangeStreamResponse that carries an encoded RangeResponse.
 std::string EncodeRangeStreamResponse(std::string_view range_response);

@@ -53,7 +53,7 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
   void End(const Status& status) {
     net::ServerCall* call = *call_;
     Close();
-    if (call != nullptr) call->Finish(status);
+    if (call != nullptr) FinishCall(*call, status);
   }
   void EndWhenAnswered() {
     if (half_closed_ && in_flight_ == 0 && open()) End(Status::Ok());

@@ -2,6 +2,8 @@
 
 #include <google/protobuf/message_lite.h>
 
+#include "frontend/etcd/common/errors.h"
+
 namespace quorate::frontend::etcd {
 
 class TicketCall::Handler final : public net::CallHandler {
@@ -70,7 +72,7 @@ void TicketCall::OnNoLeader(const Status& status) {
 }
 
 void TicketCall::Finish(const Status& status) {
-  call_->Finish(status);
+  FinishCall(*call_, status);
   Close();
 }
 

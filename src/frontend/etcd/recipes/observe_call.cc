@@ -101,7 +101,7 @@ void ObserveCall::Tell(const etcdserverpb::ResponseHeader& header, const mvccpb:
 
 void ObserveCall::End(const Status& status) {
   net::ServerCall* call = std::exchange(call_, nullptr);
-  if (call != nullptr) call->Finish(status);
+  if (call != nullptr) FinishCall(*call, status);
 }
 
 }  // namespace quorate::frontend::etcd

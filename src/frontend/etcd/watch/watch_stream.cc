@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/limits/refusals.h"
 #include "coord/errors.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
@@ -135,6 +136,7 @@ void WatchStream::OnCreated(std::int64_t id, const Result<Revision>& began) {
   if (!began.ok()) {
     watches_.erase(id);
     CountWatches();
+    if (began.status().code() == StatusCode::kResourceExhausted) CountRefusal(Limit::kObjects, {});
     return RefuseCreate(InFull(began.status()));
   }
   etcdserverpb::WatchResponse response;
@@ -148,7 +150,9 @@ std::string WatchStream::WrongWith(const coord::WatchRequest& request, std::int6
   if (request.start_revision < 0) return coord::errors::Compacted().message();
   if (IsEmptyRange(request)) return "mvcc: watcher range is empty";
   if (wanted_id != 0 && watches_.contains(wanted_id)) return "mvcc: duplicate watch ID provided on the WatchStream";
-  return watches_.size() >= wiring_.options.watches_per_stream ? TooManyRequests().message() : "";
+  if (watches_.size() < wiring_.options.watches_per_stream) return {};
+  CountRefusal(Limit::kObjects, call_ == nullptr ? "" : call_->peer());
+  return TooManyRequests().message();
 }
 
 void WatchStream::RefuseCreate(const std::string& reason) {
@@ -311,7 +315,7 @@ void WatchStream::FillResponse(std::int64_t id, Revision revision, etcdserverpb:
 void WatchStream::End(const Status& status) {
   net::ServerCall* call = call_;
   Close();
-  if (call != nullptr) call->Finish(status);
+  if (call != nullptr) FinishCall(*call, status);
 }
 
 void WatchStream::Close() {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/limits/refusals.h"
 #include "base/time_units.h"
 #include "net/acceptor.h"
 #include "net/tcp_stream.h"
@@ -118,7 +119,9 @@ DnsTcpServer::DnsTcpServer(net::Reactor& reactor, QueryHandler handler, env::Pac
 
 void DnsTcpServer::Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from) {
   std::make_shared<Connection>(*this, std::move(stream), from)->Serve();
-  if (connections_.size() > connections_max_) connections_.front()->Close();
+  if (connections_.size() <= connections_max_) return;
+  CountRefusal(Limit::kConnections, {});
+  connections_.front()->Close();
 }
 
 DnsTcpServer::~DnsTcpServer() {
