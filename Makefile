@@ -73,7 +73,7 @@ test-ci: packages-build packages-test packages-check packages-npm
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full $(PART)
 
-test test-full: packages-monitoring
+test test-full: packages-monitoring packages-newest-peers
 test-full: packages-kubernetes
 
 test-sanitize: packages-build packages-test packages-databases packages-npm packages-peers

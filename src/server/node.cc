@@ -204,8 +204,13 @@ class Node {
   }
 
   Status PrepareDirectory() {
-    etcd_switch_.emplace(config_, [this, first = true](const std::string& status) mutable {
-      if (std::exchange(first, false)) early_port_.emplace(config_, /*switching=*/true);
+    const auto on_start = [this] {
+      early_port_.reset();
+      Status ports = CheckPortsAreFree(config_);
+      early_port_.emplace(config_, /*switching=*/true);
+      return ports;
+    };
+    etcd_switch_.emplace(config_, on_start, [this](const std::string& status) {
       early_port_->SetStatus(status);
       manager_.NotifyStatus(status);
     });

@@ -63,10 +63,11 @@ class Host(Member):
         if self.process and self.process.poll() is None:
             self.kill(how)
 
-    def restore(self, backup):
+    def restore(self, backup, *flags, tool=ETCDUTL):
         members = ",".join(f"{m.name}={m.peer_url}" for m in self.cluster.members)
-        subprocess.run([ETCDUTL, "snapshot", "restore", backup, "--name", self.name, "--data-dir", self.data_dir, "--initial-cluster", members,
-                        "--initial-advertise-peer-urls", self.peer_url], check=True, capture_output=True, env={**CLEAN, "ETCDCTL_API": "3"})
+        subprocess.run([tool, "snapshot", "restore", backup, "--name", self.name, "--data-dir", self.data_dir, "--initial-cluster", members,
+                        "--initial-advertise-peer-urls", self.peer_url, *flags], check=True, capture_output=True,
+                       env={**CLEAN, "ETCDCTL_API": "3"})
 
     def logs(self, text):
         wait_for(f"{self.name} to log {text!r}", lambda: text in self.log_text())

@@ -10,6 +10,7 @@
 #include "backup/etcd/reader.h"
 #include "base/codec.h"
 #include "base/hex.h"
+#include "base/json_string.h"
 #include "etcd/rpc.pb.h"
 
 namespace quorate::server::etcd_file {
@@ -74,6 +75,22 @@ Status EtcdDirectory::ReadDatabase(const std::string& file) {
     alarms_.push_back({ReplicaId(alarm.memberid()), static_cast<coord::AlarmType>(alarm.alarm())});
     return Status::Ok();
   });
+}
+
+std::string EtcdDirectory::DescribeRecord(store::RecordKey at) const {
+  const std::string prefix = EncodeRevisionKey({at});
+  mvccpb::KeyValue record;
+  const auto take = [&](std::string_view key, std::string_view value) {
+    if (key < prefix) return Status::Ok();
+    const bool found = key.starts_with(prefix) && record.ParseFromArray(value.data(), static_cast<int>(value.size()));
+    return Status(found ? StatusCode::kCancelled : StatusCode::kNotFound, "the walk has reached the record");
+  };
+  std::string text = "revision " + std::to_string(at.revision);
+  const Result<std::unique_ptr<EtcdFileReader>> reader = EtcdFileReader::Open(database_);
+  if (reader.ok() &&
+      (*reader)->Walk(kKeyBucket, take, prefix.substr(0, prefix.size() - 1)).code() == StatusCode::kCancelled)
+    text += ", which wrote " + JsonString(record.key(), JsonEscaping::kGo);
+  return text;
 }
 
 // The database may be ahead of the log, if a crash lost entries that other members had already committed.

@@ -16,6 +16,7 @@
 #include "backup/etcd/etcd_membership.h"
 #include "base/result.h"
 #include "coord/cluster/types.h"
+#include "store/record.h"
 
 namespace quorate::server::etcd_file {
 
@@ -32,6 +33,8 @@ class EtcdDirectory {
   const std::vector<coord::Alarm>& alarms() const { return alarms_; }
   LogEnd end() const;
   LogEnd committed() const;  // The last entry that is known to be committed. Its term is zero if unknown.
+  // Returns text such as `revision 7, which wrote "key"`. Without a record in the database, it names no key.
+  std::string DescribeRecord(store::RecordKey at) const;
   EtcdLog& log() const { return *log_; }
 
  private:

@@ -1,5 +1,7 @@
 #include "backup/etcd/etcd_requests.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <utility>
 
 #include "base/base64.h"
@@ -13,7 +15,10 @@ using etcdserverpb::InternalRaftRequest;
 using google::protobuf::RepeatedPtrField;
 
 bool ParseMessage(std::string_view bytes, google::protobuf::MessageLite* message) {
-  return message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                               static_cast<int>(bytes.size()));
+  input.SetRecursionLimit(2 * coord::kTxnDepthMax + 2);  // Each level of a transaction takes two messages.
+  return message->ParseFromCodedStream(&input) && input.ConsumedEntireMessage();
 }
 
 // No client waits for the results, so avoid reading them. Range operations remain as count-only, because they still
@@ -137,7 +142,9 @@ Result<LoggedRequest> DecodeRequest(std::string_view encoded, const PasswordHash
   etcdserverpb::AnyRaftRequest any;
   if (encoded.empty() || !ParseMessage(encoded, &any) || !any.has_header()) return logged;  // Empty, or a v2 request.
   InternalRaftRequest request;
-  if (!ParseMessage(encoded, &request)) return Status::DataLoss("a request in etcd's log is damaged");
+  if (!ParseMessage(encoded, &request))
+    return Status::DataLoss(
+        "a request in etcd's log is damaged, nested too deeply, or has a name or password that is not UTF-8");
   if (!request.GetReflection()->GetUnknownFields(request).empty()) {
     return Status::DataLoss("a request in etcd's log is of a kind that this build does not know");
   }

@@ -59,6 +59,11 @@ bool EtcdFileReader::Recognizes(const std::string& path) {
   return FindMeta(ReadBegin(input)).page_bytes != 0;
 }
 
+std::uint64_t EtcdFileReader::LastCommit(const std::string& path) {
+  std::ifstream input(path, std::ios::binary);
+  return FindMeta(ReadBegin(input)).transaction;
+}
+
 Result<std::unique_ptr<EtcdFileReader>> EtcdFileReader::Open(const std::string& path) {
   std::unique_ptr<EtcdFileReader> reader(new EtcdFileReader(path));
   reader->input_.open(path, std::ios::binary | std::ios::ate);
@@ -144,6 +149,7 @@ Status EtcdFileReader::WalkNode(std::string_view node, const VisitElement& visit
   const std::size_t count = kind_and_count >> 16;
   Status damaged = Damaged("what lies on page " + std::to_string(page));
   if ((kind != kBranch && kind != kLeaf) || kHeaderBytes + count * kElementBytes > node.size()) return damaged;
+  std::vector<std::uint64_t> children;
   for (std::size_t i = 0; i < count; ++i) {
     const std::string_view element = node.substr(kHeaderBytes + i * kElementBytes);
     Reader r(element);
@@ -153,11 +159,13 @@ Status EtcdFileReader::WalkNode(std::string_view node, const VisitElement& visit
     const std::size_t value_bytes = kind == kLeaf ? r.Get32() : 0;
     if (at + key_bytes + value_bytes > element.size()) return damaged;
     if (kind == kBranch) {
-      RETURN_IF_ERROR(WalkPage(r.Get64(), visit));
+      if (!after_.empty() && element.substr(at, key_bytes) <= after_) children.clear();
+      children.push_back(r.Get64());
     } else {
       RETURN_IF_ERROR(visit(flags != 0, element.substr(at, key_bytes), element.substr(at + key_bytes, value_bytes)));
     }
   }
+  for (const std::uint64_t child : children) RETURN_IF_ERROR(WalkPage(child, visit));
   return Status::Ok();
 }
 
@@ -168,14 +176,15 @@ std::vector<std::string> EtcdFileReader::Buckets() const {
   return names;
 }
 
-Status EtcdFileReader::Walk(std::string_view bucket, const Visit& visit) {
+Status EtcdFileReader::Walk(std::string_view bucket, const Visit& visit, std::string_view after) {
+  after_ = after;
   const auto found = buckets_.find(bucket);
   if (found == buckets_.end()) return Status::Ok();
   std::string last;
   const auto pass = [&](bool nested, std::string_view key, std::string_view value) {
     if (key <= last) return Damaged("the keys of bucket " + found->first + " are not in their order");
     last = key;
-    return nested ? Status::Ok() : visit(key, value);
+    return nested || key <= after_ ? Status::Ok() : visit(key, value);
   };
   nodes_left_ = meta_.pages;
   const std::uint64_t root = Reader(found->second).Get64();

@@ -24,11 +24,13 @@ class EtcdFileReader {
 
   // Whether it begins like one.
   static bool Recognizes(const std::string& path);
+  // Returns the number of the file's last commit.
+  static std::uint64_t LastCommit(const std::string& path);
   // Reads all of it once when a digest stands at its end.
   static Result<std::unique_ptr<EtcdFileReader>> Open(const std::string& path);
 
-  // Ascending; nothing when there is no such bucket.
-  Status Walk(std::string_view bucket, const Visit& visit);
+  // Ascending; nothing when there is no such bucket. Visits only the keys above `after`.
+  Status Walk(std::string_view bucket, const Visit& visit, std::string_view after = {});
   std::vector<std::string> Buckets() const;  // ascending
   std::uint64_t size_bytes() const { return size_bytes_; }
   const std::string& digest() const { return digest_; }  // 32 bytes; empty: the file has none
@@ -52,6 +54,7 @@ class EtcdFileReader {
   std::string digest_;
   std::map<std::string, std::string, std::less<>> buckets_;  // what their elements say
   int depth_ = 0;
+  std::string after_;             // Of the current walk.
   std::uint64_t nodes_left_ = 0;  // a tree has no more than the file has pages: a circle ends
 };
 

@@ -28,6 +28,7 @@ using store::Table;
 
 constexpr std::size_t kRowsBytes = 1 << 20;  // that are given out at once
 constexpr std::uint64_t kMsPerSecond = 1'000;
+constexpr std::int64_t kMinLeaseSeconds = 2;  // etcd raises a lower TTL when it reads the lease.
 
 constexpr std::uint8_t Number(Table table) {
   return static_cast<std::uint8_t>(table);
@@ -82,24 +83,26 @@ Status EtcdState::ReadMeta() {
   header_.meta.last = LogIndex(1);
   header_.meta.ballot.number = 1;
   Put(Number(Table::kMeta), std::string(coord::FeatureLevel::kKey), coord::FeatureLevel::Encode(coord::kAuthLevel));
-  return file_->Walk(kMetaBucket, [this](std::string_view key, std::string_view value) {
+  Revision compacted = 0;
+  RETURN_IF_ERROR(file_->Walk(kMetaBucket, [&](std::string_view key, std::string_view value) {
     if (key == kConsistentIndex) header_.meta.last = LogIndex(std::max<std::uint64_t>(1, Reader(value).GetOrdered64()));
     if (key == kFinishedCompaction) compacted_wholly_ = RevisionOf(value);
-    if (key == kScheduledCompaction && RevisionOf(value) > 0) {
-      Put(Number(Table::kMeta), std::string(store::kCompactRevisionKey),
-          Ordered(static_cast<std::uint64_t>(RevisionOf(value))));
-    }
+    if (key == kScheduledCompaction || key == kFinishedCompaction) compacted = std::max(compacted, RevisionOf(value));
     return Status::Ok();
-  });
+  }));
+  if (compacted > 0)
+    Put(Number(Table::kMeta), std::string(store::kCompactRevisionKey), Ordered(static_cast<std::uint64_t>(compacted)));
+  return Status::Ok();
 }
 
 // Cluster time begins anew, at 0.
 Status EtcdState::ReadLeases() {
   return file_->Walk(kLeaseBucket, [this](std::string_view key, std::string_view value) {
     leasepb::Lease lease;
-    if (!Parse(value, &lease) || lease.ttl() <= 0 || key != Ordered(static_cast<std::uint64_t>(lease.id()))) {
+    if (!Parse(value, &lease) || key != Ordered(static_cast<std::uint64_t>(lease.id()))) {
       return Status::DataLoss("a lease in etcd's file is damaged");
     }
+    if (lease.ttl() <= 0) lease.set_ttl(kMinLeaseSeconds);
     const std::int64_t left = lease.remainingttl() > 0 ? lease.remainingttl() : lease.ttl();
     coord::SessionRecord session;
     session.ttl_ms = static_cast<std::uint64_t>(lease.ttl()) * kMsPerSecond;
@@ -165,6 +168,12 @@ Status EtcdState::ReadKeys() {
   const Revision least =
       compacted == small_.end() ? 1 : static_cast<Revision>(Reader(compacted->second).GetOrdered64());
   header_.revision = std::max(header_.revision, least);
+  if (bumped_revision_ > header_.revision) {
+    header_.revision = bumped_revision_;
+    NeedLevel(coord::kLocksLevel);
+    Put(Number(Table::kMeta), std::string(store::kAllocatedRevisionKey),
+        Ordered(static_cast<std::uint64_t>(bumped_revision_)));
+  }
   return Status::Ok();
 }
 
@@ -222,8 +231,13 @@ Status EtcdState::WalkRecords(const std::function<Status(std::string key, Bytes 
   return file_->Walk(kKeyBucket, [&](std::string_view key, std::string_view value) {
     const std::optional<RevisionKey> at = DecodeRevisionKey(key);
     const bool follows = at && last < at->record;  // a deletion and a put may not have one number
+    if (follows && value.empty()) {  // `etcdutl snapshot restore --bump-revision` writes a record that no client sees.
+      bumped_revision_ = at->record.revision;
+      return Status::Ok();
+    }
     std::optional<Bytes> record = follows ? ToRecord(*at, value) : std::nullopt;
-    if (!record) return Status::DataLoss("a record in etcd's file is damaged");
+    if (!record)
+      return Status::DataLoss("a record in etcd's file is damaged, after revision " + std::to_string(last.revision));
     last = at->record;
     return visit(store::EncodeRecordKey(at->record), *std::move(record));
   });

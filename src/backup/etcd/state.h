@@ -51,6 +51,7 @@ class EtcdState {
   std::map<std::pair<std::uint8_t, std::string>, std::string> small_;
   std::uint64_t records_ = 0;
   Revision compacted_wholly_ = 0;
+  Revision bumped_revision_ = 0;  // Of the last empty record.
 };
 
 }  // namespace quorate::server::etcd_file

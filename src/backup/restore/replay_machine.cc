@@ -39,12 +39,19 @@ struct ReplayMachine::Files {
   std::shared_ptr<const ScratchDirectory> scratch;  // Declared first, so that it outlives the store. May be null.
   env::AsioExecutor executor;
   std::unique_ptr<store::RocksStore> store;
+  bool replays_etcd = false;
   bool failed = false;  // The store would retry its write forever.
 };
 
 Result<std::unique_ptr<ReplayMachine>> ReplayMachine::Open(const std::string& directory, GroupId group) {
   ASSIGN_OR_RETURN(const std::shared_ptr<Files> files, OpenFiles(directory));
   return OpenIn(files, group);
+}
+
+Result<std::unique_ptr<ReplayMachine>> ReplayMachine::OpenForEtcd(const std::string& directory) {
+  ASSIGN_OR_RETURN(const std::shared_ptr<Files> files, OpenFiles(directory));
+  files->replays_etcd = true;
+  return OpenIn(files, GroupId(1));
 }
 
 Result<std::shared_ptr<ReplayMachine::Files>> ReplayMachine::OpenFiles(const std::string& directory) {
@@ -63,6 +70,7 @@ Result<std::unique_ptr<ReplayMachine>> ReplayMachine::OpenIn(const std::shared_p
   if (!engine.ok()) return engine.status();
   coord::MachineOptions options;
   options.group = group;
+  options.limits_command_reads = !files->replays_etcd;
   options.memory_bytes = group == GroupId(1) ? kMemoryBytes : kSpaceMemoryBytes;
   Result<std::unique_ptr<coord::Machine>> machine = coord::Machine::Open(std::move(options), **engine);
   if (!machine.ok()) return machine.status();

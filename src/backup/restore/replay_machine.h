@@ -18,6 +18,8 @@ class ReplayMachine final : public host::OfflineMachine {
  public:
   // `directory` is for what does not fit into memory; it is the caller's to remove.
   static Result<std::unique_ptr<ReplayMachine>> Open(const std::string& directory, GroupId group = GroupId(1));
+  // Like Open, but a command may read any amount of data, as in etcd.
+  static Result<std::unique_ptr<ReplayMachine>> OpenForEtcd(const std::string& directory);
   // Opens another group in the same directory.
   Result<std::unique_ptr<ReplayMachine>> Beside(GroupId group) const { return OpenIn(files_, group); }
 

@@ -79,6 +79,7 @@ class Question {
   Question(const HostPort& member, env::TlsContext* tls) : member_(member), tls_context_(tls) {}
 
   bool heard() const { return heard_; }  // a frame came, whatever it said
+  bool got_empty_answer() const { return got_empty_answer_; }
 
   template <class Answer>
   Result<Answer> Ask(const std::string& request, std::optional<Answer> (*decode)(std::string_view)) {
@@ -102,7 +103,8 @@ class Question {
       if (!frame && parser.error() == nullptr) continue;
       heard_ = frame.has_value();
       if (frame && frame->kind == env::PeerFrameKind::kReject) return Failed(Rejected(frame->payload.view()));
-      if (frame && frame->payload.empty())
+      got_empty_answer_ = frame && frame->payload.empty();
+      if (got_empty_answer_)
         return Failed("it has yet to learn itself who the members are now, which takes a majority of them");
       std::optional<Answer> answer;
       if (frame && frame->kind == env::PeerFrameKind::kJoinAnswer) answer = decode(frame->payload.view());
@@ -140,6 +142,7 @@ class Question {
   boost::asio::ip::tcp::iostream stream_;
   std::optional<PatientTls> tls_;
   bool heard_ = false;
+  bool got_empty_answer_ = false;
 };
 
 void Accept(JoinAnswer answer, ServeConfig* config) {
@@ -338,8 +341,11 @@ Status AskToJoin(ServeConfig* config) {
 }
 
 Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const std::string& request) {
-  return Question(peer, tls).Ask<std::string>(
-      request, [](std::string_view answer) { return std::optional<std::string>(answer); });
+  Question question(peer, tls);
+  Result<std::string> answer =
+      question.Ask<std::string>(request, [](std::string_view bytes) { return std::optional<std::string>(bytes); });
+  if (question.got_empty_answer()) return Status(StatusCode::kUnimplemented, answer.status().message());
+  return answer;
 }
 
 bool AnswersAt(const HostPort& peer) {

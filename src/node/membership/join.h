@@ -84,6 +84,7 @@ Status AskToJoin(ServeConfig* config);
 Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members);
 
 // Sends `request` to the peer port, and returns the answer undecoded. `tls` may be null. Blocks.
+// Returns UNIMPLEMENTED if the peer does not know the request, or cannot answer it yet.
 Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const std::string& request);
 
 // Whether a member's process answers at this peer address, with TLS or without. Blocks.

@@ -1,8 +1,5 @@
 #include "server/etcd_switch/etcd_switch.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
@@ -19,9 +16,11 @@
 #include "env/posix/posix_disk.h"
 #include "env/posix/tcp_dial.h"
 #include "monitor/health/finding.h"
+#include "node/config/secrets.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/membership/join.h"
+#include "server/etcd_switch/preflight.h"
 #include "server/etcd_switch/switch_files.h"
 
 namespace quorate::server::etcd_switch {
@@ -30,12 +29,9 @@ namespace {
 using health::Concat;
 
 constexpr auto kStepInterval = std::chrono::milliseconds(10);
+constexpr auto kFirstContactTime = std::chrono::milliseconds(200);
+constexpr auto kDifferenceLingerTime = std::chrono::seconds(1);
 constexpr char kSeeWayBack[] = "See \"Back to etcd\" in docs/guide/from-etcd.md";
-
-std::string NameOf(ReplicaId id, const EtcdMembership& membership) {
-  const coord::MemberInfo* member = membership.Find(id);
-  return member == nullptr || member->name.empty() ? Hex(id.value) : member->name;
-}
 
 std::string DescribeEnd(const LogEnd& end) {
   return Concat("entry ", end.index, " of term ", end.term);
@@ -53,19 +49,6 @@ bool AcceptsConnections(const HostPort& peer) {
   return *connected;
 }
 
-// The conversion moves an entry named "wal" aside. It must not find out only then that this is impossible.
-Status CheckLogFolderIsMovable(const std::string& data_dir) {
-  const std::string folder = data_dir + "/wal";
-  struct statx info = {};
-  if (::statx(AT_FDCWD, folder.c_str(), AT_SYMLINK_NOFOLLOW, 0, &info) != 0 ||
-      (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0) {
-    return Status::Ok();
-  }
-  return Status::FailedPrecondition(folder +
-                                    " is a mount point, and Quorate needs that name for its own log. Mount the disk "
-                                    "elsewhere, and set --wal-dir to that place. Nothing was changed");
-}
-
 // A directory that etcdutl has restored can have the ids of a running cluster. As a latecomer, it would silently drop
 // the restored data. It has a snapshot file, but no entry of a leader.
 Status CheckNoRestoreIsIgnored(const env::Disk& disk, const etcd_file::EtcdDirectory& etcd, const LogEnd& chosen) {
@@ -76,7 +59,7 @@ Status CheckNoRestoreIsIgnored(const env::Disk& disk, const etcd_file::EtcdDirec
   return Status::FailedPrecondition(
       etcd.path() +
       " was restored from a snapshot, but the other members run with other data. To restore the cluster, stop all "
-      "members, and restore each of them before you start any. Nothing was changed");
+      "members, and restore each of them before you start any");
 }
 
 // --force-new-cluster on a directory of Quorate.
@@ -126,17 +109,16 @@ Status EtcdSwitch::PrepareDirectory() {
   }
   if (!config_.uses_etcd_flags) return Status::FailedPrecondition(etcd_file::MigrationAdvice(config_));
 
-  RETURN_IF_ERROR(CheckLogFolderIsMovable(config_.data_dir));
-  SetStatus("reading etcd's log");
-  RETURN_IF_ERROR(OpenEtcdDirectory(saved));
-  ASSIGN_OR_RETURN(exchange_, StateExchange::Open(config_, state_));
-  if (config_.force_new_cluster && state_.log.membership.Voters() != std::vector{state_.log.owner}) {
-    RETURN_IF_ERROR(ForceNewCluster(disk));
-  } else {
-    for (;; std::this_thread::sleep_for(kStepInterval)) {
-      ASSIGN_OR_RETURN(const bool prepared, Step(disk));
-      if (prepared) break;
-    }
+  const Status prepared = PrepareFiles(disk, saved);
+  trial_files_.reset();
+  comparison_.reset();
+  if (!prepared.ok()) {
+    if (prepared.message().ends_with(kSeeWayBack)) return prepared;
+    std::string advice = "Nothing was changed";
+    if (exchange_ == nullptr || !SeesConvertedMember()) advice += ", and etcd can be started again";
+    if (exchange_ == nullptr) advice += " unless a majority has switched";
+    if (IsEtcdLockedOut(disk)) advice = kSeeWayBack;
+    return {prepared.code(), Concat(prepared.message(), ". ", advice)};
   }
   RETURN_IF_ERROR(FinishSwitch(disk, state_, config_).status());
   exchange_->Close();
@@ -144,6 +126,75 @@ Status EtcdSwitch::PrepareDirectory() {
   LogInfo("this member has switched from etcd. etcd's files stay in " + config_.data_dir +
           "/member, and are no longer updated");
   return Status::Ok();
+}
+
+Status EtcdSwitch::PrepareFiles(env::Disk& disk, const std::optional<SwitchState>& saved) {
+  const Status started = on_start_();
+  SetStatus("reading etcd's log");
+  RETURN_IF_ERROR(OpenEtcdDirectory(saved));
+  RETURN_IF_ERROR(started);  // If etcd still runs, the error above says so more clearly than a busy port.
+  RETURN_IF_ERROR(CheckSecrets(config_));
+  ASSIGN_OR_RETURN(exchange_, StateExchange::Open(config_, state_));
+  trial_files_.emplace(TrialPath());  // This removes what an interrupted trial has left.
+  needed_bytes_ = DiskBytesNeeded(*etcd_);
+  RETURN_IF_ERROR(CheckFreeSpace(config_, needed_bytes_));
+  if (config_.force_new_cluster && etcd_->membership()->Voters() != std::vector{state_.log.owner})
+    return ForceNewCluster(disk);
+  // A latecomer does not use its own data, so that data may even be damaged.
+  const Status trial = SeesConvertedMember() ? Status::Ok() : RunTrial();
+  if (!trial.ok() && !SeesConvertedMember()) return trial;
+  for (;; std::this_thread::sleep_for(kStepInterval)) {
+    ASSIGN_OR_RETURN(const bool prepared, Step(disk));
+    if (prepared) return Status::Ok();
+  }
+}
+
+bool EtcdSwitch::SeesConvertedMember() const {
+  for (auto waited = std::chrono::milliseconds(0);; waited += kStepInterval) {
+    const Contacts contacts = exchange_->contacts();
+    bool has_answer = contacts.empty();
+    for (const auto& [address, contact] : contacts) {
+      if (contact.state && contact.state->phase == Phase::kConverted) return true;
+      has_answer = has_answer || contact.state;
+    }
+    if (has_answer || waited >= kFirstContactTime) return false;
+    std::this_thread::sleep_for(kStepInterval);
+  }
+}
+
+std::string EtcdSwitch::TrialPath() const {
+  return Concat(config_.data_dir, "/", kTrialFolder);
+}
+
+Status EtcdSwitch::RunTrial() {
+  SetStatus("converting etcd's data on trial");
+  trial_files_.emplace(TrialPath());
+  const std::uint64_t free_bytes = DiskBytesFree(config_.data_dir);
+  ASSIGN_OR_RETURN(etcd_file::HistoryDigest digest, ConvertMember(*etcd_, config_, TrialPath()));
+  digest.disk_bytes_needed = needed_bytes_;
+  digest.disk_bytes_free = free_bytes;
+  exchange_->PublishDigest(digest);
+  comparison_ = std::make_unique<KeyComparison>(*etcd_, std::move(digest), TrustedMember());
+  return Status::Ok();
+}
+
+Result<bool> EtcdSwitch::MayCommit(const Contacts& contacts) {
+  if (!trial_files_) {  // The wait may have been long.
+    RETURN_IF_ERROR(CheckFreeSpace(config_, needed_bytes_));
+    if (comparison_->UpdateFreeBytes(DiskBytesFree(config_.data_dir))) exchange_->PublishDigest(comparison_->own());
+  }
+  std::map<ReplicaId, KeyComparison::Peer> peers;
+  for (const auto& [address, contact] : contacts) {
+    if (contact.state && contact.digest) peers[contact.state->log.owner] = {contact.state->log, contact.digest};
+  }
+  const Result<std::string> wait = comparison_->Evaluate(peers, &state_.log);
+  if (!wait.ok()) {
+    std::this_thread::sleep_for(kDifferenceLingerTime);  // So that the other member finds the difference too.
+    return wait.status();
+  }
+  exchange_->Publish(state_);
+  if (!wait->empty()) SetStatus(*wait);
+  return wait->empty();
 }
 
 Result<bool> EtcdSwitch::ResumeConversion(env::Disk& disk, const std::optional<SwitchState>& saved) {
@@ -169,29 +220,20 @@ Result<bool> EtcdSwitch::ResumeConversion(env::Disk& disk, const std::optional<S
 
 Status EtcdSwitch::OpenEtcdDirectory(const std::optional<SwitchState>& saved) {
   ASSIGN_OR_RETURN(etcd_, etcd_file::EtcdDirectory::Open(config_.data_dir, config_.wal_dir));
-  RETURN_IF_ERROR(etcd_->membership().status());
-  const auto is_corrupt = [](const coord::Alarm& alarm) { return alarm.type == coord::AlarmType::kCorrupt; };
-  if (std::ranges::any_of(etcd_->alarms(), is_corrupt) && !config_.force_new_cluster) {
-    return Status::FailedPrecondition(
-        "etcd has raised the alarm CORRUPT, and a switch could copy the damage to all members. Repair the cluster with "
-        "etcd first. Nothing was changed");
-  }
+  RETURN_IF_ERROR(CheckSwitchable(*etcd_, config_));
   const ClusterId cluster(etcd_->log().cluster());
   if (saved && saved->cluster == cluster) state_ = *saved;
   state_.cluster = cluster;
+  const bool was_withdrawn = state_.phase == Phase::kCommitted && !state_.log.IsCandidate();
   state_.log = {ReplicaId(etcd_->log().member()), etcd_->end(), *etcd_->membership()};
-  if (std::ranges::binary_search(state_.log.membership.removed, state_.log.owner) &&
-      state_.log.membership.previous_voters.empty()) {
-    return Status::FailedPrecondition(config_.data_dir +
-                                      " belongs to an etcd member that was removed from its cluster");
-  }
+  if (was_withdrawn) state_.log.Withdraw();
   LogInfo(Concat(config_.data_dir, " belongs to member ", Hex(state_.log.owner.value), " of the etcd cluster ",
                  Hex(cluster.value), ". Its log ends with ", DescribeEnd(state_.log.end)));
   return Status::Ok();
 }
 
 Status EtcdSwitch::ForceNewCluster(env::Disk& disk) {
-  const EtcdMembership& membership = state_.log.membership;
+  const EtcdMembership& membership = *etcd_->membership();
   std::map<ReplicaId, std::future<bool>> probes;
   for (const Member& member : AddressesOf(membership.members)) {
     if (member.id != state_.log.owner)
@@ -206,17 +248,17 @@ Status EtcdSwitch::ForceNewCluster(env::Disk& disk) {
   }
   if (!names.empty() && membership.IsQuorum(answering)) {
     return Status::FailedPrecondition(Concat("--force-new-cluster: no majority is lost: this member has one with ",
-                                             health::FormatNames(names),
-                                             ". Start it without the flag. Nothing was changed"));
+                                             health::FormatNames(names), ". Start it without the flag"));
   }
+  SetStatus("converting etcd's data");
+  RETURN_IF_ERROR(ConvertToNewCluster(*etcd_, config_, TrialPath()));
   // This state is not published, so that the member never counts toward a switch of the old cluster.
   SwitchState next = state_;
   next.phase = Phase::kCommitted;
   RETURN_IF_ERROR(Lock(disk));
   RETURN_IF_ERROR(SaveSwitchState(disk, next));
   exchange_->Close();
-  SetStatus("converting etcd's data");
-  RETURN_IF_ERROR(PrepareRecoveredMember(disk, etcd_, config_));
+  RETURN_IF_ERROR(PrepareConvertedMember(disk));
   LogWarn(Concat("--force-new-cluster: this member is now the only member of a new cluster. Writes after ",
                  DescribeEnd(state_.log.end), " may be lost, and the revision was raised by at least ", kDefaultBump));
   return Status::Ok();
@@ -241,20 +283,45 @@ Result<bool> EtcdSwitch::Step(env::Disk& disk) {
     RETURN_IF_ERROR(PrepareEmptyMember(disk, state_.log.owner, *contact.state, config_));
     return true;
   }
+  if (comparison_ == nullptr) {
+    SetStatus("waiting for a member that has switched");
+    return false;
+  }
+  if (state_.phase == Phase::kWaiting) {
+    ASSIGN_OR_RETURN(const bool may_commit, MayCommit(contacts));
+    if (!may_commit) return false;
+  }
   std::vector<SwitchState> states;
   states.reserve(by_member.size() + 1);
   for (auto& [id, state] : by_member) states.push_back(std::move(state));
-  RETURN_IF_ERROR(Save(disk, NextState(state_, states)));
+  return Elect(disk, std::move(states), contacts);
+}
+
+Result<bool> EtcdSwitch::Elect(env::Disk& disk, std::vector<SwitchState> states, const Contacts& contacts) {
+  const SwitchState next = NextState(state_, states);
+  const bool has_committed_peer = std::ranges::count(states, Phase::kCommitted, &SwitchState::phase) > 0;
   states.push_back(state_);
+  const LogSummary* winner = WinningLog(states);
+  const bool is_winner = winner != nullptr && winner->owner == state_.log.owner;
+  if (is_winner && !trial_files_) {
+    RETURN_IF_ERROR(RunTrial());
+    return false;
+  }
+  // The likely winner commits first, so that nobody locks etcd out before its conversion exists.
+  if (state_.phase != Phase::kWaiting || is_winner || has_committed_peer) RETURN_IF_ERROR(Save(disk, next));
+  states.back() = state_;
   const LogSummary* chosen = ChosenLog(states);
   if (chosen == nullptr || chosen->owner != state_.log.owner) {
+    // Before a long wait, the trial is removed, because the operator may yet go back to etcd.
+    const bool expects_quorum = std::ranges::any_of(contacts, [](const auto& one) { return one.second.is_in_trial; });
+    if (state_.phase == Phase::kWaiting && winner == nullptr && !expects_quorum) trial_files_.reset();
     SetStatus(DescribeWait(states, contacts));
     return false;
   }
   RETURN_IF_ERROR(CheckNothingIsLost(chosen->end));
   SetStatus("converting etcd's data, because this member's log was chosen");
-  const Status converted = PrepareConvertedMember(disk, etcd_, config_);
-  if (!converted.ok()) return Status(converted.code(), Concat(converted.message(), ". ", kSeeWayBack));
+  if (!trial_files_) RETURN_IF_ERROR(RunTrial());
+  RETURN_IF_ERROR(PrepareConvertedMember(disk));
   return true;
 }
 
@@ -287,15 +354,22 @@ std::string EtcdSwitch::DescribeWait(const std::vector<SwitchState>& states, con
   if (const LogSummary* chosen = ChosenLog(states))
     return Concat("waiting for ", NameOf(chosen->owner, chosen->membership), " to convert etcd's data");
   if (WinningLog(states) != nullptr && state_.accepted_ballot.number == 0) return "choosing the etcd log to convert";
-  const EtcdMembership& membership =
-      std::ranges::max_element(states, {}, [](const SwitchState& state) { return state.log.end; })->log.membership;
+  const LogSummary& newest =
+      std::ranges::max_element(states, {}, [](const SwitchState& state) { return state.log.end; })->log;
+  if (!TrustedMember().empty() && !newest.IsCandidate()) {
+    return Concat("waiting for another member to run Quorate, because ", NameOf(newest.owner, newest.membership),
+                  " has the newest log, and its keys cannot be used. If there is none, go back to etcd, and switch the "
+                  "trusted member last");
+  }
+  const EtcdMembership& membership = newest.membership;
   std::vector<std::string> switched, running_etcd, silent;
   for (const Member& member : AddressesOf(membership.members)) {
     const auto contact = contacts.find(member.peer.ToString());
     const bool runs_etcd = contact != contacts.end() && contact->second.runs_etcd;
     const bool has_state =
         std::ranges::any_of(states, [&](const SwitchState& state) { return state.log.owner == member.id; });
-    (has_state ? switched : runs_etcd ? running_etcd : silent).push_back(NameOf(member.id, membership));
+    const bool is_in_trial = contact != contacts.end() && contact->second.is_in_trial;
+    (has_state || is_in_trial ? switched : runs_etcd ? running_etcd : silent).push_back(NameOf(member.id, membership));
   }
   if (running_etcd.empty() && silent.empty() && WinningLog(states) != nullptr)
     return "choosing the etcd log to convert";

@@ -13,18 +13,21 @@
 #include <vector>
 
 #include "backup/etcd/etcd_directory.h"
+#include "backup/restore/scratch_directory.h"
 #include "base/result.h"
 #include "node/config/config.h"
+#include "server/etcd_switch/key_comparison.h"
 #include "server/etcd_switch/state_exchange.h"
 
 namespace quorate::server::etcd_switch {
 
 class EtcdSwitch {
  public:
-  // `on_status` receives a description of what the member waits for, whenever that changes. It is called only for an
-  // etcd directory.
-  EtcdSwitch(const ServeConfig& config, std::function<void(const std::string&)> on_status)
-      : config_(config), on_status_(std::move(on_status)) {}
+  // The callbacks run only for an etcd directory. `on_start` runs first, and its error stops the switch. `on_status`
+  // receives a description of what the member waits for, whenever that changes.
+  EtcdSwitch(const ServeConfig& config, std::function<Status()> on_start,
+             std::function<void(const std::string&)> on_status)
+      : config_(config), on_start_(std::move(on_start)), on_status_(std::move(on_status)) {}
 
   // Blocks until the directory is Quorate's, or is empty. Without etcd's flags, returns FAILED_PRECONDITION and advice
   // for an etcd directory. The destructor may block for a few seconds, so keep the object while the member runs.
@@ -35,10 +38,17 @@ class EtcdSwitch {
 
   // Returns true if the directory was converted before.
   Result<bool> ResumeConversion(env::Disk& disk, const std::optional<SwitchState>& saved);
+  Status PrepareFiles(env::Disk& disk, const std::optional<SwitchState>& saved);
   Status OpenEtcdDirectory(const std::optional<SwitchState>& saved);
+  bool SeesConvertedMember() const;  // Waits briefly for a first answer.
+  std::string TrialPath() const;
+  Status RunTrial();
+  // Makes the last checks before etcd is locked out. Returns false if the member must wait.
+  Result<bool> MayCommit(const Contacts& contacts);
   Status ForceNewCluster(env::Disk& disk);
   // Takes the next step. Returns true once Quorate's files are prepared.
   Result<bool> Step(env::Disk& disk);
+  Result<bool> Elect(env::Disk& disk, std::vector<SwitchState> states, const Contacts& contacts);
   Status Lock(env::Disk& disk);
   Status Save(env::Disk& disk, const SwitchState& next);
   Status CheckNothingIsLost(const LogEnd& chosen) const;
@@ -46,8 +56,12 @@ class EtcdSwitch {
   void SetStatus(const std::string& status);
 
   const ServeConfig& config_;
+  const std::function<Status()> on_start_;
   const std::function<void(const std::string&)> on_status_;
-  std::shared_ptr<etcd_file::EtcdDirectory> etcd_;
+  std::unique_ptr<etcd_file::EtcdDirectory> etcd_;
+  std::uint64_t needed_bytes_ = 0;
+  std::optional<ScratchDirectory> trial_files_;
+  std::unique_ptr<KeyComparison> comparison_;  // Null until the trial has succeeded.
   SwitchState state_;
   std::string status_;
   bool locked_ = false;

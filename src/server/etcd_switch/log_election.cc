@@ -80,12 +80,23 @@ LogSummary GetLog(Reader* r) {
 
 }  // namespace
 
+bool LogSummary::IsCandidate() const {
+  const coord::MemberInfo* member = membership.Find(owner);
+  return member != nullptr && !member->learner;
+}
+
+// A log's members matter only for the quorum of that log, and all versions skip the log of a learner.
+void LogSummary::Withdraw() {
+  for (coord::MemberInfo& member : membership.members) {
+    if (member.id == owner) member.learner = true;
+  }
+}
+
 const LogSummary* WinningLog(const std::vector<SwitchState>& states) {
   const LogSummary* winner = nullptr;
   for (const SwitchState& candidate : states) {
     const LogSummary& log = candidate.log;
-    const coord::MemberInfo* owner = log.membership.Find(log.owner);
-    if (owner == nullptr || owner->learner) continue;
+    if (!log.IsCandidate()) continue;
     if (!IsQuorumFor(log, states, [&](const SwitchState& voter) { return voter.log.end <= log.end; })) continue;
     if (winner == nullptr || std::tie(winner->end, winner->owner) < std::tie(log.end, log.owner)) winner = &log;
   }

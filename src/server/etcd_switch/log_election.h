@@ -27,6 +27,10 @@ struct LogSummary {
   ReplicaId owner;
   LogEnd end;
   EtcdMembership membership;
+
+  bool IsCandidate() const;  // Whether the log may be chosen.
+  // Keeps the log from being chosen. Its owner still counts for the logs of other members.
+  void Withdraw();
   friend bool operator==(const LogSummary&, const LogSummary&) = default;
 };
 

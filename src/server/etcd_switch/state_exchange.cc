@@ -1,10 +1,12 @@
 #include "server/etcd_switch/state_exchange.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "base/codec.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "base/time_units.h"
 #include "node/config/secrets.h"
 #include "node/directory/lineage.h"
@@ -18,6 +20,12 @@ namespace {
 constexpr std::uint8_t kStateRequest = 'E';
 constexpr std::uint8_t kStateAnswer = 'S';
 constexpr std::uint8_t kRefusalAnswer = 'R';
+constexpr std::uint8_t kBusyAnswer = 'B';
+constexpr std::uint8_t kDigestRequest = 'H';  // The cluster id and an offset follow.
+constexpr std::uint8_t kDigestAnswer = 'D';   // A page follows. Only the last one is short.
+
+constexpr std::size_t kDigestPageBytes = 256 << 10;
+constexpr std::size_t kEncodedDigestBytesMax = 1 << 30;  // More than a database of 8 GiB can yield.
 
 constexpr std::size_t kPolledPeersMax = 64;
 constexpr auto kPollInterval = std::chrono::milliseconds(50);
@@ -121,6 +129,14 @@ void StateExchange::Close() {
   if (!server_.joinable()) return;
   executor_.Post([this] { executor_.Stop(); });
   server_.join();
+  const std::lock_guard lock(mutex_);  // The object stays while the member runs, and digests are large.
+  std::string().swap(encoded_digest_);
+  contacts_.clear();
+}
+
+void StateExchange::PublishDigest(const etcd_file::HistoryDigest& digest) {
+  const std::lock_guard lock(mutex_);
+  encoded_digest_ = EncodeHistoryDigest(digest);
 }
 
 void StateExchange::Publish(const SwitchState& state) {
@@ -137,11 +153,15 @@ std::string StateExchange::Answer(std::string_view request) {
   // A member with an empty directory must not found a cluster beside this one. It joins after the switch.
   if (const std::optional<Claim> claim = DecodeClaim(request))
     return EncodeStanding(claim->founder ? Standing::kBegun : Standing::kNone);
+  const std::lock_guard lock(mutex_);
+  if (Reader r(request); r.Get8() == kDigestRequest && r.Get64() == cluster_.value) {
+    const std::size_t offset = std::min<std::uint64_t>(r.GetVarint(), encoded_digest_.size());
+    return static_cast<char>(kDigestAnswer) + encoded_digest_.substr(offset, kDigestPageBytes);
+  }
   const std::optional<StateRequest> asked = DecodeStateRequest(request);
   if (!asked || asked->cluster != cluster_) return {};
-  const std::lock_guard lock(mutex_);
   AddPeers({{ReplicaId(), {}, asked->sender}});
-  return StateAnswer(state_);
+  return encoded_digest_.empty() ? std::string(1, kBusyAnswer) : StateAnswer(state_);
 }
 
 void StateExchange::AddPeers(const std::vector<Member>& members) {
@@ -158,10 +178,11 @@ void StateExchange::Poll(const std::stop_token& stop, const HostPort& peer) {
     contact = Ask(peer, contact);
     {
       const std::lock_guard lock(mutex_);
+      if (closed_) return;
       contacts_[peer.ToString()] = contact;
       if (contact.state) AddPeers(AddressesOf(contact.state->log.membership.members));
     }
-    const bool is_electing = contact.state && contact.state->phase != Phase::kWaiting;
+    const bool is_electing = contact.is_in_trial || (contact.state && contact.state->phase != Phase::kWaiting);
     std::this_thread::sleep_for(is_electing ? kPollInterval : kIdlePollInterval);
   }
 }
@@ -173,13 +194,42 @@ StateExchange::Contact StateExchange::Ask(const HostPort& peer, const Contact& p
   const Result<std::string> answer = AskPeer(peer, tls_.get(), request_);
   if (!answer.ok()) {
     contact.runs_etcd = !previous.state && RunsEtcd(peer, tls_);
+  } else if (answer->starts_with(static_cast<char>(kBusyAnswer))) {
+    contact.is_in_trial = true;
   } else if (answer->starts_with(static_cast<char>(kRefusalAnswer))) {
     contact.refusal = answer->substr(1);
   } else if (answer->starts_with(static_cast<char>(kStateAnswer))) {
     contact.state = DecodeSwitchState(std::string_view(*answer).substr(1));
     if (contact.state && contact.state->cluster != cluster_) contact.state.reset();
   }
+  if (!contact.state || contact.state->phase == Phase::kConverted) return contact;
+  const bool is_known = previous.state && previous.state->log.end == contact.state->log.end;
+  const auto digest = is_known ? previous.digest : FetchDigest(peer);
+  if (!digest.ok()) return {};
+  contact.digest = *digest;
   return contact;
+}
+
+Result<std::shared_ptr<const etcd_file::HistoryDigest>> StateExchange::FetchDigest(const HostPort& peer) const {
+  std::string encoded;
+  for (bool has_more = true; has_more && encoded.size() < kEncodedDigestBytesMax;) {
+    Writer request;
+    request.Put8(kDigestRequest);
+    request.Put64(cluster_.value);
+    request.PutVarint(encoded.size());
+    const Result<std::string> page = AskPeer(peer, tls_.get(), std::move(request).Take());
+    if (page.status().code() == StatusCode::kUnimplemented) {
+      LogWarn("the keys of " + peer.ToString() +
+              " cannot be compared, because it runs an older version or has just switched");
+      return {nullptr};
+    }
+    RETURN_IF_ERROR(page.status());
+    encoded.append(*page, 1);
+    has_more = page->size() > kDigestPageBytes;
+  }
+  std::optional<etcd_file::HistoryDigest> digest = etcd_file::DecodeHistoryDigest(encoded);
+  if (!digest) return Status::DataLoss("the digest does not decode");
+  return std::make_shared<const etcd_file::HistoryDigest>(*std::move(digest));
 }
 
 }  // namespace quorate::server::etcd_switch

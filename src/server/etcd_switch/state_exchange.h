@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "backup/etcd/history_digest.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/tcp_transport.h"
@@ -34,6 +35,8 @@ class StateExchange : private env::TransportListener {
   struct Contact {
     std::optional<SwitchState> state;
     bool runs_etcd = false;
+    bool is_in_trial = false;
+    std::shared_ptr<const etcd_file::HistoryDigest> digest;  // Null if the peer is converted, or of an older version.
     std::string refusal;  // Set if the peer has said that this member can never join it.
   };
 
@@ -41,6 +44,8 @@ class StateExchange : private env::TransportListener {
   static Result<std::unique_ptr<StateExchange>> Open(const ServeConfig& config, const SwitchState& state);
   ~StateExchange() override;  // Waits for the polling threads, which may take a few seconds.
 
+  // The other members see no state before this call, so a member counts only once its trial has succeeded.
+  void PublishDigest(const etcd_file::HistoryDigest& digest);
   void Publish(const SwitchState& state);
   std::map<std::string, Contact> contacts() const;  // By HOST:PORT.
   // Releases the peer port and stops polling, without waiting for the polling threads.
@@ -54,6 +59,7 @@ class StateExchange : private env::TransportListener {
   void AddPeers(const std::vector<Member>& members);  // REQUIRES: mutex_ is held.
   void Poll(const std::stop_token& stop, const HostPort& peer);
   Contact Ask(const HostPort& peer, const Contact& previous) const;
+  Result<std::shared_ptr<const etcd_file::HistoryDigest>> FetchDigest(const HostPort& peer) const;
 
   // The transport has no peers, so it never has a link.
   void OnLinkUp(ReplicaId, LinkId, Incarnation) override {}
@@ -72,6 +78,7 @@ class StateExchange : private env::TransportListener {
 
   mutable std::mutex mutex_;  // Guards the fields below.
   SwitchState state_;
+  std::string encoded_digest_;
   std::map<std::string, Contact> contacts_;
   bool closed_ = false;
   std::vector<std::jthread> pollers_;

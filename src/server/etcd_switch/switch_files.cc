@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "backup/restore/restore_etcd.h"
+#include "backup/restore/etcd_replay.h"
 #include "backup/restore/scratch_directory.h"
 #include "base/hex.h"
 #include "base/log.h"
@@ -19,6 +19,7 @@
 #include "coord/session/record.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
+#include "env/posix/posix_disk.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/lineage.h"
@@ -32,6 +33,7 @@ namespace {
 constexpr std::string_view kSwitchMagic = "QRTSWIT1";
 constexpr char kSwitchFile[] = "switch";
 constexpr char kBlockerFile[] = "proxy";
+constexpr char kConvertedFolder[] = "/new";
 constexpr std::string_view kBlockerText =
     "This member was switched from etcd to Quorate, and this file makes etcd refuse to start.\n"
     "The files in member/ lack every write since the switch. Before you delete this file, read\n"
@@ -79,25 +81,36 @@ Result<std::vector<Member>> MembersIncluding(ReplicaId self, const EtcdMembershi
   return members;
 }
 
-// Builds Quorate's files from the etcd directory. `options.config` describes the new member.
-Status Convert(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd, RestoreOptions options) {
+// Builds Quorate's files from the etcd directory. `options.config` describes the new member. If it has no members,
+// nothing is built.
+Result<etcd_file::HistoryDigest> Convert(const etcd_file::EtcdDirectory& etcd, RestoreOptions options,
+                                         const std::string& folder) {
   const ServeConfig& config = options.config;
-  const ScratchDirectory scratch(config.data_dir + "/recovery.scratch");
+  env::AsioExecutor executor;
+  RETURN_IF_ERROR(env::PosixDisk::Open(folder, executor).status());  // Creates the folder for its owner only.
+  const ScratchDirectory scratch(folder + "/replay");
   options.progress = [](const std::string& line) { LogInfo(line); };
-  ASSIGN_OR_RETURN(SourceState state, ReadEtcdDirectory(etcd, options, scratch.path()));
+  ASSIGN_OR_RETURN(ReplayedEtcd replayed, ReplayEtcdDirectory(etcd, options, scratch.path()));
+  const auto is_corrupt = [](const coord::Alarm& alarm) { return alarm.type == coord::AlarmType::kCorrupt; };
+  if (std::ranges::any_of(replayed.alarms, is_corrupt) && !config.force_new_cluster) {
+    return Status::FailedPrecondition(
+        "etcd has raised the alarm CORRUPT, and a switch could copy the damage to all members. Repair the cluster with "
+        "etcd first");
+  }
+  if (config.members.empty()) return std::move(replayed.digest);
+  SourceState& state = replayed.state;
   const auto level =
       std::max<std::uint32_t>(state.header.feature_level, std::min(kSwitchLevel, config.feature_level_max));
   state.header.feature_level = level;
   state.adjust_row = std::bind_front(AdjustRow, level, 2 * config.election_ns);
   if (options.keeps_identity) {
-    state.member_rows = MemberRows(*etcd->membership());
+    state.member_rows = MemberRows(*etcd.membership());
     // Clients such as Patroni distrust a member whose term is lower than one that they have seen in the same cluster.
-    state.header.meta.ballot.number = std::max<std::uint64_t>(1, etcd->end().term);
+    state.header.meta.ballot.number = std::max<std::uint64_t>(1, etcd.end().term);
   }
-  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
-  RETURN_IF_ERROR(disk.SyncDirectory(""));
-  options.config.data_dir += std::string("/") + kRecoveredDirectory;
-  return RestoreFrom(state, options).status();
+  options.config.data_dir = folder + kConvertedFolder;
+  RETURN_IF_ERROR(RestoreFrom(state, options).status());
+  return std::move(replayed.digest);
 }
 
 }  // namespace
@@ -112,6 +125,10 @@ Result<std::optional<SwitchState>> LoadSwitchState(env::Disk& disk) {
   return state;
 }
 
+bool IsEtcdLockedOut(const env::Disk& disk) {
+  return disk.Exists(kBlockerFile);
+}
+
 Status SaveSwitchState(env::Disk& disk, const SwitchState& state) {
   if (!disk.Exists(kBlockerFile)) RETURN_IF_ERROR(WriteWhole(disk, kBlockerFile, kBlockerText));
   Writer w;
@@ -120,18 +137,29 @@ Status SaveSwitchState(env::Disk& disk, const SwitchState& state) {
   return WriteWhole(disk, kSwitchFile, Seal(std::move(w)));
 }
 
-Status PrepareConvertedMember(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd,
-                              const ServeConfig& config) {
+Result<etcd_file::HistoryDigest> ConvertMember(const etcd_file::EtcdDirectory& etcd, const ServeConfig& config,
+                                               const std::string& folder) {
   RestoreOptions options;
   options.keeps_identity = true;
   options.bump = 0;
   options.config = config;
-  options.config.cluster = ClusterId(etcd->log().cluster());
-  options.config.self = ReplicaId(etcd->log().member());
-  options.config.token = SwitchedToken(config.token, etcd->end().term, etcd->end().index);
-  options.config.initial_voters = etcd->membership()->Voters();
-  ASSIGN_OR_RETURN(options.config.members, MembersIncluding(options.config.self, *etcd->membership(), config));
-  return Convert(disk, etcd, std::move(options));
+  options.config.cluster = ClusterId(etcd.log().cluster());
+  options.config.self = ReplicaId(etcd.log().member());
+  options.config.token = SwitchedToken(config.token, etcd.end().term, etcd.end().index);
+  options.config.initial_voters = etcd.membership()->Voters();
+  options.config.members.clear();
+  if (std::ranges::count(options.config.initial_voters, options.config.self) > 0) {
+    ASSIGN_OR_RETURN(options.config.members, MembersIncluding(options.config.self, *etcd.membership(), config));
+  }
+  return Convert(etcd, std::move(options), folder);
+}
+
+Status PrepareConvertedMember(env::Disk& disk) {
+  RETURN_IF_ERROR(disk.CreateDirectory(kRecoveryFolder));
+  RETURN_IF_ERROR(disk.SyncDirectory(""));
+  RETURN_IF_ERROR(disk.Rename(std::string(kTrialFolder) + kConvertedFolder, kRecoveredDirectory));
+  RETURN_IF_ERROR(disk.SyncDirectory(kTrialFolder));
+  return disk.SyncDirectory(kRecoveryFolder);
 }
 
 Status PrepareEmptyMember(env::Disk& disk, ReplicaId self, const SwitchState& converted, const ServeConfig& config) {
@@ -156,16 +184,15 @@ Status PrepareEmptyMember(env::Disk& disk, ReplicaId self, const SwitchState& co
   return disk.SyncDirectory(kRecoveryFolder);
 }
 
-Status PrepareRecoveredMember(env::Disk& disk, const std::shared_ptr<etcd_file::EtcdDirectory>& etcd,
-                              const ServeConfig& config) {
-  const ReplicaId self(etcd->log().member());
-  ASSIGN_OR_RETURN(std::vector<Member> members, MembersIncluding(self, *etcd->membership(), config));
+Status ConvertToNewCluster(const etcd_file::EtcdDirectory& etcd, const ServeConfig& config, const std::string& folder) {
+  const ReplicaId self(etcd.log().member());
+  ASSIGN_OR_RETURN(std::vector<Member> members, MembersIncluding(self, *etcd.membership(), config));
   RestoreOptions options;
   options.now_ns = env::PosixClock().WallNs();
   options.config = config;
-  options.config.token = RecoveredToken(config.token, ClusterId(etcd->log().cluster()));
+  options.config.token = RecoveredToken(config.token, ClusterId(etcd.log().cluster()));
   options.config.members = {*std::ranges::find(members, self, &Member::id)};
-  return Convert(disk, etcd, std::move(options));
+  return Convert(etcd, std::move(options), folder).status();
 }
 
 Result<bool> FinishSwitch(env::Disk& disk, SwitchState state, const ServeConfig& config) {

@@ -16,6 +16,19 @@ constexpr std::size_t kProbeConnectionsMax = 16;
 
 }  // namespace
 
+Status CheckPortsAreFree(const ServeConfig& config) {
+  std::vector<ClientAddress> addresses = config.listen_etcd;
+  addresses.insert(addresses.end(), config.listen_metrics.begin(), config.listen_metrics.end());
+  if (config.listen_admin.port != 0) addresses.push_back({config.listen_admin, false});
+  env::AsioExecutor executor;
+  net::Reactor reactor(executor.context());
+  for (const ClientAddress& address : addresses) {
+    net::Listener listener(reactor, {}, nullptr, nullptr);
+    RETURN_IF_ERROR(listener.Bind(address.host_port.host, address.host_port.port).status());
+  }
+  return Status::Ok();
+}
+
 StartupProbeServer::StartupProbeServer(const ServeConfig& config, bool switching) {
   std::vector<ClientAddress> addresses = config.listen_metrics;
   if (config.listen_admin.port != 0) addresses.push_back({config.listen_admin, false});

@@ -15,6 +15,9 @@
 
 namespace quorate::server {
 
+// Returns an error if one of the etcd, metrics and admin addresses cannot be bound now.
+Status CheckPortsAreFree(const ServeConfig& config);
+
 class StartupProbeServer {
  public:
   // Listens on the admin port and on the metrics ports that do not use TLS. A member that is `switching` from etcd may

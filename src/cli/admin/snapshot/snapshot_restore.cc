@@ -32,6 +32,7 @@ struct RestoreArguments {
   std::vector<std::string> from;  // a snapshot, or directories of an etcd
   std::vector<std::string> etcd_wal_dirs;
   std::vector<std::string> from_data_dirs;
+  std::string trust;
   std::string to_time;
   std::string scratch = "/tmp";
   std::optional<Revision> to_revision;
@@ -138,6 +139,9 @@ Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* op
   if (!arguments.etcd_wal_dirs.empty() && arguments.etcd_wal_dirs.size() != directories) {
     return Status::InvalidArgument("--etcd-wal-dir: name one for each data directory of the etcd, in their order");
   }
+  if (!arguments.trust.empty() && directories == 0)
+    return Status::InvalidArgument("--trust needs the data directories of an etcd");
+  options->trusted_directory = arguments.trust;
   options->etcd_wal_directories = arguments.etcd_wal_dirs;
   return Status::Ok();
 }
@@ -234,6 +238,8 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
                    "data directory of a stopped member whose log to replay after the snapshot; repeat it if no member "
                    "has all spaces")
       ->allow_extra_args(false);
+  restore->add_option("--trust", arguments->trust,
+                      "etcd data directory whose keys are right, if the directories differ");
   AddAcceptLossOption(*restore, &arguments->accept_loss);
   auto* revision = restore->add_option("--to-revision", arguments->to_revision,
                                        "replay the log up to this revision of the space default");

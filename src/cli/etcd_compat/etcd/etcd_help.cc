@@ -49,7 +49,10 @@ std::string EtcdHelp() {
               DescribeEtcdOption(option) + "\n";
     }
   }
-  return help + "\nOnly in Quorate:\n  --check-config\n    print the settings and the source of each, then exit\n";
+  return help +
+         "\nOnly in Quorate:\n  --check-config\n    print the settings and the source of each, then exit\n"
+         "  --dry-run\n    check whether the etcd member in --data-dir can be switched, then exit; etcd may be "
+         "running\n";
 }
 
 std::string EtcdVersionText() {

@@ -76,8 +76,9 @@ int EtcdMain(int argc, char** argv) {
   if (!log_status.ok()) return RejectEtcdFlags(log_status.message());
   const std::vector<std::string> args(argv + 1, argv + argc);
   if (!args.empty() && (args[0] == "gateway" || args[0] == "grpc-proxy")) {
-    return RejectEtcdFlags("`etcd " + args[0] +
-                           "` is not included: run it from etcd's own binary, which works with Quorate's members");
+    return RejectEtcdFlags(
+        "`etcd " + args[0] +
+        "` is not included: keep etcd's own binary or image for it, which works with Quorate's members");
   }
   const Result<EtcdArguments> arguments = ReadEtcdArguments(args);
   if (!arguments.ok()) {
@@ -101,7 +102,8 @@ int EtcdMain(int argc, char** argv) {
   const Result<EtcdSettings> settings = GatherEtcdSettings(*arguments, environment);
   if (!settings.ok()) return RejectEtcdFlags(settings.status().message());
   const Result<EtcdMember> member = ConfigureEtcdMember(*settings);
-  return member.ok() ? RunEtcdMember(*member) : RejectEtcdFlags(member.status().message());
+  if (!member.ok()) return RejectEtcdFlags(member.status().message());
+  return arguments->dry_run ? DryRunSwitch(*member) : RunEtcdMember(*member);
 }
 
 }  // namespace quorate::cli

@@ -38,6 +38,10 @@ Status ParseEtcdFlag(const std::vector<std::string>& args, std::size_t* pos, Etc
     arguments->check_config = true;
     return Status::Ok();
   }
+  if (body == "dry-run") {
+    arguments->dry_run = true;
+    return Status::Ok();
+  }
   const EtcdOption* const option = FindEtcdOption(name);
   if (option == nullptr) {
     arguments->help = name == "help" || name == "h";

@@ -30,6 +30,7 @@ struct EtcdArguments {
   std::vector<std::string> positional;  // The first argument that is not a flag, and all after it.
   bool help = false;
   bool check_config = false;  // --check-config, which etcd does not have.
+  bool dry_run = false;       // --dry-run, which etcd does not have.
 };
 // Parses the arguments after the program name like Go's flag package. Returns INVALID_ARGUMENT with Go's message.
 Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args);
