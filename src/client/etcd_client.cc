@@ -220,10 +220,11 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
   }
   bool again = false;
   std::size_t refusals = 0;
+  Status refusal;  // The answer of a member says more than a later failure to reach another one.
   for (;;) {
     if (Status connected = impl_->Connect(limit); !connected.ok()) {
       if (impl_->options().patient && impl_->Pause(limit)) continue;
-      return connected;
+      return refusal.ok() ? connected : refusal;
     }
     RETURN_IF_ERROR(impl_->SignIn(limit));
     Collector call;
@@ -247,6 +248,7 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
       const bool not_run = effect == Effect::kRead || call.end.status.message().starts_with("etcdserver: not ready");
       const bool had_no_effect = not_run || (call.end.told && !call.end.may_have_run);
+      if (unavailable && had_no_effect) refusal = call.end.status;
       if (unavailable && had_no_effect && impl_->TryAnotherMember(&refusals)) continue;
       if (impl_->options().patient && unavailable && not_run && impl_->Pause(limit)) continue;
       const bool warn = effect == Effect::kWrite && IsOutcomeUnknown(call.end) && !KeepsItsText(call.end);
