@@ -294,9 +294,10 @@ def every_metric_that_is_named_exists():
     texts = texts_of_the_sources()
     wrong = []
     for page in PAGES:
+        absent = page.read_text().partition("| Absent metric |")[2].partition("\n\n")[0]  # compat.etcd_version checks this table.
         for place, code in named_in_text(page):
             for name in re.findall(r"\b(?:quorate|etcd|process|grpc)_[a-z_]+[a-z]\b(?![*{.(])", code):
-                if re.search(r"_(total|bytes|seconds|fds|leader|index)$", name) and name not in texts:
+                if re.search(r"_(total|bytes|seconds|fds|leader|index)$", name) and name not in texts and name not in absent:
                     wrong.append(f"{place}: there is no metric {name}")
     assert not wrong, "\n" + "\n".join(wrong)
 

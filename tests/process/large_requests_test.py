@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tests very large ranges, many large requests at once, and the reports about limits, with real clients."""
 import concurrent.futures
 import contextlib
@@ -22,7 +22,7 @@ PINS = "etcd_mvcc_db_open_read_transactions"
 
 class Client:
     def __init__(self, address, *metadata, ca=None):
-        options = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1)]
+        options = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
         credentials = ca and grpc.ssl_channel_credentials(ca)
         self.channel = grpc.secure_channel(address, credentials, options) if ca else grpc.insecure_channel(address, options)
         self.metadata = list(metadata)
@@ -113,6 +113,12 @@ def consul_put(port, path, body):
     return urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/v1/{path}", body, method="PUT"), timeout=PATIENCE_SECONDS).read()
 
 
+def receives_whole_list(connection):
+    with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+        return len(connection.getresponse().read()) > 30_000_000
+    return False
+
+
 def unread_console_responses_count_by_their_real_size():
     port, = free_ports(1)
     with SpacesCluster(1, flags=("--listen-consul", f"127.0.0.1:{port}")) as cluster, contextlib.ExitStack() as stack:
@@ -126,7 +132,9 @@ def unread_console_responses_count_by_their_real_size():
         urllib.request.urlopen(f"http://127.0.0.1:{port}/v1/health/service/fat").read()  # Its turn comes after all of theirs.
         assert member.metric("quorate_etcd_output_bytes") < (256 + 32) << 20
         with concurrent.futures.ThreadPoolExecutor(len(waiting)) as pool:
-            assert all(size > 30_000_000 for size in pool.map(lambda connection: len(connection.getresponse().read()), waiting))
+            complete = sum(pool.map(receives_whole_list, waiting))
+        # On a slow machine, some have been disconnected by now for not reading.
+        assert complete > 0 and complete + member.metric('quorate_limit_refusals_total{limit="unread-responses"}') == len(waiting)
 
 
 def refusals_are_counted_and_logged_and_the_doctor_reports_those_that_repeat():

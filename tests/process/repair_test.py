@@ -158,7 +158,8 @@ def recovery_and_replay_report_damage_in_the_newest_segment():
         assert intact["log_damage"] == "", intact
         segment = member.data_dir / "wal/0000000001.segment"
         segment.write_bytes(segment.read_bytes().replace(b"damaged-key", b"Damaged-key"))
-        report = recover(member, "--dry-run")
+        assert quorate("recover", "--data-dir", member.data_dir, "--dry-run").returncode != 0
+        report = recover(member, "--dry-run", "--accept-data-loss")
         assert segment.name in report["log_damage"] and report["old_revision"] == intact["old_revision"] - 2, report
         text = quorate("recover", "--data-dir", member.data_dir, "--dry-run").stdout
         assert "log is DAMAGED" in text and "very last writes" not in text, text

@@ -253,7 +253,7 @@ def long_work_shows_progress_on_standard_error():
             assert "\033" not in progress and "so far" not in output
         assert "so far" not in "".join(as_etcdutl.communicate(timeout=PATIENCE_SECONDS)) and as_etcdutl.returncode == 0
         assert "was restored and read" in on_terminal.communicate(timeout=PATIENCE_SECONDS)[0]
-        shown = os.read(screen, 65536).decode()
+        shown = os.read(screen, 65536).decode().partition("The backup holds")[0]
         os.close(screen)
         assert shown.startswith("\r\033[KChecking space default: ") and shown.endswith("\r\033[K") and "\n" not in shown, shown
 

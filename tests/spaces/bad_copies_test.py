@@ -18,13 +18,14 @@ import subprocess
 import time
 import zlib
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, copy_data_dir, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, Ports, copy_data_dir, free_ports, run, wait_for
 from harness.failing_calls import KILL, Faults
 from harness.sites import consul
 from harness.space_client import shared_cluster
 from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import wire as zk
 
+CELL_PORTS = Ports()  # The restored spaces keep the source's ports.
 SPACES = ("default", "shop", "bank")
 FLAG, VARIABLE = "--accept-data-loss", "QUORATE_ACCEPT_DATA_LOSS"
 PHASES = ("saved", "flushed", "older", "newer")  # Where the writes of each phase are, in the directory of the killed member.
@@ -270,7 +271,7 @@ def checksums(root):
 
 
 def check_cell(tool, state):
-    with Cluster(1, protocol="raft", start=False) as cell:
+    with Cluster(1, protocol="raft", start=False, port_block=CELL_PORTS) as cell:
         member, root = cell.members[0], cell.directory / "source" / ("n3" if tool is promote else "n1")
         root.parent.mkdir()
         if tool in FILE_TOOLS:

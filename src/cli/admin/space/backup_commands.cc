@@ -85,6 +85,7 @@ class BackupCommand {
   Status Restore() {
     RETURN_IF_ERROR(MakeScratch());
     Result<RestoreSource> source = ReadSource();
+    if (arguments_.files.size() == 1) PrintBackupIdentity(server::ReadBackupIdentity(arguments_.files.front()));
     return source.ok() ? RestoreAs(arguments_.name, *std::move(source), spaces_, arguments_.replace) : source.status();
   }
 
@@ -134,7 +135,6 @@ class BackupCommand {
 
  private:
   Result<RestoreSource> ReadSource() {
-    if (arguments_.files.size() == 1) PrintBackupIdentity(server::ReadBackupIdentity(arguments_.files.front()));
     if (arguments_.to_revision || !arguments_.to_time.empty()) return FromPointInTime();
     if (int(!arguments_.files.empty()) + int(arguments_.deleted) + arguments_.data_dirs.size() != 1) {
       return Status::InvalidArgument(
