@@ -54,7 +54,9 @@ void RequestPacer::Refill(nghttp2_session* session, std::int32_t stream, std::in
       static_cast<std::int32_t>(nghttp2_session_get_local_settings(session, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE));
   const std::int32_t size = nghttp2_session_get_stream_effective_local_window_size(session, stream);
   const std::int32_t used = nghttp2_session_get_stream_effective_recv_data_length(session, stream);
-  const std::int32_t available = size - acknowledged + initial_window() - used;
+  // Before its first acknowledgement, a client may not know our settings, and has only the default window.
+  const bool needs_default_refill = acknowledged == NGHTTP2_INITIAL_WINDOW_SIZE && used > size / 2;
+  const std::int32_t available = size - used + (needs_default_refill ? 0 : initial_window() - acknowledged);
   if (available <= window_bytes / 2)
     nghttp2_submit_window_update(session, NGHTTP2_FLAG_NONE, stream, window_bytes - available);
 }
