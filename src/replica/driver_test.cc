@@ -475,7 +475,7 @@ TEST_F(DriverTest, SnapshotEmptiesQueueAndIsReportedAsApplied) {
   EXPECT_EQ(AppliedTold(), 2u);
   Emit(Deciding(3, 3));
   EXPECT_EQ(AppliedTold(), 3u);
-  EXPECT_EQ(listener_.memberships, 0);
+  EXPECT_EQ(listener_.memberships, 1) << "only the snapshot has members";
 }
 
 TEST_F(DriverTest, EventsOfOneTurnShareOnePumpThatDestructionCancels) {

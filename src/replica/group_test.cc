@@ -631,9 +631,17 @@ TEST_F(GroupTest, LearnerThatJoinedByASnapshotHearsOfItsRemoval) {
   const auto caught_up = [this] { return Of(4).group().status().applied == Leader()->group().status().applied; };
   RunUntil(caught_up);
   ASSERT_EQ(Of(4).group().status().snapshots_installed, 1U);
-  change(without);
+  Fill(1);  // The leader sends entries only after it has heard of the installation.
   RunUntil(caught_up);
-  EXPECT_TRUE(Of(4).removed);
+  // The leader announces the commit only to a member that has acknowledged the entry, so the voters must be slower.
+  Member& follower = Follower();
+  follower.Crash();
+  Follower().Crash();
+  Leader()->group().ChangeMembers(without, 0, [](Fate) {});
+  RunFor(20'000'000);
+  EXPECT_FALSE(Of(4).removed);
+  ASSERT_TRUE(follower.Start().ok());
+  RunUntil([this] { return Of(4).removed; });
 }
 
 // Crashes, cut links, slow flushes, cold data and lost keyspaces in any order: nothing answered is lost, and in the end
