@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "env/posix/posix_clock.h"
 #include "txn/sql/ledger.h"
 
@@ -91,10 +92,10 @@ void FindRecoveryProblem(coord::Machine& machine, const std::string& space,
   const auto examine = [done, space](const StoredValues& oldest) {
     for (const txn::Entry& entry : txn::ParseEntries(oldest)) {
       if (entry.databases.empty()) continue;
-      done(entry.databases.front() + ": the space " + space +
-           " has transactions with it, but no recovery; start the members with --databases, "
-           "or run quorate dtx recover --space " +
-           space + " --databases FILE. For a copy of a space, see docs/guide/transactions.md instead");
+      done(absl::StrCat(entry.databases.front(), ": the space ", space,
+                        " has transactions with it, but no recovery; start the members with --databases, "
+                        "or run quorate dtx recover --space ",
+                        space, " --databases FILE. For a copy of a space, see docs/guide/transactions.md instead"));
       return;
     }
     done({});

@@ -109,7 +109,7 @@ Status EtcdSwitch::PrepareDirectory() {
   }
   if (!config_.uses_etcd_flags) return Status::FailedPrecondition(etcd_file::MigrationAdvice(config_));
 
-  const Status prepared = PrepareFiles(disk, saved);
+  Status prepared = PrepareFiles(disk, saved);
   trial_files_.reset();
   comparison_.reset();
   if (!prepared.ok()) {
@@ -141,7 +141,7 @@ Status EtcdSwitch::PrepareFiles(env::Disk& disk, const std::optional<SwitchState
   if (config_.force_new_cluster && etcd_->membership()->Voters() != std::vector{state_.log.owner})
     return ForceNewCluster(disk);
   // A latecomer does not use its own data, so that data may even be damaged.
-  const Status trial = SeesConvertedMember() ? Status::Ok() : RunTrial();
+  Status trial = SeesConvertedMember() ? Status::Ok() : RunTrial();
   if (!trial.ok() && !SeesConvertedMember()) return trial;
   for (;; std::this_thread::sleep_for(kStepInterval)) {
     ASSIGN_OR_RETURN(const bool prepared, Step(disk));

@@ -10,6 +10,7 @@
 #include "backup/etcd/reader.h"
 #include "backup/restore/scratch_directory.h"
 #include "base/time_units.h"
+#include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "monitor/health/finding.h"

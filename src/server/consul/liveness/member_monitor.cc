@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "coord/consul/store.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "monitor/metrics/exposition.h"
 #include "server/consul/liveness/member_node.h"
