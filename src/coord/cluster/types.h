@@ -26,8 +26,10 @@ namespace quorate::coord {
 //   8: spaces (coord/space/)
 //   9: transactions across them (coord/txn/)
 //  10: Consul's keys, sessions and catalogue (coord/consul/)
+//  11: sites, and the other rules that docs/reference/disk-format.md lists
+//  12: rate limits (coord/space/types.h)
 inline constexpr std::uint32_t kFeatureLevelMin = 1;
-inline constexpr std::uint32_t kFeatureLevelMax = 11;
+inline constexpr std::uint32_t kFeatureLevelMax = 12;
 inline constexpr std::uint32_t kSpacesLevel = 8;
 inline constexpr std::uint32_t kTransactionsLevel = 9;
 inline constexpr std::uint32_t kConsulLevel = 10;

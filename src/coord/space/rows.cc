@@ -23,6 +23,10 @@ inline constexpr auto kFields<NodeZone> = std::tuple(&NodeZone::node, &NodeZone:
 template <>
 inline constexpr auto kFields<NodeRoleEntry> = std::tuple(&NodeRoleEntry::node, &NodeRoleEntry::role);
 template <>
+inline constexpr auto kFields<RateLimit> =
+    std::tuple(&RateLimit::space, &RateLimit::caller, &RateLimit::host, &RateLimit::requests_per_second,
+               &RateLimit::bytes_per_second, &RateLimit::report_only);
+template <>
 inline constexpr auto kFields<PlacementPolicy> =
     std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once,
                &PlacementPolicy::zones, &PlacementPolicy::draining);
@@ -87,6 +91,7 @@ std::string SpaceRowKey(GroupId group) {
 }
 
 std::uint32_t FeatureLevelOfRow(std::string_view row) {
+  if (row.starts_with(kRateLimitsRowVersion)) return kRateLimitsLevel;
   if (row.starts_with(kSitesRowVersion)) return kSitesLevel;
   return row.starts_with(kOverridesRowVersion) ? kSpaceOverridesLevel : 0;
 }
@@ -99,6 +104,8 @@ std::string EncodeRow(const Space& space) {
 }
 
 std::string EncodeRow(const PlacementPolicy& policy) {
+  if (!policy.rate_limits.empty())
+    return EncodeExtendedRow(kRateLimitsRowVersion, policy, policy.roles, policy.leader_zones, policy.rate_limits);
   if (!UsesSites(policy)) return EncodeFieldsRow(policy);
   return EncodeExtendedRow(kSitesRowVersion, policy, policy.roles, policy.leader_zones);
 }
@@ -108,7 +115,8 @@ std::string EncodeRow(const DesiredConfig& config) {
 }
 
 std::optional<Space> DecodeSpaceRow(std::string_view row) {
-  std::optional<Space> space = FeatureLevelOfRow(row) != 0 ? DecodeExtendedSpace(row) : DecodeFieldsRow<Space>(row);
+  const bool is_extended = row.starts_with(kOverridesRowVersion) || row.starts_with(kSitesRowVersion);
+  std::optional<Space> space = is_extended ? DecodeExtendedSpace(row) : DecodeFieldsRow<Space>(row);
   const bool valid =
       space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
       space->phase <= Space::Phase::kForceDeleting && std::ranges::count(consensus::kProtocols, space->protocol) == 1 &&
@@ -119,11 +127,15 @@ std::optional<Space> DecodeSpaceRow(std::string_view row) {
 }
 
 std::optional<PlacementPolicy> DecodePolicyRow(std::string_view row) {
-  if (!row.starts_with(kSitesRowVersion)) return DecodeFieldsRow<PlacementPolicy>(row);
+  const bool has_limits = row.starts_with(kRateLimitsRowVersion);
+  if (!has_limits && !row.starts_with(kSitesRowVersion)) return DecodeFieldsRow<PlacementPolicy>(row);
   PlacementPolicy policy;
   const auto is_known = [](const NodeRoleEntry& entry) { return entry.role <= NodeRole::kStandby; };
-  const bool valid = DecodeExtendedRow(row, &policy, &policy.roles, &policy.leader_zones) && UsesSites(policy) &&
-                     std::ranges::all_of(policy.roles, is_known);
+  const bool decoded =
+      has_limits ? DecodeExtendedRow(row, &policy, &policy.roles, &policy.leader_zones, &policy.rate_limits) &&
+                       !policy.rate_limits.empty()
+                 : DecodeExtendedRow(row, &policy, &policy.roles, &policy.leader_zones) && UsesSites(policy);
+  const bool valid = decoded && std::ranges::all_of(policy.roles, is_known);
   return valid ? std::optional(std::move(policy)) : std::nullopt;
 }
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/limits/rate_limit.h"
 #include "base/result.h"
 #include "consensus/core.h"
 
@@ -68,6 +69,7 @@ struct SpacePort {
 
 inline constexpr std::uint32_t kSpaceOverridesLevel = 11;
 inline constexpr std::uint32_t kSitesLevel = 11;  // Node roles, read replicas and preferred leader zones.
+inline constexpr std::uint32_t kRateLimitsLevel = 12;
 
 // The settings of a space that take precedence over the nodes' flags, or add to them.
 struct SpaceOverrides {
@@ -153,6 +155,7 @@ struct PlacementPolicy {
   std::vector<NodeId> draining;                // Nodes whose replicas must move elsewhere.
   std::vector<NodeRoleEntry> roles = {};       // A node without an entry is regular.
   std::vector<std::string> leader_zones = {};  // Those of the space `default`.
+  std::vector<RateLimit> rate_limits = {};     // Of all spaces.
 
   std::string ZoneOf(std::string_view node) const;  // Empty if the node is in no zone.
   // A role that never votes counts only for a learner of the system group, because a voter cannot be demoted.
