@@ -61,6 +61,7 @@ spdlog::logger& Logger() {
   return *logger;
 }
 
+std::atomic<LogLevel> current_log_level = LogLevel::kInfo;
 std::atomic<BackgroundWriter*> background_writer = nullptr;  // Only a process that calls SetUpLog has one.
 
 void StartBackgroundWriter() {
@@ -115,7 +116,12 @@ void FlushLog() {
   if (BackgroundWriter* writer = background_writer) writer->Drain(std::chrono::seconds(2));
 }
 
+LogLevel CurrentLogLevel() {
+  return current_log_level;
+}
+
 void SetLogLevel(LogLevel level) {
+  current_log_level = level;
   Logger().set_level(ToSpdlog(level));
 }
 void LogLine(LogLevel level, std::string_view text) {

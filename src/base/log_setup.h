@@ -36,5 +36,6 @@ struct LogSetup {
 Status SetUpLog(const LogSetup& setup);
 // Waits up to two seconds for the lines that a slow output has not taken yet. It also runs when the process exits.
 void FlushLog();
+LogLevel CurrentLogLevel();
 
 }  // namespace quorate
