@@ -26,7 +26,7 @@ if(QUORATE_FUZZ)
 endif()
 
 enable_testing()
-foreach(folder base txn env consensus wal replica store coord host worker spaces frontend/zookeeper frontend/consul sim)
+foreach(folder base txn env requests consensus wal replica store coord host worker spaces frontend/zookeeper frontend/consul sim)
   add_subdirectory(src/${folder})
 endforeach()
 if(NOT QUORATE_SIM_ONLY)

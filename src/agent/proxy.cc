@@ -92,6 +92,8 @@ Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback 
 // ---- Reads
 
 std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::HttpExchange& exchange) {
+  // The first header of a name counts. A write reaches Handle with this header too.
+  http.headers.emplace(http.headers.begin(), frontend::consul::kClientAddressHeader, exchange.peer());
   if (http.method != "GET") return nullptr;
   ServerPool& servers = context_.link.servers();
   const RequestPtr request =

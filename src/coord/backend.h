@@ -74,6 +74,11 @@ class SnapshotDownload {
   virtual void Next(std::function<void(Result<Piece>)> done) = 0;
 };
 
+struct AuthResult {
+  Status status;
+  std::string user = {};  // Also set if the user was refused. Empty if the credential names nobody.
+};
+
 class Backend {
  public:
   virtual ~Backend() = default;
@@ -89,7 +94,7 @@ class Backend {
   virtual void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) = 0;
   // Whether who asks may make a call that needs `right`. A refusal that may come from this member being behind is given
   // only behind a barrier.
-  virtual void Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) = 0;
+  virtual void Admit(const RequestContext& context, Privilege right, std::function<void(AuthResult)> done) = 0;
 
   // ---- watches. `created` is told the revision at which the watch began, or why it did not; what `sink` is told comes
   // after that. Neither is called any more once the watch was cancelled, and `sink` lives until then.

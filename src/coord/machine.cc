@@ -138,6 +138,7 @@ class GroupMachine final : public Machine {
     return keyspace().size_in_use_bytes() + state_->znodes.bytes() + consul_.bytes();
   }
   Contents contents() const override;
+  void VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const override;
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
   ZnodeFeed& znodes() override { return znodes_; }
@@ -544,6 +545,15 @@ Contents GroupMachine::contents() const {
           .key_bytes = keyspace().size_in_use_bytes(),
           .znode_bytes = state_->znodes.bytes(),
           .consul_bytes = consul_.bytes()};
+}
+
+void GroupMachine::VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const {
+  if (model == store::Model::kEtcd) keyspace().VisitSizes(first, visit);
+  if (model == store::Model::kZnode) state_->znodes.VisitSizes(first, visit);
+  if (model != store::Model::kConsul) return;
+  for (const consul::Entry& entry : consul_.store().All<consul::Entry>({}, first)) {
+    if (!visit(entry.key, entry.key.size() + entry.value.size(), 0)) return;
+  }
 }
 
 MachineStats GroupMachine::stats() const {

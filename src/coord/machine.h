@@ -148,6 +148,8 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t size_bytes() const = 0;         // of keys and znodes, retained history included
   virtual std::uint64_t size_in_use_bytes() const = 0;  // of the live keys
   virtual Contents contents() const = 0;                // Takes constant time.
+  // Visits etcd's keys, the znodes or Consul's keys. To resume a scan, pass the key at which it stopped as `first`.
+  virtual void VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const = 0;
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
   virtual ZnodeFeed& znodes() = 0;

@@ -111,26 +111,29 @@ MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credent
       token != nullptr && token->index > machine().applied();  // The token was issued very recently.
   const bool strict = right == Privilege::kStrictUser || right == Privilege::kStrictAdmin;
   if (strict && !machine().auth().enabled()) {
-    return {
-        {StatusCode::kPermissionDenied,
-         "quorate: permission denied: users are not enabled in this space, so it admits only the certificate of root"},
-        /*is_final=*/false};
+    const Status refusal(
+        StatusCode::kPermissionDenied,
+        "quorate: permission denied: users are not enabled in this space, so it admits only the certificate of root");
+    return {{refusal}, /*is_final=*/false};
   }
-  if (right == Privilege::kNone || !machine().auth().enabled()) return {{}, !token_not_applied};
+  const bool may_decide = !token_not_applied || right == Privilege::kNameOnly;
+  if (!machine().auth().enabled()) return {{}, may_decide};
   const Result<Identity> identity = Identify(credential);
-  if (!identity.ok()) return {identity.status(), !token_not_applied};
+  if (right == Privilege::kNone || right == Privilege::kNameOnly)
+    return {{Status(), identity.ok() ? identity->principal : ""}, may_decide};
+  if (!identity.ok()) return {{identity.status()}, may_decide};
   const Access& access = machine().access();
   const bool any_user = right == Privilege::kUser || right == Privilege::kStrictUser;
   const Status permission = any_user ? access.CheckUser(*identity) : access.CheckAdmin(*identity);
-  return {permission, permission.ok() && !token_not_applied};
+  return {{permission, identity->principal}, permission.ok() && may_decide};
 }
 
-void MachineBackend::Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) {
-  const AuthDecision decision = Authorize(context.who, right);
-  if (decision.is_final) return done(decision.status);
+void MachineBackend::Admit(const RequestContext& context, Privilege right, std::function<void(AuthResult)> done) {
+  AuthDecision decision = Authorize(context.who, right);
+  if (decision.is_final) return done(std::move(decision.result));
   ReadBarrier(context, lifetime_.Guard([this, credential = context.who, right,
                                         done = std::move(done)](const Status& barrier_status) {
-    done(barrier_status.ok() ? Authorize(credential, right).status : barrier_status);
+    done(barrier_status.ok() ? Authorize(credential, right).result : AuthResult{barrier_status});
   }));
 }
 
@@ -207,11 +210,18 @@ void MachineBackend::ReadWhenUnlocked(const RequestContext& context, Query&& que
 
 void MachineBackend::ReadNow(const Credential& credential, Query&& query, ReadCallback&& done) {
   const auto run = [&](const Identity& identity) {
+    is_starting_read_ = true;
     std::visit([&](auto& request) { RunQuery(identity, std::move(request), std::move(done)); }, query);
+    is_starting_read_ = false;
   };
   if (const auto* known = std::get_if<Identity>(&credential)) return run(*known);  // Usually the anonymous identity.
   const Result<Identity> identity = Identify(credential);
   identity.ok() ? run(*identity) : done(identity.status());
+}
+
+WorkTimes MachineBackend::ReadTimesSince(std::uint64_t start_ns) const {
+  const std::uint64_t elapsed_ns = NowNs() - start_ns;
+  return is_starting_read_ ? WorkTimes{.apply_ns = elapsed_ns} : WorkTimes{.disk_ns = elapsed_ns};
 }
 
 template <class Response>
@@ -246,9 +256,11 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
   }
   machine().ReadRange(
       identity, query.range,
-      [this, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
+      [this, start_ns = NowNs(), next_key = std::move(next_key),
+       done = std::move(done)](Result<RangeResponse>&& read) mutable {
         if (!read.ok()) return done(read.status());
-        done(Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}});
+        done(
+            Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}, ReadTimesSince(start_ns)});
       },
       query.pin_owner);
 }
@@ -257,7 +269,10 @@ void MachineBackend::RunQuery(const Identity& identity, TxnQuery&& query, ReadCa
   Status refusal = machine().access().CheckReadTxn(identity, query.txn);
   if (refusal.ok()) refusal = CheckTxnCost(machine(), query.txn);
   if (!refusal.ok()) return done(refusal);
-  machine().ReadTxn(identity, query.txn, WithRevision<TxnResponse>(std::move(done)));
+  machine().ReadTxn(identity, query.txn, [this, start_ns = NowNs(), done = std::move(done)](Result<TxnResponse> read) {
+    if (!read.ok()) return done(read.status());
+    done(Answer{machine().revision(), *std::move(read), ReadTimesSince(start_ns)});
+  });
 }
 
 void MachineBackend::RunQuery(const Identity& identity, PartQuery&& query, ReadCallback&& done) {

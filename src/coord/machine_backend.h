@@ -26,7 +26,7 @@ class MachineBackend : public Backend {
  public:
   void Propose(const RequestContext& context, Command command, std::function<void(Result<CommandOutcome>)> done) final;
   void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) override;
-  void Admit(const RequestContext& context, Privilege right, std::function<void(Status)> done) final;
+  void Admit(const RequestContext& context, Privilege right, std::function<void(AuthResult)> done) final;
   WatchHandle Watch(const RequestContext& context, WatchRequest request, WatchSink* sink,
                     std::function<void(Result<Revision>)> created) final;
   void CancelWatch(WatchHandle watch) final { machine().watches().Cancel(watch); }
@@ -46,6 +46,7 @@ class MachineBackend : public Backend {
   // Proposes `command` on behalf of `identity`, which was just resolved from the request's credential.
   virtual void ProposeAs(const Identity& identity, const RequestContext& context, Command&& command, Done&& done) = 0;
   virtual void Post(std::function<void()> task) = 0;
+  virtual std::uint64_t NowNs() const { return 0; }  // Used only for Answer::times.
   // Calls `resume` with OK once the transactions in `holders` have finished, or with `error` if the wait is given up.
   // The default implementation does not wait.
   virtual void WaitForTransactions(const std::vector<cross_space::AttemptId>& /*holders*/,
@@ -58,7 +59,7 @@ class MachineBackend : public Backend {
 
  private:
   struct AuthDecision {
-    Status status;
+    AuthResult result;
     bool is_final = false;  // False if the decision could change once this replica has caught up.
   };
 
@@ -94,11 +95,13 @@ class MachineBackend : public Backend {
   void RunQuery(const Identity& identity, AwaitTicket&& query, ReadCallback&& done);
   template <class QueryType>
   void RunQuery(const Identity& identity, QueryType&& query, ReadCallback&& done);
+  WorkTimes ReadTimesSince(std::uint64_t start_ns) const;
   // Wraps `done` in a callback that adds the current revision to a response.
   template <class Response>
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 
   std::map<NodeMethod, CallHandler> call_handlers_;
+  bool is_starting_read_ = false;  // A read that ends while this is set has not waited for the disk.
   LifetimeGuard lifetime_;
 };
 

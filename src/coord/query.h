@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/work_times.h"
 #include "coord/auth/records.h"
 #include "coord/cluster/types.h"
 #include "coord/command.h"
@@ -110,6 +111,13 @@ enum class NodeMethod : std::uint8_t {
   kPrepareTransaction,
   kFinishTransaction,
   kListIntentLocks,
+  // quorate.v1.Traffic
+  kTop,
+  kStorageByPrefix,
+  kDisconnect,
+  kSetLimit,
+  kListLimits,
+  kSetLogLevel,
 };
 // A request to one of the node's own services rather than to the state (see MachineBackend::RegisterCallHandler).
 struct NodeCall {  // std::string
@@ -143,6 +151,7 @@ using AnswerBody = LargeVariant<AnswerKinds>;
 struct Answer {
   Revision revision = 0;  // The store's revision at the time of the read, for the response header.
   AnswerBody body;
+  WorkTimes times = {};
 };
 
 }  // namespace quorate::coord

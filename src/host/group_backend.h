@@ -77,6 +77,7 @@ class GroupBackend final : public coord::MachineBackend {
   void ProposeAs(const coord::Identity& identity, const coord::RequestContext& context, coord::Command&& command,
                  Done&& done) override;
   void Post(std::function<void()> task) override { executor_.Post(std::move(task)); }
+  std::uint64_t NowNs() const override { return clock_.MonotonicNs(); }
   void WaitForTransactions(const std::vector<coord::cross_space::AttemptId>& holders, std::uint64_t deadline_ns,
                            const Status& blocked_status, const std::function<void(Status)>& resume) override;
   void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) override { renewals_.RecordUse(token, ttl_ms); }

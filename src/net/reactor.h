@@ -18,6 +18,10 @@ namespace boost::asio {
 class io_context;
 }
 
+namespace quorate::requests {
+class RequestGate;
+}
+
 namespace quorate::net {
 
 class Readiness;
@@ -68,6 +72,8 @@ class Reactor {
 
   static std::uint64_t NowNs();        // monotonic
   static std::uint64_t CoarseNowNs();  // the same, as of the last tick of the kernel: up to 10 ms ago, and cheap
+
+  requests::RequestGate* gate = nullptr;  // If set, it admits and accounts for the requests of all listeners.
 
  private:
   struct State;

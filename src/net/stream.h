@@ -42,7 +42,8 @@ class Stream {
   virtual bool EndWrites() { return false; }
   // Returns true while the kernel holds written bytes that the other end has not acknowledged.
   virtual bool HasUndeliveredBytes() const { return false; }
-  virtual std::string peer() const = 0;  // "host:port"
+  virtual std::string peer() const = 0;              // "host:port"
+  virtual bool is_relayed() const { return false; }  // True if another node has reported peer().
   // Where bytes may be sent beside Write, since they leave as they are; -1: nowhere.
   virtual int socket() const { return -1; }
   // Leaves its reactor and forgets who waits; any thread may then Attach it to its own, or destroy it. False: it cannot

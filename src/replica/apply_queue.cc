@@ -57,6 +57,8 @@ bool ApplyQueue::Run(const Executed& executed) {
     queue_.pop_front();
     std::unique_ptr<Outcome> outcome = machine_.Apply(entry);
     CHECK(machine_.applied() == entry.index);
+    if (outcome != nullptr)
+      outcome->times = {.apply_ns = clock_.MonotonicNs() - now_ns, .disk_ns = now_ns - started_ns};
     executed(entry, std::move(outcome));
     first_started_ns_.reset();
     now_ns = clock_.MonotonicNs();

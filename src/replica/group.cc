@@ -7,6 +7,8 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/hex.h"
+#include "base/limits/log_topics.h"
 #include "base/log.h"
 #include "replica/busy_peers.h"
 #include "replica/driver.h"
@@ -101,6 +103,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     Admit({std::move(command), Deadline(deadline_ns), std::move(done)});
   }
   void ChangeMembers(consensus::Membership target, std::uint64_t deadline_ns, std::function<void(Fate)> done) override {
+    LogGroupDecision("changes to " + std::to_string(target.voters.size()) + " voters and " +
+                     std::to_string(target.learners.size()) + " learners");
     WaitingProposal change{
         "", Deadline(deadline_ns), [done = std::move(done)](const ProposeResult& result) { done(result.fate); }, {}};
     change.members = std::make_unique<const consensus::Membership>(std::move(target));
@@ -125,6 +129,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     } else if (transfer_ || !Contains(standing_.in_force.voters, to) || (IsDegraded(to) && !step_aside_.degraded())) {
       at_once = Fate::kRefused;
     }
+    LogGroupDecision((at_once ? "does not transfer leadership to replica " : "transfers leadership to replica ") +
+                     Hex(to.value));
     if (at_once) {
       env_.executor.Post([fate = *at_once, done = std::move(done)] { done(fate); });
       return;
@@ -392,6 +398,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     was_established_ = leadership.established || (was_established_ && !other_term);
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;
+    LogGroupDecision((leadership.leader ? "is led by replica " + Hex(leadership.leader->value) : "has no leader") +
+                     " in term " + std::to_string(leadership.ballot.number));
     busy_peers_.OnNewLeadership();
     dispatch_.grace_ends_ns = env_.clock.MonotonicNs() + options_.core.election_ticks * options_.tick_ns;
     dispatch_.leader_silent_ticks = 0;
@@ -760,7 +768,12 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const auto best_rank = rank(std::ranges::max(voters, {}, rank));
     std::erase_if(voters, [&](ReplicaId voter) { return rank(voter) < best_rank; });
     const std::uint64_t turn = options_.group.value + transfer_attempts_++;
+    LogGroupDecision("gives up leadership, because this replica cannot serve");
     driver_.Step(consensus::TransferLeadership{voters[turn % voters.size()]});
+  }
+
+  void LogGroupDecision(const std::string& text) const {
+    LogDecision("group " + std::to_string(options_.group.value) + " " + text);
   }
 
   const GroupOptions options_;

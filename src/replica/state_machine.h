@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "base/work_times.h"
 #include "consensus/core.h"
 
 namespace quorate::replica {
@@ -26,6 +27,8 @@ namespace quorate::replica {
 class Outcome {
  public:
   virtual ~Outcome() = default;
+
+  WorkTimes times;  // Set by ApplyQueue.
 };
 
 // One record of one replicated table (store::Table).

@@ -71,7 +71,10 @@ TEST_F(SpaceBackendsTest, EveryNodeReadsAndWritesAndThenHoldsNothing) {
   for (std::uint64_t n = 1; n <= 5; ++n) {
     EXPECT_EQ(Put(n, a_, "k", std::to_string(n)), "ok");
     EXPECT_EQ(Get(n % 5 + 1, a_, "k"), std::to_string(n));
-    EXPECT_EQ(TextOf(Call(backend(n, a_), &coord::Backend::Admit, Within(kSecond), coord::Privilege::kAdmin)), "ok");
+    EXPECT_EQ(TextOf(Call<coord::AuthResult>(backend(n, a_), &coord::Backend::Admit, Within(kSecond),
+                                             coord::Privilege::kAdmin)
+                         .status),
+              "ok");
   }
   RunFor(200 * kMillisecond);
   for (std::uint64_t n = 1; n <= 5; ++n) {
@@ -240,8 +243,9 @@ TEST_F(SpaceBackendsTest, NodeWithoutAReplicaLearnsOfAuthAtOnceAndIsAuthorizedBy
   };
   EXPECT_THAT((std::vector{may_read("a", "c"), may_read("a", "d"), may_read("c", "")}),
               testing::ElementsAre(StatusCode::kOk, StatusCode::kPermissionDenied, StatusCode::kPermissionDenied));
-  EXPECT_EQ(Call(backend(4, a_), &coord::Backend::Admit, user, coord::Privilege::kAdmin).code(),
-            StatusCode::kPermissionDenied);
+  EXPECT_EQ(
+      Call<coord::AuthResult>(backend(4, a_), &coord::Backend::Admit, user, coord::Privilege::kAdmin).status.code(),
+      StatusCode::kPermissionDenied);
 }
 
 TEST_F(SpaceBackendsTest, WritesBeyondTheProposalQuotaWaitAndAreAppliedInOrder) {

@@ -79,6 +79,7 @@ class KeyHistory {
   // Append will be called soon: where it writes is seldom in the cache.
   void ExpectAppend() const { __builtin_prefetch(older_.end(), 1); }
   std::size_t older_count() const { return older_.size(); }
+  const Points& older() const { return older_; }
 
   std::uint32_t slot = 0;  // of the newest record in the ValueCache; 0 = not there
 

@@ -90,6 +90,10 @@ struct KeyspaceStats {
   std::uint64_t blocking_reads = 0;  // Records read from the engine by reads without a ReadSet.
 };
 
+// Receives a key, the bytes that it counts toward the quota, and how many of those are history. Returning false stops
+// the scan.
+using SizeVisitor = std::function<bool(std::string_view key, std::uint64_t bytes, std::uint64_t history_bytes)>;
+
 // Ranges are [key, end). An empty `end` selects only `key`, and "\0" selects every key >= `key`.
 class Keyspace {
  public:
@@ -117,6 +121,8 @@ class Keyspace {
   // result differs between replicas, so apply must not use it.
   virtual std::string FindCountChunkEnd(std::string_view key, std::string_view end, Revision at,
                                         std::size_t max_keys) const = 0;
+  // Visits the keys from `first` on, including deleted keys that have history. Never reads from disk.
+  virtual void VisitSizes(std::string_view first, const SizeVisitor& visit) const = 0;
 
   // Prefetches into the CPU cache the memory that puts of these keys will touch. This is only a hint.
   virtual void PrefetchForPuts(std::span<const std::string_view> keys) const = 0;

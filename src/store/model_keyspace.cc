@@ -109,6 +109,15 @@ std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, 
   return bytes;
 }
 
+void ModelKeyspace::VisitSizes(std::string_view first, const SizeVisitor& visit) const {
+  state_.index.ForEach(first, std::string_view("\0", 1), [&visit](const KeyHistory& history) {
+    const std::uint64_t newest_bytes = KeyspaceState::SizeOf(history.newest());
+    std::uint64_t bytes = newest_bytes;
+    for (const Point& point : history.older()) bytes += KeyspaceState::SizeOf(point);
+    return visit(history.key(), bytes, history.alive() ? bytes - newest_bytes : bytes);
+  });
+}
+
 std::string ModelKeyspace::FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys,
                                         std::uint64_t max_bytes, Revision at) const {
   std::string chunk_end;

@@ -60,9 +60,9 @@ void WorkerBackend::Read(const coord::RequestContext& context, coord::Query quer
 }
 
 void WorkerBackend::Admit(const coord::RequestContext& context, coord::Privilege right,
-                          std::function<void(Status)> done) {
-  checks_.Start(coord::RequestContext(context), std::move(done),
-                [this, right](auto& call) { group_.Admit(call.request, right, call.ReplyCallback()); });
+                          std::function<void(coord::AuthResult)> done) {
+  authorizations_.Start(coord::RequestContext(context), std::move(done),
+                        [this, right](auto& call) { group_.Admit(call.request, right, call.ReplyCallback()); });
 }
 
 void WorkerBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) {
@@ -127,8 +127,8 @@ void WorkerBackend::ProposeIfSmall(coord::RequestContext context, coord::Command
 }
 
 bool WorkerBackend::idle() const {
-  return watches_.idle() && proposals_.empty() && reads_.empty() && checks_.empty() && small_reads_.empty() &&
-         small_proposals_.empty();
+  return watches_.idle() && proposals_.empty() && reads_.empty() && checks_.empty() && authorizations_.empty() &&
+         small_reads_.empty() && small_proposals_.empty();
 }
 
 }  // namespace quorate::worker

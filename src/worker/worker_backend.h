@@ -41,7 +41,8 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
   void Read(const coord::RequestContext& context, coord::Query query,
             std::function<void(Result<coord::Answer>)> done) override;
-  void Admit(const coord::RequestContext& context, coord::Privilege right, std::function<void(Status)> done) override;
+  void Admit(const coord::RequestContext& context, coord::Privilege right,
+             std::function<void(coord::AuthResult)> done) override;
   coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                            std::function<void(Result<Revision>)> created) override;
   void CancelWatch(coord::WatchHandle watch) override { watches_.Cancel(watch); }
@@ -89,6 +90,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   PendingCalls<Request<coord::Command>, Result<coord::CommandOutcome>> proposals_{bridge_};
   PendingCalls<Request<coord::Query>, Result<coord::Answer>> reads_{bridge_};
   PendingCalls<coord::RequestContext, Status> checks_{bridge_};
+  PendingCalls<coord::RequestContext, coord::AuthResult> authorizations_{bridge_};
   SmallReads small_reads_{bridge_};
   PendingCalls<Request<coord::Command>, SmallProposeResult> small_proposals_{bridge_};
 };

@@ -45,7 +45,9 @@ struct FakeGroup final : coord::Backend, FastPath {
     done(coord::CommandOutcome());
   }
   void ReadBarrier(const Context&, std::function<void(Status)> done) override { done(Record("barrier ")); }
-  void Admit(const Context&, coord::Privilege, std::function<void(Status)> done) override { done(Record("admit ")); }
+  void Admit(const Context&, coord::Privilege, std::function<void(coord::AuthResult)> done) override {
+    done({Record("admit ")});
+  }
   void MoveLeader(const Context&, ReplicaId, std::function<void(Status)> done) override { done(Record("move ")); }
   void Read(const Context&, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
     Result<std::uint64_t> bytes = std::uint64_t{0};
@@ -162,7 +164,7 @@ TEST_F(WorkerBackendTest, CallsKeepTheirOrderAndEachKeepsTheBackendBusyUntilItsR
       [this] { backend_->Propose({}, {}, Record()); },
       [this] { backend_->ReadBarrier({}, Record()); },
       [this] { backend_->Read({}, {}, Record()); },
-      [this] { backend_->Admit({}, coord::Privilege::kUser, Record()); },
+      [this] { backend_->Admit({}, coord::Privilege::kUser, [this](const auto& result) { Record()(result.status); }); },
       [this] { backend_->ProposeIfSmall({}, {}, Record()); },
       [this] { backend_->MoveLeader({}, ReplicaId(2), Record()); },
       [this] { backend_->ReadIfSmall({}, true, coord::TxnQuery(), Record()); },

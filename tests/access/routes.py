@@ -58,6 +58,9 @@ ETCD = {
         ("Run", USER, "dtx/run"), ("ListHeld", USER, "dtx/held"), ("Begin", USER, "dtx/begin"), ("Decide", USER, "dtx/decide"),
         ("Abort", USER, "dtx/abort"), ("Get", USER, "dtx/get"), ("List", USER, "dtx/list"), ("Resolve", USER, "dtx/resolve"),
         ("Prepare", USER, "dtx/prepare"), ("Finish", USER, "dtx/finish")],
+    "quorate.v1.Traffic": [
+        ("Top", USER, "traffic/top"), ("Storage", USER, "traffic/storage"), ("Disconnect", USER, "traffic/disconnect"),
+        ("ListLimits", USER, "traffic/list-limits"), ("SetLimit", ROOT, "traffic/set-limit"), ("SetLogLevel", ROOT, "traffic/set-log-level")],
     "quorate.v1.Znodes": [("Import", USER)],
     "grpc.health.v1.Health": [("Check", PUBLIC), ("Watch", PUBLIC)],
     "grpc.reflection.v1.ServerReflection": [("ServerReflectionInfo", PUBLIC)],

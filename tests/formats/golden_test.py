@@ -217,6 +217,19 @@ def a_backup_that_is_marked_inconsistent_is_restored_and_says_so():
         assert wait_for("the key", lambda: call(spaces.within(member, "a"), "kv/range", {"key": text("k")}))["kvs"][0]["value"] == text("v")
 
 
+def rate_limits_are_restored_and_enforced():
+    with Cluster(1, start=False) as cluster:
+        member, snapshot = cluster.members[0], cluster.directory / "all.snap"
+        snapshot.write_bytes(golden_snapshot("limits-1"))
+        subprocess.check_output([QUORATE, "snapshot", "restore", snapshot, "--name", "n1", "--data-dir", member.data_dir,
+                                 "--protocol", cluster.protocol])
+        member.start()
+        assert wait_for("the limits", lambda: call(member, "traffic/list-limits", {}).get("limits")) == [
+            {"space": "default", "caller": "batch", "requests_per_second": "200", "report_only": True},
+            {"space": "default", "address": "127.0.0.1", "bytes_per_second": "1"}]
+        wait_for("a refusal", lambda: "too many requests" in cluster.etcdctl("put", "k", "v" * 100, check=False).stderr)
+
+
 def a_standby_of_an_earlier_build_is_opened_and_promoted():
     with Cluster(1, protocol="raft", start=False) as cluster:
         member = cluster.members[0]
@@ -277,6 +290,7 @@ if __name__ == "__main__":
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
+         rate_limits_are_restored_and_enforced,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])

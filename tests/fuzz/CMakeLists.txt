@@ -2,7 +2,7 @@
 # The files below form the library of decoders. Each program links only the functions that it uses.
 # Protobuf's code is not instrumented.
 set(decoders
-    base/bug.cc base/bytes.cc base/check.cc base/codec.cc base/crc32c.cc base/limits/refusals.cc base/log.cc base/log_sinks.cc base/probe.cc base/quantities.cc
+    base/bug.cc base/bytes.cc base/check.cc base/codec.cc base/crc32c.cc base/limits/log_topics.cc base/limits/refusals.cc base/log.cc base/log_sinks.cc base/probe.cc base/quantities.cc
     consensus/change.cc consensus/entry.cc consensus/meta_codec.cc
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
     coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
@@ -10,7 +10,7 @@ set(decoders
     frontend/etcd/kv/convert.cc frontend/etcd/common/errors.cc frontend/etcd/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
     base/base64.cc base/json_string.cc base/sha256.cc base/utf8.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/writer.cc
     net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc
-    net/reactor.cc net/readiness.cc net/send_batch.cc net/server/request_pacer.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
+    net/reactor.cc net/readiness.cc net/send_batch.cc net/server/request_accounting.cc net/server/request_pacer.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
     net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/closest_match.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
     node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/pages.cc
@@ -55,6 +55,7 @@ fuzz_rest_of(consensus consensus consensus/factory consensus/raft consensus/paxo
 fuzz_rest_of(replica wal replica)
 fuzz_rest_of(coord coord coord/* store store/engine_memory)
 fuzz_rest_of(frontend frontend/etcd frontend/etcd/* txn/*)
+fuzz_rest_of(requests requests)
 fuzz_rest_of(dns frontend/dns)
 fuzz_rest_of(host host host/membership)
 fuzz_rest_of(zookeeper frontend/zookeeper)

@@ -147,8 +147,9 @@ def queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space():
         pair.wait_healthy()
         pair.create("flooded", "--on", "n1,n2")
         pair.create("calm", "--on", "n1")
-        flooder, neighbour = SpaceClient(node.etcd, "flooded"), SpaceClient(node.etcd, "calm")
-        flooder.put(b"k")
+        # A node receives only about 8 MiB of queued writes from one connection.
+        flooders, neighbour = [SpaceClient(node.etcd, "flooded") for _ in range(16)], SpaceClient(node.etcd, "calm")
+        flooders[0].put(b"k")
 
         def received_mib():
             return node.metric("etcd_network_client_grpc_received_bytes_total") / len(mib)
@@ -156,7 +157,7 @@ def queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space():
             wait_for("the neighbour to be offloaded", lambda: neighbour.put(b"k") and any(offloaded(node)))
             other.process.send_signal(signal.SIGSTOP)
             before = received_mib()
-            flood = [flooder.call_async("KV/Put", key=b"flood", value=mib) for _ in range(2 * node_limit_mib)]
+            flood = [flooders[i % len(flooders)].call_async("KV/Put", key=b"flood", value=mib) for i in range(2 * node_limit_mib)]
             wait_for("the flood to arrive", lambda: received_mib() - before >= len(flood))
             neighbour.call("KV/Put", key=b"beside", value=mib)
             assert not any(put.done() for put in flood), "the neighbour had to wait until writes of the flood ended"

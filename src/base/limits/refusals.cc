@@ -21,7 +21,8 @@ constexpr auto kLimitInfos = std::to_array<LimitInfo>({
      "Split the transaction, omit prev_kv, or raise --max-txn-ops if the error names the operations"},
     {"response-size", "the response would be too large",
      "Read less at once. For a sorted range or a transaction of etcd, a larger --memory also helps"},
-    {"pending-requests", "too many requests are pending", "Send fewer requests at once, and look for a slow disk"},
+    {"pending-requests", "too many requests are pending",
+     "Send fewer requests at once, and look for a slow disk. quorate top names the busiest clients"},
     {"unread-responses", "the client does not read its responses", "Repair the client that the log names"},
     {"connections", "too many connections are open",
      "Close idle connections, or raise the open-file limit, maxCnxns or maxClientCnxns"},
@@ -30,6 +31,8 @@ constexpr auto kLimitInfos = std::to_array<LimitInfo>({
     {"storage", "the quota or the disk is full", "Run quorate doctor"},
     {"control-frames", "the client pings or cancels calls too often",
      "Raise its keepalive time, or lower --grpc-keepalive-min-time"},
+    {"rate", "a rate limit delayed the request for too long",
+     "quorate top names the client, and quorate limit list shows the limits"},
 });
 
 struct RefusalTally {

@@ -18,6 +18,7 @@ enum class Limit : std::uint8_t {
   kObjects,
   kStorage,
   kControlFrames,
+  kRate,
 };
 
 struct LimitInfo {

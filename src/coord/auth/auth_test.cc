@@ -403,7 +403,8 @@ TEST_F(AuthTest, UsedTokenIsRenewedOnceATenthOfItsTtlHasPassed) {
     m_.time_ns = time_ns;
     EXPECT_EQ(Do(AdvanceTime{}), "ok");
     bool admitted = false;
-    backend.Admit(context, Privilege::kUser, [&](const Status& status) { admitted = status.ok(); });
+    backend.Admit(context, Privilege::kUser,
+                  [&](const AuthResult& result) { admitted = result.status.ok() && result.user == "u"; });
     EXPECT_TRUE(admitted);
   };
   use_at(kSecond + kSecond / 2);

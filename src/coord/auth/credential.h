@@ -33,6 +33,7 @@ enum class Privilege : std::uint8_t {
   // The levels above admit anyone while auth is disabled. These two then admit nobody.
   kStrictUser,
   kStrictAdmin,
+  kNameOnly,  // Admits anyone at once. It serves to learn the name of the user.
 };
 
 }  // namespace quorate::coord

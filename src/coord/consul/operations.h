@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/work_times.h"
 #include "coord/consul/commands.h"
 #include "coord/consul/records.h"
 
@@ -72,6 +73,7 @@ struct Failure {
 struct Outcome {
   std::vector<PackedRecord> results;  // The records written or read. Only the get verbs return an entry's value.
   std::vector<Failure> failures;      // If not empty, the command had no effect.
+  WorkTimes times = {};               // Not encoded.
 };
 
 ChangeConsul EncodeOperations(const Operations& operations);

@@ -143,6 +143,19 @@ std::vector<std::string> ZnodeTree::Subtree(std::string_view path) const {
   return paths;
 }
 
+void ZnodeTree::VisitSizes(std::string_view first, const store::SizeVisitor& visit) const {
+  const std::string_view first_parent = first.substr(0, first.rfind('/'));
+  for (auto directory = directories_.lower_bound(first_parent); directory != directories_.end(); ++directory) {
+    const Children& children = directory->second->children;
+    const bool resumes = !first.empty() && directory->first == first_parent;
+    for (auto child = resumes ? children.lower_bound(BaseNameOf(first)) : children.begin(); child != children.end();
+         ++child) {
+      const std::string path = ChildOf(directory->first, child->name());
+      if (!visit(path, path.size() + child->row().size(), 0)) return;
+    }
+  }
+}
+
 std::vector<std::string> ZnodeTree::EphemeralsOf(SessionId session) const {
   const auto owner = static_cast<std::int64_t>(session.value);
   std::vector<std::string> paths;

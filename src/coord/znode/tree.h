@@ -22,6 +22,7 @@
 #include "absl/container/btree_set.h"
 #include "coord/znode/acls.h"
 #include "coord/znode/packed_znode.h"
+#include "store/keyspace.h"
 
 namespace quorate::coord {
 
@@ -49,6 +50,8 @@ class ZnodeTree {
   std::string_view NearestWithChild(std::string_view path, std::string_view name) const;
   std::vector<std::string> Subtree(std::string_view path) const;  // Children precede parents, so `path` is last.
   std::vector<std::string> EphemeralsOf(SessionId session) const;
+  // Visits the znodes, ordered by parent and then by name. Starts at the path `first`, unless that is empty.
+  void VisitSizes(std::string_view first, const store::SizeVisitor& visit) const;
 
   // Returns true if a znode has an ACL, apart from the built-in one of /zookeeper/config. Takes constant time.
   bool HasAcls() const;

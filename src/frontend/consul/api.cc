@@ -8,6 +8,7 @@
 #include "coord/backend.h"
 #include "frontend/consul/call.h"
 #include "frontend/etcd/http/query.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -138,6 +139,10 @@ std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::Http
       parsed.node.empty() && coord::IsAdministrator(request.certificate_name, options_.acl.space);
   parsed.from_root = as_root;
   parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
+  if (requests::Request* description = exchange.request(); description != nullptr && !parsed.node.empty()) {
+    const std::string* client = net::FindHeader(request.headers, kClientAddressHeader);
+    description->reported_address = client != nullptr ? *client : parsed["client"];  // The parameter is for DNS.
+  }
   call->Start(parse_status, parsed.cached && TestAndSetCached(*path));
   return std::make_unique<CallHandler>(std::move(call));
 }

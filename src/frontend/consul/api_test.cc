@@ -10,6 +10,7 @@
 
 #include "base/time_units.h"
 #include "frontend/consul/responses_testing.h"
+#include "requests/gate_testing.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -100,6 +101,9 @@ TEST_F(ConsulApiTest, FailedReadBarrierIsReportedWithConsulsError) {
 }
 
 TEST_F(ConsulApiTest, CountersDistinguishDeniedFailedAndMalformedRequests) {
+  requests::TestGate accounting(server.clock);
+  requests::Client client(&accounting.gate, "192.0.2.1:4711");
+  server.client = &client;
   const auto counters = server.api.group().requests = std::make_shared<RequestCounters>(2);
   for (const char* line :
        {"PUT kv/a", "GET kv/a", "GET query/none/execute", "GET kv/a?index=x", "GET kv/a?dc=mars", "GET kv/b?dc=mars"})

@@ -12,6 +12,7 @@
 
 #include "frontend/consul/api.h"
 #include "host/member_testing.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::consul {
 
@@ -19,6 +20,7 @@ struct TestExchange final : net::HttpExchange {
   void Respond(net::HttpResponse response) override {
     EXPECT_FALSE(result) << "answered twice";
     result = std::move(response);
+    if (description) description->Respond(StatusCode::kOk);
   }
   void Begin(const net::HttpResponse&) override {}
   void Write(std::string) override {}
@@ -30,6 +32,7 @@ struct TestExchange final : net::HttpExchange {
   void WhenRoom(net::AnswerSize, std::function<void()> start) override { on_capacity = std::move(start); }
   void Reserve(std::size_t bytes) override { reserved += bytes; }
   std::string peer() const override { return "192.0.2.1:4711"; }
+  requests::Request* request() override { return description ? &*description : nullptr; }
   bool WhenDraining(std::function<void()>&& end) override {
     on_drain = std::move(end);
     return !draining;
@@ -39,6 +42,7 @@ struct TestExchange final : net::HttpExchange {
   std::size_t reserved = 0;
   std::function<void()> on_capacity, on_drain;
   std::optional<net::HttpResponse> result;
+  std::optional<requests::Request> description;
   std::unique_ptr<net::HttpHandler> handler;
 };
 
@@ -81,6 +85,7 @@ class TestApi {
   // Returns status 0 if the request got no answer.
   net::HttpResponse RoundTrip(const std::string& line, std::string body = {}, const std::string& token = kMaster) {
     TestExchange exchange;
+    if (client != nullptr) exchange.description.emplace().Begin(*client);
     Open(&exchange, line, std::move(body), token);
     RunUntilIdle();
     return std::move(exchange.result).value_or(net::HttpResponse{0});
@@ -98,6 +103,7 @@ class TestApi {
     std::uint64_t draws = 0;
   };
 
+  requests::Client* client = nullptr;  // If set, RoundTrip makes its requests.
   host::TestMember member;
   host::GroupBackend backend{WithoutQuota(),        member.group,    *member.machine,
                              member.catch_up_state, member.executor, member.clock,

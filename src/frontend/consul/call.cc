@@ -7,6 +7,7 @@
 #include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/consul/check_tags.h"
+#include "frontend/consul/description.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -50,18 +51,48 @@ int HttpStatusOf(StatusCode code) {
 Call::~Call() {
   if (cancelled_ != nullptr) *cancelled_ = true;
   api.blocking_queries().Remove(this);
-  if (timer_ != 0) api.group().executor.Cancel(timer_);
+  if (timer_ == 0) return;
+  api.group().executor.Cancel(timer_);
+  CountWatch(-1);
 }
 
 // ---- Dispatch
 
 void Call::Start(const Status& parse_status, bool cache_hit) {
   cache_hit_ = cache_hit;
-  if (const Status validation = parse_status.ok() ? Validate() : parse_status; !validation.ok())
+  requests::Request* const described = description();
+  if (described != nullptr) {
+    described->Describe(requests::Protocol::kConsul, route_.path, RequestTraitsOf(route_, request),
+                        api.group().requests);
+    described->method = route_.method;
+    if (HasPublicName(route_)) described->SetKey(request.name);
+    NameCaller();
+  }
+  if (const Status validation = parse_status.ok() ? Validate() : parse_status; !validation.ok()) {
+    if (described != nullptr) described->traits &= ~requests::kAdminChange;  // It was not authorized yet.
     return Finish(validation);
+  }
+  if (described == nullptr || described->Admit()) return Finish(Serve());
+  described->on_admission = [weak = weak_from_this()](bool admitted) {
+    const auto call = weak.lock();
+    if (call == nullptr) return;
+    if (admitted) return call->Finish(call->Serve());
+    call->SetOutcome(StatusCode::kResourceExhausted);
+    call->exchange_.Respond({.status = 429, .body = "Rate limit reached, try again later"});
+  };
+}
+
+void Call::NameCaller() const {
+  if (!options().acl.enabled || description() == nullptr || !description()->caller.empty()) return;
+  const Token* token = api.acl_resolver().TokenOf(store(), request.token);
+  if (token != nullptr && token->id != kAnonymousToken) description()->caller = token->id;
+}
+
+Status Call::Serve() {
   const bool skip_registration = MayBeStale() && (route_.Is(Route::kNoToken) || api.leaderless_ns() != 0);
-  if (api.registrar().registered() || skip_registration) return Finish(Dispatch());
+  if (api.registrar().registered() || skip_registration) return Dispatch();
   api.registrar().WhenRegistered(BindCallback(&Call::Dispatch));
+  return {};
 }
 
 Status Call::Validate() const {
@@ -150,6 +181,7 @@ Status Call::Run() {
 
 Status Call::RunHandler() {
   headers_.clear();
+  NameCaller();  // The token may have been too new when the request arrived.
   // The token may just have been created through another member, so retry after a read barrier.
   const auto refuse = [this](const Status& error) {
     return barrier_requested_ || api.leaderless_ns() != 0 ? error : RunAfterBarrier();
@@ -162,7 +194,11 @@ Status Call::RunHandler() {
     if (!found.ok()) return refuse(found.status());
     rights_ = *std::move(found);
   }
-  return route_.handler(*this);
+  if (description() == nullptr) return route_.handler(*this);
+  const std::uint64_t start_ns = api.group().clock.MonotonicNs();
+  Status status = route_.handler(*this);
+  if (timer_ == 0) description()->AddWork({.apply_ns = api.group().clock.MonotonicNs() - start_ns});
+  return status;
 }
 
 std::function<void(const Status&)> Call::BindCallback(std::function<Status(Call&)> then) {
@@ -196,9 +232,16 @@ bool Call::WaitForChange(const Strings& topics, bool as_prefixes) {
   api.blocking_queries().Add(this, topics, as_prefixes);
   rights_.reset();  // Rights can be large, and the next run of the handler resolves them again.
   if (timer_ != 0) return true;
+  CountWatch(1);
   timer_ = api.group().executor.After(request.wait_ns + api.group().random.Below(request.wait_ns / kJitterDivisor),
                                       [this] { ExpireWait(); });
   return true;
+}
+
+void Call::CountWatch(int change) const {
+  if (description() == nullptr || !description()->active()) return;
+  description()->traits |= requests::kWaits;
+  description()->client().watches += change;
 }
 
 void Call::ExpireWait() {
@@ -249,10 +292,13 @@ Status Call::Propose(const Operations& operations, OutcomeHandler then) {
     return Status::OutOfRange("quorate: one request writes at most 16 MiB");
   const int retries = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
   proposed_ = true;
+  if (description() != nullptr) DescribeWrite(operations, description());
   api.group().Write(std::move(change), fences, retries,
                     [weak = weak_from_this(), then = std::move(then)](const Result<Outcome>& outcome) {
-                      if (const auto call = weak.lock())
-                        call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
+                      const auto call = weak.lock();
+                      if (call == nullptr) return;
+                      if (outcome.ok() && call->description() != nullptr) call->description()->AddWork(outcome->times);
+                      call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
                     });
   return {};
 }
@@ -358,25 +404,27 @@ Status Call::Send(int status, const char* type, std::string body) {
   if (!proposed_ && !capacity_checked_ && body.size() > kAlwaysSentBytes && !exchange_.HasRoom(size)) {
     exchange_.WhenRoom(size, [retry = BindCallback(&Call::Run)] { retry({}); });
   } else {
-    CountRequest(StatusCode::kOk);
+    if (status == 409 && description() != nullptr)
+      description()->denied = body.find(Denied().message()) != std::string::npos;
+    SetOutcome(StatusCode::kOk);
     exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});
   }
   return {};
 }
 
-void Call::CountRequest(StatusCode code) const {
-  if (api.group().requests == nullptr) return;
+// A request counts in the metrics only from here, so a blocking query whose client leaves is no failure.
+void Call::SetOutcome(StatusCode code) const {
+  if (description() == nullptr) return;
   const bool write = !route_.method.empty() && route_.method != "GET";
-  const bool blocked = timer_ != 0;
-  api.group()
-      .requests->Get(write ? RequestCounters::kWrite : RequestCounters::kRead)
-      .CountEnd(code, blocked ? std::nullopt : std::optional(api.group().clock.MonotonicNs() - start_ns_));
+  description()->CountAs(write ? RequestCounters::kWrite : RequestCounters::kRead);
+  description()->outcome = code;
+  if (timer_ != 0 && !wait_expired_) description()->CountEvents(1);
 }
 
 void Call::Finish(const Status& status) {
   if (status.ok()) return;
   const int code = HttpStatusOf(status.code());
-  CountRequest(code == 404 ? StatusCode::kOk : status.code());
+  SetOutcome(code == 404 ? StatusCode::kOk : status.code());
   if (code == 413) CountRefusal(Limit::kRequestSize, exchange_.peer());
   if (code == 429) CountRefusal(Limit::kPendingRequests, exchange_.peer());
   if (status.message() == ResponseTooLarge().message()) CountRefusal(Limit::kResponseSize, exchange_.peer());

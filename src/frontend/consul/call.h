@@ -28,7 +28,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   using OutcomeHandler = std::function<Status(Call&, const Outcome&)>;
   using OutputHandler = std::function<Status(Call&, Output&)>;
 
-  Call(Api& owner, const Route& route, net::HttpExchange& exchange) : api(owner), route_(route), exchange_(exchange) {}
+  Call(Api& owner, const Route& route, net::HttpExchange& exchange)
+      : api(owner), route_(route), exchange_(exchange), description_(exchange.request()) {}
   ~Call() override;
   // Starts the request, or responds with `parse_status` if that is an error. A cache hit skips the read barrier.
   void Start(const Status& parse_status, bool cache_hit);
@@ -41,6 +42,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   // Returns the catalog node that acts as the request's agent: that of `quorate agent`, or else this member's.
   const std::string& node() const { return request.node.empty() ? options().node : request.node; }
   std::string peer() const { return exchange_.peer(); }
+  requests::Request* description() const { return description_; }  // Null if the console makes the request.
   Status Authorize(AccessLevel level, Resource resource, std::string_view name = {}) const;
   // Fails with status 413 if the body exceeds `bytes_max`. If `setting` is not null, the error message names it.
   Status CheckBodySize(std::uint64_t bytes_max, const char* setting) const;
@@ -106,6 +108,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
  private:
   void OnWoken() override;
   void ExpireWait();
+  void NameCaller() const;
+  Status Serve();
   Status Validate() const;
   Status CheckRequiredCredentials() const;
   bool MayBeStale() const;
@@ -119,13 +123,14 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
   void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
-  void CountRequest(StatusCode code) const;
+  void SetOutcome(StatusCode code) const;
+  void CountWatch(int change) const;
 
   const Route& route_;
   net::HttpExchange& exchange_;
+  requests::Request* const description_;
   std::shared_ptr<const Rights> rights_;
   net::HttpHeaders headers_;
-  const std::uint64_t start_ns_ = api.group().clock.MonotonicNs();
   env::TimerId timer_ = 0;
   std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
   bool has_turn_ = false, reserved_ = false, freshness_requested_ = false;

@@ -14,6 +14,7 @@
 #include "coord/errors.h"
 #include "frontend/consul/group_client_testing.h"
 #include "frontend/consul/responses_testing.h"
+#include "requests/gate_testing.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -275,14 +276,19 @@ TEST_F(ConsulCallTest, EndedCallLeavesNoTimerOrWaiterAndIgnoresLateResults) {
 }
 
 TEST_F(ConsulCallTest, DurationIsCountedUnlessTheQueryBlocked) {
+  requests::TestGate accounting(server.clock);
+  requests::Client client(&accounting.gate, "192.0.2.1:4711");
   const auto counters = api->group().requests = std::make_shared<RequestCounters>(2);
   for (const auto& [query, expected_ns] : {std::pair("index=999&wait=1ms", 0U), {"", 700U}}) {
+    exchange.description.emplace().Begin(client);
     Start({"", "/v1/test", WatchKeys}, query);
     server.clock.now_ns += 700;
     Steps();
     server.member.executor.RunFor(2 * kMillisecond);
     Steps();
     EXPECT_EQ(counters->Get(RequestCounters::kRead).Take().value().durations.sum_ns, expected_ns);
+    current.reset();
+    exchange.description.reset();
   }
 }
 

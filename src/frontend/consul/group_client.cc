@@ -61,7 +61,9 @@ void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>&
                     if (retries > 0 && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost)
                       return Write(retry_change, fences, retries - 1, done);
                     if (const Status status = StatusOf(outcome); !status.ok()) return done(status);
-                    done(DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body)));
+                    Result<Outcome> decoded = DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body));
+                    if (decoded.ok()) decoded->times = outcome->times;
+                    done(decoded);
                   }));
 }
 

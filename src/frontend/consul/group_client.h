@@ -12,7 +12,6 @@
 
 #include "base/ids.h"
 #include "base/lifetime_guard.h"
-#include "base/request_counters.h"
 #include "base/result.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/operations.h"
@@ -20,6 +19,7 @@
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/consul/options.h"
+#include "requests/request_counters.h"
 
 namespace quorate::coord {
 class Backend;

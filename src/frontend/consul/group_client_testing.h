@@ -52,7 +52,7 @@ class ScriptedBackend final : public coord::Backend {
   }
 
   void Read(const Context&, coord::Query, std::function<void(Result<coord::Answer>)>) override {}
-  void Admit(const Context&, coord::Privilege, std::function<void(Status)>) override {}
+  void Admit(const Context&, coord::Privilege, std::function<void(coord::AuthResult)>) override {}
   coord::WatchHandle Watch(const Context&, coord::WatchRequest, coord::WatchSink*,
                            std::function<void(Result<Revision>)>) override {
     return {};

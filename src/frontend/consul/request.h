@@ -13,6 +13,7 @@ namespace quorate::frontend::consul {
 
 // `quorate agent` names its node here when it forwards a request.
 inline constexpr char kNodeHeader[] = "x-quorate-node";
+inline constexpr char kClientAddressHeader[] = "x-quorate-client";  // In it, an agent reports its client's address.
 
 inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // The body limit of routes without Route::kLargeBody.
 

@@ -19,32 +19,72 @@ std::size_t EstimateBytes(const Records& records) {
   return bytes;
 }
 
+void FinishResponse(const Query& query, const ResponseSummary& summary, requests::Request& request, std::string* out) {
+  EndResponse(query, summary, kAdvertisedUdpBytes, out);
+  request.AddOutput(out->size());
+  const bool answered = summary.code == Code::kNoError || summary.code == Code::kNoSuchName;
+  request.Respond(answered ? StatusCode::kOk : StatusCode::kUnknown);
+}
+
 }  // namespace
 
 Responder::Responder(const Settings& settings, Directory& directory, std::uint64_t seed)
     : settings_(settings), directory_(directory), limiter_(settings, seed), packer_(seed) {}
 
+void Responder::AccountIn(requests::RequestGate* gate, std::string space) {
+  client_.emplace(gate, "");
+  space_ = std::move(space);
+}
+
+void Responder::BeginRequest(const Query& query, std::size_t bytes, const net::IpAddress& client,
+                             requests::Request* request) {
+  if (!client_) return;
+  if (std::exchange(client_address_, client) != client) {
+    client_->host = client.ToString();
+    client_->address = client_->host;
+  }
+  request->Begin(*client_);
+  request->Describe(requests::Protocol::kDns, "query", requests::kUnlimited, nullptr);
+  request->space = space_;
+  request->AddInput(bytes);
+  std::string name;
+  for (std::string_view rest = query.name; rest.size() > 1;) {
+    const std::string_view label = rest.substr(1, static_cast<unsigned char>(rest.front()));
+    // The id of a prepared query lets anyone run it.
+    if (label.size() == 5 && net::LowerCase(label) == "query") name = "*.";
+    name.append(label).append(".");
+    rest.remove_prefix(1 + label.size());
+  }
+  request->SetKey(name);
+  request->Admit();
+}
+
 void Responder::AnswerDatagram(std::string_view message, const net::IpAddress& client, std::uint64_t now_ns,
                                std::string* out) {
   const std::optional<Query> query = ParseQuery(message);
   if (!query) return out->clear();
+  requests::Request request;
+  BeginRequest(*query, message.size(), client, &request);
   BeginResponse(*query, out);
   if (query->refusal == Code::kNoError && !limiter_.Allows(client, now_ns)) {
     ++counters_.rate_limited;
-    return EndResponse(*query, {.truncated = true}, kAdvertisedUdpBytes, out);
+    request.outcome = StatusCode::kResourceExhausted;
+    return FinishResponse(*query, {.truncated = true}, request, out);
   }
   const auto limit = std::clamp<std::size_t>(query->edns_bytes.value_or(0), kPlainUdpBytes, settings_.udp_bytes);
-  EndResponse(*query, AppendRecords(*query, client, limit, out), kAdvertisedUdpBytes, out);
+  FinishResponse(*query, AppendRecords(*query, client, limit, out), request, out);
   if (out->size() > message.size()) limiter_.Charge(client, out->size() - message.size(), now_ns);
 }
 
 void Responder::AnswerOnStream(std::string_view message, const net::IpAddress& client, std::string* out) {
   const std::optional<Query> query = ParseQuery(message);
   if (!query) return out->clear();
+  requests::Request request;
+  BeginRequest(*query, message.size(), client, &request);
   BeginResponse(*query, out);
   ResponseSummary summary = AppendRecords(*query, client, kMessageBytesMax, out);
   summary.truncated = false;  // The client has no larger transport, and resolvers would treat this as a failure.
-  EndResponse(*query, summary, kAdvertisedUdpBytes, out);
+  FinishResponse(*query, summary, request, out);
 }
 
 ResponseSummary Responder::AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit,

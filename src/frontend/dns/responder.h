@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -16,6 +17,7 @@
 #include "frontend/dns/amplification_limiter.h"
 #include "frontend/dns/record_packer.h"
 #include "frontend/dns/zone.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::dns {
 
@@ -34,8 +36,11 @@ class Responder {
   void AnswerDatagram(std::string_view message, const net::IpAddress& client, std::uint64_t now_ns, std::string* out);
   void AnswerOnStream(std::string_view message, const net::IpAddress& client, std::string* out);
   const Counters& counters() const { return counters_; }
+  // From now on, passes each query through `gate`. `space` names the space. No rate limit of the gate applies.
+  void AccountIn(requests::RequestGate* gate, std::string space);
 
  private:
+  void BeginRequest(const Query& query, std::size_t bytes, const net::IpAddress& client, requests::Request* request);
   ResponseSummary AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit, std::string* out);
   const Records& GetRecords(const Query& query);
 
@@ -44,6 +49,9 @@ class Responder {
   AmplificationLimiter limiter_;
   RecordPacker packer_;
   Counters counters_;
+  std::optional<requests::Client> client_;  // Stands for the sender of the current query.
+  std::optional<net::IpAddress> client_address_;
+  std::string space_;
   std::unordered_map<std::string, Records> cache_;  // Keyed by name and type.
   std::uint64_t cache_version_ = 0;
   std::size_t cache_bytes_ = 0;

@@ -5,6 +5,7 @@
 
 #include "frontend/etcd/auth/jwt.h"
 #include "frontend/etcd/auth/simple_tokens.h"
+#include "frontend/etcd/call_admission.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/gateway.h"
@@ -50,8 +51,7 @@ EtcdFrontend::~EtcdFrontend() = default;
 std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net::ServerCall& call) {
   const RpcMethod* method = FindRpcMethod(path);
   if (method == nullptr) return nullptr;
-  if (const auto& requests = services_->wiring.options.requests)
-    call.CountIn({requests, &requests->Get(IndexOf(*method))});
+  DescribeCall(*method, services_->wiring.options, call);
   const auto refuse = [this, method, &call](Status status) {
     auto handler = std::make_unique<RefusingHandler>(std::move(status), call);
     if (std::holds_alternative<StreamMethod>(method->handler)) handler->Soon(services_->wiring.executor);
@@ -64,10 +64,10 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
   if (!view.leader && LeaderMonitor::Requires(call)) return refuse(WithoutEffect(NoLeader()));
   const bool awaits_changes = method->Has(RpcMethod::kOpenEnded) && !method->Has(RpcMethod::kOnLearner);
   if (view.stepped_aside && awaits_changes) return refuse(WithoutEffect(MemberDegraded()));
-  return services_->gate.Pass(method->rule, view.auth_enabled, call,
-                              [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
-                                return OpenPassed(*services_, *method, open, std::move(who));
-                              });
+  return services_->gate.Pass(
+      method->rule, view.auth_enabled, call, [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
+        return WithAdmission(*method, open, OpenPassed(*services_, *method, open, std::move(who)));
+      });
 }
 
 bool EtcdFrontend::HasService(std::string_view service) const {

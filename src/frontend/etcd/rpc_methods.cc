@@ -11,6 +11,7 @@
 #include "frontend/etcd/spaces/node_call.h"
 #include "frontend/etcd/standard_services.h"
 #include "frontend/etcd/transactions/cross_space_calls.h"
+#include "quorate/traffic.pb.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -215,6 +216,19 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Backups/Confirm", "backups/confirm", Rule::kAdmin, kOnNode<coord::NodeMethod::kConfirmBackup>,
      kOnLearner},
     {"/quorate.v1.Backups/Plant", "backups/plant", Rule::kAdmin, kOnNode<coord::NodeMethod::kRestoreSpace>, kOnLearner},
+
+    {"/quorate.v1.Traffic/Top", "traffic/top", Rule::kAdmin,
+     kStateless<ForwardWithinSpace<v1::TopRequest, coord::NodeMethod::kTop>>, kOnLearner},
+    {"/quorate.v1.Traffic/Storage", "traffic/storage", Rule::kAdmin,
+     kStateless<ForwardWithinSpace<v1::TopRequest, coord::NodeMethod::kStorageByPrefix>>, kOnLearner},
+    {"/quorate.v1.Traffic/Disconnect", "traffic/disconnect", Rule::kAdmin,
+     kStateless<ForwardWithinSpace<v1::DisconnectRequest, coord::NodeMethod::kDisconnect>>, kOnLearner},
+    {"/quorate.v1.Traffic/ListLimits", "traffic/list-limits", Rule::kAdmin,
+     kStateless<ForwardWithinSpace<v1::ListLimitsRequest, coord::NodeMethod::kListLimits>>, kOnLearner},
+    {"/quorate.v1.Traffic/SetLimit", "traffic/set-limit", Rule::kAdmin, kOnNode<coord::NodeMethod::kSetLimit>,
+     kOnLearner},
+    {"/quorate.v1.Traffic/SetLogLevel", "traffic/set-log-level", Rule::kAdmin, kOnNode<coord::NodeMethod::kSetLogLevel>,
+     kOnLearner},
 
     {"/grpc.health.v1.Health/Check", "", Rule::kAnyone, AnswerHealthCheck, kOnLearner | kPassive},
     {"/grpc.health.v1.Health/Watch", "", Rule::kAnyone, kStandard<OpenHealthWatch>, kOnLearner | kPassive | kOpenEnded},

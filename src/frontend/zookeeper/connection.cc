@@ -42,6 +42,7 @@ Connection::Connection(Service& service, ConnectionId id, std::string peer, std:
       peer_(std::move(peer)),
       address_(std::move(address)),
       wake_(std::move(wake)),
+      client_(service.context_.gate, peer_, [this] { Drop(); }),
       last_activity_ns_(service.context_.clock.MonotonicNs()),
       identity_(service.options_) {
   identity_.Add({"ip", address_});
@@ -53,6 +54,7 @@ Connection::Connection(Service& service, ConnectionId id, std::string peer, std:
 void Connection::Receive(std::string_view bytes) {
   if (closed() || (bytes.empty() && !stalled_)) return;
   service_.traffic_.bytes_received += bytes.size();
+  if (has_backlog_ && !bytes.empty()) KeepAlive();
   if (input_.empty()) {
     input_ = bytes.substr(ProcessFrames(bytes));
   } else {
@@ -81,6 +83,7 @@ std::size_t Connection::ProcessFrames(std::string_view bytes) {
     ++traffic_.received;
     ++service_.traffic_.received;
   }
+  has_backlog_ = has_backlog_ && stalled_;
   return bytes.size() - rest.size();
 }
 
@@ -91,7 +94,13 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
   if (accepts_word && is_listing && (awaits_turn_ || !service_.read_scheduler_.CanBuildResponse()))
     return WaitForTurn();
   const std::optional<std::string> answer = accepts_word ? handler(input) : std::nullopt;
-  if (answer) output_ += *answer;
+  if (answer) {
+    output_ += *answer;
+    const Description word = Describe(Op::kError, {});
+    word->operation = "four-letter word";
+    word->target = input.substr(0, kLengthBytes);
+    Account(*word, Code::kOk, answer->size());
+  }
   if (answer && is_listing) service_.read_scheduler_.OnResponseBuilt(answer->size());
   if (state_ != State::kNew) CountRefusal(Limit::kRequestSize, peer_);  // A new client may speak another protocol.
   Close(answer ? "" : "it sent an invalid ZooKeeper packet, or one larger than jute.maxbuffer");
@@ -102,19 +111,29 @@ bool Connection::HandleFrame(std::string_view frame) {
   if (state_ == State::kWaiting || awaits_turn_ || output().size() >= kOutputFullBytes) return false;
   last_activity_ns_ = service_.context_.clock.MonotonicNs();
   if (state_ == State::kNew) {
+    exclusive_request_ = Describe(Op::kCreateSession, frame);
     HandleConnect(frame);
     return true;
   }
   if (CloseIfPastDeadline(last_activity_ns_)) return true;
-  if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) ScheduleRenewal();
+  if (!ReadsBehindBacklog() && (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty())) ScheduleRenewal();
   JuteReader in(frame);
-  const Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
+  Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
+  if (!AdmitNextFrame(request.op, in.rest())) return false;
+  request.description = described_input_.back();
+  if (!HandleRequest(request, in)) return false;
+  if (!closed()) described_input_.pop_back();
+  return true;
+}
+
+bool Connection::HandleRequest(const Request& request, JuteReader in) {
   const bool supported = request.op < Op::kFilteredList || service_.options_.clickhouse_operations;
   if (supported && identity_.HasRequiredScheme()) {
     if (IsRead(request.op)) return IsFreshEnough(request.op) && HandleRead(request, in.rest());
     if (IsWrite(request.op)) return HandleWrite(request, in.rest());
   }
   if (!queue_.empty()) return false;
+  exclusive_request_ = request.description;
   in.ok() ? HandleExclusiveRequest(request, in.rest()) : Close("it sent a request without a header");
   return true;
 }
@@ -167,16 +186,20 @@ Connection::QueuedRequest Connection::Dequeue() {
   return first;
 }
 
-// OnApplied sends the reply before the backend's callback runs, so the callback only handles failures.
+// OnApplied sends the reply before the backend's callback runs, so the callback only handles failures and accounting.
 void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   coord::Command command{{}, std::move(body)};
   command.envelope.session = session_;
   command.envelope.sequence = queued.sequence = ++sequence_;
+  // The pair keeps the connection alive for longer than its request.
+  auto done =
+      [held = std::pair(shared_from_this(), queued.request.description)](const Result<coord::CommandOutcome>& outcome) {
+        if (!outcome.ok()) return held.first->CloseAfterFailedWrite(outcome.status());
+        held.second->AddWork(outcome->times);
+        if (held.second->outcome) held.second->End();
+      };
   Enqueue(std::move(queued));
-  service_.context_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command),
-                                    [self = shared_from_this()](const Result<coord::CommandOutcome>& outcome) {
-                                      if (!outcome.ok()) self->CloseAfterFailedWrite(outcome.status());
-                                    });
+  service_.context_.backend.Propose({.who = coord::ServerIdentity()}, std::move(command), std::move(done));
 }
 
 // ---- Responses
@@ -192,10 +215,10 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
   }
   if (write.request.op == Op::kCloseSession && outcome.status.ok()) return ReplyAndClose(write.request, Code::kOk);
   if (written == nullptr) {
-    service_.CountRequest(write.request.op, Code::kSystemError,
-                          service_.context_.clock.MonotonicNs() - write.request.received_ns);
+    Account(*write.request.description, Code::kSystemError, 0);
     return CloseAfterFailedWrite(outcome.status);
   }
+  write.request.description->denied = written->code == Code::kNoAuth;  // A multi reports it only in its body.
   Reply(write.request,
         [&](JuteWriter* out) { return EncodeWriteResponse(write.request.op, write.multi_ops, *written, out); });
   ServeQueuedReads();
@@ -225,10 +248,12 @@ void Connection::ServeQueuedReads() {
 void Connection::ReturnReadsToInput(QueuedRequest first) {
   std::string frames;
   JuteWriter out(&frames);
+  const std::ptrdiff_t later_frames = std::ssize(described_input_);
   for (QueuedRequest read = std::move(first);; read = Dequeue()) {
     const std::size_t frame = out.ReserveInt();
     out.Int(read.request.xid).Int(read.request.op);
     frames += read.body;
+    described_input_.insert(described_input_.begin() + later_frames, read.request.description);
     out.PatchLength(frame);
     for (std::uint64_t* received : {&traffic_.received, &service_.traffic_.received})
       *received -= *received > 0 ? 1 : 0;
@@ -269,6 +294,7 @@ bool Connection::ServeRead(const Request& request, std::string_view body, bool m
     JuteWriter out(&output_);
     const std::size_t frame = BeginReply(request);
     std::size_t work = 0;
+    const std::uint64_t start_ns = service_.context_.clock.MonotonicNs();
     const std::optional<Code> code = ExecuteRead(read_context(), request.op, body, may_be_long, &out, &work);
     if (!code) {
       out.Truncate(frame);
@@ -276,7 +302,10 @@ bool Connection::ServeRead(const Request& request, std::string_view body, bool m
       UpdateBufferAccounting();
       return false;
     }
-    if (work > kShortResponseBytes) service_.read_scheduler_.OnResponseBuilt(work);
+    if (work > kShortResponseBytes) {
+      service_.read_scheduler_.OnResponseBuilt(work);
+      request.description->AddWork({.apply_ns = service_.context_.clock.MonotonicNs() - start_ns});
+    }
     EndReply(request, frame, *code);
   }
   const Watches& watches = service_.watches_;
@@ -294,6 +323,7 @@ void Connection::OnEvent(const coord::ZnodeEvent& event) {
   out.Int(kEventXid).Long(event.zxid).Int(Code::kOk);
   out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
   EndFrame(frame);
+  client_.CountEvent(event.path, output_.size() - frame);
   unread_event_bytes_ = std::min(output().size(), unread_event_bytes_ + output_.size() - frame);
   if (unread_event_bytes_ > kUnreadEventBytesMax) CloseForLimit(Limit::kUnreadResponses, "it does not read its events");
 }
@@ -324,7 +354,8 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
                                IsWrite(request.op) ? &port_traffic.write_ns : &port_traffic.read_ns}) {
     latency->Add(traffic_.last_response_ns - request.received_ns);
   }
-  service_.CountRequest(request.op, code, traffic_.last_response_ns - request.received_ns);
+  Account(*request.description, code, output_.size() - frame);
+  exclusive_request_ = nullptr;
   port_traffic.response_bytes.Add(output_.size() - frame - kLengthBytes);
   // The buffer grows by doubling, and its whole capacity counts against the port's memory limit.
   if (output_.capacity() - output_.size() > kSpareOutputBytesMax &&
@@ -351,7 +382,7 @@ void Connection::OnSent(std::size_t bytes) {
   UpdateBufferAccounting();
   if (closed()) last_activity_ns_ = service_.context_.clock.MonotonicNs();
   if (!stalled_) return;
-  KeepAlive();
+  if (!ReadsBehindBacklog()) KeepAlive();
   wake_();
 }
 
@@ -377,11 +408,10 @@ void Connection::Close(std::string_view reason) {
   state_ = State::kClosed;
   stalled_ = false;
   last_activity_ns_ = service_.context_.clock.MonotonicNs();
-  while (!queue_.empty()) {
-    const QueuedRequest unanswered = Dequeue();
-    service_.CountRequest(unanswered.request.op, Code::kSystemError,
-                          last_activity_ns_ - unanswered.request.received_ns);
-  }
+  while (!queue_.empty()) Account(*Dequeue().request.description, Code::kSystemError, 0);
+  for (const Description& unanswered : std::exchange(described_input_, {})) unanswered->End();
+  if (exclusive_request_ != nullptr) exclusive_request_->End();
+  client_.Detach();
   if (!QUORATE_BUG(zk_watches_outlive_connection)) service_.watches_.data.RemoveAll(id_);
   service_.watches_.children.RemoveAll(id_);
   if (deadline_timer_ != 0) service_.context_.executor.Cancel(std::exchange(deadline_timer_, 0));

@@ -28,6 +28,7 @@
 #include "frontend/zookeeper/session_deadline.h"
 #include "frontend/zookeeper/traffic_stats.h"
 #include "frontend/zookeeper/watches.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::zookeeper {
 
@@ -41,7 +42,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // ---- For the owner. These remain safe to call after the Service has been destroyed.
   void Receive(std::string_view bytes);
   void ProcessPendingInput() { Receive({}); }  // Retries the input that had to wait.
-  bool wants_input() const { return !stalled_ && (!draining_ || closed()); }
+  bool wants_input() const { return (!stalled_ || ReadsBehindBacklog()) && (!draining_ || closed()); }
   std::string_view output() const { return std::string_view(output_).substr(sent_bytes_); }
   // Reports that the first `bytes` of output() have been sent.
   void OnSent(std::size_t bytes);
@@ -65,14 +66,16 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Drop();  // Like Close, but also discards the output and removes the connection from the Service.
   bool dropped() const { return state_ == State::kDropped; }
   Identity& identity() { return identity_; }
+  requests::Client& client() { return client_; }
 
   // ---- For the Service
   void OnEvent(const coord::ZnodeEvent& event);
   void OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome);
   void OnRenewed(std::uint64_t proposed_ns) { deadline_.OnRenewed(proposed_ns); }
   void Wake() { wake_(); }
-  void ResumeReading();  // Called when the ReadScheduler gives this connection its turn.
-  void KeepAlive();      // Counts the client as active while its pings are stuck behind a waiting request.
+  void UpdateOpenCounts();  // For `quorate top`.
+  void ResumeReading();     // Called when the ReadScheduler gives this connection its turn.
+  void KeepAlive();         // Counts the client as active while its pings are stuck behind a waiting request.
   // Returns the Service tick at which the output last became non-empty or was partly sent.
   std::uint64_t output_progress_tick() const { return output_progress_tick_; }
   // Returns true if a connection with no attached session has been idle for too long. Other connections are closed at
@@ -96,10 +99,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
     kClosed,
     kDropped,
   };
+  using Description = std::shared_ptr<requests::Request>;
   struct Request {
     std::int32_t xid = 0;
     Op op = Op::kPing;
     std::uint64_t received_ns = 0;
+    Description description = nullptr;
   };
   struct QueuedRequest {
     Request request;
@@ -118,6 +123,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::size_t ProcessFrames(std::string_view bytes);
   bool HandleFourLetterWord(std::string_view input);
   bool HandleFrame(std::string_view frame);
+  bool HandleRequest(const Request& request, JuteReader in);
   bool HandleRead(const Request& request, std::string_view body);
   bool HandleWrite(const Request& request, std::string_view body);
   bool HasQueueCapacity();
@@ -143,6 +149,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void EndReply(const Request& request, std::size_t frame, Code code);
   void EndFrame(std::size_t frame);
   void UpdateBufferAccounting();
+
+  // Admission and accounting, in connection_admission.cc.
+  Description Describe(Op op, std::string_view body);
+  bool AdmitNextFrame(Op op, std::string_view body);
+  bool ReadsBehindBacklog() const;
+  void Account(requests::Request& description, Code code, std::size_t response_bytes);
 
   // The handshake and the requests that are not pipelined, in connection_session.cc.
   void HandleConnect(std::string_view frame);
@@ -170,9 +182,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const ConnectionId id_;
   const std::string peer_, address_;
   const std::function<void()> wake_;
+  requests::Client client_;
+  std::vector<Description> described_input_;  // For the first frames in input_, in reverse order.
+  Description exclusive_request_;             // For the handshake, or a request that is not pipelined.
   State state_ = State::kNew;
-  bool stalled_ = false;    // A complete frame is waiting in input_.
-  bool read_only_ = false;  // Accepted in read-only mode, without writing to the log.
+  bool stalled_ = false;      // A complete frame is waiting in input_.
+  bool has_backlog_ = false;  // Frames are still waiting in input_ since one had to wait for admission.
+  bool read_only_ = false;    // Accepted in read-only mode, without writing to the log.
   bool attached_ = false;
   bool draining_ = false;
   bool is_clickhouse_ = false;       // See ReadContext.

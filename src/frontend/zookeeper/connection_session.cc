@@ -123,6 +123,7 @@ void Connection::SendConnectResponse(const ConnectRequest& handshake) {
   const std::size_t frame = out.ReserveInt();
   out.Int(0).Count(timeout_ms_).Long(static_cast<std::int64_t>(session_.value)).Buffer(handshake.password);
   if (handshake.read_only) out.Bool(read_only_);
+  Account(*std::exchange(exclusive_request_, nullptr), Code::kOk, output_.size() - frame);
   EndFrame(frame);
 }
 
@@ -176,7 +177,7 @@ void Connection::HandleExclusiveRequest(const Request& request, std::string_view
       state_ = State::kWaiting;
       return Propose({request}, coord::CloseSessionRequest{session_});
     default:
-      return ReplyAndClose({request.xid, Op::kError, request.received_ns}, Code::kUnimplemented);
+      return ReplyAndClose({request.xid, Op::kError, request.received_ns, request.description}, Code::kUnimplemented);
   }
 }
 

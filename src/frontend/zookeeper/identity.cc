@@ -56,11 +56,15 @@ bool Identity::Add(coord::AclId id) {
     caller_.super = true;
     if (!HasScheme("super")) caller_.ids.push_back({"super", id.scheme == "x509" ? id.id : ""});
   }
+  if (name_.empty() && id.scheme != "ip")
+    name_ = id.scheme + ":" + std::string(id.scheme == "digest" ? DigestUser(id.id) : id.id);
   caller_.ids.push_back(std::move(id));
   return true;
 }
 
 bool Identity::Authenticate(std::string_view scheme, std::string_view secret) {
+  // Without a colon, the whole secret serves as the user name, and must not be shown.
+  if (scheme == "digest" && name_.empty() && DigestUser(secret) == secret) name_ = "digest:";
   if (scheme == "digest") return IsSchemeEnabled(scheme) && Add({"digest", MakeDigestId(secret)});
   return (scheme == "ip" || scheme == "x509") && HasScheme(scheme);  // These ids come from the connection itself.
 }

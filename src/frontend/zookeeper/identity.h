@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "frontend/zookeeper/jute.h"
@@ -25,6 +26,8 @@ class Identity {
   std::optional<coord::Acl> ResolveAcl(const coord::Acl& requested, std::int64_t* bytes_left) const;
   void WriteWhoAmI(JuteWriter* out) const;  // Writes the response to whoAmI.
   const coord::ZnodeCaller& caller() const { return caller_; }
+  // Names the first user that the client has authenticated as, such as "digest:alice". Empty if there is none.
+  const std::string& name() const { return name_; }
 
  private:
   bool HasScheme(std::string_view scheme) const;
@@ -33,6 +36,7 @@ class Identity {
 
   const Options& options_;
   coord::ZnodeCaller caller_;
+  std::string name_;
 };
 
 }  // namespace quorate::frontend::zookeeper

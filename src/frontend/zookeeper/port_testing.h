@@ -12,13 +12,14 @@
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/service.h"
 #include "host/member_testing.h"
+#include "requests/gate_testing.h"
 
 namespace quorate::frontend::zookeeper {
 
 struct TestPort : host::TestMember, private env::Random {
   explicit TestPort(Options options = {}, Hooks port_hooks = {}, std::shared_ptr<RequestCounters> requests = nullptr)
       : service(std::move(options), std::move(port_hooks),
-                {backend, machine->znodes(), executor, clock, *this, std::move(requests)}) {}
+                {backend, machine->znodes(), executor, clock, *this, std::move(requests), &accounting.gate}) {}
   std::uint64_t Next() override { return ++random_counter << 9; }
   // Applies a command at once, as if another member had proposed it.
   void Apply(coord::CommandBody body) {
@@ -30,6 +31,7 @@ struct TestPort : host::TestMember, private env::Random {
   }
 
   std::uint64_t random_counter = 0;
+  quorate::requests::TestGate accounting{clock};
   Service service;
 };
 

@@ -1,14 +1,12 @@
 #include "frontend/zookeeper/service.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/bug.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "coord/znode/tree.h"
-#include "frontend/zookeeper/writes.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -20,14 +18,6 @@ constexpr int kWarningsPerSweep = 4;
 // events.
 constexpr std::uint64_t kLongResponseMemoryDivisor = 3;
 constexpr std::uint64_t kUnreadOutputTicks = 50;
-
-// Returns "10.0.0.1" for both "10.0.0.1:4711" and "[::ffff:10.0.0.1]:4711", which a dual-stack socket reports.
-std::string PeerHost(std::string_view peer) {
-  std::string_view host = peer.substr(0, peer.rfind(':'));
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  if (host.find('.') != std::string_view::npos) host.remove_prefix(host.rfind(':') + 1);
-  return std::string(host);
-}
 
 bool LimitReached(std::uint64_t count, std::uint64_t limit) {
   return limit != 0 && count >= limit;
@@ -59,7 +49,7 @@ Service::~Service() {
 }
 
 std::shared_ptr<Connection> Service::Accept(const std::string& peer, std::function<void()> wake) {
-  std::string address = PeerHost(peer);
+  std::string address = requests::HostOf(peer);
   ++traffic_.connections;
   const bool full = LimitReached(connections_.size(), options_.connections_max);
   if (full || LimitReached(connections_per_address_[address], options_.connections_per_address_max)) {
@@ -137,20 +127,11 @@ void Service::Tick() {
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
     for (auto it = connections_.begin(); it != connections_.end();) {
       Connection& connection = *it++->second;
+      connection.UpdateOpenCounts();
       if (connection.IsTimedOut(now_ns)) connection.Drop();
     }
   }
   timer_ = context_.executor.After(kServiceTickNs, [this] { Tick(); });
-}
-
-// The upkeep of a session is neither a read nor a write. An error that only describes the data is an ordinary answer.
-void Service::CountRequest(Op op, Code code, std::uint64_t duration_ns) const {
-  constexpr std::array kUpkeep{Op::kPing, Op::kAuth, Op::kSasl, Op::kSetWatches, Op::kSetWatches2, Op::kCloseSession};
-  constexpr std::array kAnswers{Code::kOk, Code::kNoNode, Code::kNodeExists, Code::kBadVersion, Code::kNotEmpty};
-  if (code == Code::kQuotaExceeded) CountRefusal(Limit::kStorage, {});
-  if (context_.requests == nullptr || std::ranges::count(kUpkeep, op) != 0) return;
-  context_.requests->Get(IsWrite(op) ? RequestCounters::kWrite : RequestCounters::kRead)
-      .CountEnd(std::ranges::count(kAnswers, code) != 0 ? StatusCode::kOk : StatusCode::kUnknown, duration_ns);
 }
 
 void Service::MaintainWaitingReads() {

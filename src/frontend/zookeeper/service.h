@@ -16,13 +16,13 @@
 #include "base/accounts.h"
 #include "base/lifetime_guard.h"
 #include "base/limits/refusals.h"
-#include "base/request_counters.h"
 #include "coord/backend.h"
 #include "coord/znode/feed.h"
 #include "env/random.h"
 #include "frontend/zookeeper/connection.h"
 #include "frontend/zookeeper/read_scheduler.h"
 #include "frontend/zookeeper/session_renewer.h"
+#include "requests/request_counters.h"
 
 namespace quorate::frontend::zookeeper {
 
@@ -38,6 +38,7 @@ class Service final : private coord::ZnodeListener {
     const env::Clock& clock;
     env::Random& random;  // For session ids and passwords.
     std::shared_ptr<RequestCounters> requests = nullptr;
+    quorate::requests::RequestGate* gate = nullptr;
   };
   using Connections = std::map<ConnectionId, std::shared_ptr<Connection>>;
 
@@ -65,7 +66,6 @@ class Service final : private coord::ZnodeListener {
   void OnSnapshotInstalled() override;
 
   void Tick();
-  void CountRequest(Op op, Code code, std::uint64_t duration_ns) const;
   void MaintainWaitingReads();
   void UpdateMode();
   std::shared_ptr<Connection> FindConnection(ConnectionId id) const;

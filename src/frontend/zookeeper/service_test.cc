@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/request_counters.h"
 #include "base/time_units.h"
 #include "frontend/zookeeper/port_testing.h"
+#include "requests/request_counters.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -203,6 +203,22 @@ TEST(ZooKeeperServiceTest, RequestCountersSkipPingsAndCountErrorsAboutTheDataAsS
   EXPECT_EQ(TakeOutcomes(*requests, RequestCounters::kRead), std::tuple(2U, 0U, 4U));
   port.AdvanceTime(100 * kMillisecond);
   EXPECT_EQ(requests->watches.load(), 2);
+}
+
+TEST(ZooKeeperServiceTest, DelayedSessionLivesOnlyWhileItsConnectionDeliversBytes) {
+  for (const bool pings : {true, false}) {
+    TestPort port({}, {}, std::make_shared<RequestCounters>(2));
+    port.accounting.node.queue.SetLimits({{.space = "default", .requests_per_second = 1}});
+    TestClient client(port);
+    for (int i = 0; i < 500; ++i) client.connection->Receive(ReadFrame(Op::kExists, "/"));
+    for (std::uint64_t ms = 0; ms < 2 * client.connection->timeout_ms(); ms += 100) {
+      port.AdvanceTime(100 * kMillisecond);
+      port.accounting.executor.RunFor(100 * kMillisecond);
+      EXPECT_TRUE(client.connection->wants_input());
+      client.Exchange(pings ? RequestFrame(Op::kPing) : "");
+    }
+    EXPECT_EQ(client.connection->closed(), !pings);
+  }
 }
 
 TEST(ZooKeeperServiceTest, WriteBehindLostWriteClosesConnectionAndBothCountAsFailures) {

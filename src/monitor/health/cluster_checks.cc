@@ -42,11 +42,21 @@ void CheckData(const ClusterHealth& cluster, Findings* out) {
   std::vector<Remedy> fixes = FreeQuotaRemedies(parts);
   if (best.alarm_no_space) {
     fixes.push_back(DisarmRemedy(parts));
-    out->push_back({Severity::kCritical, Check::kAlarm, "",
-                    Concat("writes are refused because of the NOSPACE alarm: ", usage), fixes});
+    out->push_back({Severity::kCritical,
+                    Check::kAlarm,
+                    "",
+                    Concat("writes are refused because of the NOSPACE alarm: ", usage),
+                    fixes,
+                    {},
+                    "default"});
   } else if (parts.IsNearQuota(best.size_bytes)) {
-    out->push_back({Severity::kWarning, Check::kQuota, "",
-                    Concat("the quota is almost used up, and writes are refused when it is reached: ", usage), fixes});
+    out->push_back({Severity::kWarning,
+                    Check::kQuota,
+                    "",
+                    Concat("the quota is almost used up, and writes are refused when it is reached: ", usage),
+                    fixes,
+                    {},
+                    "default"});
   }
   if (best.alarm_corrupt) {
     out->push_back({Severity::kCritical,

@@ -71,6 +71,7 @@ struct Finding {
   std::string message;
   std::vector<Remedy> fixes;
   std::vector<std::string> details = {};  // Each is shown on a line of its own.
+  std::string full_space = {};            // If a quota is nearly or fully used, the name of its space.
 };
 using Findings = std::vector<Finding>;
 

@@ -30,7 +30,8 @@ class BackupRecorder final : public coord::Backend {
             std::function<void(Result<coord::Answer>)> done) override {
     backend_.Read(context, std::move(query), std::move(done));
   }
-  void Admit(const coord::RequestContext& context, coord::Privilege right, std::function<void(Status)> done) override {
+  void Admit(const coord::RequestContext& context, coord::Privilege right,
+             std::function<void(coord::AuthResult)> done) override {
     backend_.Admit(context, right, std::move(done));
   }
   coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,

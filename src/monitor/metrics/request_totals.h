@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/request_counters.h"
 #include "monitor/metrics/exposition.h"
+#include "requests/request_counters.h"
 
 namespace quorate::server {
 

@@ -82,7 +82,7 @@ std::shared_ptr<RequestCounters> TrafficMeter::NewCounters(GroupId group, std::s
   space.name = name;
   // Series that exist before the first request let Prometheus see the first increase.
   for (const RequestKind kind : {RequestKind::kRead, RequestKind::kWrite}) space.totals.try_emplace({protocol, kind});
-  return space.sources.emplace_back(Source{protocol, std::make_shared<RequestCounters>(types)}).counters;
+  return space.sources.emplace_back(Source{protocol, std::make_shared<RequestCounters>(types, space.name)}).counters;
 }
 
 void TrafficMeter::RemoveDeletedSpaces(const std::function<bool(GroupId)>& exists) {

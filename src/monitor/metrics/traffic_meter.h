@@ -25,10 +25,10 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/request_counters.h"
 #include "monitor/metrics/exposition.h"
 #include "monitor/metrics/request_totals.h"
 #include "monitor/metrics/traffic_history.h"
+#include "requests/request_counters.h"
 
 namespace quorate::server {
 

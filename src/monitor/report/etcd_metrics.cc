@@ -21,15 +21,10 @@
 #include "frontend/etcd/common/wiring.h"
 #include "frontend/etcd/http/http_endpoints.h"
 #include "node/process/descriptors.h"
+#include "requests/request_counters.h"
 
 namespace quorate::server {
 namespace {
-
-constexpr std::array<const char*, 17> kCodeNames = {
-    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-    "DataLoss", "Unauthenticated"};
 
 class Numbers {
  public:
@@ -236,7 +231,7 @@ void AddCallCounts(Methods methods, Exposition* out) {
     for (std::size_t code = 0; code < method.ended.size(); ++code) {
       if (method.ended[code] == 0 && code != 0) continue;
       out->Sample("grpc_server_handled_total",
-                  std::string("grpc_code=\"").append(kCodeNames[code]).append("\",") + labels,
+                  std::string("grpc_code=\"").append(kStatusCodeNames[code]).append("\",") + labels,
                   static_cast<double>(method.ended[code]));
     }
   }

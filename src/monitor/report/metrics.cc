@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/limits/log_topics.h"
 #include "base/limits/refusals.h"
 #include "monitor/metrics/exposition.h"
 #include "monitor/report/etcd_metrics.h"
@@ -183,6 +184,9 @@ void AddProcess(Exposition* out) {
   for (const RefusalCount& count : ReadRefusalCounts()) refusals.emplace_back(InfoOf(count.limit).name, count.total);
   out->Counters("quorate_limit_refusals_total",
                 "requests and connections that a limit has refused, in all spaces and protocols", "limit", refusals);
+  const auto topics = ReadLogTopicCounts();
+  out->Counters("quorate_notable_requests_total", "requests that cause a log line, even if the line was suppressed",
+                "kind", {topics.begin(), topics.end()});
 }
 
 }  // namespace

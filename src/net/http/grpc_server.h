@@ -27,10 +27,6 @@
 #include "base/result.h"
 #include "net/http/http_server.h"
 
-namespace quorate {
-class RequestCounter;
-}
-
 namespace quorate::net {
 
 // A streaming handler stops producing when queued_bytes() is above this.
@@ -73,9 +69,8 @@ class ServerCall {
   // From Open: which of the listeners that share the port serves such calls best, 1 for the first that was shared with.
   // A connection whose calls agree goes there when none is open, and back when they no longer say so.
   virtual void Prefer(std::size_t listener) { (void)listener; }
-  // From Open: counts the call, its status and its duration in `counter`. Only calls from clients do so; calls that the
-  // server makes itself ignore it.
-  virtual void CountIn(std::shared_ptr<RequestCounter>&& /*counter*/) {}
+  // Returns the description of the client's request. It is null for a call that the server makes itself.
+  virtual requests::Request* request() { return nullptr; }
   // As HttpExchange::WhenDraining.
   virtual bool WhenDraining(std::function<void()>&& /*end*/) { return true; }
 };

@@ -22,6 +22,10 @@
 #include <utility>
 #include <vector>
 
+namespace quorate::requests {
+class Request;
+}
+
 namespace quorate::net {
 
 struct ConnectionOrigin;
@@ -72,6 +76,7 @@ class HttpExchange {
   virtual void WhenRoom(AnswerSize size, std::function<void()> start) = 0;
   virtual void Reserve(std::size_t bytes) = 0;
   virtual std::string peer() const = 0;
+  virtual requests::Request* request() { return nullptr; }
   virtual const ConnectionOrigin* entrance() const { return nullptr; }
   // For a request that may wait indefinitely, and would so delay a shutdown. If the listener starts to drain before the
   // request is answered, `end` runs once, from the event loop. A later call replaces `end`. Returns false if the

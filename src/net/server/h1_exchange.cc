@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "net/http/grpc_server.h"
 #include "net/server/h1_server_session.h"
+#include "net/server/request_accounting.h"
 
 namespace quorate::net {
 namespace {
@@ -37,6 +38,11 @@ std::string FormatHead(const HttpResponse& response, H1Head how) {
   return head;
 }
 
+H1Exchange::H1Exchange(H1ServerSession& session, bool http10, bool head_only)
+    : session_(session), http10_(http10), head_only_(head_only) {
+  request_.Begin(session.client());
+}
+
 H1Exchange::~H1Exchange() {
   session_.TakeOutput(held_bytes());
 }
@@ -54,6 +60,7 @@ void H1Exchange::Run(HttpService& service, HttpRequest request) {
 void H1Exchange::Push(std::string bytes) {
   Release();
   session_.AddOutput(bytes.size());
+  request_.AddOutput(bytes.size());
   output_.Push(std::move(bytes));
   if (output_.size() > kCallQueueCapBytes) over_cap_ = true;
   session_.Touch();
@@ -65,6 +72,7 @@ void H1Exchange::Respond(HttpResponse response) {
   if (edit_headers_) edit_headers_(&response.headers);
   Push(FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = response.body.size()}));
   if (!head_only_) Push(std::move(response.body));
+  request_.Respond(OutcomeOfHttpStatus(response.status));
 }
 
 void H1Exchange::Begin(const HttpResponse& head) {
@@ -89,6 +97,7 @@ void H1Exchange::End() {
   if (ended_ || !begun_) return;
   ended_ = true;
   if (chunked_ && !head_only_) Push("0\r\n\r\n");
+  request_.Respond(StatusCode::kOk);
   session_.Touch();
 }
 
@@ -162,6 +171,7 @@ void H1Exchange::Done() {
   Release();
   const std::unique_ptr<HttpHandler> handler = std::move(handler_);
   if (handler != nullptr) handler->OnDone();
+  request_.End();
 }
 
 }  // namespace quorate::net

@@ -17,6 +17,7 @@
 #include "net/byte_queue.h"
 #include "net/http/http_filter.h"
 #include "net/http/http_server.h"
+#include "requests/request.h"
 
 namespace quorate::net {
 
@@ -33,8 +34,7 @@ std::string FormatHead(const HttpResponse& response, H1Head how);
 
 class H1Exchange : public HttpExchange {
  public:
-  H1Exchange(H1ServerSession& session, bool http10, bool head_only)
-      : session_(session), http10_(http10), head_only_(head_only) {}
+  H1Exchange(H1ServerSession& session, bool http10, bool head_only);
   ~H1Exchange() override;
 
   void Respond(HttpResponse response) override;
@@ -47,6 +47,7 @@ class H1Exchange : public HttpExchange {
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
+  requests::Request* request() override { return &request_; }
   const ConnectionOrigin* entrance() const override;
   bool WhenDraining(std::function<void()>&& end) override;
 
@@ -64,9 +65,13 @@ class H1Exchange : public HttpExchange {
  protected:
   void Push(std::string bytes);
   void Receive(std::string_view body) {
+    request_.AddInput(body.size());
     if (handler_ != nullptr) handler_->OnBody(body);
   }
-  void MarkEnded() { ended_ = true; }
+  void MarkEnded() {
+    ended_ = true;
+    request_.Respond(StatusCode::kOk);
+  }
   H1ServerSession& session() const { return session_; }
 
  private:
@@ -75,6 +80,7 @@ class H1Exchange : public HttpExchange {
   H1ServerSession& session_;
   const bool http10_;
   const bool head_only_;
+  requests::Request request_;  // Outlives the handler.
   std::unique_ptr<HttpHandler> handler_;
   HttpHeaderEdit edit_headers_;
   ByteQueue output_;

@@ -8,6 +8,7 @@
 
 #include "base/limits/refusals.h"
 #include "net/http/header_fields.h"
+#include "net/server/request_accounting.h"
 
 namespace quorate::net {
 
@@ -18,7 +19,7 @@ constexpr std::size_t kWriteBytes = 64 * 1024;
 }  // namespace
 
 H1ServerSession::H1ServerSession(ServerContext& context, std::unique_ptr<Stream> stream)
-    : context_(context), stream_(std::move(stream)) {}
+    : ServerConnection(context.reactor, *stream), context_(context), stream_(std::move(stream)) {}
 H1ServerSession::~H1ServerSession() = default;
 
 void H1ServerSession::Start(std::string_view first_bytes) {
@@ -105,6 +106,7 @@ void H1ServerSession::Dispatch() {
   flags_.keep_alive = flags_.keep_alive && parser->keep_alive() && !flags_.draining;
   HttpRequest& request = parser->request();
   exchange_ = std::make_unique<H1Exchange>(*this, parser->http10(), request.method == "HEAD");
+  DescribeHttpRequest(request, exchange_->request());
   if (request.target == "*") return exchange_->Respond({.content_type = ""});  // OPTIONS: of the server as such
   if (context_.http == nullptr) return exchange_->Respond({.status = 404, .body = "404 page not found\n"});
   const std::string* host = FindHeader(request.headers, "host");
@@ -129,6 +131,8 @@ bool H1ServerSession::OpenWebSocket(HttpRequest& request) {
   std::move(headers->begin(), headers->end(), std::back_inserter(answer.headers));
   auto websocket = std::make_unique<WebSocketExchange>(*this, context_.limits.http1_body_bytes);
   websocket_ = websocket.get();
+  exchange_->request()->Discard();
+  DescribeHttpRequest(request, websocket_->request());
   exchange_ = std::move(websocket);
   flags_.keep_alive = false;
   websocket_->Greet(answer);

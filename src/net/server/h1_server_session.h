@@ -43,7 +43,6 @@ class H1ServerSession final : public StreamEvents,
   void OnSent(const IoResult& put, std::string_view bytes) override;
   void Drain() override;
   void EndWaits() override;
-  std::string client() const override { return peer(); }
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
 

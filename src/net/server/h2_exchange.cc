@@ -1,10 +1,12 @@
 #include "net/server/h2_exchange.h"
 
+#include "net/server/request_accounting.h"
 #include "net/server/server_call.h"
 
 namespace quorate::net {
 
 void H2Exchange::OnHalfClose() {
+  DescribeHttpRequest(request_, call_.request());
   if (filtered_.refusal) return Respond(*filtered_.refusal);
   handler_ = service_.OpenHttp(request_, *this);
   if (handler_ != nullptr || ended_) return;
@@ -70,6 +72,10 @@ bool H2Exchange::WhenDraining(std::function<void()>&& end) {
 
 std::string H2Exchange::peer() const {
   return call_.peer();
+}
+
+requests::Request* H2Exchange::request() {
+  return call_.request();
 }
 
 void H2Exchange::OnWritable() {

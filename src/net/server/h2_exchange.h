@@ -34,6 +34,7 @@ class H2Exchange final : public HttpExchange, public CallHandler {
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
   std::string peer() const override;
+  requests::Request* request() override;
   const ConnectionOrigin* entrance() const override;
   bool WhenDraining(std::function<void()>&& end) override;
 

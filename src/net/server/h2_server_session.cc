@@ -19,6 +19,7 @@ constexpr std::uint64_t kResetsPerSecond = 200;
 // While all connections together hold too much, one that takes less in stuck_after_ns is closed: a byte now and then
 // would hold everybody's place for ever.
 constexpr std::size_t kTakenBytesLeast = 1024 * 1024;
+constexpr std::uint64_t kQueuedRequestBytesMax = 8 << 20;  // Beyond this, a connection receives only small requests.
 constexpr std::uint64_t kLingerSilenceNs = 1'000'000'000;
 constexpr std::uint64_t kLingerMaxNs = 60'000'000'000;
 constexpr std::uint8_t kDrainPing[8] = {'q', 'u', 'o', 'd', 'r', 'a', 'i', 'n'};
@@ -151,7 +152,10 @@ struct H2ServerSession::Callbacks {
 };
 
 H2ServerSession::H2ServerSession(ServerContext& context, std::unique_ptr<Stream> stream)
-    : H2Transport(context.reactor, std::move(stream)), context_(context), head_(std::make_unique<RequestHead>()) {}
+    : H2Transport(context.reactor, std::move(stream)),
+      ServerConnection(context.reactor, H2Transport::stream()),
+      context_(context),
+      head_(std::make_unique<RequestHead>()) {}
 
 H2ServerSession::~H2ServerSession() = default;
 
@@ -226,7 +230,9 @@ void H2ServerSession::AfterFlush() {
   if (!over_total_cap()) context_.feed();  // what this socket took may be what others waited for
   if (!waiting_.empty() && output_bytes_ + unsent_bytes() <= output_cap() / 2) ResumeWaiting();
   if (!waiting_.empty()) AwaitRoom();
-  if (pacer_.throttled() && unfinished_bytes_ == 0) {
+  const bool queue_is_full = client().queued_bytes() > kQueuedRequestBytesMax;
+  if (pacer_.throttled() && pacer_.SetPaused(session(), queue_is_full)) Touch();
+  if (pacer_.throttled() && unfinished_bytes_ == 0 && !queue_is_full) {
     throttled_at_bytes_ = 0;
     pacer_.SetThrottled(session(), false);
     Touch();
@@ -273,9 +279,11 @@ void H2ServerSession::AddUnfinished(std::size_t before, std::size_t now) {
 
 void H2ServerSession::ThrottleIfNeeded() {
   const ServerLimits& limits = context_.limits;
-  if (pacer_.throttled() || unfinished_bytes_ <= limits.max_unfinished_message_bytes / 2) return;
-  if (context_.unfinished.Update(context_.metrics.unfinished_bytes) <= limits.total_unfinished_message_bytes / 2)
-    return;
+  if (pacer_.throttled()) return;
+  const bool has_much_unfinished =
+      unfinished_bytes_ > limits.max_unfinished_message_bytes / 2 &&
+      context_.unfinished.Update(context_.metrics.unfinished_bytes) > limits.total_unfinished_message_bytes / 2;
+  if (!has_much_unfinished && client().queued_bytes() <= kQueuedRequestBytesMax) return;
   throttled_at_bytes_ = unfinished_bytes_;
   pacer_.SetThrottled(session(), true);
   LogDebug("receiving the large requests of " + peer() + " a few at a time");

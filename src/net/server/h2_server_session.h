@@ -36,7 +36,6 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   void Continue(nghttp2_session* moved, Whereabouts whereabouts);  // in the place of Start
   void Drain() override;
   void EndWaits() override;
-  std::string client() const override { return peer(); }
   void Abort() override;
   void AbortIfStuck(std::uint64_t since_ns) override;
   const ConnectionOrigin* entrance() const override { return stream_entrance(); }

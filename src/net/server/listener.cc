@@ -35,7 +35,7 @@ class NewConnection final : public StreamEvents,
                             private Timer {
  public:
   NewConnection(ServerContext& context, std::unique_ptr<Stream> stream)
-      : context_(context), stream_(std::move(stream)) {}
+      : ServerConnection(context.reactor, *stream), context_(context), stream_(std::move(stream)) {}
 
   void Start() {
     context_.reactor.Arm(*this, Reactor::NowNs() + (stream_->handshaking() ? context_.limits.header_timeout_ns
@@ -87,7 +87,6 @@ class NewConnection final : public StreamEvents,
     context_.reactor.Arm(*this, Reactor::NowNs() + (stream_->handshaking() ? kHandshakeGraceNs : kDrainGraceNs));
   }
   void EndWaits() override { ends_waits_ = true; }
-  std::string client() const override { return stream_->peer(); }
   const ConnectionOrigin* entrance() const override { return stream_->entrance.get(); }
   void Abort() override {
     if (stream_ == nullptr) return;
@@ -149,6 +148,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
                 }} {}
 
   void Forget(ServerConnection* gone) {
+    gone->client().Detach();
     --metrics.connections_open;
     --assigned;
     context.OverTotalOutput();
@@ -446,7 +446,7 @@ void Listener::Drain(std::function<void()> done) {
 
 void Listener::DrainClients(const std::set<std::string>& clients) {
   impl_->ForEach([&clients](ServerConnection& connection) {
-    if (clients.contains(connection.client())) Impl::DrainFully(connection);
+    if (clients.contains(connection.client().address)) Impl::DrainFully(connection);
   });
 }
 

@@ -30,6 +30,7 @@
 #include "net/http/http_filter.h"
 #include "net/reactor.h"
 #include "net/shared_sum.h"
+#include "requests/request.h"
 
 namespace quorate::net {
 
@@ -105,14 +106,22 @@ struct ServerMetrics {
 // What a listener knows of a connection, whatever it speaks.
 class ServerConnection {
  public:
+  ServerConnection(const Reactor& reactor, const Stream& stream)
+      : client_(reactor.gate, stream.peer(), [this] { Abort(); }) {
+    client_.is_relayed = stream.is_relayed();
+    if (!stream.handshaking()) client_.certificate_name = stream.certificate_name();
+  }
   virtual ~ServerConnection() = default;
+  requests::Client& client() { return client_; }
   virtual void Drain() = 0;     // no new calls; closes by itself when the open ones are done
   virtual void Abort() = 0;     // at once
   virtual void EndWaits() = 0;  // Ends its present and future requests that wait; see HttpExchange::WhenDraining.
-  virtual std::string client() const = 0;  // The client's address.
   // Closes it when it has taken nothing since `since_ns` of what it is owed.
   virtual void AbortIfStuck(std::uint64_t since_ns) { (void)since_ns; }
   virtual const ConnectionOrigin* entrance() const = 0;
+
+ private:
+  requests::Client client_;
 };
 
 // Where a connection belongs among the listeners that share its port, by their numbers; 0 accepts.

@@ -23,8 +23,15 @@ void RequestPacer::SetThrottled(nghttp2_session* session, bool throttled) {
   nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, &setting, 1);
 }
 
+bool RequestPacer::SetPaused(nghttp2_session* session, bool paused) {
+  const bool resumes = paused_ && !paused;
+  paused_ = paused;
+  if (resumes) OpenOldest(session);
+  return resumes;
+}
+
 void RequestPacer::Update(nghttp2_session* session, std::int32_t stream, std::size_t request_bytes) {
-  if (throttled_ && request_bytes > 0) {
+  if (throttled_ && request_bytes > kThrottledWindowBytes) {
     partial_[stream] = request_bytes;
     OpenOldest(session);
   } else {
@@ -34,10 +41,11 @@ void RequestPacer::Update(nghttp2_session* session, std::int32_t stream, std::si
 }
 
 void RequestPacer::Forget(nghttp2_session* session, std::int32_t stream) {
-  if (partial_.erase(stream) > 0) OpenOldest(session);
+  if (throttled_ && partial_.erase(stream) > 0) OpenOldest(session);
 }
 
 void RequestPacer::OpenOldest(nghttp2_session* session) const {
+  if (paused_) return;
   std::size_t open_bytes = 0;
   int open_requests = 0;
   for (const auto& [stream, request_bytes] : partial_) {

@@ -21,6 +21,8 @@ class RequestPacer {
   bool throttled() const { return throttled_; }
   // After throttling begins, call Update for every open stream.
   void SetThrottled(nghttp2_session* session, bool throttled);
+  // While it is paused, a throttled connection receives no large request at all. Returns true if a pause has ended.
+  bool SetPaused(nghttp2_session* session, bool paused);
   // Call when a stream's input was processed. `request_bytes` is the full size of its partial request, or 0.
   void Update(nghttp2_session* session, std::int32_t stream, std::size_t request_bytes);
   void Forget(nghttp2_session* session, std::int32_t stream);
@@ -31,6 +33,7 @@ class RequestPacer {
   void Refill(nghttp2_session* session, std::int32_t stream, std::int32_t window_bytes) const;
 
   bool throttled_ = false;
+  bool paused_ = false;
   std::map<std::int32_t, std::size_t> partial_;  // The request sizes by stream. Empty unless throttled.
 };
 

@@ -8,6 +8,7 @@
 #include "net/http/nghttp2_fields.h"
 #include "net/server/h2_exchange.h"
 #include "net/server/h2_server_session.h"
+#include "net/server/request_accounting.h"
 
 namespace quorate::net {
 namespace {
@@ -35,7 +36,7 @@ class StatusFields {
 
 constexpr std::string_view kGrpc = "application/grpc";
 
-bool IsGrpc(std::string_view content_type) {
+[[gnu::flatten]] bool IsGrpc(std::string_view content_type) {
   if (!content_type.starts_with(kGrpc)) return false;
   return content_type.size() == kGrpc.size() || content_type[kGrpc.size()] == '+' || content_type[kGrpc.size()] == ';';
 }
@@ -53,7 +54,8 @@ void RequestHead::Clear() {
   bytes = 0;
 }
 
-bool RequestHead::Add(std::string_view name, std::string_view value, std::size_t max_bytes) {
+// Inlined comparisons with constants save a few hundred instructions per request.
+[[gnu::flatten]] bool RequestHead::Add(std::string_view name, std::string_view value, std::size_t max_bytes) {
   bytes += name.size() + value.size() + kHeaderOverheadBytes;
   if (bytes > max_bytes) return true;  // CheckHead refuses the call
   switch (name.size()) {
@@ -78,7 +80,10 @@ bool RequestHead::Add(std::string_view name, std::string_view value, std::size_t
         authority.assign(value);
         return true;
       }
-      if (name == "user-agent") return true;
+      if (name == "user-agent") {
+        if (user_agent.empty()) user_agent = value.substr(0, requests::kKeyBytesMax);
+        return true;
+      }
       break;
     case 12:
       if (name == "content-type") {
@@ -161,6 +166,10 @@ Status ServerCallImpl::CheckHead(const RequestHead& head, int* http_status) {
 }
 
 void ServerCallImpl::OnHeadersEnd(RequestHead& head) {
+  requests::Client& client = session_.client();
+  if (client.user_agent.size() != head.user_agent.size()) client.user_agent = head.user_agent;
+  request_.Begin(client);
+  if (const std::string* trace = FindHeader(head.metadata, "traceparent")) request_.SetTraceParent(*trace);
   const bool fits = head.bytes <= session_.context_.limits.max_header_list_bytes;
   if (fits && session_.context_.http != nullptr && !head.content_type.starts_with(kGrpc)) return OpenPlain(head);
   int http_status = 200;
@@ -258,7 +267,7 @@ void ServerCallImpl::Release() {
 }
 
 void ServerCallImpl::CountEnd(StatusCode code) {
-  counted_.End(code);
+  request_.Respond(code);
   if (method_ == nullptr) return;
   ++method_->ended.at(static_cast<std::size_t>(code));
   method_->times.Add(Reactor::CoarseNowNs() - began_ns_);
@@ -296,6 +305,7 @@ void ServerCallImpl::Dispatch(std::string_view data) {
   const Status fed = state_.plain ? reader_.Keep(data, limits.http1_body_bytes)
                                   : reader_.Feed(data, limits.max_message_bytes, [this](std::string_view message) {
                                       if (method_ != nullptr) ++method_->messages_received;
+                                      request_.AddInput(message.size());
                                       handler_->OnMessage(message);
                                       return !state_.finished;
                                     });
@@ -404,6 +414,7 @@ void ServerCallImpl::Abort(StatusCode counted_as) {
 }
 
 void ServerCallImpl::Submit(std::size_t bytes) {
+  request_.AddOutput(bytes);
   const std::size_t unreserved_bytes = bytes - std::min(bytes, reserved_);
   Release();
   const bool admitted = session_.AdmitUnreserved(unreserved_bytes);
@@ -444,6 +455,7 @@ void ServerCallImpl::Respond(const nghttp2_nv* fields, std::size_t count) {
 
 void ServerCallImpl::BeginPlain(const HttpResponse& head) {
   if (state_.finished || session_.closed()) return;
+  if (!request_.outcome && head.status != 200) request_.outcome = OutcomeOfHttpStatus(head.status);
   const std::string status = std::to_string(head.status);
   std::vector<nghttp2_nv> fields = {CopiedField(":status", status)};
   if (!head.content_type.empty()) fields.push_back(CopiedField("content-type", head.content_type));
@@ -564,6 +576,7 @@ void ServerCallImpl::OnStreamClosed() {
   }
   waiting_ = nullptr;
   HandlerDone();
+  request_.End();
 }
 
 }  // namespace quorate::net

@@ -19,11 +19,11 @@
 #include <utility>
 #include <vector>
 
-#include "base/request_counters.h"
 #include "net/byte_queue.h"
 #include "net/http/grpc.h"
 #include "net/http/grpc_server.h"
 #include "net/timer_wheel.h"
+#include "requests/request.h"
 
 namespace quorate::net {
 
@@ -38,6 +38,7 @@ struct RequestHead {
   std::string content_type;
   std::string encoding;
   std::string timeout;
+  std::string user_agent;                                     // That of the first request that has one.
   std::vector<std::pair<std::string, std::string>> metadata;  // only names that net/ itself does not know
   std::size_t bytes = 0;                                      // as RFC 9113 section 6.5.2 counts them
   void Clear();
@@ -65,7 +66,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   const ConnectionOrigin* entrance() const override;
   std::string certificate_name() const override;
   void Prefer(std::size_t listener) override { preferred_ = static_cast<std::uint16_t>(listener); }
-  void CountIn(std::shared_ptr<RequestCounter>&& counter) override { counted_.Start(std::move(counter)); }
+  requests::Request* request() override { return &request_; }
   bool WhenDraining(std::function<void()>&& end) override;
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.
   void BeginPlain(const HttpResponse& head);
@@ -114,10 +115,10 @@ class ServerCallImpl final : public ServerCall, private Timer {
 
   H2ServerSession& session_;
   const std::int32_t id_;
+  requests::Request request_;  // Outlives the handler.
   std::unique_ptr<CallHandler> handler_;
   MethodMetrics* method_ = nullptr;  // of a call that is begun, until it is counted as ended
   std::uint64_t began_ns_ = 0;       // of the same
-  CountedRequest counted_;
   MessageReader reader_;
   ByteQueue output_;
   Status status_;

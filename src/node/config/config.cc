@@ -628,6 +628,12 @@ Status SetLog(const ServeFlags& flags, ServeConfig* config) {
   const Result<LogLevel> level = ParseLogLevel(flags.log_level);
   if (!level.ok()) return level.status();
   config->log.level = *level;
+  ASSIGN_OR_RETURN(config->slow_request_ns,
+                   TimeOf("warning-unary-request-duration", flags.warning_unary_request_duration));
+  ASSIGN_OR_RETURN(config->slow_apply_ns, TimeOf("warning-apply-duration", flags.warning_apply_duration));
+  // As in etcd, zero selects the default.
+  if (config->slow_request_ns == 0)
+    config->slow_request_ns = *ParseDuration(ServeFlags().warning_unary_request_duration);
   config->log.outputs.clear();
   for (const std::string_view output : SplitList(flags.log_outputs)) {
     config->log.outputs.emplace_back(output == "default" ? "stderr" : output);

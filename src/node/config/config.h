@@ -123,6 +123,8 @@ struct ServeFlags {
   std::string reactors;
   std::string main_thread_connections = "1";
   std::string watch_progress_interval = "10m";
+  std::string warning_unary_request_duration = "300ms";
+  std::string warning_apply_duration = "100ms";
   std::string require_auth;
   std::string allow_anonymous_dns;
   std::string tls_dir;
@@ -233,6 +235,8 @@ struct ServeConfig {
   std::optional<std::size_t> worker_threads;  // If unset, chosen from the number of cores.
   std::size_t main_thread_connections = 1;
   std::uint64_t watch_progress_interval_ns = 0;
+  std::uint64_t slow_request_ns = 0;
+  std::uint64_t slow_apply_ns = 0;
   std::uint64_t snapshot_rate_bytes = 0;                // Bytes per second for outgoing snapshots. Zero means no limit.
   std::uint64_t log_retention_ns = 0;                   // How long released log segments are kept. Zero keeps none.
   std::uint64_t log_keep_bytes = kDefaultLogKeepBytes;  // Log kept for a connected follower that lags.

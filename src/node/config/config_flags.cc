@@ -224,6 +224,10 @@ const std::vector<FlagSpec>& LogFlags() {
        "log destinations: stderr, stdout, systemd/journal, or files, which are reopened on SIGHUP", kCommon},
       {"logger", &Flags::logger, Kind::kText, Group::kLog, "FORM", "text", "",
        "log format: text, or zap for JSON lines as in etcd"},
+      {"warning-unary-request-duration", &Flags::warning_unary_request_duration, Kind::kTime, Group::kLog, "TIME",
+       "300ms", "", "log each request that takes longer than this, apart from intended waits"},
+      {"warning-apply-duration", &Flags::warning_apply_duration, Kind::kTime, Group::kLog, "TIME", "100ms", "",
+       "log each request that takes longer than this to apply or to read"},
   };
   return flags;
 }

@@ -1,10 +1,12 @@
 #include "server/console/console.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
 #include "base/json_string.h"
+#include "coord/errors.h"
 #include "frontend/consul/input.h"
 #include "frontend/etcd/common/call_auth.h"
 #include "frontend/etcd/http/gateway_call.h"
@@ -12,6 +14,7 @@
 #include "monitor/status/status_json.h"
 #include "net/http/host_header.h"
 #include "net/ip_address.h"
+#include "net/server/request_accounting.h"
 #include "node/config/consul_settings.h"
 #include "node/config/zookeeper/settings.h"
 #include "server/console/consul_route.h"
@@ -52,6 +55,38 @@ std::vector<ClientAddress> NodeAddresses(const ServeConfig& config, Protocol pro
   return all;
 }
 
+// Accounts for one request. It can outlive the request's connection, which may be on another thread.
+struct Accounting {
+  Accounting(requests::RequestGate& gate, const ConsoleRequest& console) : client(&gate, console.peer) {
+    client.certificate_name = console.http.certificate_name;
+    request.Begin(client);
+    request.protocol = requests::Protocol::kConsole;
+    net::DescribeHttpRequest(console.http, &request);
+  }
+
+  void DescribeRoute(std::string_view route, frontend::consul::Input& in) {
+    static constexpr auto kRoutes =
+        std::to_array<std::pair<std::string_view, unsigned>>({{kStatusRoute, requests::kUnlimited},
+                                                              {kTrafficRoute, requests::kUnlimited},
+                                                              {kConsulRoute, 0},
+                                                              {"znodes/list", 0},
+                                                              {"znodes/get", 0},
+                                                              {"znodes/sessions", 0},
+                                                              {"znodes/create", requests::kWrite},
+                                                              {"znodes/set", requests::kWrite},
+                                                              {"znodes/delete", requests::kWrite}});
+    for (const auto& [name, traits] : kRoutes) {
+      if (name == route) request.Describe(requests::Protocol::kConsole, name, traits, nullptr);
+    }
+    const std::string path = in[route == kConsulRoute ? "target" : "path"].Text();
+    if (route != kConsulRoute || path.starts_with("/v1/kv/")) request.SetKey(path.substr(0, path.find('?')));
+  }
+
+  std::string space;
+  requests::Client client;
+  requests::Request request;
+};
+
 }  // namespace
 
 struct Console::Call {
@@ -65,6 +100,7 @@ struct Console::Call {
   GroupId group = coord::kSystemGroup;
   std::shared_ptr<coord::Backend> backend;
   coord::RequestContext context;
+  std::shared_ptr<Accounting> accounting;
 };
 
 Console::Console(Dependencies deps) : deps_(std::move(deps)) {
@@ -84,6 +120,13 @@ Console::~Console() {
 }
 
 void Console::Handle(ConsoleRequest request, std::function<void(net::HttpResponse)> done) {
+  const auto accounting = std::make_shared<Accounting>(deps_.gate, request);
+  done = [accounting, done = std::move(done)](net::HttpResponse response) {
+    accounting->request.AddOutput(response.body.size());
+    accounting->request.Respond(net::OutcomeOfHttpStatus(response.status));
+    accounting->request.End();
+    done(std::move(response));
+  };
   net::HttpRequest& http = request.http;
   const std::string path = http.target.substr(0, http.target.find('?'));
   const char* method = path.starts_with(kApiPath) ? "POST" : "GET";
@@ -94,6 +137,7 @@ void Console::Handle(ConsoleRequest request, std::function<void(net::HttpRespons
     return done(FileResponse(path.starts_with(kFilesPath) ? path.substr(kFilesPath.size()) : ""));
 
   const auto call = std::make_shared<Call>();
+  call->accounting = accounting;
   call->done = [done = std::move(done)](Result<std::string> json) {
     if (!json.ok()) return done(frontend::etcd::ErrorResponse(json.status()));
     done({.content_type = "application/json", .body = *std::move(json)});
@@ -106,6 +150,7 @@ void Console::Handle(ConsoleRequest request, std::function<void(net::HttpRespons
   const std::string space = in["space"].Text();
   call->consul_token = in["token"].Text();
   if (const Status parsed = in.status(""); !parsed.ok()) return call->done(parsed);
+  accounting->DescribeRoute(call->request.route, in);
   call->space = space.empty() ? bound.value_or(std::string(coord::kDefaultSpace)) : space;
   if (bound && (call->space != *bound || call->request.route == kStatusRoute))
     return call->done(Status(StatusCode::kPermissionDenied, "this port shows only the space " + *bound));
@@ -133,6 +178,8 @@ void Console::ResolveSpace(const SharedCall& call) {
 
 // Finds out whether the caller is root. As on the etcd port, a token takes precedence over a certificate.
 void Console::Identify(const SharedCall& call) {
+  call->accounting->space = call->space;
+  call->accounting->request.space = call->accounting->space;
   frontend::etcd::Wiring wiring{*call->backend, deps_.wiring.executor, deps_.wiring.random, deps_.wiring.options};
   if (call->group != coord::kSystemGroup) wiring.options.space = call->group;
   const frontend::etcd::AuthOptions& auth = wiring.options.auth;
@@ -146,22 +193,33 @@ void Console::Identify(const SharedCall& call) {
   const bool is_administrator = auth.required && !frontend::etcd::NeedsEnabledUsers(auth, call->context.who);
   const auto privilege = is_administrator ? coord::Privilege::kAdmin : coord::Privilege::kStrictAdmin;
   call->backend->Admit(
-      call->context, privilege, lifetime_.Guard([this, call, is_administrator](const Status& admitted) {
+      call->context, privilege, lifetime_.Guard([this, call, is_administrator](const coord::AuthResult& result) {
+        call->accounting->request.caller = result.user;
         // A replica of an older version admits anyone to a space without users, even with kStrictAdmin.
-        call->request.root = admitted.ok() && (is_administrator || call->backend->cluster().auth_enabled);
+        call->request.root = result.status.ok() && (is_administrator || call->backend->cluster().auth_enabled);
         Authorize(call);
       }));
 }
 
 void Console::Authorize(const SharedCall& call) {
   using enum coord::Privilege;
-  if (call->request.root || HasConsulToken(*call)) return Dispatch(call);
+  if (call->request.root || HasConsulToken(*call)) return Admit(call);
   const bool strict = deps_.config.require_auth;
   const coord::Privilege privilege =
       call->request.route == kStatusRoute ? (strict ? kStrictAdmin : kAdmin) : (strict ? kStrictUser : kUser);
-  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call](const Status& admitted) {
-    admitted.ok() ? Dispatch(call) : call->done(admitted);
+  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call](const coord::AuthResult& result) {
+    if (result.status.ok()) return Admit(call);
+    call->done(result.status);
   }));
+}
+
+void Console::Admit(const SharedCall& call) {
+  requests::Request& request = call->accounting->request;
+  if (request.Admit()) return Dispatch(call);
+  request.on_admission = lifetime_.Guard([this, call](bool admitted) {
+    if (admitted) return Dispatch(call);
+    call->done(coord::errors::TooManyRequests());
+  });
 }
 
 // Consul's API verifies the token later. The secret of the anonymous token is public, so it does not count.

@@ -23,6 +23,7 @@
 #include "base/lifetime_guard.h"
 #include "coord/znode/feed.h"
 #include "frontend/etcd/common/wiring.h"
+#include "requests/request_gate.h"
 #include "server/console/data_request.h"
 #include "server/consul/port.h"
 #include "server/routing/space_endpoints.h"
@@ -40,6 +41,7 @@ class Console {
     std::function<consul::Port*()> consul;
     // Renders the status document, with the traffic of one space or of all.
     std::function<void(const std::optional<std::string>& space, JsonCallback done)> status;
+    requests::RequestGate& gate;
   };
 
   explicit Console(Dependencies deps);  // Registers itself with deps.spaces.
@@ -53,6 +55,7 @@ class Console {
   void ResolveSpace(const SharedCall& call);
   void Identify(const SharedCall& call);
   void Authorize(const SharedCall& call);
+  void Admit(const SharedCall& call);
   void Dispatch(const SharedCall& call);
   bool HasConsulToken(const Call& call) const;
   Status CheckPortIsReachable(const Call& call, coord::SpacePort::Wire protocol) const;

@@ -12,7 +12,9 @@ DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& 
       directory_(context.host.machine().consul(), authority,
                  {options.datacenter, options.node, settings.token, settings.only_passing,
                   [&host = context.host] { return host.catch_up_state().caught_up_once(); }}),
-      responder_(settings, directory_, context.random.Next()) {}
+      responder_(settings, directory_, context.random.Next()) {
+  responder_.AccountIn(reactor_.gate, options.acl.space);
+}
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
   ASSIGN_OR_RETURN(address.port,

@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "base/request_counters.h"
 #include "base/result.h"
 #include "coord/backend.h"
 #include "env/random.h"
@@ -23,6 +22,7 @@
 #include "net/reactor.h"
 #include "net/stream.h"
 #include "node/config/config.h"
+#include "requests/request_counters.h"
 
 namespace quorate::server::consul {
 

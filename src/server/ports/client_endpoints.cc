@@ -71,6 +71,9 @@ Status ClientEndpoints::Bind() {
 
 Status ClientEndpoints::Open(Dependencies deps) {
   deps_.emplace(std::move(deps));
+  requests_.queue.SetElectionTimeout(config_.election_ns);
+  top_service_.emplace(deps_->spaces.manager(), requests_);
+  traffic_settings_.emplace(config_.name, deps_->spaces.manager(), requests_.queue);
   StartFrontends();
   if (quarantined()) return Status::Ok();
   RETURN_IF_ERROR(OpenZooKeeper());
@@ -113,6 +116,8 @@ void ClientEndpoints::LogServing() const {
 
 void ClientEndpoints::Poll(std::uint64_t now) {
   reactors_->Poll(now);
+  top_service_->Tick();
+  traffic_settings_->Tick();
   access_->Poll(now);
   health_reporter_->Poll(now);
   leaders_.See(deps_->host.group().leadership().leader.value_or(ReplicaId()));
@@ -220,7 +225,7 @@ void ClientEndpoints::StartFrontends() {
   OpenAdminSocket(frontend_options);
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
-  reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options);
+  reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options, requests_);
   deps_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
   if (quarantined()) etcd_listener_->Close();
 }
@@ -278,7 +283,8 @@ void ClientEndpoints::StartConsole(const frontend::etcd::Options& options) {
                                                   {*backend_, executor_, random_, options},
                                                   machine().znodes(),
                                                   [this] { return consul_.get(); },
-                                                  status});
+                                                  status,
+                                                  gate_});
 }
 
 void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {

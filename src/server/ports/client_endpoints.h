@@ -23,6 +23,7 @@
 #include "monitor/metrics/traffic_meter.h"
 #include "net/server/listener.h"
 #include "node/process/descriptors.h"
+#include "requests/request_gate.h"
 #include "server/console/console.h"
 #include "server/consul/port.h"
 #include "server/ports/access_monitor.h"
@@ -36,6 +37,8 @@
 #include "server/services/cross_space_service.h"
 #include "server/services/old_site_fencer.h"
 #include "server/services/space_node.h"
+#include "server/traffic/top_service.h"
+#include "server/traffic/traffic_settings.h"
 #include "server/zookeeper/port.h"
 #include "sql/service/drivers_process.h"
 
@@ -57,7 +60,9 @@ class ClientEndpoints {
 
   ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors,
                   env::AsioExecutor& executor, net::Reactor& reactor)
-      : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {}
+      : config_(config), workers_(workers), descriptors_(descriptors), executor_(executor), reactor_(reactor) {
+    reactor_.gate = &gate_;
+  }
 
   // Reads the token keys, and checks that the --databases file is readable.
   Status LoadFlagFiles();
@@ -116,6 +121,10 @@ class ClientEndpoints {
   net::Reactor& reactor_;
   env::PosixClock clock_;
   env::OsRandom random_;
+  requests::NodeContext requests_{clock_, config_.slow_request_ns, config_.slow_apply_ns};
+  requests::RequestGate gate_{requests_, executor_};
+  std::optional<TopService> top_service_;
+  std::optional<TrafficSettings> traffic_settings_;
   std::optional<Dependencies> deps_;
   std::optional<CrossSpaceService> cross_space_service_;
   LeaderCount leaders_;

@@ -44,12 +44,13 @@ void Reactors::AddThread(std::string name, pthread_t thread) {
 // The listeners of one port refer to each other. So all workers are created before the first one starts, and Stop
 // destroys none until the last one has stopped.
 void Reactors::Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
-                     const frontend::etcd::Options& options) {
+                     const frontend::etcd::Options& options, requests::NodeContext& requests) {
   if (port_ == nullptr) return;
   while (workers_.size() < workers) {
     frontend::etcd::Options own = options;
     own.requests = registry.traffic().NewCounters(coord::kSystemGroup, coord::kDefaultSpace, ClientProtocol::kEtcd);
-    workers_.push_back(std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, registry, own));
+    workers_.push_back(
+        std::make_unique<WorkerThread>(workers_.size() + 1, hub_, *port_, main_http, registry, own, requests));
   }
   for (const auto& worker : workers_) {
     const std::string name = std::string("edge-").append(std::to_string(threads_.size()));

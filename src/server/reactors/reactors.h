@@ -15,6 +15,7 @@
 #include "frontend/etcd/common/wiring.h"
 #include "monitor/metrics/thread_counters.h"
 #include "net/server/listener.h"
+#include "requests/request_gate.h"
 #include "worker/main_thread_hub.h"
 
 namespace quorate::server {
@@ -32,7 +33,7 @@ class Reactors final : public ThreadCounters {
   // Starts the worker threads. Call it before the port accepts connections. The workers forward plain HTTP requests to
   // `main_http` on the main thread.
   void Start(std::size_t workers, net::HttpService& main_http, SpaceRegistry& registry,
-             const frontend::etcd::Options& options);
+             const frontend::etcd::Options& options, requests::NodeContext& requests);
   // Calls `on_stall` on another thread in each interval in which an event loop is stalled. Call it after Start.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
   std::uint64_t stalled_ns() const override;

@@ -17,8 +17,10 @@ frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, worker::F
 }  // namespace
 
 WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port,
-                           net::HttpService& main_http, SpaceRegistry& registry, const frontend::etcd::Options& options)
+                           net::HttpService& main_http, SpaceRegistry& registry, const frontend::etcd::Options& options,
+                           requests::NodeContext& requests)
     : main_http_(main_http),
+      gate_(requests, executor_),
       // The listener is destroyed before the frontend, so this hook must not use it after Stop.
       backend_(hub, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
@@ -27,6 +29,7 @@ WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::
       space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry,
                     &backend_.bridge(), number),
       listener_(reactor_, port.limits(), &space_router_, this) {
+  reactor_.gate = &gate_;
   port.ShareWith(listener_);
 }
 

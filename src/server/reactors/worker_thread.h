@@ -15,6 +15,7 @@
 #include "env/posix/os_random.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "net/server/listener.h"
+#include "requests/request_gate.h"
 #include "server/routing/space_router.h"
 #include "worker/worker_backend.h"
 
@@ -25,7 +26,7 @@ class WorkerThread final : private net::HttpService {
   // `port` accepts the connections and passes some of them to this worker. `main_http` answers the forwarded HTTP
   // requests. Workers are numbered from 1.
   WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::Listener& port, net::HttpService& main_http,
-               SpaceRegistry& registry, const frontend::etcd::Options& options);
+               SpaceRegistry& registry, const frontend::etcd::Options& options, requests::NodeContext& requests);
 
   std::thread::native_handle_type Start(const std::string& name);
   // Flushes the responses that the main thread has already produced, closes all connections, and joins the thread.
@@ -43,6 +44,7 @@ class WorkerThread final : private net::HttpService {
   net::HttpService& main_http_;
   env::AsioExecutor executor_;
   env::OsRandom random_;
+  requests::RequestGate gate_;
   net::Reactor reactor_{executor_.context(), net::Reactor::SystemCalls::kShared};
   bool serving_ = true;
   worker::WorkerBackend backend_;

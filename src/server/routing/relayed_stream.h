@@ -37,6 +37,7 @@ class RelayedStream final : public net::Stream {
   void Close() override;
   bool EndWrites() override;
   std::string peer() const override { return peer_; }
+  bool is_relayed() const override { return true; }
   std::string certificate_name() const override { return certificate_name_; }
 
  private:

@@ -22,7 +22,8 @@ void SpaceRegistry::Resolve(const std::string& name, std::function<void(ResolveR
     const std::shared_ptr<Handle> handle = handles_.at(*group);
     handle->last_resolved_ns = context_.now_ns();
     if (backends_.ServedBy(*group)) return done(handle);
-    backends_.Find(*group)->Admit({}, coord::Privilege::kNone, [handle, done](const Status&) { done(handle); });
+    backends_.Find(*group)->Admit({}, coord::Privilege::kNone,
+                                  [handle, done](const coord::AuthResult&) { done(handle); });
   });
 }
 

@@ -121,6 +121,10 @@ std::unique_ptr<net::HttpHandler> SpaceRouter::OpenConsole(net::HttpRequest& req
     return handler;
   }
   ConsoleRequest call{request, exchange.peer(), *bound};
+  if (requests::Request* description = exchange.request(); description != nullptr && description->active()) {
+    call.http.headers.emplace_back("user-agent", description->client().user_agent);
+    description->Discard();  // The console accounts for the request on the main thread, where it learns the caller.
+  }
   if (IsConsoleDataPath(request.target)) {
     ServeConsoleData(call, kConsoleDataResponseBytes, exchange, handler->lifetime.token());
   } else {

@@ -8,8 +8,8 @@
 
 #include "base/time_units.h"
 #include "server/services/backup_pins.h"
-#include "server/services/backup_relay.h"
 #include "server/services/deleted_spaces.h"
+#include "server/services/node_relay.h"
 #include "server/services/space_messages.h"
 #include "spaces/manager/space_restorer.h"
 
@@ -42,7 +42,7 @@ spaces::Done AfterAll(std::size_t count, spaces::Done done) {
   };
 }
 
-spaces::Done ReplyWhenDone(BackupRelay::ReplyFn reply) {
+spaces::Done ReplyWhenDone(NodeRelay::ReplyFn reply) {
   return [reply = std::move(reply)](const Status& status) { status.ok() ? reply(std::string()) : reply(status); };
 }
 
@@ -91,8 +91,8 @@ class BackupServiceImpl final : public BackupService {
   }
 
  private:
-  using ReplyFn = BackupRelay::ReplyFn;
-  using MessageType = BackupRelay::MessageType;
+  using ReplyFn = NodeRelay::ReplyFn;
+  enum MessageType : NodeRelay::MessageType { kPin = 2, kRenew = 3, kRead = 4, kListDeleted = 5, kUnpin = 6 };
   using Context = coord::RequestContext;
 
   template <class Request>
@@ -298,7 +298,7 @@ class BackupServiceImpl final : public BackupService {
 
   // ---- On the node that holds the data
 
-  void HandleRelayedRequest(MessageType type, const std::string& encoded, const ReplyFn& reply) {
+  void HandleRelayedRequest(NodeRelay::MessageType type, const std::string& encoded, const ReplyFn& reply) {
     v1::ReadPartRequest request;
     if (!request.ParseFromString(encoded)) return reply(MalformedCall());
     const auto send_chunk = [reply](const Result<BackupPartStream::Chunk>& chunk) {
@@ -320,7 +320,7 @@ class BackupServiceImpl final : public BackupService {
       case MessageType::kUnpin:
         type == MessageType::kRenew ? pins_.Renew(pin) : pins_.Unpin(pin);
         return reply(std::string());
-      case MessageType::kReply:
+      default:
         break;
     }
     reply(MalformedCall());
@@ -334,7 +334,8 @@ class BackupServiceImpl final : public BackupService {
   BackupPins pins_{manager_};
   DeletedSpaces deleted_{manager_};
   spaces::SpaceRestorer restorer_{manager_};
-  BackupRelay relay_{space_context_, std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
+  NodeRelay relay_{space_context_, spaces::Channel::kBackups,
+                   std::bind_front(&BackupServiceImpl::HandleRelayedRequest, this)};
   std::map<std::uint64_t, std::uint64_t> pin_renewed_ns_;  // For each pin, when kRenew was last broadcast.
 };
 

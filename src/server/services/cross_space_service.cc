@@ -189,10 +189,15 @@ class CrossSpaceService::Impl {
                                     });
     }
     const std::shared_ptr<coord::Backend> backend = spaces_.Find(parts[index].group);
-    backend->Admit({call->transaction.deadline_ns, parts[index].credential}, coord::Privilege::kStrictUser,
-                   lifetime_.Guard([this, call, index, backend, next = std::move(next)](const Status& admitted) {
-                     admitted.ok() ? AuthorizeParts(call, index + 1, next) : call->reply(admitted);
-                   }));
+    backend->Admit(
+        {call->transaction.deadline_ns, parts[index].credential}, coord::Privilege::kStrictUser,
+        lifetime_.Guard([this, call, index, backend, next = std::move(next)](const coord::AuthResult& result) {
+          if (result.status.ok()) {
+            AuthorizeParts(call, index + 1, next);
+          } else {
+            call->reply(result.status);
+          }
+        }));
   }
 
   void ReserveResponseSpace(const Call& call, std::function<void()> next) {

@@ -200,6 +200,7 @@ health::Findings CheckSpaces(const v1::ListSpacesResponse& list, std::int64_t wa
     findings.push_back({problem->severity, health::Check::kSpaces, "",
                         health::Concat(NameSpaces(names), ": ", problem->description),
                         RemediesFor(*problem, *examples.at(problem))});
+    if (problem->remedy == nullptr) findings.back().full_space = examples.at(problem)->settings().name();
   }
   return findings;
 }

@@ -27,7 +27,7 @@ class PortImpl final : public Port {
         settings_(*context.config.zookeeper),
         service_(ServiceOptions(), MakeHooks(),
                  {context.backend, context.host.machine().znodes(), context.executor, context.clock, context.random,
-                  context.requests}) {}
+                  context.requests, context.reactor.gate}) {}
   ~PortImpl() override {
     for (const auto& acceptor : acceptors_) acceptor->Close();
   }

@@ -10,7 +10,6 @@
 #include <set>
 #include <string>
 
-#include "base/request_counters.h"
 #include "base/result.h"
 #include "coord/backend.h"
 #include "env/random.h"
@@ -18,6 +17,7 @@
 #include "net/reactor.h"
 #include "net/stream.h"
 #include "node/config/config.h"
+#include "requests/request_counters.h"
 
 namespace quorate::server::zookeeper {
 

@@ -65,6 +65,7 @@ void Socket::SetSubject(const std::string& subject) {
 
 void Socket::Serve(frontend::zookeeper::Service& service) {
   connection_ = service.Accept(stream_->peer(), [self = shared_from_this()] { self->Wake(); });
+  if (connection_ != nullptr) connection_->client().is_relayed = stream_->is_relayed();
   ReadIfWanted();
 }
 

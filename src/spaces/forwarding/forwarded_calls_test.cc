@@ -34,7 +34,8 @@ class ForwardedCallsTest : public ForwardingTest {
 
 TEST_F(ForwardedCallsTest, CallCarriesTheSeenIndexTheRemainingTimeAndTheUser) {
   Receive(1, Type::kView, kNoId, ViewOf(1, 50));
-  space_->Admit(user_, coord::Privilege::kUser, Record("admit"));
+  space_->Admit(user_, coord::Privilege::kUser,
+                [record = Record("admit")](const auto& result) { record(result.status); });
   EXPECT_EQ(Trace(kSecond), "n1 admit#1");
   EXPECT_EQ(last_body_, Encode(LogIndex(50), 7 * kSecond, user_, coord::Privilege::kUser));
   Receive(1, Type::kLockWaitAccepted, 1);

@@ -164,7 +164,10 @@ void ForwardingServer::OnCall(const Call& call, MessageType type, WireCodec& in)
       return CatchUp(call, true, IfServing(call, [reply] { reply({}); }));
     case MessageType::kAdmit:
       if (auto right = coord::Privilege::kAdmin; in.Get(&right)) {
-        CatchUp(call, false, IfServing(call, [=, this] { backend().Admit(call.context, right, reply); }));
+        const auto reply_with_user = [call](const coord::AuthResult& result) {
+          call.Reply(result.status, result.user.empty() ? "" : Encode(result.user));
+        };
+        CatchUp(call, false, IfServing(call, [=, this] { backend().Admit(call.context, right, reply_with_user); }));
       }
       return;
     case MessageType::kMoveLeader:

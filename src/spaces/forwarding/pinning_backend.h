@@ -33,7 +33,7 @@ class PinningBackend final : public coord::Backend {
   void Read(const Context& context, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
     space_->Read(context, std::move(query), PinUntilCalled(std::move(done)));
   }
-  void Admit(const Context& context, coord::Privilege right, std::function<void(Status)> done) override {
+  void Admit(const Context& context, coord::Privilege right, std::function<void(coord::AuthResult)> done) override {
     space_->Admit(context, right, PinUntilCalled(std::move(done)));
   }
   coord::WatchHandle Watch(const Context& context, coord::WatchRequest request, coord::WatchSink* sink,

@@ -194,9 +194,15 @@ void SpaceBackend::ReadIfSmall(coord::RequestContext context, bool serializable,
   }
 }
 
-void SpaceBackend::Admit(const coord::RequestContext& context, coord::Privilege right, Done done) {
+void SpaceBackend::Admit(const coord::RequestContext& context, coord::Privilege right,
+                         std::function<void(coord::AuthResult)> done) {
   if (coord::Backend* local = UpToDateLocalBackend()) return local->Admit(context, right, std::move(done));
-  Forward(MessageType::kAdmit, context, Encode(right), std::move(done));
+  calls_.Add({MessageType::kAdmit, context, Encode(right),
+              [done = std::move(done)](const Status& status, WireCodec& in, NodeId) {
+                coord::AuthResult result{status};
+                if (in.decoding() && !in.in()->AtEnd()) in(result.user);  // An older node sends no name.
+                done(std::move(result));
+              }});
 }
 
 void SpaceBackend::AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,

@@ -56,7 +56,8 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   void ReadBarrier(const coord::RequestContext& context, Done done) override;
   void Read(const coord::RequestContext& context, coord::Query query,
             std::function<void(Result<coord::Answer>)> done) override;
-  void Admit(const coord::RequestContext& context, coord::Privilege right, Done done) override;
+  void Admit(const coord::RequestContext& context, coord::Privilege right,
+             std::function<void(coord::AuthResult)> done) override;
   coord::WatchHandle Watch(const coord::RequestContext& context, coord::WatchRequest request, coord::WatchSink* sink,
                            std::function<void(Result<Revision>)> created) override {
     return watches_.Add(context, std::move(request), sink, std::move(created));

@@ -17,7 +17,8 @@ TEST_F(SpaceBackendTest, UpToDateLocalReplicaIsCalledDirectly) {
   Open(2);
   StartGet();
   space_->ReadIfSmall({}, true, RangeOf("k"), Record("small"));
-  space_->Admit({}, coord::Privilege::kAdmin, Record("admit"));
+  space_->Admit({}, coord::Privilege::kAdmin,
+                [record = Record("admit")](const auto& result) { record(result.status); });
   EXPECT_EQ(trace_, "get: ok, small: ok, admit: ok");
   EXPECT_EQ(replica(2, a_)->stats().reads, 2u);
   const coord::Command erase{{}, coord::DeleteRangeRequest{"k", ""}};

@@ -172,10 +172,18 @@ static constexpr auto ResponseSerializers(coord::Kinds<Each...>) {
   return std::array{&SerializeAs<typename Each::Response, coord::ResponseBody>...};
 }
 
+// The times end a message, where an older node ignores them. Times too short for the log are left out.
+static void Serialize(WireCodec& wire, WorkTimes& times) {
+  constexpr std::uint64_t kReportedMinNs = 100'000;
+  const bool present = wire.decoding() ? !wire.in()->AtEnd() : times.apply_ns + times.disk_ns >= kReportedMinNs;
+  if (present) wire(times.apply_ns, times.disk_ns);
+}
+
 void Serialize(WireCodec& wire, coord::CommandOutcome& outcome) {
   static constexpr auto kSerializers = ResponseSerializers(coord::AllKinds());
   wire(outcome.status, outcome.index, outcome.revision);
   if (outcome.status.ok()) kSerializers.at(outcome.kind)(wire, outcome.body);
+  Serialize(wire, outcome.times);
 }
 
 // ---- queries and their answers
@@ -279,6 +287,7 @@ void Serialize(WireCodec& wire, coord::Query& query) {
 void Serialize(WireCodec& wire, coord::Answer& answer) {
   wire(answer.revision);
   SerializeAlternative(wire, answer.body.index(), answer.body);
+  Serialize(wire, answer.times);
 }
 
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "base/limits/log_topics.h"
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/time_units.h"
@@ -125,6 +126,8 @@ void LeaderPlacer::TransferToFirstReady(GroupId group, const std::vector<NodeId>
       return coord::IsSameNode(report.replica, node) && report.is_serving && report.applied >= applied;
     });
   });
+  LogDecision("group " + std::to_string(group.value) + " should be led by a preferred node, and " +
+              (target == targets.end() ? "none" : "one") + " has caught up");
   const auto found = groups_.find(group);
   if (target == targets.end() || found == groups_.end() || !AppliedIfLeading(group)) return;
   GroupState& state = found->second;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/limits/log_topics.h"
 #include "base/log.h"
 #include "base/time_units.h"
 
@@ -100,7 +101,10 @@ void ReplicaRepairer::RunRepairPass() {
       if (!IsMajorityReachable(row.desired, all_nodes)) last_pass_changes_ = 0;  // Check again as time passes.
     }
     if (row.phase != coord::Space::Phase::kServing || moving >= context_.table().policy().moves_at_once) continue;
-    if (!row.moving() && !IsMajorityReachable(row.voters, all_nodes)) continue;  // It cannot add a replica.
+    if (!row.moving() && !IsMajorityReachable(row.voters, all_nodes)) {
+      LogDecision("space " + row.name + " cannot get a new replica, because most of its voters are unreachable");
+      continue;
+    }
     coord::Space space = row;
     if (!FixPlacement(space, all_nodes)) continue;
     ++moving;

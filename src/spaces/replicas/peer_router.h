@@ -37,7 +37,8 @@ enum class Channel : std::uint8_t {
   kTransactions = 5,
   kBackups = 6,
   kRelay = 7,
-  kAudit = 8
+  kAudit = 8,
+  kTraffic = 9
 };
 
 class ChannelListener {

@@ -276,6 +276,8 @@ TEST_F(UnfinishedUpgradeTest, RowsWithNewSettingsAreRefusedUntilTheUpgradeIsFini
   EXPECT_EQ(TextOf(PutRow(space)), "ok");
   EXPECT_EQ(TextOf(PutRow(policy)), "ok");
   EXPECT_FALSE(PutRow(space).ok()) << "the row has changed since it was read";
+  policy.rate_limits = {{.space = "a", .requests_per_second = 1}};
+  EXPECT_TRUE(TextOf(PutRow(policy)).starts_with("quorate: rate limits can be set only when"));
 }
 
 }  // namespace

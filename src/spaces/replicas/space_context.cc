@@ -3,9 +3,20 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.h"
+#include "base/limits/log_topics.h"
 #include "coord/space/rows.h"
 
 namespace quorate::spaces {
+namespace {
+
+std::string ReplicaIdsText(const std::vector<ReplicaId>& replicas) {
+  std::string text;
+  for (const ReplicaId replica : replicas) text.append(text.empty() ? "" : ",").append(Hex(replica.value));
+  return text;
+}
+
+}  // namespace
 
 SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options) {
   constexpr std::uint64_t kMiB = 1 << 20;
@@ -56,6 +67,8 @@ void SpaceContext::Put(coord::Space space, Done done) const {
         "quorate: a space can have its own compaction setting, CA or leader zones only when every member is upgraded, "
         "and the upgrade is finished (quorate upgrade finish)"));
   }
+  LogDecision("space " + space.name + " (group " + std::to_string(space.group.value) + ") has the voters " +
+              ReplicaIdsText(space.voters) + ", and should have " + ReplicaIdsText(space.desired));
   ++space.version;
   ProposeAsServer(system_group.backend(), coord::PutSpace{coord::EncodeRow(space)}, std::move(done));
 }
@@ -66,9 +79,10 @@ void SpaceContext::Erase(const coord::Space& space, Done done) const {
 
 void SpaceContext::Put(coord::PlacementPolicy policy, Done done) const {
   if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(policy))) {
+    const std::string settings = policy.rate_limits.empty() ? "roles and leader zones" : "rate limits";
     return done(Status::FailedPrecondition(
-        "quorate: roles and leader zones can be set only when every member is upgraded, and the upgrade is finished "
-        "(quorate upgrade finish)"));
+        "quorate: " + settings +
+        " can be set only when every member is upgraded, and the upgrade is finished (quorate upgrade finish)"));
   }
   ++policy.version;
   ProposeAsServer(system_group.backend(), coord::PutPolicy{coord::EncodeRow(policy)}, std::move(done));

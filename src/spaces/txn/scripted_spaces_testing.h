@@ -57,7 +57,7 @@ class ScriptedSpacesTest : public ClusterTest, public coord::SpaceProvider {
       view.auth_enabled = group != coord::kSystemGroup;
       return view;
     }
-    void Admit(Context, coord::Privilege, Done) override {}
+    void Admit(Context, coord::Privilege, std::function<void(coord::AuthResult)>) override {}
     coord::WatchHandle Watch(Context, coord::WatchRequest, coord::WatchSink*,
                              std::function<void(Result<Revision>)>) override {
       return {};

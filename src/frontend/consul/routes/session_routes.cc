@@ -2,6 +2,7 @@
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "frontend/consul/call.h"
+#include "frontend/consul/description.h"
 #include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
 
@@ -43,6 +44,7 @@ Status CreateSession(Call& call) {
     return Error("Invalid Behavior setting '" + behaviour + "'");
   RETURN_IF_ERROR(ValidateTtl(session, call.options().session_ttl_min_ns));
   session.id = NewUuid(call.api.group().random);
+  TrackSession(session, call.description());
   return call.Write({Op(Verb::kSet, session)}, Call::RespondWithId(session.id));
 }
 
@@ -51,6 +53,7 @@ Status ChangeSession(Call& call, Verb verb, Call::OutcomeHandler then) {
   const Session* session = call.store().Find<Session>(Lower(call.request.name));
   if (session != nullptr) RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kSession, session->node));
   if (session == nullptr && call.options().acl.enabled) return then(call, {});
+  if (session != nullptr) TrackSession(verb == Verb::kRenew ? *session : Session{session->id}, call.description());
   return call.Write({Op(verb, Session{call.request.name})}, std::move(then));
 }
 

@@ -6,6 +6,7 @@
 
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/errors.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -14,11 +15,13 @@ constexpr std::size_t kHeldBytesMax = 2 << 20;  // of a call that waits: as much
 
 // A stream's requests are judged one by one.
 coord::Privilege RightOf(Rule rule) {
-  if (rule == Rule::kAnyone || rule == Rule::kStream) return coord::Privilege::kNone;
+  if (rule == Rule::kAnyone) return coord::Privilege::kNameOnly;
+  if (rule == Rule::kStream) return coord::Privilege::kNone;
   return rule == Rule::kUser || rule == Rule::kKeys ? coord::Privilege::kUser : coord::Privilege::kAdmin;
 }
 
 coord::Privilege StrictRightOf(Rule rule) {
+  if (rule == Rule::kAnyone) return coord::Privilege::kNameOnly;
   return rule == Rule::kAdmin ? coord::Privilege::kStrictAdmin : coord::Privilege::kStrictUser;
 }
 
@@ -82,7 +85,7 @@ class WaitingHandler final : public net::CallHandler {
 
 std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open) {
   std::shared_ptr<CallAuth> who;
-  if (rule != Rule::kAnyone) who = Identify(call);
+  if (rule != Rule::kAnyone || auth_enabled) who = Identify(call);
   if (who == nullptr && (!(auth_enabled || wiring_.options.auth.required) || rule == Rule::kAnyone)) {
     return open(call, rule == Rule::kStream ? std::make_shared<CallAuth>() : nullptr);
   }
@@ -90,10 +93,14 @@ std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, n
   coord::RequestContext context;
   context.deadline_ns = call.deadline_ns();
   context.who = who->GetCredential();
-  auto admission = std::make_shared<Admission>(std::move(who), std::move(open), call);
+  auto admission = std::make_shared<Admission>(rule == Rule::kAnyone ? nullptr : std::move(who), std::move(open), call);
   const coord::Privilege right =
       NeedsEnabledUsers(wiring_.options.auth, context.who) ? StrictRightOf(rule) : RightOf(rule);
-  wiring_.backend.Admit(context, right, [admission](const Status& may) { admission->Answer(may); });
+  wiring_.backend.Admit(context, right, [admission, rule](coord::AuthResult result) {
+    requests::Request* const request = admission->call == nullptr ? nullptr : admission->call->request();
+    if (request != nullptr) request->caller = std::move(result.user);
+    admission->Answer(rule == Rule::kAnyone ? Status() : result.status);
+  });
   if (admission->handler != nullptr) return std::move(admission->handler);
   return std::make_unique<WaitingHandler>(std::move(admission));
 }

@@ -95,6 +95,8 @@ void UnaryHandler::OnHalfClose() {
 }
 
 bool ParseRequest(std::string_view message, google::protobuf::MessageLite* request, const Reply& reply) {
+  // This parser is faster, but its limit on nesting is too low for some transactions.
+  if (request->ParseFromArray(message.data(), static_cast<int>(message.size()))) return true;
   google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(message.data()),
                                                static_cast<int>(message.size()));
   input.SetRecursionLimit(kMessageDepthMax);

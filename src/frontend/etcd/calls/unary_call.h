@@ -18,6 +18,7 @@
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/common/wiring.h"
 #include "net/http/grpc_server.h"
+#include "requests/request.h"
 
 namespace google::protobuf {
 class MessageLite;
@@ -42,6 +43,10 @@ class Reply {
   // Runs `resume` once the client has read most of what was sent, or never if the call ends first.
   void WhenWritable(std::function<void()> resume) const;
   void Fail(const Status& status) const;
+  requests::Request* request() const { return live() ? state_->call->request() : nullptr; }
+  void AddWork(const WorkTimes& times) const {
+    if (requests::Request* described = request()) described->AddWork(times);
+  }
   coord::RequestContext context() const;             // REQUIRES live()
   bool ShowFences(coord::Envelope* envelope) const;  // the same; false: they are none, and the call has failed
   // If the request or the listener bounds the age of a serializable read, puts that bound into context() and clears
@@ -155,6 +160,7 @@ void ProposeThen(coord::Backend& backend, coord::CommandBody&& body, const Reply
                   [reply, answer = std::move(answer)](const Result<coord::CommandOutcome>& outcome) {
                     if (!reply.live()) return;
                     if (!outcome.ok()) return reply.Fail(outcome.status());
+                    reply.AddWork(outcome->times);
                     if (!outcome->status.ok()) return reply.Fail(outcome->status);
                     answer(*outcome);
                   });

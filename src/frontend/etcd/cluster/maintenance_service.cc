@@ -77,8 +77,8 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
   if (is_get) return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);
   const coord::AlarmRequest change{wire.action() == etcdserverpb::AlarmRequest::ACTIVATE,
                                    {ReplicaId(wire.memberid()), type}};
-  wiring_.backend.Admit(reply.context(), coord::Privilege::kAdmin, [=, this](const quorate::Status& authorized) {
-    if (!authorized.ok()) return reply.Fail(authorized);
+  wiring_.backend.Admit(reply.context(), coord::Privilege::kAdmin, [=, this](const coord::AuthResult& result) {
+    if (!result.status.ok()) return reply.Fail(result.status);
     if (!reply.live()) return;
     if (type == coord::AlarmType::kNone) {
       return WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, list);

@@ -4,6 +4,7 @@
 #include "base/quantities.h"
 #include "coord/errors.h"
 #include "frontend/etcd/common/passwords.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -32,6 +33,10 @@ std::optional<Limit> LimitThatRefused(const Status& status) {
 void FinishCall(net::ServerCall& call, const Status& status) {
   const std::optional<Limit> limit = status.ok() ? std::nullopt : LimitThatRefused(status);
   if (limit) CountRefusal(*limit, call.peer());
+  const coord::Reason reason = coord::ReasonOf(status);
+  const bool is_denied = reason == coord::Reason::kUserNameEmpty || reason == coord::Reason::kAuthFailed ||
+                         status.message() == UserWithoutPassword().message();
+  if (is_denied && call.request() != nullptr) call.request()->denied = true;  // Their status codes do not say so.
   call.Finish(status);
 }
 

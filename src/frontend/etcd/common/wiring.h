@@ -12,11 +12,11 @@
 #include <string>
 
 #include "base/etcd_version.h"
-#include "base/request_counters.h"
 #include "coord/backend.h"
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/common/passwords.h"
+#include "requests/request_counters.h"
 #include "worker/fast_path.h"
 
 namespace quorate::frontend::etcd {

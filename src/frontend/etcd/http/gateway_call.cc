@@ -15,6 +15,7 @@
 #include "frontend/json/writer.h"
 #include "net/http/grpc.h"
 #include "net/reactor.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -216,7 +217,6 @@ void GatewayCall::OnWritable() {
 
 void GatewayCall::OnDone() {
   state_.finished = true;
-  counted_.End(StatusCode::kCancelled);
   CancelTimer();
   HandlerDone();
 }
@@ -281,7 +281,6 @@ void GatewayCall::Finish(const Status& status) {
   if (state_.finished) return;
   if (!status.ok()) return Fail(status);
   state_.finished = true;
-  counted_.End(StatusCode::kOk);
   net::HttpResponse response = WithUnknownFields(Success());
   if (!method_.gives_stream && !state_.begun) {
     response.body = answer_.has_value() ? std::move(*answer_) : "{}";
@@ -293,7 +292,7 @@ void GatewayCall::Finish(const Status& status) {
 
 void GatewayCall::Fail(const Status& status) {
   if (std::exchange(state_.finished, true)) return;
-  counted_.End(status.code());
+  if (request() != nullptr) request()->outcome = status.code();
   if (!state_.begun) return exchange_.Respond(WithUnknownFields(ErrorResponse(status)));
   if (!method_.gives_stream) {
     exchange_.Abort();

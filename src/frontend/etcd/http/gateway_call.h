@@ -17,7 +17,6 @@
 #include <string>
 #include <string_view>
 
-#include "base/request_counters.h"
 #include "env/executor.h"
 #include "frontend/etcd/calls/local_call.h"
 #include "frontend/etcd/http/unknown_fields.h"
@@ -72,7 +71,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   std::string peer() const override { return exchange_.peer(); }
   std::string certificate_name() const override { return certificate_name_; }
   const net::ConnectionOrigin* entrance() const override { return exchange_.entrance(); }
-  void CountIn(std::shared_ptr<RequestCounter>&& counter) override { counted_.Start(std::move(counter)); }
+  requests::Request* request() override { return exchange_.request(); }
 
  private:
   Status SetDeadline();
@@ -96,7 +95,6 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   net::HttpExchange& exchange_;
   env::Executor& executor_;
   std::unique_ptr<net::CallHandler> handler_;
-  CountedRequest counted_;
   std::size_t read_ = 0;  // of the body
   std::optional<std::string> answer_;
   std::string open_list_;  // If the last part was a list that the next may continue, the text before its first element.

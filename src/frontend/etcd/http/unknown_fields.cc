@@ -57,6 +57,11 @@ constexpr LikelyMistake kLikelyMistakes[] = {
     {"quorate.v1.FleetPolicyRequest", "replace_after_ms", "replace_after"},
     {"quorate.v1.FleetPolicyRequest", "drain", "draining"},
     {"quorate.v1.PinRequest", "name", "space,spaces"},
+    {"quorate.v1.RateLimit", "caller", "user,client"},
+    {"quorate.v1.RateLimit", "address", "host,ip"},
+    {"quorate.v1.RateLimit", "requests_per_second", "requests,rate"},
+    {"quorate.v1.RateLimit", "bytes_per_second", "bytes"},
+    {"quorate.v1.RateLimit", "report_only", "dry_run"},
     // These messages of etcd are checked only where they are nested in Quorate's.
     {"etcdserverpb.Compare", "result", "op,operator"},
     {"etcdserverpb.Compare", "target", ""},

@@ -6,10 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "base/time_units.h"
 #include "coord/checks.h"
 #include "coord/errors.h"
-#include "coord/plan.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/kv/wire_encoder.h"
@@ -48,49 +46,11 @@ void WithCapacityFor(std::uint64_t bytes, const Reply& reply, Start start) {
   });
 }
 
-// Returns the size of a large write, and 0 for any other.
-std::uint64_t LargeWriteBytes(const coord::CommandBody& body) {
-  constexpr std::uint64_t kSmallWriteBytes = 16 << 10;
-  const std::uint64_t bytes = coord::Plan(body).added_bytes();
-  return bytes > kSmallWriteBytes ? bytes : 0;
-}
-
-// etcd limits only the number of pending writes, so its clients do not expect a burst of large ones to be refused. Such
-// a refusal has no effect, so the write is repeated for up to five seconds.
-void ProposeLargeWrite(const Wiring& wiring, const std::shared_ptr<const coord::CommandBody>& body, const Reply& reply,
-                       const std::function<void(const coord::CommandOutcome&)>& answer, std::uint64_t waited_ns = 0) {
-  constexpr std::uint64_t kWaitMaxNs = 5 * kSecond;
-  coord::Command command{.envelope = {}, .body = *body};
-  if (!reply.ShowFences(&command.envelope)) return;
-  const auto done = [&wiring, body, reply, answer, waited_ns](const Result<coord::CommandOutcome>& outcome) {
-    if (!reply.live()) return;
-    const Status status = outcome.ok() ? outcome->status : outcome.status();
-    if (status.ok()) {
-      answer(*outcome);
-    } else if (coord::ReasonOf(status) != coord::Reason::kTooManyRequests || waited_ns >= kWaitMaxNs) {
-      reply.Fail(status);
-    } else {
-      if (waited_ns == 0) reply.Reserve(LargeWriteBytes(*body));  // This slows the client down, and bounds the memory.
-      const std::uint64_t delay_ns = 50 * kMillisecond + waited_ns / 4;
-      wiring.executor.After(delay_ns, [&wiring, body, reply, answer, total_ns = waited_ns + delay_ns] {
-        if (reply.live()) ProposeLargeWrite(wiring, body, reply, answer, total_ns);
-      });
-    }
-  };
-  wiring.backend.Propose(reply.context(), std::move(command), done);
-}
-
-template <class Answer>
-void ProposeWrite(const Wiring& wiring, coord::CommandBody&& body, const Reply& reply, Answer answer) {
-  if (LargeWriteBytes(body) == 0) return ProposeThen(wiring.backend, std::move(body), reply, std::move(answer));
-  ProposeLargeWrite(wiring, std::make_shared<coord::CommandBody>(std::move(body)), reply, std::move(answer));
-}
-
 template <class Answer>
 void ProposeWithCapacity(const Wiring& wiring, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
                          const Answer& answer) {
   WithCapacityFor(bytes, reply, [&wiring, body = std::move(body), reply, answer]() mutable {
-    ProposeWrite(wiring, std::move(body), reply, answer);
+    ProposeThen(wiring.backend, std::move(body), reply, answer);
   });
 }
 
@@ -110,8 +70,8 @@ void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody bo
 // If the command's response contains stored values, the command is proposed only once the connection has capacity.
 template <class Answer>
 void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
-  if (!coord::ReadsValues(body)) return ProposeWrite(wiring_, std::move(body), reply, std::move(answer));
-  if (worker::FastPath* shortcuts = wiring_.options.shortcuts; shortcuts != nullptr && LargeWriteBytes(body) == 0) {
+  if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
+  if (worker::FastPath* shortcuts = wiring_.options.shortcuts) {
     coord::Command command{.envelope = {}, .body = std::move(body)};
     if (!reply.ShowFences(&command.envelope)) return;
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto result) {
@@ -121,6 +81,7 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
       }
       const auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
       if (!outcome.ok()) return reply.Fail(outcome.status());
+      reply.AddWork(outcome->times);
       outcome->status.ok() ? answer(*outcome) : reply.Fail(outcome->status);
     });
   }
@@ -139,6 +100,7 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     PendingRead(Query&& read_query, Reply client_reply, Answer&& then)
         : query(std::move(read_query)), reply(std::move(client_reply)), answer(std::move(then)) {}
     void Done(const Result<coord::Answer>& read) const {
+      if (read.ok()) reply.AddWork(read->times);
       if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
     }
     Query query;

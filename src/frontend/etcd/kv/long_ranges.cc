@@ -55,6 +55,7 @@ void LongRanges::ReadWhole(const TaskPtr& task) {
     if (!read.ok()) {
       task->reply.Fail(read.status());
     } else if (task->reply.live()) {
+      task->reply.AddWork(read->times);
       etcdserverpb::ResponseHeader header;
       FillHeader(wiring_.backend, read->revision, &header);
       task->reply.SendEncoded(EncodeRangeResponse(header, std::get<coord::RangeAnswer>(read->body).range));
@@ -82,6 +83,7 @@ void LongRanges::OnPart(const TaskPtr& task, const Result<RangeReader::Part>& pa
     }
     return End();
   }
+  reply.AddWork(part->times);
   if (const Status added = AddPart(part->kvs, task.get()); !added.ok()) {
     reply.Fail(added);
     return End();

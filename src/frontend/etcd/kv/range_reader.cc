@@ -46,7 +46,7 @@ void RangeReader::Next(const coord::RequestContext& context, const coord::PageLi
     taken_ += static_cast<std::int64_t>(part.range.kvs.size());
     count_ += part.range.count;
     rest_.key = part.next_key;
-    done(Part{std::move(part.range.kvs), part.next_key.empty()});
+    done(Part{std::move(part.range.kvs), part.next_key.empty(), read->times});
   });
 }
 

@@ -23,6 +23,7 @@ class RangeReader {
   struct Part {
     std::vector<store::KeyValue> kvs;
     bool last = false;
+    WorkTimes times = {};
   };
 
   // Whether a range is in key order, so that its parts do not depend on each other.

@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
@@ -14,6 +15,11 @@ namespace quorate::frontend::etcd {
 namespace {
 
 constexpr auto kIdMask = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
+
+void TrackLease(requests::Request* request, std::int64_t id, std::int64_t ttl_seconds) {
+  if (request != nullptr)
+    request->HoldLease(static_cast<std::uint64_t>(id), static_cast<std::uint64_t>(ttl_seconds) * kSecond);
+}
 
 // One stream renews any number of leases; each message is one renewal, proposed at once, so the log batches them.
 class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
@@ -82,6 +88,7 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
     const bool missing = outcome->status.code() == StatusCode::kNotFound;
     if (!missing && !outcome->status.ok()) return End(outcome->status);
     if (!missing) response.set_ttl(std::get<coord::LeaseRenewResponse>(outcome->body).ttl);
+    TrackLease((*call_)->request(), response.id(), response.ttl());
     (*call_)->Send(response.SerializeAsString());
     EndWhenAnswered();
   }
@@ -117,6 +124,7 @@ void LeaseService::GrantAs(std::int64_t wanted, std::int64_t ttl, const Reply& r
     FillHeader(wiring_.backend, outcome->revision, wire.mutable_header());
     wire.set_id(granted.id);
     wire.set_ttl(granted.ttl);
+    TrackLease(reply.request(), granted.id, granted.ttl);
     reply.Send(wire);
   };
   wiring_.backend.Propose(reply.context(), coord::Command{{}, coord::LeaseGrantRequest{.id = id, .ttl = ttl}}, answer);
@@ -126,7 +134,8 @@ void LeaseService::Revoke(std::string_view message, const Reply& reply) {
   etcdserverpb::LeaseRevokeRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   ProposeThen(wiring_.backend, coord::LeaseRevokeRequest{.id = wire.id()}, reply,
-              [this, reply](const coord::CommandOutcome& outcome) {
+              [this, reply, id = wire.id()](const coord::CommandOutcome& outcome) {
+                TrackLease(reply.request(), id, 0);
                 etcdserverpb::LeaseRevokeResponse answer;
                 FillHeader(wiring_.backend, outcome.revision, answer.mutable_header());
                 reply.Send(answer);

@@ -17,12 +17,12 @@ namespace {
 // The size of a backup's chunk, and roughly of a list of 1,000 spaces.
 constexpr std::size_t kLargeResponseBytes = 256 << 10;
 
+}  // namespace
+
 void CallNode(coord::Backend& backend, coord::NodeCall call, const Reply& reply) {
   ReadThen<std::string>(backend, std::move(call), reply,
                         [reply](std::string response, Revision) { reply.SendEncoded(std::move(response)); });
 }
-
-}  // namespace
 
 void ForwardToNode(coord::NodeMethod method, const Wiring& wiring, std::string_view message, const Reply& reply) {
   if (message.size() > wiring.options.max_request_bytes) return reply.Fail(RequestTooLarge());

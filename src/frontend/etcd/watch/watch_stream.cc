@@ -4,11 +4,13 @@
 #include <optional>
 #include <utility>
 
+#include "base/limits/log_topics.h"
 #include "base/limits/refusals.h"
 #include "coord/errors.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/kv/wire_encoder.h"
+#include "requests/request.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -105,6 +107,7 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
   watch.progress_notify = request->progress_notify();
   watch.fragment = request->fragment();
   coord::WatchRequest coord_request = RequestFromWire(request);
+  if (call_->request() != nullptr) call_->request()->SetKey(coord_request.key);
   ++asked_;
   if (const std::string wrong = WrongWith(coord_request, wanted_id); !wrong.empty()) {
     // Who may not watch the keys is told that first.
@@ -123,7 +126,7 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
   watch.start_revision = coord_request.start_revision;
   coord_request.id = id;
   watches_.emplace(id, watch);
-  CountWatches();
+  CountWatches(call_);
   const coord::WatchHandle handle =
       wiring_.backend.Watch(context(), std::move(coord_request), this, [this, id](const Result<Revision>& began) {
         OnCreated(id, began);
@@ -135,8 +138,14 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
 void WatchStream::OnCreated(std::int64_t id, const Result<Revision>& began) {
   if (!began.ok()) {
     watches_.erase(id);
-    CountWatches();
+    CountWatches(call_);
     if (began.status().code() == StatusCode::kResourceExhausted) CountRefusal(Limit::kObjects, {});
+    const requests::Request* request = call_->request();
+    const bool is_denied = began.status().code() == StatusCode::kPermissionDenied ||
+                           began.status().code() == StatusCode::kUnauthenticated ||
+                           coord::ReasonOf(began.status()) == coord::Reason::kUserNameEmpty;
+    if (is_denied && request != nullptr && request->active() && ReserveLogLine(LogTopic::kPermissionDenied))
+      WriteLogLine(LogTopic::kPermissionDenied, request->ToString());
     return RefuseCreate(InFull(began.status()));
   }
   etcdserverpb::WatchResponse response;
@@ -169,7 +178,7 @@ void WatchStream::Cancel(std::int64_t id) {
   if (found == watches_.end()) return;
   wiring_.backend.CancelWatch(found->second.handle);
   watches_.erase(found);
-  CountWatches();
+  CountWatches(call_);
   etcdserverpb::WatchResponse response;
   FillResponse(id, revision(), &response);
   response.set_canceled(true);
@@ -244,6 +253,10 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
   if (call_ == nullptr || found == watches_.end()) return;
   Watch& watch = found->second;
   watch.idle = false;
+  if (requests::Request* request = call_->request(); request != nullptr && !events.empty()) {
+    request->SetKey(events.front().event.kv.key.view());
+    request->CountEvents(events.size());
+  }
   etcdserverpb::WatchResponse frame;  // what every fragment has before its events
   FillResponse(id, revision, &frame);
   etcdserverpb::WatchResponse more;
@@ -274,7 +287,7 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
 
 void WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
   if (call_ == nullptr || watches_.erase(id) == 0) return;
-  CountWatches();
+  CountWatches(call_);
   etcdserverpb::WatchResponse response;
   FillResponse(id, 0, &response);  // as etcd: this reply speaks of no revision of the store
   response.set_canceled(true);
@@ -319,19 +332,22 @@ void WatchStream::End(const Status& status) {
 }
 
 void WatchStream::Close() {
-  call_ = nullptr;
+  net::ServerCall* const call = std::exchange(call_, nullptr);
   leader_monitor_.Remove(this);
   if (progress_timer_ != 0) wiring_.executor.Cancel(std::exchange(progress_timer_, 0));
   if (poll_timer_ != 0) wiring_.executor.Cancel(std::exchange(poll_timer_, 0));
   for (const auto& [id, watch] : watches_) wiring_.backend.CancelWatch(watch.handle);
   watches_.clear();
-  CountWatches();
+  CountWatches(call);
 }
 
 // Call this after each change of `watches_`.
-void WatchStream::CountWatches() {
+void WatchStream::CountWatches(net::ServerCall* call) {
   const std::int64_t change = std::ssize(watches_) - std::exchange(counted_watches_, std::ssize(watches_));
-  if (change != 0 && wiring_.options.requests != nullptr) wiring_.options.requests->watches += change;
+  if (change == 0) return;
+  if (wiring_.options.requests != nullptr) wiring_.options.requests->watches += change;
+  const requests::Request* request = call == nullptr ? nullptr : call->request();
+  if (request != nullptr && request->active()) request->client().watches += change;
 }
 
 }  // namespace quorate::frontend::etcd

@@ -75,7 +75,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   void Send(const etcdserverpb::WatchResponse& response);
   void FillResponse(std::int64_t id, Revision revision, etcdserverpb::WatchResponse* response) const;
   void End(const Status& status);
-  void CountWatches();
+  void CountWatches(net::ServerCall* call);
   void Close();
   Revision revision() const { return wiring_.backend.cluster().revision; }
   coord::RequestContext context() const;

@@ -1,4 +1,5 @@
-// BackupRelay sends backup requests to any node, including this one, so that a client needs to reach only one node.
+// NodeRelay sends the requests of one service to any node, including this one, so that a client needs to reach only one
+// node.
 //
 // Runs on the main thread. While the relay exists, each request gets exactly one reply.
 #pragma once
@@ -9,26 +10,29 @@
 #include <string>
 
 #include "base/lifetime_guard.h"
+#include "base/time_units.h"
 #include "spaces/replicas/space_context.h"
 
 namespace quorate::server {
 
-class BackupRelay final : private spaces::ChannelListener {
+class NodeRelay final : private spaces::ChannelListener {
  public:
   // A frame consists of the type, a request id (varint) and the message (byte string). A reply has a status code before
   // the message.
-  enum class MessageType : std::uint8_t { kReply = 1, kPin = 2, kRenew = 3, kRead = 4, kListDeleted = 5, kUnpin = 6 };
+  using MessageType = std::uint8_t;
+  static constexpr MessageType kReply = 1;  // The service defines the other types.
   using ReplyFn = std::function<void(Result<std::string>)>;
   using Handler = std::function<void(MessageType, const std::string& request, const ReplyFn&)>;
 
-  BackupRelay(spaces::SpaceContext& context, Handler handler);
-  ~BackupRelay() override;
-  BackupRelay(const BackupRelay&) = delete;
-  BackupRelay& operator=(const BackupRelay&) = delete;
+  NodeRelay(spaces::SpaceContext& context, spaces::Channel channel, Handler handler);
+  ~NodeRelay() override;
+  NodeRelay(const NodeRelay&) = delete;
+  NodeRelay& operator=(const NodeRelay&) = delete;
 
   // Runs the handler of `node` and passes its result to `reply`. If the node is unreachable, loses its link, or does
-  // not answer within 30 s, a later Tick fails the request with kAborted.
-  void SendRequest(NodeId node, MessageType type, const std::string& request, ReplyFn reply);
+  // not answer in time, a later Tick fails the request with kAborted.
+  void SendRequest(NodeId node, MessageType type, const std::string& request, ReplyFn reply,
+                   std::uint64_t timeout_ns = 30 * kSecond);
   void Tick();
 
  private:
@@ -43,6 +47,7 @@ class BackupRelay final : private spaces::ChannelListener {
   void OnReply(NodeId node, std::uint64_t request_id, Result<std::string> reply);
 
   spaces::SpaceContext& context_;
+  const spaces::Channel channel_;
   const Handler handler_;
   // Keyed by request id. The ids are random, because a late reply may be meant for an earlier incarnation of this node.
   std::map<std::uint64_t, PendingRequest> pending_;

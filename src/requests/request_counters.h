@@ -1,4 +1,4 @@
-// RequestCounters counts the client requests of one protocol in one space. A frontend adds to the counters, and
+// RequestCounters counts the client requests of one protocol in one space. Request adds to the counters, and
 // TrafficMeter (monitor/metrics/traffic_meter.h) periodically takes the counts out of them.
 //
 // Any thread may count. Counting a request takes a few atomic additions, and needs no lock. Only the first request of
@@ -7,11 +7,11 @@
 
 #include <array>
 #include <atomic>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -20,8 +20,14 @@
 
 namespace quorate {
 
+inline constexpr std::array<const char*, 17> kStatusCodeNames = {
+    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated"};
+
 struct RequestCounts {
-  static constexpr std::size_t kCodes = 17;
+  static constexpr std::size_t kCodes = kStatusCodeNames.size();
 
   std::uint64_t started = 0;
   std::array<std::uint64_t, kCodes> ended{};  // Indexed by StatusCode.
@@ -70,7 +76,8 @@ class RequestCounters {
   // ZooKeeper and Consul have these two request types. For etcd, the type is the method's index in RpcMethods().
   static constexpr std::size_t kRead = 0, kWrite = 1;
 
-  explicit RequestCounters(std::size_t types) : counters_(types) {}
+  explicit RequestCounters(std::size_t types, std::string space_name = "default")
+      : space(std::move(space_name)), counters_(types) {}
   ~RequestCounters() {
     for (const auto& counter : counters_) delete counter.load();
   }
@@ -85,30 +92,11 @@ class RequestCounters {
   RequestCounter* Find(std::size_t type) const { return counters_[type].load(std::memory_order_acquire); }
   std::size_t types() const { return counters_.size(); }
 
+  const std::string space;
   std::atomic<std::int64_t> watches = 0;  // The watches or blocking queries that clients have open.
 
  private:
   std::vector<std::atomic<RequestCounter*>> counters_;
-};
-
-// Times one request, and counts it exactly once. Not thread-safe.
-class CountedRequest {
- public:
-  void Start(std::shared_ptr<RequestCounter> counter) {
-    counter_ = std::move(counter);
-    counter_->CountStart();
-    start_ = std::chrono::steady_clock::now();
-  }
-  // Does nothing if the request was not started, or has already ended.
-  void End(StatusCode code) {
-    if (counter_ == nullptr) return;
-    const std::chrono::nanoseconds duration = std::chrono::steady_clock::now() - start_;
-    std::exchange(counter_, nullptr)->CountEnd(code, static_cast<std::uint64_t>(duration.count()));
-  }
-
- private:
-  std::shared_ptr<RequestCounter> counter_;
-  std::chrono::steady_clock::time_point start_;
 };
 
 }  // namespace quorate

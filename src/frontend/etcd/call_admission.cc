@@ -1,0 +1,239 @@
+#include "frontend/etcd/call_admission.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/codec.h"
+#include "base/lifetime_guard.h"
+#include "base/quantities.h"
+#include "frontend/etcd/common/errors.h"
+#include "requests/request.h"
+
+namespace quorate::frontend::etcd {
+namespace {
+
+enum class KeyField : std::uint8_t { kNone, kFirst, kNested, kTransaction };
+
+struct MethodTraits {
+  std::string_view operation;  // For example, "KV/Put".
+  unsigned traits = 0;
+  KeyField key = KeyField::kNone;
+};
+
+[[gnu::noinline]] std::vector<MethodTraits> MakeMethodTraits() {
+  using enum requests::Trait;
+  // A name that ends with a slash stands for a whole service. A method has the traits of all rows that name it.
+  constexpr auto kRows = std::to_array<MethodTraits>({
+      {"KV/Range, KV/RangeStream, KV/Put, KV/DeleteRange, Lock/, Election/, Locks/", 0, KeyField::kFirst},
+      {"Watch/Watch, Election/Proclaim, Election/Resign", 0, KeyField::kNested},
+      {"KV/Txn", 0, KeyField::kTransaction},
+      {"KV/Put, KV/DeleteRange, KV/Txn, Lease/LeaseGrant, Election/Proclaim, Locks/Guard, Locks/Unguard, "
+       "Transactions/Begin, Transactions/Decide, Transactions/Run, Transactions/Prepare, Znodes/Import",
+       kWrite},
+      {"KV/DeleteRange", kMayRelease},
+      {"Lease/LeaseRevoke, Lock/Unlock, Election/Resign, Locks/Release", kRelease | kUnlimited},
+      {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Locks/Break, Transactions/Abort, Transactions/Finish, "
+       "Transactions/Resolve, KV/Compact, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, Health/",
+       kUnlimited},
+      {"Lock/Lock, Election/Campaign, Locks/Acquire, Locks/AwaitEnd, Traffic/Top, Traffic/Storage", kWaits},
+      {"Watch/Watch, Lease/LeaseKeepAlive, Election/Observe, Locks/Hold, Maintenance/Snapshot, Health/Watch, "
+       "ServerReflection/",
+       kWaits | kStream},
+      {"Auth/Authenticate", kLogin},
+      {"Auth/AuthEnable, Auth/AuthDisable, Auth/UserAdd, Auth/UserDelete, Auth/UserChangePassword, Auth/UserGrantRole, "
+       "Auth/UserRevokeRole, Auth/RoleAdd, Auth/RoleDelete, Auth/RoleGrantPermission, Auth/RoleRevokePermission, "
+       "Cluster/MemberAdd, Cluster/MemberRemove, Cluster/MemberUpdate, Cluster/MemberPromote, Cluster/MemberReplace, "
+       "Cluster/FinishUpgrade, Maintenance/MoveLeader, Locks/Break, Locks/Guard, Locks/Unguard, Transactions/Resolve, "
+       "Spaces/Create, Spaces/Update, Spaces/Delete, Spaces/Move, Spaces/SetPolicy, Spaces/PromoteStandby, "
+       "Backups/Plant, Traffic/SetLimit, Traffic/SetLogLevel, Traffic/Disconnect",
+       kAdminChange},
+      {"Traffic/Disconnect", kDisconnect},
+  });
+  std::vector<MethodTraits> all;
+  for (const RpcMethod& method : RpcMethods()) all.push_back({method.path.substr(method.path.rfind('.') + 1)});
+  for (const MethodTraits& row : kRows) {
+    for (const std::string_view name : SplitList(row.operation)) {
+      bool exists = false;
+      for (MethodTraits& method : all) {
+        if (name.ends_with('/') ? !method.operation.starts_with(name) : method.operation != name) continue;
+        exists = true;
+        method.traits |= row.traits;
+        method.key = std::max(method.key, row.key);
+      }
+      CHECK(exists) << name;
+    }
+  }
+  return all;
+}
+
+const MethodTraits& TraitsOf(const RpcMethod& method) {
+  // The table is never destroyed, because worker threads may still use it while the process exits.
+  static const std::vector<MethodTraits>& all = *new std::vector(MakeMethodTraits());
+  return all[IndexOf(method)];
+}
+
+// Returns the next length-delimited field of a protobuf message whose number is at least `first` and at most `last`.
+std::string_view NextField(Reader& in, std::uint64_t first, std::uint64_t last) {
+  constexpr std::uint64_t kVarint = 0, kLengthDelimited = 2;
+  while (in.ok() && !in.AtEnd()) {
+    const std::uint64_t tag = in.GetVarint();
+    const std::uint64_t number = tag >> 3, wire_type = tag & 7;
+    if (wire_type == kVarint) {
+      in.GetVarint();
+      continue;
+    }
+    if (wire_type != kLengthDelimited) break;
+    const std::string_view field = in.GetBytes();
+    if (number >= first && number <= last) return field;
+  }
+  return {};
+}
+
+std::string_view PeekField(std::string_view message, std::uint64_t first, std::uint64_t last) {
+  Reader in(message);
+  return NextField(in, first, last);
+}
+
+bool TransactionDeletes(std::string_view message) {
+  Reader in(message);
+  for (std::string_view operation = NextField(in, 2, 3); !operation.empty(); operation = NextField(in, 2, 3)) {
+    if (!PeekField(operation, 3, 3).empty()) return true;
+  }
+  return false;
+}
+
+std::string_view PeekKey(KeyField where, std::string_view message) {
+  const std::string_view first = PeekField(message, 1, 1);
+  if (where == KeyField::kFirst) return first;
+  if (where == KeyField::kNested) return PeekField(first, 1, 1);
+  if (!first.empty()) return PeekField(first, 3, 3);  // The key of the first compare.
+  const std::string_view operation = PeekField(PeekField(message, 2, 3), 1, 3);
+  return PeekField(operation, 1, 1);
+}
+
+// Returns the fields of an administrative request as text, without passwords and data.
+std::string TargetOf(const RpcMethod& method, std::string_view encoded) {
+  using google::protobuf::FieldDescriptor;
+  std::string name(method.path.substr(1));
+  name[name.find('/')] = '.';
+  const auto* descriptor = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+  CHECK(descriptor != nullptr) << name;
+  const std::unique_ptr<google::protobuf::Message> message(
+      google::protobuf::MessageFactory::generated_factory()->GetPrototype(descriptor->input_type())->New());
+  if (!message->ParseFromArray(encoded.data(), static_cast<int>(encoded.size()))) return {};
+  message->DiscardUnknownFields();
+  std::vector<const FieldDescriptor*> fields;
+  message->GetReflection()->ListFields(*message, &fields);
+  for (const FieldDescriptor* field : fields) {
+    const bool is_key = field->name() == "key" || field->name() == "range_end" || field->name() == "prefix";
+    const bool is_data = field->type() == FieldDescriptor::TYPE_BYTES && !is_key;
+    if (is_data || field->lowercase_name().ends_with("password"))
+      message->GetReflection()->ClearField(message.get(), field);
+  }
+  std::string text = message->ShortDebugString();
+  std::ranges::replace(text, '"', '\'');
+  return text;
+}
+
+class AdmissionHandler final : public net::CallHandler {
+ public:
+  AdmissionHandler(const RpcMethod& method, net::ServerCall& call, std::unique_ptr<net::CallHandler> handler)
+      : method_(method), call_(call), request_(*call.request()), handler_(std::move(handler)) {}
+
+  void OnMessage(std::string_view message) override {
+    if (std::exchange(has_message_, true)) {
+      request_.CountMessage();
+    } else {
+      Admit(message);
+    }
+    if (held_ == nullptr) {
+      handler_->OnMessage(message);
+    } else if (held_->later_bytes > kLaterBytesMax) {
+      FinishCall(call_, TooManyRequests());
+    } else {
+      if (!held_->messages.empty()) held_->later_bytes += sizeof(std::string) + message.size();
+      held_->messages.emplace_back(message);
+    }
+  }
+  void OnHalfClose() override {
+    if (held_ == nullptr) {
+      handler_->OnHalfClose();
+    } else {
+      held_->half_closed = true;
+    }
+  }
+  void OnWritable() override { handler_->OnWritable(); }
+  void OnDone() override {
+    if (held_ != nullptr) held_->lifetime.End();
+    handler_->OnDone();
+  }
+
+ private:
+  static constexpr std::size_t kLaterBytesMax = 256 << 10;
+
+  struct HeldInput {
+    std::vector<std::string> messages;
+    std::size_t later_bytes = 0;  // The admission queue accounts only for the first message.
+    bool half_closed = false;
+    LifetimeGuard lifetime;
+  };
+
+  void Admit(std::string_view message) {
+    const MethodTraits& traits = TraitsOf(method_);
+    const bool continues_upload = traits.operation == "Backups/Plant" && PeekField(message, 1, 1).empty();
+    if (!continues_upload) request_.traits = traits.traits;
+    if (traits.key != KeyField::kNone) request_.SetKey(PeekKey(traits.key, message));
+    if (traits.key == KeyField::kTransaction && TransactionDeletes(message)) request_.traits |= requests::kMayRelease;
+    if (request_.Has(requests::kLogin)) request_.target = PeekField(message, 1, 1).substr(0, requests::kKeyBytesMax);
+    if (request_.Has(requests::kAdminChange)) request_.target = TargetOf(method_, message);
+    if (request_.Admit()) return;
+    held_ = std::make_unique<HeldInput>();
+    request_.on_admission = held_->lifetime.Guard([this](bool admitted) { Resume(admitted); });
+  }
+
+  void Resume(bool admitted) {
+    if (!admitted) {
+      held_->messages.clear();
+      call_.Finish(TooManyRequests());
+      return;
+    }
+    const std::unique_ptr<HeldInput> held = std::move(held_);
+    for (const std::string& message : held->messages) handler_->OnMessage(message);
+    if (held->half_closed) handler_->OnHalfClose();
+  }
+
+  const RpcMethod& method_;
+  net::ServerCall& call_;
+  requests::Request& request_;
+  const std::unique_ptr<net::CallHandler> handler_;
+  std::unique_ptr<HeldInput> held_;  // Set while the call waits, and after it was refused.
+  bool has_message_ = false;
+};
+
+}  // namespace
+
+void DescribeCall(const RpcMethod& method, const Options& options, net::ServerCall& call) {
+  requests::Request* const request = call.request();
+  if (request == nullptr) return;
+  const MethodTraits& traits = TraitsOf(method);
+  // A call counts as a change only once it is authorized. Otherwise anyone could use up the budget of those log lines.
+  request->Describe(requests::Protocol::kEtcd, traits.operation, traits.traits & ~requests::kAdminChange,
+                    options.requests);
+  request->CountAs(IndexOf(method));
+}
+
+std::unique_ptr<net::CallHandler> WithAdmission(const RpcMethod& method, net::ServerCall& call,
+                                                std::unique_ptr<net::CallHandler> handler) {
+  if (call.request() == nullptr) return handler;
+  return std::make_unique<AdmissionHandler>(method, call, std::move(handler));
+}
+
+}  // namespace quorate::frontend::etcd

@@ -1,0 +1,2 @@
+quorate_library(requests COLD request_log DEPS quorate_base quorate_env)
+quorate_tests(requests)

@@ -1,0 +1,204 @@
+#include "server/traffic/top_service.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/limits/log_topics.h"
+#include "coord/errors.h"
+#include "coord/space/errors.h"
+#include "server/traffic/usage_messages.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kTopReplyTimeoutNs = 2 * kSecond;
+constexpr int kStorageScansMax = 4;
+constexpr int kKeysPerScanStep = 2'000;
+constexpr std::array kScannedModels{std::pair(store::Model::kEtcd, requests::Protocol::kEtcd),
+                                    std::pair(store::Model::kZnode, requests::Protocol::kZooKeeper),
+                                    std::pair(store::Model::kConsul, requests::Protocol::kConsul)};
+
+}  // namespace
+
+struct TopService::StorageScan {
+  v1::TopRequest request;
+  CallReply reply;
+  requests::UsageTables tables = requests::UsageTables();
+  std::size_t model = 0;  // An index into kScannedModels.
+  std::string next_key = {};
+};
+
+TopService::TopService(spaces::SpaceManager& manager, requests::NodeContext& requests)
+    : manager_(manager),
+      context_(manager.context()),
+      requests_(requests),
+      relay_(context_, spaces::Channel::kTraffic, std::bind_front(&TopService::OnRelayedRequest, this)) {
+  coord::MachineBackend& backend = context_.system_group.backend();
+  RegisterCallHandler<v1::TopRequest>(backend, coord::NodeMethod::kTop, std::bind_front(&TopService::Top, this));
+  RegisterCallHandler<v1::TopRequest>(backend, coord::NodeMethod::kStorageByPrefix,
+                                      std::bind_front(&TopService::Storage, this));
+  RegisterCallHandler<v1::DisconnectRequest>(backend, coord::NodeMethod::kDisconnect,
+                                             std::bind_front(&TopService::Disconnect, this));
+}
+
+void TopService::Tick() {
+  relay_.Tick();
+  if (context_.now_ns() < next_second_ns_) return;
+  next_second_ns_ = context_.now_ns() + kSecond;
+  requests_.leases.Expire(context_.now_ns());
+  RenewLogBudgets();
+}
+
+Status TopService::CheckSpaceExists(const std::string& name) const {
+  const bool exists = name.empty() || name == coord::kDefaultSpace || context_.table().FindByName(name) != nullptr;
+  return exists ? Status::Ok() : coord::errors::NoSuchSpace(name);
+}
+
+void TopService::Top(const v1::TopRequest& request, const CallReply& reply) {
+  if (const Status valid = ValidateTopRequest(request); !valid.ok()) return reply(valid);
+  if (const Status exists = CheckSpaceExists(request.space()); !exists.ok()) return reply(exists);
+  v1::TopRequest for_nodes = request;
+  for_nodes.set_rows(kTopRowsMax);
+  AskAllNodes(kTop, for_nodes.SerializeAsString(), [request, reply](const Replies& replies) {
+    requests::UsageTables tables;
+    for (const std::string& message : replies.messages) {
+      if (v1::TopResponse part; part.ParseFromString(message)) MergeTopResponse(part, &tables);
+    }
+    v1::TopResponse response = MakeTopResponse(tables, request);
+    for (const std::string& member : replies.missing_members) response.add_missing_members(member);
+    reply(response.SerializeAsString());
+  });
+}
+
+void TopService::Storage(const v1::TopRequest& request, const CallReply& reply) {
+  if (const Status valid = ValidateTopRequest(request); !valid.ok()) return reply(valid);
+  if (const Status exists = CheckSpaceExists(request.space()); !exists.ok()) return reply(exists);
+  NodeId node = context_.self;
+  const coord::Space* space = context_.table().FindByName(request.space());
+  if (space != nullptr && !coord::ReplicaOnNode(node, space->voters)) {
+    const auto voter =
+        std::ranges::find_if(space->voters, [this](ReplicaId id) { return context_.router.IsReachable(id); });
+    node = voter == space->voters.end() ? NodeId() : context_.NodeOf(*voter);
+  }
+  relay_.SendRequest(node, kStorage, request.SerializeAsString(), reply);
+}
+
+void TopService::Disconnect(const v1::DisconnectRequest& request, const CallReply& reply) {
+  if (request.caller().empty() && request.address().empty())
+    return reply(Status::InvalidArgument("quorate: name the caller or the address to disconnect"));
+  if (const Status exists = CheckSpaceExists(request.space()); !exists.ok()) return reply(exists);
+  AskAllNodes(kDisconnect, request.SerializeAsString(), [reply](const Replies& replies) {
+    v1::DisconnectResponse response;
+    for (const std::string& message : replies.messages) {
+      if (v1::DisconnectResponse part; part.ParseFromString(message))
+        response.set_closed(response.closed() + part.closed());
+    }
+    for (const std::string& member : replies.missing_members) response.add_missing_members(member);
+    reply(response.SerializeAsString());
+  });
+}
+
+void TopService::AskAllNodes(MessageType type, const std::string& request,
+                             const std::function<void(const Replies&)>& done) {
+  const std::vector<coord::MemberInfo> members = context_.system_group.backend().members();
+  const auto replies = std::make_shared<Replies>();
+  for (const coord::MemberInfo& member : members) {
+    const auto collect = [replies, done, name = member.name, expected = members.size()](Result<std::string> reply) {
+      if (reply.ok()) {
+        replies->messages.push_back(*std::move(reply));
+      } else {
+        replies->missing_members.push_back(requests::EscapeText(name));
+      }
+      if (replies->messages.size() + replies->missing_members.size() == expected) done(*replies);
+    };
+    relay_.SendRequest(NodeIdOf(member.id), type, request, collect, kTopReplyTimeoutNs);
+  }
+}
+
+// ---- This node's part
+
+void TopService::OnRelayedRequest(NodeRelay::MessageType type, const std::string& encoded, const CallReply& reply) {
+  v1::TopRequest top;
+  v1::DisconnectRequest disconnect;
+  if (type == kTop && top.ParseFromString(encoded)) {
+    LocalTop(top, reply);
+  } else if (type == kStorage && top.ParseFromString(encoded)) {
+    if (running_scans_ == kStorageScansMax) return reply(coord::errors::TooManyRequests());
+    ++running_scans_;
+    if (top.space().empty()) top.set_space(std::string(coord::kDefaultSpace));
+    ContinueScan(std::make_shared<StorageScan>(StorageScan{top, reply}));
+  } else if (type == kDisconnect && disconnect.ParseFromString(encoded)) {
+    const auto response = std::make_shared<v1::DisconnectResponse>();
+    const std::string caller = requests::UnescapeText(disconnect.caller()).substr(0, requests::kKeyBytesMax);
+    const auto close = [response, disconnect, caller](requests::RequestGate& gate) {
+      response->set_closed(response->closed() + gate.Disconnect(disconnect.space(), caller, disconnect.address()));
+    };
+    VisitGates(close, [response, reply] { reply(response->SerializeAsString()); });
+  } else {
+    reply(Status::InvalidArgument("quorate: the request is malformed"));
+  }
+}
+
+void TopService::LocalTop(const v1::TopRequest& request, const CallReply& reply) {
+  const auto tables = std::make_shared<requests::UsageTables>();
+  requests_.leases.ForEach([&](const std::string& space, const requests::LeaseTracker::Holder& holder) {
+    if (!request.space().empty() && space != request.space()) return;
+    ++tables->callers.At({space, holder.protocol, holder.caller}).leases;
+    ++tables->addresses.At({space, holder.protocol, holder.host}).leases;
+  });
+  VisitGates([tables, space = request.space()](requests::RequestGate& gate) { gate.AddUsage(space, tables.get()); },
+             [tables, request, reply] { reply(MakeTopResponse(*tables, request).SerializeAsString()); });
+}
+
+void TopService::VisitGates(const std::function<void(requests::RequestGate&)>& visit, const std::function<void()>& done,
+                            std::size_t index) {
+  if (index >= requests_.gates.size()) return done();
+  requests::RequestGate& gate = *requests_.gates[index];
+  const auto visit_next = lifetime_.Guard([this, visit, done, index] { VisitGates(visit, done, index + 1); });
+  gate.Post([&gate, &main_thread = context_.node.executor, visit, visit_next] {
+    visit(gate);
+    main_thread.Post(visit_next);
+  });
+}
+
+const coord::Machine* TopService::LocalMachine(const std::string& space) const {
+  host::GroupHost* host = &context_.system_group;
+  if (space != coord::kDefaultSpace) {
+    const coord::Space* row = context_.table().FindByName(space);
+    spaces::Replica* replica = row == nullptr ? nullptr : manager_.replicas().Find(row->group);
+    if (replica == nullptr) return nullptr;
+    replica->strand().Reclaim();
+    host = &replica->host();
+  }
+  return host->group().installing() ? nullptr : &host->machine();
+}
+
+// The scan yields after each step, so its sums are not those of a single revision.
+void TopService::ContinueScan(const std::shared_ptr<StorageScan>& scan) {
+  const coord::Machine* machine = LocalMachine(scan->request.space());
+  if (machine == nullptr || scan->model == kScannedModels.size()) {
+    --running_scans_;
+    if (machine == nullptr) return scan->reply(Status::Unavailable("quorate: the replica is not ready: try again"));
+    return scan->reply(MakeTopResponse(scan->tables, scan->request).SerializeAsString());
+  }
+  const std::pair model = kScannedModels.at(scan->model);
+  requests::UsageTable::Hint hint;
+  int keys = 0;
+  const auto add = [&](std::string_view key, std::uint64_t bytes, std::uint64_t history_bytes) {
+    if (++keys > kKeysPerScanStep) {
+      scan->next_key = key;
+      return false;
+    }
+    requests::Usage& row =
+        scan->tables.prefixes.At({scan->request.space(), model.second, requests::PrefixOf(key)}, &hint);
+    row.stored_bytes += static_cast<double>(bytes);
+    row.history_bytes += static_cast<double>(history_bytes);
+    return true;
+  };
+  machine->VisitSizes(model.first, std::exchange(scan->next_key, {}), add);
+  if (scan->next_key.empty()) ++scan->model;
+  context_.node.executor.Post(lifetime_.Guard([this, scan] { ContinueScan(scan); }));
+}
+
+}  // namespace quorate::server
