@@ -48,6 +48,10 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddSnapshot(app, action, tail);
   AddRecover(app, action);
   space::AddStandby(app, action);
+  AddTop(app, action);
+  AddDisconnect(app, action);
+  AddLimit(app, action);
+  AddLogLevel(app, action);
   AddUpgrade(app, action, tail);
   AddAlarm(app, action);
   AddMoveLeader(app, action);

@@ -27,14 +27,14 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
      "--program-timeout --max-staleness TTL "},
-    {FlagKind::kSize, " --key-bytes --value-bytes --quota "},
+    {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes "},
     {FlagKind::kList,
      " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https --leader-zones SERVERS "
      "ENDPOINT "
      "DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
-     "--spaces --accounts "
+     "--spaces --accounts --rows --requests "
      "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
      "--copies --moves-at-once --etcd-port --zookeeper-port --consul-port --dns-port --days TOKEN "},
     {FlagKind::kText,
@@ -46,7 +46,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--dest-prefix --dir --etcd-wal-dir --fault-command --from-data-dir --history --id --lease --load --ops --order "
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
-     "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS "
+     "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an

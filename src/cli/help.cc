@@ -27,6 +27,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Keys", " get put del txn watch compact kv dtx znode "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
+    {"Clients", " top limit disconnect log-level "},
     {"Data", " snapshot import make-mirror "},
     {"Security", " auth user role tls "},
     {"Measure and test", " check bench sim "},

@@ -18,8 +18,9 @@ TLS_HANDSHAKE, SETTINGS_FRAME, HEADERS_FRAME = 0x16, bytes([0, 0, 0, 4, 0, 0, 0,
 # These are servers, or work on files.
 NO_CLIENT = ("serve", "local", "demo", "kubernetes", "zookeeper", "snapshot status", "snapshot verify", "snapshot restore", "recover", "tls", "sim",
              "completion", "man", "version", "licenses")
-# These talk to the whole cluster. The first two apply the space to the result or to the steps, and the others name spaces in their arguments.
-FOR_ALL_SPACES = ("doctor", "dtx run", "space ", "standby ", "bench dtx")
+# These talk to the whole cluster. The first two apply the space to the result or to the steps, and the others name spaces in their
+# arguments or concern none.
+FOR_ALL_SPACES = ("doctor", "dtx run", "space ", "standby ", "bench dtx", "limit set", "limit remove", "log-level")
 # `consul` talks to the host's agent, and takes its TLS settings only from Consul's variables.
 REPLACEMENTS = {"etcdctl del": "k --endpoints {at}", "consul kv delete": "-http-addr {at} k"}
 ID = "1700000000000-a"
@@ -33,7 +34,7 @@ ARGUMENTS = {  # Other commands get "1" for each required argument.
     "dtx resolve": f"{ID} abort --why test", "dtx run": "steps.toml", "dtx recover": "--databases databases.toml",
     "dtx serve": "--databases databases.toml --listen {unused}", "user add": "a:b", "role grant-permission": "r read k",
     "kv watch": "k", "watch": "k", "locks renew": "l 1@1", "locks release": "l 1@1", "locks break": "l --why test", "elect": "e me",
-    "space move": "a --leader --to n1", "bench dtx": "--across a,b"}
+    "space move": "a --leader --to n1", "bench dtx": "--across a,b", "limit set": "a --requests 1"}
 
 
 def output(*words):

@@ -22,5 +22,9 @@ void AddUser(CLI::App& app, Action* action);
 void AddRole(CLI::App& app, Action* action);
 void AddTls(CLI::App& app, Action* action);
 void AddMoveLeader(CLI::App& app, Action* action);
+void AddTop(CLI::App& app, Action* action);
+void AddDisconnect(CLI::App& app, Action* action);
+void AddLimit(CLI::App& app, Action* action);
+void AddLogLevel(CLI::App& app, Action* action);
 
 }  // namespace quorate::cli

@@ -6,7 +6,9 @@
 #include "coord/space/errors.h"
 #include "coord/space/types.h"
 #include "monitor/health/diagnosis.h"
+#include "quorate/traffic.pb.h"
 #include "server/services/space_overview.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli::doctor {
 namespace {
@@ -46,11 +48,12 @@ Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connec
     if (probe.reports.size() > (best == nullptr ? 0 : best->reports.size())) best = &probe;
   }
   if (best == nullptr) return health::Findings();
+  if (connection.admin_socket == nullptr) connection.endpoints = ClientUrlOf(*best);
+  facts.admin_connection = connection;
   const health::HealthReport& report = best->reports.front();
   const bool only_default = selected_space == coord::kDefaultSpace || (report.spaces == 0 && selected_space.empty());
   const auto has_zone = [](const health::MemberStatus& member) { return !member.zone.empty(); };
   if (only_default && std::ranges::none_of(report.members, has_zone)) return health::Findings();
-  if (connection.admin_socket == nullptr) connection.endpoints = ClientUrlOf(*best);
   Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
   if (!list.ok()) {
     return health::Findings{{health::Severity::kNote,
@@ -72,6 +75,26 @@ Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connec
   health::Findings findings = server::CheckSpaces(*list, facts.wall_ms);
   std::ranges::move(server::CheckZones(*list, selected_space.empty() || only_default), std::back_inserter(findings));
   return findings;
+}
+
+void NameLargestPrefixes(const Facts& facts, health::Findings* findings) {
+  constexpr int kPrefixesShown = 3;
+  for (health::Finding& finding : *findings) {
+    if (finding.full_space.empty()) continue;
+    v1::TopRequest request;
+    request.set_space(finding.full_space);
+    v1::TopResponse storage;
+    const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(facts.admin_connection);
+    if (!client.ok() || !space::SpacesClient(**client, false).CallTraffic("Storage", request, &storage).ok())
+      finding.details.push_back("root can list the largest prefixes with: quorate top --storage " + finding.full_space);
+    for (int i = 0; i < std::min(kPrefixesShown, storage.prefixes_size()); ++i) {
+      const v1::UsageRow& row = storage.prefixes(i);
+      finding.details.push_back(Printable(
+          health::Concat("in ", row.space(), ", the ", row.protocol(), " prefix \"", row.name(), "\" uses ",
+                         health::FormatBytes(static_cast<std::int64_t>(row.stored_bytes())), ", of which ",
+                         health::FormatBytes(static_cast<std::int64_t>(row.history_bytes())), " is history")));
+    }
+  }
 }
 
 }  // namespace quorate::cli::doctor

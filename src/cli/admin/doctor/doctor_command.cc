@@ -148,7 +148,8 @@ int RunDoctor(const DoctorArguments& arguments) {
     facts = GatherFacts(arguments);
   }
   if (!facts.ok()) return FailToRun("doctor", facts.status().message());
-  const Diagnosis diagnosis = DiagnoseFacts(*facts, options);
+  Diagnosis diagnosis = DiagnoseFacts(*facts, options);
+  NameLargestPrefixes(*facts, &diagnosis.findings);
   std::fputs((arguments.connection.json ? FormatAsJsonLine(diagnosis) : FormatAsText(diagnosis)).c_str(), stdout);
   return diagnosis.findings.empty() ? kExitGood : static_cast<int>(diagnosis.findings.front().severity);
 }

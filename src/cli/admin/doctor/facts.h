@@ -10,6 +10,7 @@
 #include "backup/restore/backup_identity.h"
 #include "monitor/health/finding.h"
 #include "monitor/health/health_report.h"
+#include "toolkit/connection.h"
 
 namespace quorate::cli::doctor {
 
@@ -54,6 +55,7 @@ struct Facts {
   std::optional<LocalMember> local;
   std::optional<BackupFolder> backups;
   health::Findings spaces;
+  ConnectionArguments admin_connection;      // To the space `default`, on a member that has responded.
   std::vector<ServingSpace> serving_spaces;  // Those that the doctor was asked about, without `default`.
   bool needs_admin_socket = false;           // The local member responded on its admin socket, and has no etcd port.
 };

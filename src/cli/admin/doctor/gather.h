@@ -33,5 +33,7 @@ LocalMember ReadDataDirectory(const std::string& path);
 // `connection` if that is an admin socket, and otherwise from a member that responded to a probe. Also fills in
 // facts.serving_spaces.
 Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connection);
+// Adds the largest prefixes to the findings about quotas. Only root may see them, so health reports lack them.
+void NameLargestPrefixes(const Facts& facts, health::Findings* findings);
 
 }  // namespace quorate::cli::doctor

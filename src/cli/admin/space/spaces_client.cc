@@ -49,6 +49,15 @@ Status SpacesClient::Write(const char* method, const google::protobuf::Message& 
       client_.Invoke(SpacesPath(method), request, response, client::EtcdClient::Effect::kWrite));
 }
 
+Status SpacesClient::CallTraffic(const std::string& method, const google::protobuf::Message& request,
+                                 google::protobuf::Message* response) {
+  using Effect = client::EtcdClient::Effect;
+  Status status = client_.Invoke("/quorate.v1.Traffic/" + method, request, response,
+                                 method == "SetLimit" ? Effect::kWrite : Effect::kRead);
+  if (status.code() != StatusCode::kUnimplemented) return status;
+  return Status::FailedPrecondition("this member runs Quorate 0.7.3 or older, or this is not its client port");
+}
+
 Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {
   return name == coord::kDefaultSpace ? coord::errors::DefaultSpaceIsFixed() : DescribeAny(name);
 }
@@ -95,14 +104,16 @@ Status SpacesClient::Print(const google::protobuf::Message& message, const std::
 }
 
 CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action* action,
-                     std::function<Status(SpacesClient&)> run) {
+                     std::function<Status(SpacesClient&)> run, CalledIn called_in) {
   const auto arguments = std::make_shared<ConnectionArguments>();
   CLI::App& command = *space.add_subcommand(name, help);
   AddConnectionOptions(command, arguments.get());
   AddDataDirOption(command, arguments.get());
-  command.remove_option(command.get_option("--space"));  // Spaces are administered through `default`.
-  const Action run_action = [arguments, run = std::move(run), command_name = space.get_name() + " " + name] {
-    arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
+  const bool in_default = called_in == CalledIn::kDefaultSpace;
+  if (in_default) command.remove_option(command.get_option("--space"));
+  const std::string command_name = space.get_parent() == nullptr ? name : space.get_name() + " " + name;
+  const Action run_action = [arguments, run = std::move(run), command_name, in_default] {
+    if (in_default) arguments->space.clear();  // QUORATE_SPACE may be set for the other commands
     const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(*arguments);
     if (!client.ok()) return FailToRun(command_name, client.status().message());
     SpacesClient spaces(**client, arguments->json);

@@ -20,6 +20,9 @@ class SpacesClient {
   // spaces need a newer version or a client port.
   Status Read(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   Status Write(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
+  // Calls a method of quorate.v1.Traffic.
+  Status CallTraffic(const std::string& method, const google::protobuf::Message& request,
+                     google::protobuf::Message* response);
   // Describe is for commands that go on to change the space, so it refuses `default`. DescribeAny accepts that name.
   Result<v1::SpaceInfo> Describe(const std::string& name);
   Result<v1::SpaceInfo> DescribeAny(const std::string& name);
@@ -38,9 +41,10 @@ class SpacesClient {
   const bool json_;
 };
 
+enum class CalledIn : std::uint8_t { kDefaultSpace, kSelectedSpace };
 // Adds a subcommand of `space` that has the connection flags. Its action connects to the cluster and calls `run`.
 CLI::App& AddCommand(CLI::App& space, const char* name, const char* help, Action* action,
-                     std::function<Status(SpacesClient&)> run);
+                     std::function<Status(SpacesClient&)> run, CalledIn called_in = CalledIn::kDefaultSpace);
 // Adds the flags for the settings of a space. Parsing writes them to `request`, which must outlive `command`.
 void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request);
 

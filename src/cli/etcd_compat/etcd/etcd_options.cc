@@ -26,7 +26,6 @@ constexpr std::string_view kNoPeerSanCheck =
     "a peer's certificate is verified against the CA, but not against the peer's source address";
 constexpr std::string_view kLeasesCheckpointed = "leases always keep their remaining TTL after a leader change";
 constexpr std::string_view kIncrementalCompaction = "compaction runs in small steps that yield to requests";
-constexpr std::string_view kLatencyInMetrics = "request latency is reported in /metrics, not in the log";
 constexpr std::string_view kDeadLinksDetected = "members detect dead connections automatically";
 constexpr std::string_view kDiscoveryAdvice =
     "list the members in --initial-cluster, with the same list on every member";
@@ -181,10 +180,11 @@ std::vector<EtcdOption> LoggingOptions() {
       {"experimental-distributed-tracing-service-name", kSince35, kText, "etcd", kIgnored, "", kNoTracing},
       {"experimental-distributed-tracing-instance-id", kSince35, kText, "", kIgnored, "", kNoTracing},
       {"experimental-distributed-tracing-sampling-rate", kSince35, kInteger, "0", kIgnored, "", kNoTracing},
-      {"warning-apply-duration", "3.6", kTime, "100ms", kIgnored, "", kLatencyInMetrics},
-      {"warning-unary-request-duration", "3.6", kTime, "300ms", kIgnored, "", kLatencyInMetrics},
-      {"experimental-warning-apply-duration", kAllVersions, kTime, "100ms", kIgnored, "", kLatencyInMetrics},
-      {"experimental-warning-unary-request-duration", "3.6", kTime, "300ms", kIgnored, "", kLatencyInMetrics},
+      {"warning-apply-duration", "3.6", kTime, "100ms", kServeFlag, "warning-apply-duration", ""},
+      {"warning-unary-request-duration", "3.6", kTime, "300ms", kServeFlag, "warning-unary-request-duration", ""},
+      {"experimental-warning-apply-duration", kAllVersions, kTime, "100ms", kServeFlag, "warning-apply-duration", ""},
+      {"experimental-warning-unary-request-duration", "3.6", kTime, "300ms", kServeFlag,
+       "warning-unary-request-duration", ""},
   };
 }
 
