@@ -273,6 +273,18 @@ def spaces_show_replicas_zones_quotas_and_moves():
     wait_for("the move", lambda: page.rows("Moves") == [["slow", "n2", "n1"]])
 
 
+def clients_show_the_prefixes_in_use_as_text():
+    prefix = f"/{MARKUP}/"
+    page.open("#/clients?space=shop&storage=1")
+
+    def shown():
+        cluster.put("shop", prefix + "a", "v" * 20_000)
+        return all(any(prefix in row[0] for row in page.rows(table)) for table in ("Key prefixes", "Storage"))
+    wait_for("the prefix", shown)
+    assert page.rows("Callers")[0][:2] == ["(anonymous)", "shop"]
+    page.check_view("clients")
+
+
 def with_users_the_console_asks_for_a_login():
     cluster.put("shop", "secret", "for root")
     for path, body in (("user/add", {"name": "root", "password": "pw"}), ("role/add", {"name": "root"}),
@@ -305,4 +317,5 @@ if __name__ == "__main__":
                  an_edit_does_not_overwrite_a_recreated_space,
                  consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
                  consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
-                 spaces_show_replicas_zones_quotas_and_moves, with_users_the_console_asks_for_a_login, no_script_has_failed])
+                 spaces_show_replicas_zones_quotas_and_moves,
+                 clients_show_the_prefixes_in_use_as_text, with_users_the_console_asks_for_a_login, no_script_has_failed])

@@ -31,7 +31,8 @@ def check_verdict_and_members(page, cluster, shown):
 
 
 def check_keyboard_and_screen_reader(page):
-    assert [page.press("Tab") for _ in range(8)] == ["Overview", "Data", "Services", "Locks and transactions", "Spaces", "Space", "Log in",
+    assert [page.press("Tab") for _ in range(9)] == ["Overview", "Data", "Services", "Locks and transactions", "Clients", "Spaces",
+                                                     "Space", "Log in",
                                                      "Pause updates"]
     assert [page.press("Enter") for _ in range(2)] == ["Resume updates", "Pause updates"]
     spoken = page.check_view("overview")

@@ -2,6 +2,7 @@
 // its whole content, which is then patched into the page.
 import {gateway, inspectPort, port} from "./api.js";
 import {fromText} from "./bytes.js";
+import {clientsView} from "./clients.js";
 import {dataView} from "./data.js";
 import {byId, h, messageOf, note, patch, section} from "./dom.js";
 import {locksView} from "./locks.js";
@@ -17,6 +18,7 @@ const VIEWS = new Map([
   ["data", {title: "Data", render: dataView, intervalMs: 1000}],
   ["services", {title: "Services", render: servicesView, intervalMs: 2000}],
   ["locks", {title: "Locks and transactions", render: locksView, intervalMs: 2000}],
+  ["clients", {title: "Clients", render: clientsView, intervalMs: 2000}],
   ["spaces", {title: "Spaces", render: spacesView, intervalMs: 2000}],
 ]);
 // A view that is slow to load waits this many times as long before it loads again, which bounds the server's load.
