@@ -101,6 +101,7 @@ bench: build packages-newest-peers packages-failures
 	@bench/cross_space.py
 	@bench/sites.py
 	@bench/cores.py
+	@bench/floods.py floods
 	@bench/failures.py --write
 
 fuzz: packages-build packages-fuzz
