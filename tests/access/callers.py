@@ -90,5 +90,5 @@ class CallersCluster(SpacesCluster):
 
     def logged(self, kind, **wanted):
         """Returns the fields of the matching lines in the logs of both members."""
-        lines = [fields_of(line) for member in self.members for line in re.findall(rf"[^a-z]\s(?:\w+ +)?{kind}: (protocol=.*)", member.log_text())]
+        lines = [fields_of(line) for member in self.members for line in re.findall(rf"Z [DIWE] {kind}: (protocol=.*)", member.log_text())]
         return [line for line in lines if wanted.items() <= line.items()]
