@@ -30,7 +30,8 @@ def top_names_callers_and_prefixes_and_disconnect_closes_their_connections():
                 cluster.gateway("bob", space, "lease/grant", {"TTL": 600})
                 session.call(zk.exists("/watched", True))
 
-                def shows_all(space=space, session=session):
+                def shows_all(space=space, session=session, bystander=bystander):
+                    bystander.ok(zk.ping())
                     for _ in range(40):
                         cluster.gateway("ann", space, "kv/put", {"key": b64(f"/jobs/{uuid.uuid4()}/state")})
                         cluster.consul(space, "GET", "kv/config/a")
