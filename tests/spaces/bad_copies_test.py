@@ -250,10 +250,15 @@ def restore_space_file(root, member, variables):
     return restore_shop(member, variables, root / "whole.snap")
 
 
+def awaits_snapshot(member):
+    """A member that has lost its keyspace does so if it had released the start of its log."""
+    return "waiting for a snapshot from the leader" in member.log_text()
+
+
 def start_standby(root, member):
     member.name, member.data_dir, member.own_flags = root.name, root, ("--log-retention", "1h")
     source.faults.start(member)
-    wait_for("the standby", lambda: member.process.poll() is not None or (root / "before-recovery-1").exists()
+    wait_for("the standby", lambda: member.process.poll() is not None or (root / "before-recovery-1").exists() or awaits_snapshot(member)
              or "quarantined" in member.log_text() or quorate("standby", "status", "--endpoints", member.etcd).returncode == 0)
 
 
@@ -263,6 +268,9 @@ def promote(root, member, variables):
         if (root / "before-recovery-1").exists():
             return None
     done = quorate("standby", "promote", "--confirm", member.name, "--endpoints", member.etcd, **variables)
+    if awaits_snapshot(member) and "stop it and run quorate recover" in done.stderr:
+        member.kill()
+        return recover(root, member, variables)
     return done.stderr if done.returncode != 0 else None
 
 
@@ -328,6 +336,7 @@ OTHER_TOOLS = (force_new_cluster, restore_to_time, restore_space, restore_space_
 FILE_TOOLS = (restore_file, restore_space_file)
 QUICK = [a_dry_run_describes_every_space_and_fails_on_a_loss, *(case(recover, state) for state in DIRECTORY_STATES),
          *(case(tool, state) for tool in FILE_TOOLS for state in FILE_STATES)]
+QUICK.append(case(promote, State("a_stopped_member_without_keyspace", both(replace("", "clean"), replace("keyspace", None)))))
 SLOW = []
 for row, directory_state in enumerate(DIRECTORY_STATES):
     for column, other_tool in enumerate(OTHER_TOOLS):

@@ -60,8 +60,10 @@ Result<v1::StandbyStatus> DescribeStandby(SpacesClient& client) {
 }
 
 Status NotAStandby(const v1::StandbyStatus& status) {
-  return Status::FailedPrecondition("node " + Printable(status.node()) +
-                                    " is not a standby: give the standby's own address to --endpoints");
+  return Status::FailedPrecondition(
+      "node " + Printable(status.node()) +
+      " is not a standby: give the standby's own address to --endpoints. If a standby has lost its keyspace and has no "
+      "leader to copy it from, stop it and run quorate recover");
 }
 
 Status ShowStandby(SpacesClient& client) {
