@@ -268,7 +268,7 @@ def promote(root, member, variables):
         if (root / "before-recovery-1").exists():
             return None
     done = quorate("standby", "promote", "--confirm", member.name, "--endpoints", member.etcd, **variables)
-    if awaits_snapshot(member) and "stop it and run quorate recover" in done.stderr:
+    if awaits_snapshot(member) and "has lost its keyspace" in done.stderr:
         member.kill()
         return recover(root, member, variables)
     return done.stderr if done.returncode != 0 else None
