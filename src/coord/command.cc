@@ -42,8 +42,10 @@ enum class Field : std::uint8_t {
   kFences = 13,
   kTraceId = 14,
   kForce = 15,
+  kUnused = 16,  // Skipped, as in older builds.
+  kOrigin = 17,
 };
-constexpr auto kFieldMax = static_cast<std::uint64_t>(Field::kForce);
+constexpr auto kFieldMax = static_cast<std::uint64_t>(Field::kOrigin);
 
 // One function for each kind, in the order of CommandBody.
 template <class... Each>
@@ -82,6 +84,22 @@ constexpr auto Decoders(Kinds<Each...>) {
 }
 constexpr auto kDecoders = Decoders(AllKinds());
 
+// Versions 1 and 2 have no room for an origin. It takes the place of the idempotency id, which no build interprets.
+constexpr std::string_view kOriginMark = "\xffrom";
+
+std::string EncodeOrigin(const Origin& origin) {
+  Writer out(2 + origin.caller.size() + origin.address.size());
+  out.PutBytes(origin.caller);
+  out.PutBytes(origin.address);
+  return std::move(out).Take();
+}
+
+// Older builds accept any bytes here, and all builds must execute the same commands, so this cannot fail.
+Origin DecodeOrigin(std::string_view bytes) {
+  Reader in(bytes);
+  return {std::string(in.GetBytes()), std::string(in.GetBytes())};
+}
+
 class Encoder {
  public:
   explicit Encoder(std::size_t reserve) : out_(reserve) {}
@@ -98,7 +116,8 @@ class Encoder {
     out_.PutId(envelope.group);
     out_.PutId(envelope.session);
     out_.PutVarint(envelope.sequence);
-    out_.PutBytes(envelope.idempotency_id);
+    const bool carries_origin = envelope.origin && envelope.idempotency_id.empty();
+    out_.PutBytes(carries_origin ? std::string(kOriginMark) + EncodeOrigin(*envelope.origin) : envelope.idempotency_id);
     out_.PutBytes(envelope.principal);
     out_.PutVarint(envelope.auth_revision);
     PutFences(envelope.fences, &out_);
@@ -128,6 +147,7 @@ class Encoder {
       force.PutBytes(envelope.force->why);
       PutField(Field::kForce, force.str());
     }
+    if (envelope.origin) PutField(Field::kOrigin, EncodeOrigin(*envelope.origin));
     for (const NewerField& field : envelope.newer_fields) {
       out_.PutVarint(field.id);
       out_.PutBytes(field.bytes);
@@ -204,6 +224,8 @@ class Decoder {
     envelope->session = in_.GetId<SessionId>();
     envelope->sequence = in_.GetVarint();
     envelope->idempotency_id = in_.GetBytes();
+    if (envelope->idempotency_id.starts_with(kOriginMark))
+      envelope->origin = DecodeOrigin(std::exchange(envelope->idempotency_id, {}).substr(kOriginMark.size()));
     envelope->principal = in_.GetBytes();
     envelope->auth_revision = in_.GetVarint();
     GetFences(&in_, &envelope->fences);
@@ -258,6 +280,11 @@ class Decoder {
       case Field::kForce:
         envelope->force = Force{std::string(in.GetBytes()), std::string(in.GetBytes())};
         break;
+      case Field::kOrigin:
+        envelope->origin = DecodeOrigin(bytes);
+        return;
+      case Field::kUnused:
+        return;
       default:
         in.Fail();  // a number that nothing has ever had
     }
@@ -285,7 +312,8 @@ std::size_t SizeHint(const CommandBody& body) {
 }  // namespace
 
 std::string EncodeCommand(const Command& command, std::uint32_t level) {
-  Encoder encoder(SizeHint(command.body));
+  constexpr std::size_t kOriginBytes = 64;
+  Encoder encoder(SizeHint(command.body) + (command.envelope.origin ? kOriginBytes : 0));
   if (level >= kFieldsLevel) {
     encoder.HeadOfFields(command.envelope);
   } else {

@@ -19,6 +19,7 @@
 #include "base/result.h"
 #include "coord/command_families.h"
 #include "coord/large_variant.h"
+#include "coord/origin.h"
 #include "replica/state_machine.h"
 
 namespace quorate::coord {
@@ -59,6 +60,7 @@ struct Envelope {
   std::vector<Fence> fences;
   std::uint64_t trace_id = 0;
   std::optional<Force> force;  // not encoded below kFieldsLevel
+  std::optional<Origin> origin;
   std::vector<NewerField> newer_fields;
   friend bool operator==(const Envelope&, const Envelope&) = default;
 };

@@ -230,6 +230,21 @@ TEST(CommandFormatTest, ANewerBuildsFieldsAreKeptOrPassedOverAsTheirIdSays) {
   EXPECT_EQ(EncodeCommand(*even, kFieldsLevel), with("ad020100").view());
 }
 
+TEST(CommandFormatTest, OriginIsAnOddFieldWhoseContentNeverFailsACommand) {
+  Command command{{}, AdvanceTime{}};
+  const std::string clocks = EncodeCommand(command, kFieldsLevel).substr(0, 33);
+  command.envelope.origin = Origin{"ann", "h:1"};
+  const std::string golden = clocks + Unhex("110803616e6e03683a310009");
+  EXPECT_EQ(EncodeCommand(command, kFieldsLevel), golden);
+  EXPECT_EQ(DecodeCommand(Text(golden))->envelope, command.envelope);
+  const std::string first_format =
+      Unhex("01") + std::string(16, '\0') + Unhex("0100000cff726f6d03616e6e03683a310000000009");
+  EXPECT_EQ(EncodeCommand(command), first_format);
+  EXPECT_EQ(DecodeCommand(Text(first_format))->envelope, command.envelope);
+  for (const char* field : {"1100", "1101ff", "1103000001", "100100"})
+    EXPECT_TRUE(DecodeCommand(Text(clocks + Unhex(field) + Unhex("0009"))).ok()) << field;
+}
+
 TEST(CommandFormatTest, AFieldThatIsNotWhatItsIdSaysIsRefused) {
   const std::string clocks = EncodeCommand({{}, AdvanceTime{}}, kFieldsLevel).substr(0, 33);
   for (const char* fields : {"0300", "03020101", "0302ff", "020100", "0d0105", "0e0106030101", "03010103010109"}) {
