@@ -102,6 +102,7 @@ bench: build packages-newest-peers packages-failures
 	@bench/sites.py
 	@bench/cores.py
 	@bench/floods.py floods
+	@bench/undo.py
 	@bench/failures.py --write
 
 fuzz: packages-build packages-fuzz

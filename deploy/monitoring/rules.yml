@@ -258,6 +258,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports that two sites run after a promotion"
           description: "Stop the old site's nodes, because both sites grant the same locks. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateJournalDrops
+        expr: |-
+          increase(quorate_journal_dropped_total{job=~".*quorate.*"}[5m]) > 0
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "the change journal of {{ $labels.instance }} drops records"
+          description: "quorate doctor names the cause, and quorate history shows any gap. `quorate doctor` shows the state of the cluster."
       - alert: QuorateDiskErrors
         expr: |-
           increase(quorate_keyspace_failures_total{job=~".*quorate.*"}[5m]) > 0

@@ -18,7 +18,7 @@ target_link_libraries(quorate_cli_without_extras PUBLIC quorate_cli)
 quorate_units(cli_units "${cli_sources}" units)
 add_library(quorate_cli STATIC ${cli_units})
 quorate_compile_quickly(quorate_cli cold)  # Commands mostly wait for a server.
-target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_toolkit quorate_client_library quorate_sql_steps)
+target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_toolkit quorate_undo quorate_client_library quorate_sql_steps)
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices ${notices} VERBATIM
                    DEPENDS ${PROJECT_SOURCE_DIR}/tools/make-notices ${PROJECT_SOURCE_DIR}/packaging/linked.txt ${PROJECT_SOURCE_DIR}/LICENSE)
@@ -35,7 +35,7 @@ target_link_options(quorate_without_extras PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
 
 add_executable(quorate $<TARGET_OBJECTS:quorate_main>)
 set(optimized base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn
-              ledger_proto backup monitor sql server client client_library)
+              ledger_proto journal backup monitor sql server client client_library)
 if(QUORATE_WITH_EXTRAS)
   target_link_libraries(quorate PRIVATE quorate_cli_extras)
   list(APPEND optimized load)

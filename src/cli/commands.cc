@@ -48,6 +48,8 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddSnapshot(app, action, tail);
   AddRecover(app, action);
   space::AddStandby(app, action);
+  AddHistory(app, action);
+  AddUndo(app, action);
   AddTop(app, action);
   AddDisconnect(app, action);
   AddLimit(app, action);

@@ -47,6 +47,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
      "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
+     "--kind --since --until --zookeeper-user "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an
@@ -101,7 +102,7 @@ void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
 
 std::optional<FlagKind> FlagKindOf(const CLI::Option& option) {
   if (option.get_items_expected_max() == 0) return std::nullopt;
-  if (option.get_type_name() == kRetentionType) return FlagKind::kText;
+  if (option.get_type_name() == kRetentionType || option.get_type_name() == kMomentType) return FlagKind::kText;
   // get_name() would return an empty name for an option that is hidden from --help.
   const std::string name = option.get_lnames().empty() ? option.get_name(true) : "--" + option.get_lnames().front();
   for (const FlagsOfKind& kind : kFlagsByKind) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 
 #include "base/ids.h"
+#include "coord/changes/change_list.h"
 #include "coord/command.h"
 #include "coord/state.h"
 #include "coord/watch_hub.h"
@@ -20,6 +21,7 @@ struct Execution {
   AppliedWatchHub& watches;
   LockReader& lock_reader;
   ZnodeFeed& znode_feed;
+  ChangeList& changes;
   const Envelope& envelope;
   LogIndex index;  // The index of the command's log entry.
 

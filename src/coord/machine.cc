@@ -139,6 +139,14 @@ class GroupMachine final : public Machine {
   }
   Contents contents() const override;
   void VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const override;
+  std::vector<store::KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const override {
+    return keyspace().VersionsOf(key, limit);
+  }
+  void SetChangeObserver(std::shared_ptr<ChangeObserver> observer) override {
+    change_observer_ = std::move(observer);
+    changes_.Enable(change_observer_->scope());
+    change_observer_->OnStateLoaded(applied_, revision());
+  }
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
   ZnodeFeed& znodes() override { return znodes_; }
@@ -202,6 +210,8 @@ class GroupMachine final : public Machine {
   LockReader locks_;
   ZnodeFeed znodes_;
   consul::ChangeFeed consul_;
+  ChangeList changes_;
+  std::shared_ptr<ChangeObserver> change_observer_;
   ZnodePeriodicTasks znode_chores_;
   Expiry expiry_;
   LockPeriodicTasks lock_chores_;
@@ -302,10 +312,13 @@ Status GroupMachine::CheckReadBytes(const CommandBody& body) const {
 std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& entry) {
   CHECK(entry.index == applied_.Next()) << "entry " << entry.index.value << " after " << applied_.value;
   auto outcome = std::make_unique<CommandOutcome>();
+  std::int64_t wall_ns = 0;
   if (entry.kind == consensus::EntryKind::kCommand) {
     const Result<Command>& command = CommandOf(entry);
     if (command.ok()) {
       Execute(*command, outcome.get());
+      changes_.Finish(*command, *outcome, revision());
+      wall_ns = command->envelope.wall_time_ns;
       if (!participant().idle()) NoteObstacle(entry, outcome.get());
       znodes_.Publish(command->envelope, *outcome);
       if (std::holds_alternative<ChangeConsul>(command->body)) consul_.NotifyListeners();
@@ -322,6 +335,8 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
   if (options_.memory_bytes != 0 && applied_.value % options_.balance_entries == 0)
     state_->Balance(options_.memory_bytes);
   outcome->revision = keyspace().revision();
+  if (change_observer_ != nullptr) change_observer_->OnApplied(applied_, wall_ns, outcome->revision, changes_);
+  changes_.Clear();
   return outcome;
 }
 
@@ -335,7 +350,7 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   state_->cluster_time.Apply(command.envelope.cluster_time_ns, command.envelope.leader);
   outcome->status = state_->admission.Judge(command.envelope, Plan(command.body));
   if (!outcome->status.ok()) return;
-  const Execution run{*state_, watches_, locks_, znodes_, command.envelope, applied_.Next()};
+  const Execution run{*state_, watches_, locks_, znodes_, changes_, command.envelope, applied_.Next()};
   const auto* expiry = std::get_if<ExpireRequest>(&command.body);
   const std::uint64_t leases_before = expiry == nullptr ? 0 : CountLiveLeases(*expiry);
   std::visit(
@@ -600,6 +615,8 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   state_->timeline->Start();
   prepared_.reset();
   applied_ = last;
+  changes_.ForgetTransactions();
+  if (change_observer_ != nullptr) change_observer_->OnStateLoaded(applied_, revision());
 }
 
 }  // namespace

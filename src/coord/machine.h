@@ -43,6 +43,7 @@ namespace consul {
 class ChangeFeed;
 }
 
+class ChangeObserver;
 class SpaceTable;
 
 struct MachineOptions {
@@ -150,6 +151,8 @@ class Machine : public replica::StateMachine {
   virtual Contents contents() const = 0;                // Takes constant time.
   // Visits etcd's keys, the znodes or Consul's keys. To resume a scan, pass the key at which it stopped as `first`.
   virtual void VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const = 0;
+  virtual std::vector<store::KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const = 0;
+  virtual void SetChangeObserver(std::shared_ptr<ChangeObserver> observer) = 0;
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
   virtual ZnodeFeed& znodes() = 0;

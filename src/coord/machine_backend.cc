@@ -176,7 +176,7 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
 
 void MachineBackend::Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) {
   if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && call_handlers_.contains(call->method)) {
-    return call_handlers_.at(call->method)(context, call->request, WithRevision<std::string>(std::move(done)));
+    return call_handlers_.at(call->method)(context, *call, WithRevision<std::string>(std::move(done)));
   }
   if (IsLinearizableMultiKeyRead(query)) {
     // The read may wait for intent locks or for the disk. A transaction that locks one of the keys meanwhile may be

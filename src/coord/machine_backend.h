@@ -33,8 +33,8 @@ class MachineBackend : public Backend {
   void AskProgress(std::vector<WatchHandle> watches, std::function<void(std::optional<Revision>)> done) final;
 
   // Serves the NodeCall queries of one method. The handler must authorize the caller unless the frontend has done so.
-  using CallHandler = std::function<void(const RequestContext&, const std::string& request,
-                                         std::function<void(Result<std::string>)> done)>;
+  using CallHandler =
+      std::function<void(const RequestContext&, const NodeCall& call, std::function<void(Result<std::string>)> done)>;
   void RegisterCallHandler(NodeMethod method, CallHandler handler) { call_handlers_[method] = std::move(handler); }
 
   virtual Machine& machine() = 0;

@@ -22,6 +22,7 @@
 #include "coord/kv/types.h"
 #include "coord/large_variant.h"
 #include "coord/lock/types.h"
+#include "coord/origin.h"
 #include "coord/session/types.h"
 
 namespace quorate::coord {
@@ -118,11 +119,14 @@ enum class NodeMethod : std::uint8_t {
   kSetLimit,
   kListLimits,
   kSetLogLevel,
+  // quorate.v1.Journal
+  kHistory,
 };
 // A request to one of the node's own services rather than to the state (see MachineBackend::RegisterCallHandler).
 struct NodeCall {  // std::string
   NodeMethod method = NodeMethod::kListSpaces;
   std::string request;
+  Origin origin = {};
 };
 
 using LeaseIds = std::vector<std::int64_t>;

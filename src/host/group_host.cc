@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "coord/cluster/feature_level.h"
+#include "coord/space/types.h"
 #include "host/auto_compaction.h"
 #include "host/feature_level.h"
 #include "host/group_backend.h"
@@ -32,6 +33,10 @@ class GroupHostImpl final : public GroupHost {
         wrapped_machine_(hooks_.wrap_machine ? hooks_.wrap_machine(*machine_) : nullptr) {}
 
   Status Init() {
+    if (options_.observe_changes) {
+      const std::string space = options_.is_space_group() ? options_.self.name : std::string(coord::kDefaultSpace);
+      machine_->SetChangeObserver(options_.observe_changes(options_.group.group, space));
+    }
     ASSIGN_OR_RETURN(group_, replica::Group::Start(MakeGroupOptions(), node_.log, node_.transport, node_.executor,
                                                    node_.clock, wrapped_machine_ ? *wrapped_machine_ : *machine_));
     control_.emplace(*group_);

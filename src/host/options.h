@@ -54,6 +54,8 @@ struct HostOptions {
   std::shared_ptr<BoundedReadCounts> bounded_reads = std::make_shared<BoundedReadCounts>();  // Shared by all groups.
   std::uint64_t disk_stall_ns = kSecond;  // A write or sync of the log is overdue after this long.
   std::shared_ptr<StorageProgress> storage_progress = std::make_shared<StorageProgress>();
+  // If set, returns the observer that writes a replica's changes to the node's journal.
+  std::function<std::shared_ptr<coord::ChangeObserver>(GroupId, const std::string& space)> observe_changes;
 
   // A space's group has no member table and does not choose its own feature level (spaces/replicas/reconciler.h).
   bool is_space_group() const { return group.group != GroupId(1); }

@@ -158,13 +158,15 @@ bool TcpStream::HasUndeliveredBytes() const {
 }
 
 std::string TcpStream::peer() const {
+  if (!peer_.empty()) return peer_;
   boost::asio::ip::tcp::endpoint endpoint;
   socklen_t size = static_cast<socklen_t>(endpoint.capacity());
   if (::getpeername(fd_, endpoint.data(), &size) != 0) return "(closed)";
   if (endpoint.data()->sa_family == AF_UNIX) return "a socket file";
   endpoint.resize(size);
   const std::string host = endpoint.address().to_string();
-  return (endpoint.address().is_v6() ? "[" + host + "]" : host) + ":" + std::to_string(endpoint.port());
+  peer_ = (endpoint.address().is_v6() ? "[" + host + "]" : host) + ":" + std::to_string(endpoint.port());
+  return peer_;
 }
 
 }  // namespace quorate::net

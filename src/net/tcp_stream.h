@@ -57,6 +57,7 @@ class TcpStream final : public Stream, private Readiness::Socket {
   std::shared_ptr<StreamEvents> writer_;
   std::string_view ahead_;             // was read, and is the next to be taken
   std::unique_ptr<std::string> kept_;  // holds it when nobody took it at once
+  mutable std::string peer_;           // Cached, because the journal may need it for every request.
 };
 
 }  // namespace quorate::net

@@ -180,6 +180,10 @@ std::string_view Request::caller_name() const {
   return name.empty() ? kAnonymous : name.substr(0, kKeyBytesMax);
 }
 
+bool Request::journals_all_writes() const {
+  return active() && client_->gate_->node_.journals_all_writes;
+}
+
 // An anonymous request, such as a health check, does not make the connection forget its caller.
 void Request::UpdateClient() {
   Client& client = *client_;

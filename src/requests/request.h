@@ -35,7 +35,7 @@ struct Ticket;
 std::string HostOf(std::string_view address);
 
 // Returns the start of `text`, with \xHH for quotes, backslashes, control characters and bytes that are not UTF-8.
-std::string EscapeText(std::string_view text);
+std::string EscapeText(std::string_view text, std::size_t bytes_max = 512);
 std::string UnescapeText(std::string_view text);
 
 class Client {
@@ -123,6 +123,8 @@ class Request {
   Client& client() const { return *client_; }  // REQUIRES active().
   std::string_view key() const { return {key_.data(), key_size_}; }
   std::string_view caller_name() const;
+  // Returns true if even an ordinary write must name its client in the log, because the change journal records it.
+  bool journals_all_writes() const;
   bool Has(Trait trait) const { return (traits & trait) != 0; }
   // Describes the request for the log. It has no value and no secret, and users' text is escaped and shortened.
   std::string ToString() const;

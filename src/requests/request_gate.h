@@ -27,6 +27,7 @@ struct NodeContext {
   const env::Clock& clock;
   const std::uint64_t slow_request_ns;
   const std::uint64_t slow_apply_ns;
+  const bool journals_all_writes = false;
   AdmissionQueue queue = {};
   LeaseTracker leases = {};
   std::atomic<std::uint64_t> last_client_id = 0;

@@ -28,10 +28,9 @@ bool IsSafeToPrint(const Utf8& character) {
 
 }  // namespace
 
-std::string EscapeText(std::string_view text) {
-  constexpr std::size_t kBytesMax = 512;
+std::string EscapeText(std::string_view text, std::size_t bytes_max) {
   std::string out;
-  while (!text.empty() && out.size() < kBytesMax) {
+  while (!text.empty() && out.size() < bytes_max) {
     const Utf8 character = DecodeUtf8(text);
     const bool safe = IsSafeToPrint(character);
     const std::string_view bytes = text.substr(0, safe ? character.length : 1);

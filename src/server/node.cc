@@ -44,6 +44,7 @@
 #include "server/consul/port.h"
 #include "server/etcd_switch/etcd_peer_monitor.h"
 #include "server/etcd_switch/etcd_switch.h"
+#include "server/history/journal_thread.h"
 #include "server/ports/client_endpoints.h"
 #include "server/ports/startup_probe_server.h"
 #include "server/services/etcd_layout.h"
@@ -468,6 +469,12 @@ class Node {
     options.disk_stall_ns = config_.disk_stall_ns;
     options.sender.rate_bytes = config_.snapshot_rate_bytes;
     options.sender.allowance = std::make_shared<replica::SnapshotAllowance>();
+    if (config_.journal) {
+      const journal::Options settings{*config_.journal, config_.journal_bytes, config_.journal_retention_ns,
+                                      config_.cluster.value ^ directory_->id()};
+      ASSIGN_OR_RETURN(journal_, JournalThread::Start(config_.data_dir, settings, executor_));
+      options.observe_changes = std::bind_front(&JournalThread::Observe, journal_.get());
+    }
     const host::NodeServices services{*log_, links(), *disk_, executor_, clock_};
     const host::HostHooks around = AroundTheGroup();
     Result<std::unique_ptr<host::GroupHost>> host =
@@ -487,7 +494,7 @@ class Node {
     if (awaits_converted_data_) LogInfo(kAwaitsConvertedData);
     RETURN_IF_ERROR(
         serving_.Open({*host_, *spaces_, *old_site_, *transport_, *memory_, services, [this] { return Linked(); },
-                       [this] { return OutOfRoom(); }, ReasonToHoldClients()}));
+                       [this] { return OutOfRoom(); }, journal_.get(), ReasonToHoldClients()}));
     spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
   }
@@ -692,6 +699,7 @@ class Node {
   std::unique_ptr<store::RocksStore> store_;
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
+  std::unique_ptr<JournalThread> journal_;
   std::unique_ptr<host::GroupHost> host_;
   std::optional<SpaceNode> spaces_;
   std::shared_ptr<env::TlsContext> peer_tls_;

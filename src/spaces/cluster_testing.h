@@ -213,7 +213,11 @@ class ClusterTest : public testing::Test {
   template <class T = Status, class Object, class Method, class... Arguments>
   T Call(Object& object, Method method, Arguments... arguments) {
     const Reply<T> reply;
-    (object.*method)(std::move(arguments)..., reply);
+    if constexpr (std::is_invocable_v<Method, decltype(object), Arguments..., Reply<T>>) {
+      (object.*method)(std::move(arguments)..., reply);
+    } else {
+      (object.*method)(std::move(arguments)..., reply, OptionalOrigin());
+    }
     return Wait(reply);
   }
   void Connect(std::uint64_t n, std::uint64_t peer) {

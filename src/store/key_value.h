@@ -33,4 +33,9 @@ struct Event {
   Bytes replaced = {};
 };
 
+struct KeyVersion {
+  Revision revision = 0;
+  Revision read_at = 0;  // A revision at which the value can be read, or zero if this version is a deletion.
+};
+
 }  // namespace quorate::store

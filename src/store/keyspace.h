@@ -123,6 +123,8 @@ class Keyspace {
                                         std::size_t max_keys) const = 0;
   // Visits the keys from `first` on, including deleted keys that have history. Never reads from disk.
   virtual void VisitSizes(std::string_view first, const SizeVisitor& visit) const = 0;
+  // Returns the newest `limit` versions of a key that compaction has left, newest first. It reads only the index.
+  virtual std::vector<KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const = 0;
 
   // Prefetches into the CPU cache the memory that puts of these keys will touch. This is only a hint.
   virtual void PrefetchForPuts(std::span<const std::string_view> keys) const = 0;

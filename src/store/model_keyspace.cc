@@ -97,6 +97,17 @@ bool ModelKeyspace::ChangedSince(std::string_view key, std::string_view end, Rev
   return changed;
 }
 
+std::vector<KeyVersion> ModelKeyspace::VersionsOf(std::string_view key, std::size_t limit) const {
+  std::vector<KeyVersion> versions;
+  const KeyHistory* history = state_.index.Find(key);
+  const Point* point = history == nullptr ? nullptr : &history->newest();
+  while (point != nullptr && versions.size() < limit) {
+    versions.push_back({point->revision, point->tombstone != 0 ? 0 : std::max(point->revision, compact_revision())});
+    point = point->revision > compact_revision() ? history->At(point->revision - 1) : nullptr;
+  }
+  return versions;
+}
+
 std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const {
   std::uint64_t bytes = 0;
   std::int64_t count = 0;

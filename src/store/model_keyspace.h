@@ -36,6 +36,7 @@ class ModelKeyspace final : public Keyspace {
   bool ChangedSince(std::string_view key, std::string_view end, Revision since) const override;
   std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const override;
   void VisitSizes(std::string_view first, const SizeVisitor& visit) const override;
+  std::vector<KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const override;
   std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys, std::uint64_t max_bytes,
                            Revision at) const override;
   std::string FindCountChunkEnd(std::string_view key, std::string_view end, Revision at,

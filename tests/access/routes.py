@@ -61,6 +61,7 @@ ETCD = {
     "quorate.v1.Traffic": [
         ("Top", USER, "traffic/top"), ("Storage", USER, "traffic/storage"), ("Disconnect", USER, "traffic/disconnect"),
         ("ListLimits", USER, "traffic/list-limits"), ("SetLimit", ROOT, "traffic/set-limit"), ("SetLogLevel", ROOT, "traffic/set-log-level")],
+    "quorate.v1.Journal": [("History", USER, "journal/history")],
     "quorate.v1.Znodes": [("Import", USER)],
     "grpc.health.v1.Health": [("Check", PUBLIC), ("Watch", PUBLIC)],
     "grpc.reflection.v1.ServerReflection": [("ServerReflectionInfo", PUBLIC)],

@@ -8,6 +8,7 @@ The cases share one cluster and one browser. The space `shop` has its only repli
 import concurrent.futures
 import contextlib
 import json
+import urllib.parse
 import urllib.request
 
 from console_page import ConsolePage, require_chromium
@@ -183,6 +184,21 @@ def json_is_indented_and_earlier_versions_are_compared():
     page.shows("Earlier versions have been compacted.")
 
 
+def deleted_key_shows_who_deleted_it_and_its_last_value():
+    key = f"gone/{MARKUP}"
+    revision = cluster.put("shop", key, MARKUP)["header"]["revision"]
+    cluster.call("kv/deleterange", {"key": b64(key), "range_end": b64("gone0")}, "shop")
+    page.open(f"#/data?space=shop&key={urllib.parse.quote(key)}")
+    page.shows("This key does not exist.")
+    page.activate("Who changed this?")
+    page.shows("Only deletions were recorded from")
+    (_, _, caller, address, change), = page.rows("Changes")
+    assert caller == "(anonymous)" and address.startswith("127.0.0.1:") and change.endswith(key.replace('"', r"\x22")), change
+    page.activate(revision)
+    page.shows(MARKUP, "#diff")
+    page.check_view("changes")
+
+
 def consuls_ui_leads_to_services_with_their_checks():
     for number, status in enumerate(("passing", "critical")):
         consul("PUT", "catalog/register", {
@@ -316,6 +332,7 @@ if __name__ == "__main__":
             run([keys_form_a_tree_with_paging_search_and_live_updates, etcd_edits_never_overwrite_and_keep_the_lease,
                  an_edit_does_not_overwrite_a_recreated_space,
                  consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
+                 deleted_key_shows_who_deleted_it_and_its_last_value,
                  consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
                  spaces_show_replicas_zones_quotas_and_moves,
                  clients_show_the_prefixes_in_use_as_text, with_users_the_console_asks_for_a_login, no_script_has_failed])

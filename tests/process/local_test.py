@@ -72,7 +72,7 @@ def demo_confirms_every_outcome_and_leaves_nothing_behind():
     with tempfile.TemporaryDirectory() as directory:
         # The demo's cluster must ignore the settings of the user's own server.
         done = quorate("demo", environment={**os.environ, "TMPDIR": directory, "QUORATE_CERT_FILE": "/nonexistent"})
-        assert done.stdout.count("   => ") == 11 and "Every outcome was as described" in done.stdout, done.stdout
+        assert done.stdout.count("   => ") == 12 and "Every outcome was as described" in done.stdout, done.stdout
         assert not os.listdir(directory)
 
 

@@ -83,7 +83,7 @@ def jvm_flags_have_the_precedence_that_they_have_in_zookeeper():
                  {"maxCnxns": "1", "jute.maxbuffer": "0x9fffff", "secureClientPort": None, "log.dir": "$HOME", "log4j": None, "skipACL": "no"})
         includes(host.settings(config, JVMFLAGS=flags, QUORATE_ZOOKEEPER="jute.maxbuffer=5000"), {"jute.maxbuffer": "5000"})
         for flag, message in [(f"-D{JAAS}=missing", "KAFKA_OPTS: " + JAAS), (f'"-D{JAAS}=missing"', "remove the quotes"),
-                              ("-Dzookeeper.audit.enable=true", "does not have this protection")]:
+                              ("-Dzookeeper.admin.forceHttps=true", "does not have this protection")]:
             assert message in host.run("quorate", "serve", "--zoo-cfg", config, status=2, KAFKA_OPTS=flag), flag
 
 

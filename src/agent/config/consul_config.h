@@ -37,6 +37,7 @@ struct ConsulConfig {
   std::string encrypt_key;            // The decoded bytes. Empty if there is no key.
   InternalTls tls;
   LogSetup log;
+  bool audit = false;
 
   // The settings of a server's Consul API. The listen addresses are empty, because the agent serves the clients.
   server::consul::Settings member;

@@ -42,6 +42,14 @@ InterfaceAddresses SampleInterfaces() {
           {"eth1", ip("93.184.216.34"), 24, IFF_UP},         {"eth2", ip("192.168.1.2"), 24, 0}};
 }
 
+TEST(ConsulAuditTest, AuditBlockIsAcceptedWithAWarningAboutItsSinks) {
+  const auto config = LoadFlags({"-server", "-hcl", R"(audit { enabled = true  sink "a" { type = "file" } })"});
+  ASSERT_TRUE(config.ok()) << config.status().message();
+  EXPECT_TRUE(config->audit);
+  EXPECT_TRUE(
+      std::ranges::any_of(config->warnings, [](const std::string& text) { return text.starts_with("audit: "); }));
+}
+
 TEST(ConfigTreeTest, HclGivesTheSameTreeAsJson) {
   for (const auto& [hcl, json] : TextPairs{
            {"# a\n// b\n/* c\n*/", "{}"},
@@ -180,7 +188,6 @@ TEST(ConsulConfigTest, InvalidAndUnenforceableSettingsStopTheStart) {
            {R"(acl { enabled = true default_policy = "Deny" })", "must be allow or deny"},
            {R"(acl_datacenter = "other")", "acl_datacenter cannot be enforced"},
            {"auto_config { enabled = true }", "cannot be enforced"},
-           {"audit { enabled = true }", "cannot be enforced"},
            {R"(segment = "a")", "cannot be enforced"},
            {R"(server = true serf_lan_allowed_cidrs = ["10.0.0.0/8"])", "cannot be enforced"},
            {R"(client_addr = "0.0.0.0" http_config { allow_write_http_from = ["127.0.0.0/8"] })", "cannot be enforced"},

@@ -144,7 +144,13 @@ void RefuseUnenforceableSettings(MergedSettings& settings, ConsulConfig* config)
   }
   if (settings.Bool("auto_config.enabled"))
     refuse("auto_config.enabled", "the servers hand out no tokens, keys or certificates, so put them in this file");
-  if (settings.Bool("audit.enabled")) refuse("audit.enabled", "there is no audit log");
+  config->audit = settings.Bool("audit.enabled");
+  if (config->audit) {
+    config->warnings.emplace_back(
+        config->server ? "audit: every write is recorded in the folder `journal` of data_dir, in Quorate's format. "
+                         "Sinks are not used, and reads are not recorded"
+                       : "audit has no effect on a client: enable it on the servers, which record every write");
+  }
   if (!settings.Text("segment").empty()) refuse("segment", "there are no network segments");
   if (const std::string partition = settings.Text("partition"); !partition.empty() && partition != "default")
     refuse("partition", "there is only the default partition");

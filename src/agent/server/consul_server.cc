@@ -52,6 +52,7 @@ Result<server::ServeConfig> MakeMemberConfig(const ConsulConfig& config, const A
   flags.listen_peer = env::HostPort{config.bind_address, config.server_port}.ToString();
   flags.advertise_peer = env::HostPort{config.agent.advertise, config.server_port}.ToString();
   flags.join = "true";
+  if (config.audit) flags.journal = "all";
   flags.election_timeout = std::to_string(config.raft_multiplier * server::kDefaultElectionNs / kMillisecond);
   Result<server::ServeConfig> member = server::Validate(flags);
   RETURN_IF_ERROR(member.status());

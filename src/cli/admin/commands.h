@@ -22,6 +22,8 @@ void AddUser(CLI::App& app, Action* action);
 void AddRole(CLI::App& app, Action* action);
 void AddTls(CLI::App& app, Action* action);
 void AddMoveLeader(CLI::App& app, Action* action);
+void AddHistory(CLI::App& app, Action* action);
+void AddUndo(CLI::App& app, Action* action);
 void AddTop(CLI::App& app, Action* action);
 void AddDisconnect(CLI::App& app, Action* action);
 void AddLimit(CLI::App& app, Action* action);

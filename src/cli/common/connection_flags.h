@@ -35,5 +35,6 @@ void AddFenceOptions(CLI::App& command, FenceArguments* arguments);
 
 // The type name of an option that holds a time or a number of revisions. The server parses such a value.
 inline constexpr char kRetentionType[] = "RETENTION";
+inline constexpr char kMomentType[] = "WHEN";  // The same for a point in time.
 
 }  // namespace quorate::cli

@@ -1,9 +1,12 @@
 #include "cli/common/time_argument.h"
 
+#include <array>
 #include <charconv>
 #include <ctime>
 #include <optional>
 #include <string>
+
+#include "base/quantities.h"
 
 namespace quorate::cli {
 namespace {
@@ -65,6 +68,38 @@ Result<std::int64_t> ParseTime(std::string_view text) {
   }
   if (seconds < 0 || seconds > 9'000'000'000) return wrong;
   return seconds * kNsPerSecond + fraction_ns;
+}
+
+Result<std::int64_t> ParseRecentTime(const std::string& text, std::int64_t now_ns) {
+  constexpr std::time_t kSecondsMin = 1'000'000'000, kSecondsMax = 9'000'000'000;  // A small number may be a revision.
+  if (Result<std::int64_t> exact = ParseTime(text); exact.ok() && *exact / kNsPerSecond >= kSecondsMin) return exact;
+  const std::time_t now = now_ns / kNsPerSecond;
+  std::time_t seconds = 0;
+  if (const Result<std::uint64_t> ago_ns = ParseDuration(text); ago_ns.ok())
+    seconds = (now_ns - static_cast<std::int64_t>(*ago_ns)) / kNsPerSecond;
+  for (const char* format : {"%H:%M", "%H:%M:%S", "%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"}) {
+    std::tm parts{};
+    localtime_r(&now, &parts);
+    parts.tm_hour = parts.tm_min = parts.tm_sec = 0;
+    parts.tm_isdst = -1;
+    const char* const end = strptime(text.c_str(), format, &parts);
+    if (end == nullptr || *end != '\0') continue;
+    const int day = parts.tm_mday;
+    seconds = std::mktime(&parts);
+    if (parts.tm_mday != day) seconds = 0;  // There is no such day in that month.
+  }
+  if (seconds > 0 && seconds < kSecondsMax) return seconds * kNsPerSecond;
+  return Status::InvalidArgument(
+      "\"" + text +
+      "\" is not a time like 14:02, \"2026-11-25 14:02:11\", 2026-11-25T13:02:11Z, or 10m for ten minutes ago");
+}
+
+std::string FormatLocalTime(std::int64_t wall_ms) {
+  const std::time_t seconds = wall_ms / 1000;
+  std::tm parts{};
+  localtime_r(&seconds, &parts);
+  std::array<char, 40> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S", &parts)};
 }
 
 }  // namespace quorate::cli

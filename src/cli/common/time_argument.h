@@ -12,4 +12,8 @@ namespace quorate::cli {
 // Returns nanoseconds since 1970.
 Result<std::int64_t> ParseTime(std::string_view text);
 
+// Also accepts "14:02", "14:02:11" and "2026-11-25 14:02" in the local time zone, and "10m" for that long ago.
+Result<std::int64_t> ParseRecentTime(const std::string& text, std::int64_t now_ns);
+std::string FormatLocalTime(std::int64_t wall_ms);  // For example, "2026-11-25 14:02:11".
+
 }  // namespace quorate::cli

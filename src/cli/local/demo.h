@@ -52,5 +52,6 @@ Status ShowFailover(Demo& demo);
 Status ShowFencing(Demo& demo);
 Status ShowAba(Demo& demo);
 Status ShowCommit(Demo& demo);
+Status ShowUndo(Demo& demo);
 
 }  // namespace quorate::cli::demo

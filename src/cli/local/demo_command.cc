@@ -27,6 +27,7 @@ constexpr DemoScenario kDemoScenarios[] = {
     {"failover", "The leader dies under load", demo::ShowFailover},
     {"fencing", "A lock holder pauses, and fencing protects the data", demo::ShowFencing},
     {"aba", "Compare-and-swap has an ABA problem, and revisions solve it", demo::ShowAba},
+    {"undo", "Somebody deletes a prefix, and two commands bring it back", demo::ShowUndo},
     {"commit", "The coordinator dies during two-phase commit", demo::ShowCommit}};
 
 Status RunDemoScenarios(const std::vector<std::string>& names, const std::string& directory) {
@@ -68,7 +69,7 @@ void AddDemo(CLI::App& app, Action* action) {
   std::vector<std::string> known;
   for (const DemoScenario& scenario : kDemoScenarios) known.emplace_back(scenario.name);
   CLI::App* command = app.add_subcommand("demo", "Show failover, fencing and transactions on a throw-away cluster.");
-  command->add_option("SCENARIO", *names, "protocols, failover, fencing, aba or commit (default: all)")
+  command->add_option("SCENARIO", *names, "protocols, failover, fencing, aba, undo or commit (default: all)")
       ->check(CLI::IsMember(known));
   command->callback([names, action] { *action = [names] { return RunDemo(*names); }; });
 }

@@ -127,6 +127,7 @@ Status LocalCluster::PlanNodes() {
     add_flag("--initial-cluster", members);
     add_flag("--listen-etcd", Address(node.etcd_port));
     add_flag("--listen-admin", Address(node.admin_port));
+    if (std::getenv("QUORATE_JOURNAL") == nullptr) add_flag("--journal", "all");
     add_flag("--databases", options_.databases);
     node.zookeeper_port = AddOptionalPort(i, "ZooKeeper", "--listen-zookeeper", options_.zookeeper_port);
     node.consul_port = AddOptionalPort(i, "Consul", "--listen-consul", options_.consul_port);

@@ -40,7 +40,7 @@ Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& execu
     RETURN_IF_ERROR(consul::CheckGuards(*operations, execution));
   store::Timeline& timeline = *execution.state.timeline;
   consul::Transaction transaction(*execution.state.consul, static_cast<consul::Index>(timeline.revision()) + 1,
-                                  execution.now_ns(), execution.state.level.now());
+                                  execution.now_ns(), execution.state.level.now(), execution.changes);
   const consul::Outcome outcome = transaction.Run(*operations);
   if (transaction.used_index() != 0)
     execution.watches.OnApplied(timeline.AllocateRevisionAtLeast(static_cast<Revision>(transaction.used_index())), {});

@@ -28,6 +28,25 @@ bool HaveSameContent(const Entry& lhs, const Entry& rhs) {
          lhs.lock_index == rhs.lock_index;
 }
 
+// Returns an empty name for the records that the change journal leaves out.
+constexpr std::string_view JournalKindOf(RecordKind kind) {
+  using enum RecordKind;
+  constexpr std::pair<RecordKind, const char*> kKinds[] = {{kEntry, kConsulKeyKind},
+                                                           {kNode, "node"},
+                                                           {kService, "service"},
+                                                           {kCheck, "check"},
+                                                           {kPreparedQuery, "query"},
+                                                           {kPolicy, "acl-policy"},
+                                                           {kRole, "acl-role"},
+                                                           {kToken, "acl-token"},
+                                                           {kAuthMethod, "acl-auth-method"},
+                                                           {kBindingRule, "acl-binding-rule"}};
+  for (const auto& [known, name] : kKinds) {
+    if (known == kind) return name;
+  }
+  return {};
+}
+
 }  // namespace
 
 template <class Record>
@@ -66,6 +85,36 @@ void Transaction::Touch(const Record& record) {
   }
 }
 
+template <class Record>
+void Transaction::AddChange(const Record& record, bool removed) {
+  constexpr std::string_view kKind = JournalKindOf(Record::kKind);
+  if (kKind.empty()) return;
+  const bool expires = verb_ == Verb::kExpire;
+  const bool is_always_recorded = !expires && (removed || kKind.starts_with("acl-"));
+  if (!is_always_recorded && !changes_.wants_all_writes()) return;
+  AppliedChange change{std::string(kKind), "put"};
+  if (removed) change.operation = expires ? "expire" : "delete";
+  if constexpr (std::is_same_v<Record, Entry>) {
+    if (verb_ == Verb::kDeleteTree || verb_ == Verb::kClear) return;  // DeleteTree adds one change for all keys.
+    change.key = record.key;
+    const Entry* holder = record.session.empty() ? store_.Find<Entry>(record.key) : &record;
+    if (holder != nullptr && !holder->session.empty()) change.detail = "session " + holder->session;
+  } else if constexpr (requires { record.node; }) {
+    change.key = record.node + "/" + record.id;
+  } else if constexpr (requires { record.name; } && !std::is_same_v<Record, Token>) {
+    change.key = record.name;  // The id of a prepared query is a secret.
+  } else {
+    change.key = record.id;
+  }
+  if constexpr (std::is_same_v<Record, Check>) {
+    const Check* old = store_.Find<Check>(KeyOf(record));
+    const bool is_renewal = verb_ == Verb::kReport && old != nullptr && old->status == record.status;
+    if (is_renewal) return;
+    change.detail = record.status;
+  }
+  changes_.Add(std::move(change));
+}
+
 // Once for each node is enough: a service that this command writes later touches its own topic.
 void Transaction::TouchServicesOn(std::string_view node) {
   if (QUORATE_BUG(consul_node_moves_no_service) || !nodes_with_touched_services_.insert(Lower(node)).second) return;
@@ -84,6 +133,7 @@ const Record& Transaction::Upsert(Record record) {
   }
   record.modify_index = index_;
   Touch(record);
+  AddChange(record, /*removed=*/false);
   return store_.Put(std::move(record));
 }
 
@@ -97,6 +147,7 @@ void Transaction::Remove(const Record& record) {
     SetTimer(TimerKind::kCriticalService, key, 0);
   }
   Touch(record);
+  AddChange(record, /*removed=*/true);
   store_.Erase<Record>(key);
 }
 
@@ -128,6 +179,7 @@ Status Transaction::Import(Record record) {
     Touch(*old);
   }
   Touch(record);
+  AddChange(record, /*removed=*/false);
   store_.Put(std::move(record));
   return {};
 }
@@ -188,6 +240,7 @@ Status Transaction::Run(Verb verb, const TopicMark& mark) {
     return RaiseIndex(mark.index);
   }
   if (verb != Verb::kClear) return NoSuchOperation();
+  DeleteTree("");
 #define QUORATE_DROP_ALL(Record) \
   for (const Record* record : ToVector(store_.All<Record>())) Remove(*record);
   QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_DROP_ALL)
@@ -198,6 +251,7 @@ Status Transaction::Run(Verb verb, const TopicMark& mark) {
 Status Transaction::Run(const Operation& operation) {
   if (IsReadOnly(operation.verb)) return results_.Read(store_, operation);
   if (level_ < kLoginLevel && NeedsLoginLevel(operation.record)) return NoSuchOperation();  // As older members do.
+  verb_ = operation.verb;
   const auto run = [&](auto record) { return record ? Run(operation.verb, *std::move(record)) : NoSuchOperation(); };
   switch (operation.record.kind) {
 #define QUORATE_CASE(Record) \
@@ -220,6 +274,7 @@ Outcome Transaction::Run(const Operations& operations) {
   Outcome outcome = std::move(results_).Take();
   if (!outcome.failures.empty()) {
     store_.Rollback();
+    changes_.Clear();
     return outcome;
   }
   Strings topics(touched_.begin(), touched_.end());

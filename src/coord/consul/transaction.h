@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "coord/changes/change_list.h"
 #include "coord/consul/indexes.h"
 #include "coord/consul/result_collector.h"
 
@@ -21,8 +22,8 @@ namespace quorate::coord::consul {
 
 class Transaction {
  public:
-  Transaction(Store& store, Index index, std::uint64_t now_ns, std::uint32_t level)
-      : store_(store), index_(index), now_ns_(now_ns), level_(level) {}
+  Transaction(Store& store, Index index, std::uint64_t now_ns, std::uint32_t level, ChangeList& changes)
+      : store_(store), index_(index), now_ns_(now_ns), level_(level), changes_(changes) {}
 
   Outcome Run(const Operations& operations);        // May be called only once.
   Index used_index() const { return used_index_; }  // Zero if the command used no index.
@@ -57,6 +58,7 @@ class Transaction {
   Status Set(BindingRule rule);
   Status Set(Note note);
   Status Lock(Entry entry);
+  void DeleteTree(const std::string& prefix);
   Status RequireAuthMethod(const std::string& name) const;
   const Check& StoreCheck(Check check);
   void ExpireCheck(TimerKind kind, const Check& check);
@@ -85,6 +87,8 @@ class Transaction {
   void TouchServicesOn(std::string_view node);
   template <class Record>
   void Touch(const Record& record);
+  template <class Record>
+  void AddChange(const Record& record, bool removed);
   // Stores `record` and sets its indexes. Changes nothing if an identical record is already stored.
   template <class Record>
   const Record& Upsert(Record record);
@@ -108,6 +112,8 @@ class Transaction {
   Index used_index_ = 0;
   const std::uint64_t now_ns_;
   const std::uint32_t level_;  // The feature level.
+  ChangeList& changes_;
+  Verb verb_ = Verb::kGet;  // Of the running operation.
   std::set<std::string> touched_;
   std::set<std::string> nodes_with_touched_services_;
   ResultCollector results_;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/bug.h"
+#include "base/prefix.h"
 #include "base/time_units.h"
 #include "coord/consul/transaction.h"
 
@@ -22,7 +23,7 @@ Status Transaction::Set(Entry entry) {
 
 Status Transaction::RunSpecificVerb(Verb verb, Entry entry) {
   if (verb == Verb::kDeleteTree) {
-    DeleteAll(store_.All<Entry>(entry.key));
+    DeleteTree(entry.key);
     return {};
   }
   if (verb != Verb::kLock && verb != Verb::kUnlock) return NoSuchOperation();
@@ -35,6 +36,15 @@ Status Transaction::RunSpecificVerb(Verb verb, Entry entry) {
   entry.session.clear();
   entry.lock_index = old->lock_index;
   return UpsertAndReturn(std::move(entry));
+}
+
+void Transaction::DeleteTree(const std::string& prefix) {
+  const std::size_t before = store_.count<Entry>();
+  DeleteAll(store_.All<Entry>(prefix));
+  const auto count = static_cast<std::int64_t>(before - store_.count<Entry>());
+  if (count == 0) return;
+  changes_.Add(
+      {.kind = kConsulKeyKind, .operation = "delete", .key = prefix, .end = PrefixEnd(prefix), .count = count});
 }
 
 Status Transaction::Lock(Entry entry) {

@@ -194,6 +194,7 @@ Result<LocksChanged> Execute(const ResolveDeadlock& end, const Execution& run) {
   if (cycle.empty()) return LocksChanged{0};
   const std::string text = DescribeCycle(cycle);
   run.state.incidents.Record(LockIncident::Kind::kDeadlock, cycle.front()->lock, text, run.envelope);
+  run.changes.Add({"lock", "break", cycle.front()->lock, "deadlock"});
   run.state.locks.End(end.cycle.front(), errors::Deadlock(text));
   run.GrantFreedLocks();
   return LocksChanged{1};

@@ -1,5 +1,8 @@
 #include "coord/session/commands.h"
 
+#include <set>
+
+#include "base/hex.h"
 #include "coord/execution.h"
 #include "coord/plan.h"
 #include "coord/txn/participant.h"
@@ -9,16 +12,26 @@ namespace {
 
 constexpr std::uint64_t kLeaseBytes = 64;  // etcd's estimate.
 
+// Lists the keys of a session that this command is about to end.
+void AddKeysOfSession(std::int64_t id, const char* operation, const Execution& run) {
+  const Sessions& sessions = run.state.sessions;
+  if (!run.changes.enabled() || !sessions.Exists(id)) return;
+  const bool is_lease = sessions.record(id).kind == SessionRecord::Kind::kLease;
+  const std::string owner = (is_lease ? "lease " : "session ") + Hex(id, 16);
+  for (const std::string_view key : sessions.KeysOf(id))
+    run.changes.Add({kKeyKind, operation, std::string(key), owner, run.keys().revision() + 1});
+}
+
 // Calls `end`, which ends some of the sessions in `ids` and deletes their keys in one revision. Then deletes the
 // ephemeral znodes of the ended sessions, and grants their locks to the next waiters.
 template <typename End>
-auto EndSessions(const std::vector<std::int64_t>& ids, const Execution& run, End end) {
+auto EndSessions(const std::vector<std::int64_t>& ids, bool expired, const Execution& run, End end) {
   run.state.timeline->Begin();
   auto response = end();
   run.CommitKeys();
   for (const std::int64_t id : ids) {
     if (run.state.sessions.Exists(id)) continue;
-    EndZnodeSession(SessionId(static_cast<std::uint64_t>(id)), run);
+    EndZnodeSession(SessionId(static_cast<std::uint64_t>(id)), expired, run);
     run.state.locks.OnSessionEnded(id);
   }
   run.GrantFreedLocks();
@@ -59,7 +72,8 @@ Result<LeaseGrantResponse> Execute(const LeaseGrantRequest& grant, const Executi
 
 Result<LeaseRevokeResponse> Execute(const LeaseRevokeRequest& revoke, const Execution& run) {
   RETURN_IF_ERROR(AuthorizeSessionEnd(revoke.id, SessionRecord::Kind::kLease, run));
-  return EndSessions({revoke.id}, run, [&] { return run.state.sessions.Revoke(revoke); });
+  AddKeysOfSession(revoke.id, "delete", run);
+  return EndSessions({revoke.id}, /*expired=*/false, run, [&] { return run.state.sessions.Revoke(revoke); });
 }
 
 Result<LeaseRenewResponse> Execute(const LeaseRenewRequest& renew, const Execution& run) {
@@ -75,7 +89,13 @@ Result<ExpireResponse> Execute(const ExpireRequest& due, const Execution& run) {
     if (run.state.guards.empty() || !run.state.sessions.IsOverdue(id, run.now_ns())) continue;
     run.state.fencing.OnKeysExpire(run.envelope, id, run.state.sessions.KeysOf(id));
   }
-  return EndSessions(expire.leases, run, [&] { return run.state.sessions.Expire(expire, run.now_ns()); });
+  if (run.changes.wants_all_writes()) {
+    for (const std::int64_t id : std::set(expire.leases.begin(), expire.leases.end())) {
+      if (run.state.sessions.IsOverdue(id, run.now_ns())) AddKeysOfSession(id, "expire", run);
+    }
+  }
+  return EndSessions(expire.leases, /*expired=*/true, run,
+                     [&] { return run.state.sessions.Expire(expire, run.now_ns()); });
 }
 
 // The command exists only to carry a timestamp, which Machine applies for every command.
@@ -90,7 +110,8 @@ Result<OpenSessionResponse> Execute(const OpenSessionRequest& open, const Execut
 Result<CloseSessionResponse> Execute(const CloseSessionRequest& close, const Execution& run) {
   const auto id = static_cast<std::int64_t>(close.id.value);
   RETURN_IF_ERROR(AuthorizeSessionEnd(id, SessionRecord::Kind::kNative, run));
-  return EndSessions({id}, run, [&] { return run.state.sessions.Close(close); });
+  AddKeysOfSession(id, "delete", run);
+  return EndSessions({id}, /*expired=*/false, run, [&] { return run.state.sessions.Close(close); });
 }
 
 Result<RenewSessionsResponse> Execute(const RenewSessionsRequest& renew, const Execution& run) {

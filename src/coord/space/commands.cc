@@ -24,6 +24,8 @@ Result<std::monostate> Execute(const PutSpace& put, const Execution& run) {
 }
 
 Result<std::monostate> Execute(const EraseSpace& erase, const Execution& run) {
+  const Space* space = run.state.spaces.Find(erase.group);
+  if (space != nullptr && space->phase < Space::Phase::kDeleting) run.changes.Add({"space", "delete", space->name});
   return ToEmptyResult(run.state.spaces.Erase(erase.group, erase.version));
 }
 

@@ -19,6 +19,8 @@ PartActionResult FinishPart(const Intent& intent, ParticipantState final_state, 
     const bool success =
         QUORATE_BUG(cross_space_own_compares_choose) ? compares_hold : final_state.stage == Stage::kCommittedSuccess;
     result.revision = CommitBranch(intent.spec, success ? intent.success : intent.failure, success, compares_hold, run);
+  } else {
+    run.changes.TakeOriginOf(TransactionNameOf(intent.spec));
   }
   Intents& intents = run.state.participant->intents();
   const AttemptSpec& spec = intent.spec;

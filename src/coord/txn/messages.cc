@@ -1,5 +1,6 @@
 #include "coord/txn/messages.h"
 
+#include "base/hex.h"
 #include "coord/rows.h"
 #include "coord/space/types.h"
 
@@ -130,6 +131,11 @@ template struct Codec<Intent>;
 template struct Codec<Reservation>;
 template struct Codec<StoredOutcome>;
 template struct Codec<OutcomeBounds>;
+
+std::string TransactionNameOf(const AttemptSpec& spec) {
+  if (!spec.id.empty()) return spec.id;
+  return Hex(spec.attempt.node.value) + "-" + Hex(spec.attempt.incarnation.value) + "-" + Hex(spec.attempt.number);
+}
 
 std::size_t FirstParticipantIndex(const AttemptSpec& spec, bool default_last) {
   return default_last && spec.groups.size() > 1 && spec.groups.front() == kSystemGroup ? 1 : 0;

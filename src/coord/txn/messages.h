@@ -53,6 +53,9 @@ inline constexpr std::uint32_t kDefaultLastLevel = 11;
 // Returns the index in `spec.groups` of the space to prepare first when an attempt prepares its spaces one at a time.
 std::size_t FirstParticipantIndex(const AttemptSpec& spec, bool default_last);
 
+// Returns the id of the transaction, or a name for the attempt if the client gave no id.
+std::string TransactionNameOf(const AttemptSpec& spec);
+
 struct BranchResult {
   std::uint32_t code = 0;  // A StatusCode. Nonzero if the branch cannot run.
   std::string refusal = {};

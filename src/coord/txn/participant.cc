@@ -132,16 +132,25 @@ Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succee
   const auto erase = [&](std::string_view key) {
     if (keys.Delete(key)) sessions.Detach(key);
   };
+  const std::string name = TransactionNameOf(spec);
+  const Origin origin = run.changes.TakeOriginOf(name);
+  const Revision revision = keys.revision() + 1;
+  const auto record = [&](const char* operation, const std::string& key, const std::string& end, std::int64_t count) {
+    run.changes.Add({kKeyKind, operation, key, "transaction " + name, revision, end, count, origin});
+  };
   run.state.timeline->Begin();
   for (const Change& change : branch.changes) {
     if (change.erases) {
-      for (const store::KeyValue& kv : keys.Range(change.key, change.value_or_end, {.keys_only = true}).kvs)
-        erase(kv.key.view());
+      const store::RangeResult range = keys.Range(change.key, change.value_or_end, {.keys_only = true});
+      for (const store::KeyValue& kv : range.kvs) erase(kv.key.view());
+      if (range.count != 0) record("delete", change.key, change.value_or_end, range.count);
     } else if (change.lease != 0 && !sessions.Exists(change.lease)) {
+      if (run.changes.wants_all_writes() && keys.Exists(change.key)) record("expire", change.key, {}, 0);
       erase(change.key);  // The session ended with its lock ticket. Act as if that happened just after this put.
     } else {
       keys.Put(change.key, Bytes::Copy(change.value_or_end), change.lease);
       sessions.Attach(change.key, change.lease);
+      if (run.changes.wants_all_writes()) record("put", change.key, {}, 0);
     }
   }
   run.CommitKeys();

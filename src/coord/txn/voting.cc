@@ -95,6 +95,10 @@ Result<Vote> PrepareNewPart(AttemptSpec spec, const PreparePart& part, const Exe
                 .locks = std::move(locks),
                 .success = BranchToStore(std::move(success), spec),
                 .failure = BranchToStore(std::move(failure), spec)};
+  const auto is_recorded = [&run](const Change& change) { return change.erases || run.changes.wants_all_writes(); };
+  if (std::ranges::any_of(intent.success.changes, is_recorded) ||
+      std::ranges::any_of(intent.failure.changes, is_recorded))
+    run.changes.AddPrepare(TransactionNameOf(spec), run.envelope);
   intent.spec = std::move(spec);
   participant.intents().Put(std::move(intent));
   return vote;

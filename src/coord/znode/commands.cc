@@ -59,6 +59,7 @@ Result<ZnodesChanged> Execute(const ReapZnodes& reap, const Execution& run) {
   for (const std::string& path : reap.paths) {
     if (!IsReapable(run.state.znodes, path, run.now_ns())) continue;
     transaction.Remove(path);
+    if (run.changes.wants_all_writes()) run.changes.Add({kZnodeKind, "expire", path, "container or TTL"});
     ++reaped.count;
   }
   transaction.Commit();
@@ -77,11 +78,16 @@ Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run
   return ZnodesChanged{1};
 }
 
-void EndZnodeSession(SessionId id, const Execution& run) {
+void EndZnodeSession(SessionId id, bool expired, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   if (!tree.sessions().contains(id)) return;
   ZnodeTransaction transaction(run);
-  for (const std::string& path : tree.EphemeralsOf(id)) transaction.Remove(path);
+  for (const std::string& path : tree.EphemeralsOf(id)) {
+    transaction.Remove(path);
+    if (expired && !run.changes.wants_all_writes()) continue;
+    run.changes.Add(
+        {kZnodeKind, expired ? "expire" : "delete", path, "session 0x" + Hex(id.value), transaction.zxid()});
+  }
   transaction.Commit();
   tree.RemoveSession(id);
   run.znode_feed.RecordDetached(id);

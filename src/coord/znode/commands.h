@@ -70,6 +70,6 @@ Result<ZnodesChanged> Execute(const SetZnodeConfig& config, const Execution& run
 Result<ZnodesChanged> Execute(const ImportZnodes& step, const Execution& run);
 
 // Deletes the ephemeral znodes of an ended session under one zxid. Does nothing if `id` is not a ZooKeeper session.
-void EndZnodeSession(SessionId id, const Execution& run);
+void EndZnodeSession(SessionId id, bool expired, const Execution& run);
 
 }  // namespace quorate::coord

@@ -37,6 +37,7 @@ ZnodeCode ZnodeTransaction::Run(const WriteZnodes& write, const ZnodeOp& op, Zno
     case ZnodeOp::Type::kCreateIfAbsent:
       return Create(write, op, result);
     case ZnodeOp::Type::kDelete:
+      run_.changes.Add({kZnodeKind, "delete", op.path});  // After a failure, Rollback removes it.
       return Delete(write, op);
     case ZnodeOp::Type::kDeleteTree:
       return DeleteTree(write, op);
@@ -81,6 +82,7 @@ ZnodeCode ZnodeTransaction::Create(const WriteZnodes& write, const ZnodeOp& op, 
   result->stat = tree_.StatOf(path, node);
   quotas_.OnCreated(path);
   quotas_.AddUsage(path, delta);
+  if (run_.changes.wants_all_writes()) run_.changes.Add({kZnodeKind, "create", path});
   RecordEvent(ZnodeEvent::Type::kCreated, path, node);
   RecordEvent(ZnodeEvent::Type::kChildrenChanged, parent_path, parent);
   return ZnodeCode::kOk;
@@ -104,7 +106,15 @@ ZnodeCode ZnodeTransaction::DeleteTree(const WriteZnodes& write, const ZnodeOp& 
   if (!IsValidPath(op.path) || IsBuiltIn(op.path)) return ZnodeCode::kBadArguments;
   if (tree_.Find(op.path) && std::cmp_greater_equal(tree_.UsageBelow(op.path).count, op.limit))
     return ZnodeCode::kNotEmpty;
-  for (const std::string& path : tree_.Subtree(op.path)) {
+  const std::vector<std::string> paths = tree_.Subtree(op.path);
+  if (!paths.empty()) {
+    run_.changes.Add({.kind = kZnodeKind,
+                      .operation = "delete",
+                      .key = op.path,
+                      .end = SubtreeEnd(op.path),
+                      .count = std::ssize(paths)});
+  }
+  for (const std::string& path : paths) {
     if (const ZnodeCode code = Delete(write, {.path = path}); code != ZnodeCode::kOk) return code;
   }
   return ZnodeCode::kOk;
@@ -135,6 +145,7 @@ ZnodeCode ZnodeTransaction::SetData(const WriteZnodes& write, const ZnodeOp& op,
   node.version = WrappingIncrement(node.version);
   node.null_data = op.null_data;
   Overwrite(op.path, &node, op.data);
+  if (run_.changes.wants_all_writes()) run_.changes.Add({kZnodeKind, "put", op.path});
   result->stat = tree_.StatOf(op.path, node);
   return ZnodeCode::kOk;
 }
@@ -157,6 +168,7 @@ ZnodeCode ZnodeTransaction::SetAcl(const WriteZnodes& write, const ZnodeOp& op, 
   node.aversion = WrappingIncrement(node.aversion);
   node.acl = tree_.Intern(op.acl);
   tree_.Put(op.path, node);
+  run_.changes.Add({kZnodeKind, "set-acl", op.path});
   changed_ = true;
   result->stat = tree_.StatOf(op.path, node);
   return ZnodeCode::kOk;
@@ -225,6 +237,7 @@ void ZnodeTransaction::Commit() {
 
 void ZnodeTransaction::Rollback() {
   tree_.Rollback();
+  run_.changes.Clear();
   if (!QUORATE_BUG(zk_failed_multi_fires)) run_.znode_feed.DiscardEvents();
 }
 

@@ -120,7 +120,8 @@ bool Api::TestAndSetCached(std::string_view path) {
   return !cached_paths_.insert(std::hash<std::string_view>()(path)).second;
 }
 
-std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::HttpExchange& exchange, bool as_root) {
+std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::HttpExchange& exchange,
+                                            const std::optional<ConsoleCaller>& console) {
   ++counts_.requests;
   const std::optional<std::string> path = PathOf(request.target);
   const Routes* routes = path && IsCleanPath(*path) ? RoutesAt(*path) : nullptr;
@@ -137,7 +138,7 @@ std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::Http
   // An agent forwards the requests of others, so its certificate does not identify the caller.
   parsed.from_administrator =
       parsed.node.empty() && coord::IsAdministrator(request.certificate_name, options_.acl.space);
-  parsed.from_root = as_root;
+  parsed.console = console;
   parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
   if (requests::Request* description = exchange.request(); description != nullptr && !parsed.node.empty()) {
     const std::string* client = net::FindHeader(request.headers, kClientAddressHeader);

@@ -16,6 +16,7 @@
 #include "frontend/consul/group_client.h"
 #include "frontend/consul/long_reads.h"
 #include "frontend/consul/renewal_batcher.h"
+#include "frontend/consul/request.h"
 #include "frontend/consul/rights.h"
 #include "net/http/http_server.h"
 
@@ -33,10 +34,10 @@ class Api final : public net::HttpService {
 
   // Starts a Call for the request. Returns null if no route matches.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override {
-    return Open(request, exchange, /*as_root=*/false);
+    return Open(request, exchange, std::nullopt);
   }
-  // With `as_root`, the caller has been authenticated as root of the space, and has all rights without a token.
-  std::unique_ptr<net::HttpHandler> Open(net::HttpRequest& request, net::HttpExchange& exchange, bool as_root);
+  std::unique_ptr<net::HttpHandler> Open(net::HttpRequest& request, net::HttpExchange& exchange,
+                                         const std::optional<ConsoleCaller>& console);
   // Answers a request that matches no route, for example with a redirect, 404 or 405.
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
 

@@ -181,7 +181,7 @@ TEST_F(ConsulApiTest, AdministratorsCertificateAdmitsOnlyDirectRequestsAndOnlyRo
   const auto status = [&guarded](const char* target, const char* certificate, const char* agent, bool as_root = false) {
     net::HttpRequest request{"GET", target, "", {{"x-quorate-node", agent}}, false, certificate};
     TestExchange exchange;
-    exchange.handler = guarded.api.Open(request, exchange, as_root);
+    exchange.handler = guarded.api.Open(request, exchange, ConsoleCaller{"", as_root});
     guarded.RunUntilIdle();
     return exchange.result.value().status;
   };

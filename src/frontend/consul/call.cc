@@ -82,10 +82,20 @@ void Call::Start(const Status& parse_status, bool cache_hit) {
   };
 }
 
+std::string Call::AccessorId() const {
+  const Token* token = options().acl.enabled ? api.acl_resolver().TokenOf(store(), request.token) : nullptr;
+  return token == nullptr || token->id == kAnonymousToken ? "" : token->id;
+}
+
 void Call::NameCaller() const {
-  if (!options().acl.enabled || description() == nullptr || !description()->caller.empty()) return;
-  const Token* token = api.acl_resolver().TokenOf(store(), request.token);
-  if (token != nullptr && token->id != kAnonymousToken) description()->caller = token->id;
+  if (description() != nullptr && description()->caller.empty()) description()->caller = AccessorId();
+}
+
+std::optional<coord::Origin> Call::origin() const {
+  if (request.console)
+    return coord::Origin{request.console->user.empty() ? AccessorId() : request.console->user, peer()};
+  if (description() == nullptr || !description()->active()) return std::nullopt;
+  return coord::Origin{std::string(description()->caller_name()), peer()};
 }
 
 Status Call::Serve() {
@@ -109,7 +119,7 @@ Status Call::Validate() const {
 
 // Enforces --require-auth.
 Status Call::CheckRequiredCredentials() const {
-  if (!options().acl.required || request.from_administrator || request.from_root) return {};
+  if (!options().acl.required || request.from_administrator || IsFromRoot()) return {};
   if (!options().acl.enabled)
     return Denied("ACLs are disabled, so this server admits only the certificate of root (--require-auth)");
   if (route_.Is(Route::kLogin)) return {};
@@ -187,7 +197,7 @@ Status Call::RunHandler() {
     return barrier_requested_ || api.leaderless_ns() != 0 ? error : RunAfterBarrier();
   };
   if (const Status admitted = CheckRequiredCredentials(); !admitted.ok()) return refuse(admitted);
-  if (request.from_root) {
+  if (IsFromRoot()) {
     rights_ = api.acl_resolver().full_rights();
   } else if (!route_.Is(Route::kNoToken)) {
     auto found = api.acl_resolver().RightsOf(store(), request.token);
@@ -293,13 +303,17 @@ Status Call::Propose(const Operations& operations, OutcomeHandler then) {
   const int retries = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
   proposed_ = true;
   if (description() != nullptr) DescribeWrite(operations, description());
-  api.group().Write(std::move(change), fences, retries,
-                    [weak = weak_from_this(), then = std::move(then)](const Result<Outcome>& outcome) {
-                      const auto call = weak.lock();
-                      if (call == nullptr) return;
-                      if (outcome.ok() && call->description() != nullptr) call->description()->AddWork(outcome->times);
-                      call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
-                    });
+  const bool is_put = route_.path == "/v1/kv/" && route_.method == "PUT";
+  const bool needs_origin = !is_put || description() == nullptr || description()->journals_all_writes();
+  api.group().Write(
+      std::move(change), fences, retries,
+      [weak = weak_from_this(), then = std::move(then)](const Result<Outcome>& outcome) {
+        const auto call = weak.lock();
+        if (call == nullptr) return;
+        if (outcome.ok() && call->description() != nullptr) call->description()->AddWork(outcome->times);
+        call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
+      },
+      needs_origin ? origin() : std::nullopt);
   return {};
 }
 

@@ -42,6 +42,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   // Returns the catalog node that acts as the request's agent: that of `quorate agent`, or else this member's.
   const std::string& node() const { return request.node.empty() ? options().node : request.node; }
   std::string peer() const { return exchange_.peer(); }
+  std::optional<coord::Origin> origin() const;                     // Unset in the simulator.
   requests::Request* description() const { return description_; }  // Null if the console makes the request.
   Status Authorize(AccessLevel level, Resource resource, std::string_view name = {}) const;
   // Fails with status 413 if the body exceeds `bytes_max`. If `setting` is not null, the error message names it.
@@ -109,6 +110,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   void OnWoken() override;
   void ExpireWait();
   void NameCaller() const;
+  std::string AccessorId() const;  // Empty unless the request has a known token.
+  bool IsFromRoot() const { return request.console && request.console->is_root; }
   Status Serve();
   Status Validate() const;
   Status CheckRequiredCredentials() const;

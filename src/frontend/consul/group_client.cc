@@ -51,9 +51,11 @@ void GroupClient::Barrier(std::function<void(const Status&)> done, std::uint64_t
   }));
 }
 
-void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done) {
+void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done,
+                        std::optional<coord::Origin> origin) {
   coord::ChangeConsul retry_change = retries > 0 ? change : coord::ChangeConsul();
   coord::Command command{{}, std::move(change)};
+  command.envelope.origin = std::move(origin);
   for (const Revision token : fences) command.envelope.fences.push_back({.lock = {}, .granted = token});
   backend.Propose({}, std::move(command),
                   lifetime_.Guard([this, retry_change = std::move(retry_change), fences, retries,
@@ -68,8 +70,11 @@ void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>&
 }
 
 // The proposal names no etcd user, so it is rejected if etcd authentication is enabled.
-void GroupClient::RemoveMember(ReplicaId member, std::function<void(const Status&)> done) {
-  backend.Propose({}, {{}, coord::RemoveMember{member}},
+void GroupClient::RemoveMember(ReplicaId member, std::optional<coord::Origin> origin,
+                               std::function<void(const Status&)> done) {
+  coord::Command command{{}, coord::RemoveMember{member}};
+  command.envelope.origin = std::move(origin);
+  backend.Propose({}, std::move(command),
                   lifetime_.Guard([done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
                     done(StatusOf(outcome));
                   }));

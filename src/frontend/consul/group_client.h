@@ -73,8 +73,9 @@ class GroupClient : public ApiContext {
   void Barrier(std::function<void(const Status&)> done, std::uint64_t max_staleness_ns = 0);
   // Proposes `change`, and calls `done` with its outcome. If the leader is lost, the change is proposed again up to
   // `retries` times, so `retries` must be zero unless the change is safe to apply twice.
-  void Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done);
-  void RemoveMember(ReplicaId member, std::function<void(const Status&)> done);
+  void Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done,
+             std::optional<coord::Origin> origin = {});
+  void RemoveMember(ReplicaId member, std::optional<coord::Origin> origin, std::function<void(const Status&)> done);
   // Runs `task` on the event loop after `delay_ns`, unless the GroupClient has been destroyed by then.
   void After(std::uint64_t delay_ns, std::function<void()> task);
 

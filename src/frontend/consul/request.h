@@ -17,13 +17,18 @@ inline constexpr char kClientAddressHeader[] = "x-quorate-client";  // In it, an
 
 inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // The body limit of routes without Route::kLargeBody.
 
+struct ConsoleCaller {
+  std::string user;      // Empty if nobody has logged in to the console.
+  bool is_root = false;  // The user is root of the space, so ACLs do not apply.
+};
+
 struct Request {
   std::string name;  // The part of the path after the route's prefix.
   std::string body;
   Pairs parameters;  // In request order.
   std::string token, node;
-  bool from_administrator = false;  // The client presented the certificate of an administrator of the space.
-  bool from_root = false;           // The console has authenticated the caller as root of the space.
+  bool from_administrator = false;       // The client presented the certificate of an administrator of the space.
+  std::optional<ConsoleCaller> console;  // Set if the console makes the request.
   bool wants_text = false;
   bool stale = false, consistent = false, cached = false;
   std::uint64_t stale_ns_max = 0;  // Zero means no limit.

@@ -41,9 +41,10 @@ struct MethodTraits {
       {"KV/DeleteRange", kMayRelease},
       {"Lease/LeaseRevoke, Lock/Unlock, Election/Resign, Locks/Release", kRelease | kUnlimited},
       {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Locks/Break, Transactions/Abort, Transactions/Finish, "
-       "Transactions/Resolve, KV/Compact, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, Health/",
+       "Transactions/Resolve, KV/Compact, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, Journal/, "
+       "Health/",
        kUnlimited},
-      {"Lock/Lock, Election/Campaign, Locks/Acquire, Locks/AwaitEnd, Traffic/Top, Traffic/Storage", kWaits},
+      {"Lock/Lock, Election/Campaign, Locks/Acquire, Locks/AwaitEnd, Traffic/Top, Traffic/Storage, Journal/", kWaits},
       {"Watch/Watch, Lease/LeaseKeepAlive, Election/Observe, Locks/Hold, Maintenance/Snapshot, Health/Watch, "
        "ServerReflection/",
        kWaits | kStream},

@@ -11,6 +11,7 @@
 #include "frontend/etcd/spaces/node_call.h"
 #include "frontend/etcd/standard_services.h"
 #include "frontend/etcd/transactions/cross_space_calls.h"
+#include "quorate/journal.pb.h"
 #include "quorate/traffic.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -229,6 +230,9 @@ constexpr RpcMethod kRpcMethods[] = {
      kOnLearner},
     {"/quorate.v1.Traffic/SetLogLevel", "traffic/set-log-level", Rule::kAdmin, kOnNode<coord::NodeMethod::kSetLogLevel>,
      kOnLearner},
+
+    {"/quorate.v1.Journal/History", "journal/history", Rule::kAdmin,
+     kStateless<ForwardWithinSpace<v1::HistoryRequest, coord::NodeMethod::kHistory>>, kOnLearner},
 
     {"/grpc.health.v1.Health/Check", "", Rule::kAnyone, AnswerHealthCheck, kOnLearner | kPassive},
     {"/grpc.health.v1.Health/Watch", "", Rule::kAnyone, kStandard<OpenHealthWatch>, kOnLearner | kPassive | kOpenEnded},

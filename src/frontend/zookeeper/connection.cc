@@ -191,6 +191,10 @@ void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   coord::Command command{{}, std::move(body)};
   command.envelope.session = session_;
   command.envelope.sequence = queued.sequence = ++sequence_;
+  const bool is_put =
+      queued.request.op == Op::kSetData || queued.request.op == Op::kCreate || queued.request.op == Op::kCreate2;
+  if (is_put ? queued.request.description->journals_all_writes() : client_.has_gate())
+    command.envelope.origin = origin();
   // The pair keeps the connection alive for longer than its request.
   auto done =
       [held = std::pair(shared_from_this(), queued.request.description)](const Result<coord::CommandOutcome>& outcome) {

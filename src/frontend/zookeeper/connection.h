@@ -130,6 +130,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Enqueue(QueuedRequest queued);
   QueuedRequest Dequeue();
   void Propose(QueuedRequest queued, coord::CommandBody body);
+  coord::Origin origin() const { return {identity_.name().substr(0, requests::kKeyBytesMax), client_.address}; }
   void ServeQueuedReads();
   void ReturnReadsToInput(QueuedRequest first);
   bool ServeReadOrWait(const Request& request, std::string_view body);

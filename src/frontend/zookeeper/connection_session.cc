@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/hex.h"
 #include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/znode/paths.h"
@@ -13,6 +14,7 @@
 #include "frontend/zookeeper/connection.h"
 #include "frontend/zookeeper/reads.h"
 #include "frontend/zookeeper/service.h"
+#include "frontend/zookeeper/space_id.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -216,7 +218,8 @@ void Connection::HandleSasl(const Request& request, JuteReader in) {
 }
 
 void Connection::Sync(const Request& request, JuteReader in) {
-  const std::optional<std::string> path(in.Buffer());
+  std::optional<std::string> path(in.Buffer());
+  if (path == kSpaceIdPath) *path += Hex(service_.context_.backend.cluster().cluster.value);
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   auto send_reply = SuspendUntil([this, request, path](const Status& status) {
     if (!status.ok()) return Close("a sync failed: " + status.message());
@@ -251,8 +254,12 @@ void Connection::Reconfigure(const Request& request, JuteReader in) {
   const coord::ZnodeTree& tree = service_.context_.feed.tree();
   const std::optional<coord::Znode> config = tree.Find(coord::kConfigZnode);
   const bool allowed = config && tree.AclOf(*config)->Allows(identity_.caller(), coord::AclEntry::kWrite);
-  ReconfigRequest reconfig{OptionalString(in.Buffer()), OptionalString(in.Buffer()), OptionalString(in.Buffer()),
-                           in.Long(), allowed};
+  ReconfigRequest reconfig{OptionalString(in.Buffer()),
+                           OptionalString(in.Buffer()),
+                           OptionalString(in.Buffer()),
+                           in.Long(),
+                           allowed,
+                           origin()};
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   if (!service_.hooks_.reconfigure) return Reply(request, Code::kReconfigDisabled);
   service_.hooks_.reconfigure(std::move(reconfig), SuspendUntil([this, request](std::optional<Code> code) {

@@ -13,6 +13,7 @@
 
 #include "base/result.h"
 #include "base/time_units.h"
+#include "coord/origin.h"
 #include "coord/znode/types.h"
 
 namespace quorate::frontend::zookeeper {
@@ -65,6 +66,7 @@ struct ReconfigRequest {
   std::optional<std::string> joining, leaving, members;
   std::int64_t from_version = -1;
   bool allowed = false;  // True if the ACL of /zookeeper/config lets the client write.
+  coord::Origin origin = {};
 };
 
 struct Hooks {

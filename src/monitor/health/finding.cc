@@ -16,7 +16,7 @@ const std::vector<std::string>& CheckNames() {
       "clusters",   "directory", "diverged",       "certificate", "disk-full", "degraded", "quorum",    "split",
       "alarm",      "replaced",  "member-down",    "unreachable", "slow-disk", "behind",   "room",      "quota",
       "compaction", "spaces",    "transactions",   "descriptors", "clocks",    "versions", "one-place", "even-voters",
-      "backup",     "access",    "check-networks", "round-trip",  "zones",     "limits"};
+      "backup",     "access",    "check-networks", "round-trip",  "zones",     "limits",   "journal"};
   return names;
 }
 

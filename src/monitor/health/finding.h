@@ -54,6 +54,7 @@ enum class Check : std::uint8_t {
   kRoundTrip,
   kZones,
   kLimits,
+  kJournal,
 };
 // Returns the names that --json and --ignore use, in the order of the enum.
 const std::vector<std::string>& CheckNames();

@@ -150,6 +150,9 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("database_problems", record.database_problems);
   visit("old_site", record.old_site);
   visit("refusals", record.refusals);
+  visit("journal_bytes", record.journal_bytes);
+  visit("journal_dropped", record.journal_dropped);
+  visit("journal_problem", record.journal_problem);
   visit("backup_ms", record.backup_ms);
   visit("disk", record.disk);
   visit("disk_full", record.disk_full);

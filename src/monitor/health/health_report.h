@@ -154,8 +154,11 @@ struct HealthReport {
   std::int64_t sync_mean_us = 0;
   std::int64_t sync_in_flight_ms = 0;  // How long the current write or sync of the log has been running.
   Degradation degradation;
-  std::string archive_folder;  // The folder with this member's data from before a rollback, if any.
-  bool log_was_cut = false;    // See wal::kCutShortName.
+  std::int64_t journal_bytes = 0;
+  std::int64_t journal_dropped = 0;  // Lines since the start.
+  std::string journal_problem;       // Why the change journal has recently dropped lines.
+  std::string archive_folder;        // The folder with this member's data from before a rollback, if any.
+  bool log_was_cut = false;          // See wal::kCutShortName.
   std::int64_t open_files_max = 0;
   std::int64_t connections = 0;
   std::int64_t connections_max = 0;

@@ -30,7 +30,7 @@ struct DiagnosisTest : ::testing::Test {
 };
 
 TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
-  EXPECT_EQ(CheckName(Check::kLimits), CheckNames().back());
+  EXPECT_EQ(CheckName(Check::kJournal), CheckNames().back());
   HealthReport& n1 = reports[0];
   HealthReport& n2 = reports[1];
   n2.syncs = 5;

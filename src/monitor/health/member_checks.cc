@@ -205,6 +205,14 @@ void CheckMember(const HealthReport& member, Findings* out) {
   CheckDescriptors(member, out);
   CheckPorts(member, out);
   CheckRefusals(member, out);
+  if (!member.journal_problem.empty()) {
+    out->push_back(
+        {Severity::kWarning,
+         Check::kJournal,
+         member.name,
+         Concat("the change journal of ", member.name, " has recently dropped records: ", member.journal_problem),
+         {{"repair its disk or record less, and see with `quorate history` whether other members cover the gap"}}});
+  }
   if (member.log_was_cut) {
     out->push_back(
         {Severity::kWarning,

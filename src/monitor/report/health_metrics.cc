@@ -24,6 +24,10 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
         !report.degradation.reason.empty());
   gauge("quorate_stepped_aside", "1 while this degraded member sends the clients of `default` to other members",
         report.degradation.stepped_aside);
+  gauge("quorate_journal_bytes", "size of the change journal's files", report.journal_bytes);
+  out->Counter("quorate_journal_dropped_total",
+               "lines that the change journal has dropped because its disk was slow, full or failing",
+               static_cast<double>(report.journal_dropped));
   gauge("quorate_replicas_quarantined", "local replicas that serve no client because a majority has another state",
         report.integrity.quarantined);
   gauge("quorate_replicas_differing", "other local replicas whose state hash differs from that of a peer",

@@ -167,7 +167,7 @@ Status ServerCallImpl::CheckHead(const RequestHead& head, int* http_status) {
 
 void ServerCallImpl::OnHeadersEnd(RequestHead& head) {
   requests::Client& client = session_.client();
-  if (client.user_agent.size() != head.user_agent.size()) client.user_agent = head.user_agent;
+  if (client.user_agent != head.user_agent) client.user_agent = head.user_agent;
   request_.Begin(client);
   if (const std::string* trace = FindHeader(head.metadata, "traceparent")) request_.SetTraceParent(*trace);
   const bool fits = head.bytes <= session_.context_.limits.max_header_list_bytes;

@@ -624,6 +624,23 @@ Result<LogLevel> ParseLogLevel(std::string_view text) {
   return FlagError("log-level", "\"" + name + "\" is not one of debug, info, warn and error");
 }
 
+Status SetJournal(const ServeFlags& flags, zookeeper::Properties& properties, ServeConfig* config) {
+  constexpr std::uint64_t kJournalBytesMin = 1 << 20;
+  bool audit = false;
+  properties.TakeBool("audit.enable", &audit);
+  std::string level = flags.journal;
+  if (level.empty()) level = audit ? "all" : "deletions";
+  if (level != "deletions" && level != "all" && level != "off")
+    return FlagError("journal", "\"" + level + "\" is not one of deletions, all and off");
+  if (audit && level != "all") return FlagError("journal", "must be all, because ZooKeeper's audit.enable is set");
+  ASSIGN_OR_RETURN(config->journal_bytes, SizeOf("journal-size", flags.journal_size, kJournalBytesMin, kSizeMax));
+  ASSIGN_OR_RETURN(config->journal_retention_ns, TimeOf("journal-retention", flags.journal_retention));
+  if (config->journal_retention_ns < kSecond) return FlagError("journal-retention", "must be at least 1s");
+  const std::vector<std::string_view> excluded = SplitList(flags.journal_exclude);
+  if (level != "off") config->journal = {level == "all", {excluded.begin(), excluded.end()}};
+  return Status::Ok();
+}
+
 Status SetLog(const ServeFlags& flags, ServeConfig* config) {
   const Result<LogLevel> level = ParseLogLevel(flags.log_level);
   if (!level.ok()) return level.status();
@@ -750,6 +767,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   config.protocol = *protocol;
   RETURN_IF_ERROR(SetSiteSettings(flags, &config));
   RETURN_IF_ERROR(SetTls(flags, &config));
+  RETURN_IF_ERROR(SetJournal(flags, properties, &config));
   RETURN_IF_ERROR(SetZooKeeper(flags, std::move(properties), &config));
   if (config.zookeeper) RETURN_IF_ERROR(SetQuorumTls(config.zookeeper->auth, &config.peer_tls));
   const Result<std::int64_t> quota = ParseQuota(flags.quota_backend_bytes);

@@ -19,6 +19,7 @@
 #include "base/result.h"
 #include "base/time_units.h"
 #include "consensus/core.h"
+#include "coord/changes/change_list.h"
 #include "coord/cluster/types.h"
 #include "coord/space/types.h"
 #include "env/posix/host_port.h"
@@ -107,6 +108,10 @@ struct ServeFlags {
   std::string snapshot_rate;
   std::string log_retention;
   std::string log_keep;
+  std::string journal;
+  std::string journal_exclude;
+  std::string journal_size = "64MiB";
+  std::string journal_retention = "30d";
   std::string disk_stall_timeout = "1s";
   std::string memory;
   std::string initial_cluster_state;
@@ -241,6 +246,9 @@ struct ServeConfig {
   std::uint64_t log_retention_ns = 0;                   // How long released log segments are kept. Zero keeps none.
   std::uint64_t log_keep_bytes = kDefaultLogKeepBytes;  // Log kept for a connected follower that lags.
   std::uint64_t disk_stall_ns = kSecond;
+  std::optional<coord::ChangeScope> journal;  // Unset if the change journal is off.
+  std::uint64_t journal_bytes = 0;
+  std::uint64_t journal_retention_ns = 0;
   std::string auth_token;  // "simple", or "jwt" and its options.
   std::uint64_t auth_token_ttl_ms = 0;
   int bcrypt_cost = 0;

@@ -192,6 +192,14 @@ const std::vector<FlagSpec>& StorageFlags() {
        "amount of log to keep for lagging members; a member that is further behind gets a snapshot"},
       {"log-retention", &Flags::log_retention, Kind::kTime, Group::kStorage, "TIME", "0", "",
        "how long to keep the log for `quorate snapshot restore --to-time`, like 24h"},
+      {"journal", &Flags::journal, Kind::kText, Group::kStorage, "LEVEL", "deletions", "",
+       "what to record for `quorate history`: deletions (with administrative changes), all (every write) or off"},
+      {"journal-exclude", &Flags::journal_exclude, Kind::kList, Group::kStorage, "PREFIX,...", "none", "",
+       "prefixes of keys and znodes that the journal leaves out"},
+      {"journal-size", &Flags::journal_size, Kind::kSize, Group::kStorage, "SIZE", "64MiB", "bytes",
+       "size of the journal, at least 1MiB; the oldest records go first"},
+      {"journal-retention", &Flags::journal_retention, Kind::kTime, Group::kStorage, "TIME", "30d", "",
+       "how long to keep the journal's records"},
   };
   return flags;
 }

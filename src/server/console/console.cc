@@ -108,8 +108,10 @@ Console::Console(Dependencies deps) : deps_(std::move(deps)) {
   deps_.spaces.relay().SetCallHandler([this](GroupId group, const std::string& encoded, JsonCallback done) {
     DataRequest request;
     const Bytes message{std::string(encoded)};
-    if (!spaces::forwarding::WireCodec(message).Get(&request.route, &request.body, &request.peer, &request.root))
+    spaces::forwarding::WireCodec wire(message);
+    if (!wire.Get(&request.route, &request.body, &request.peer, &request.root))
       return done(Status::InvalidArgument("a forwarded console request is malformed"));
+    wire(request.user);  // An older node does not send it.
     ServeData(group, request, std::move(done));
   });
 }
@@ -195,6 +197,7 @@ void Console::Identify(const SharedCall& call) {
   call->backend->Admit(
       call->context, privilege, lifetime_.Guard([this, call, is_administrator](const coord::AuthResult& result) {
         call->accounting->request.caller = result.user;
+        call->request.user = result.user;
         // A replica of an older version admits anyone to a space without users, even with kStrictAdmin.
         call->request.root = result.status.ok() && (is_administrator || call->backend->cluster().auth_enabled);
         Authorize(call);
@@ -237,7 +240,8 @@ void Console::Dispatch(const SharedCall& call) {
   if (!reachable.ok()) return call->done(reachable);
   if (call->group == coord::kSystemGroup) return ServeData(call->group, request, call->done);
   deps_.spaces.relay().Call(
-      call->group, spaces::forwarding::Encode(request.route, request.body, request.peer, request.root), call->done);
+      call->group, spaces::forwarding::Encode(request.route, request.body, request.peer, request.root, request.user),
+      call->done);
 }
 
 Status Console::CheckPortIsReachable(const Call& call, Protocol protocol) const {

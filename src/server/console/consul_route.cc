@@ -40,13 +40,15 @@ void ServeConsulRoute(consul::Port& port, const DataRequest& request, JsonCallba
   if (const Status parsed = in.status(""); !parsed.ok()) return done(parsed);
   if (http.target.empty() || !IsAllowed(http))
     return done(Status::InvalidArgument("the console does not make this request"));
-  port.ServeLocal(std::move(http), request.peer, request.root, [done = std::move(done)](const net::HttpResponse& got) {
-    if (got.body.size() > kConsulResponseBytesMax) {
-      CountRefusal(Limit::kResponseSize, {});
-      return done(Status(StatusCode::kResourceExhausted, "the list is too long for the console: use Consul's API"));
-    }
-    done(frontend::consul::Output().Object().Signed("status", got.status).Text("body", got.body).Take());
-  });
+  port.ServeLocal(
+      std::move(http), request.peer, {request.user, request.root},
+      [done = std::move(done)](const net::HttpResponse& got) {
+        if (got.body.size() > kConsulResponseBytesMax) {
+          CountRefusal(Limit::kResponseSize, {});
+          return done(Status(StatusCode::kResourceExhausted, "the list is too long for the console: use Consul's API"));
+        }
+        done(frontend::consul::Output().Object().Signed("status", got.status).Text("body", got.body).Take());
+      });
 }
 
 }  // namespace quorate::server::console

@@ -14,6 +14,7 @@ struct DataRequest {
   std::string body;   // JSON.
   std::string peer;   // The caller's address, as HOST:PORT.
   bool root = false;  // The caller is root of the space, so the protocol's ACLs do not apply.
+  std::string user = {};
 };
 
 using JsonCallback = std::function<void(Result<std::string> json)>;

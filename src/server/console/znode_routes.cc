@@ -11,6 +11,7 @@
 #include "frontend/consul/output.h"
 #include "frontend/zookeeper/identity.h"
 #include "net/http/host_header.h"
+#include "requests/usage_table.h"
 
 namespace quorate::server::console {
 namespace {
@@ -85,6 +86,7 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
     if (!request.root && !identity.HasRequiredScheme())
       return {StatusCode::kUnauthenticated, "ZooKeeper's clients must authenticate here: log in as root of the space"};
     caller_ = identity.caller();
+    origin_ = {request.user.empty() ? identity.name().substr(0, requests::kKeyBytesMax) : request.user, request.peer};
     caller_.super = caller_.super || request.root;
     return Status::Ok();
   }
@@ -212,6 +214,7 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
     coord::Command command{{}, coord::WriteZnodes{{std::move(op)}, caller_, source_.options.enforce_quotas}};
     command.envelope.session = session_;
     command.envelope.sequence = 1;
+    command.envelope.origin = origin_;
     Propose(std::move(command), [this](const Result<coord::CommandOutcome>& outcome) {
       if (!outcome.ok()) return CloseSession(outcome.status());
       const ZnodeCode code = std::get<coord::ZnodesWritten>(outcome->body).code;
@@ -237,6 +240,7 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
   const ZnodeSource source_;
   const JsonCallback done_;
   coord::ZnodeCaller caller_;
+  coord::Origin origin_;
   std::string path_, after_, data_, expected_mzxid_;
   std::uint64_t limit_ = 0;
   bool recursive_ = false;

@@ -54,7 +54,8 @@ LocalRequests::~LocalRequests() {
   running_.clear();  // The exchanges still need lifetime_.
 }
 
-void LocalRequests::Start(net::HttpRequest request, const std::string& peer, bool as_root, Done done) {
+void LocalRequests::Start(net::HttpRequest request, const std::string& peer,
+                          const frontend::consul::ConsoleCaller& caller, Done done) {
   const std::uint64_t id = ++last_id_;
   Exchange& exchange = *(running_[id] = std::make_unique<Exchange>(*this, id, peer, std::move(done)));
   if (running_.size() > kLocalRequestsMax) {
@@ -62,7 +63,7 @@ void LocalRequests::Start(net::HttpRequest request, const std::string& peer, boo
     exchange.Respond({.status = 429, .body = "too many requests"});
     return;
   }
-  exchange.handler = api_.Open(request, exchange, as_root);
+  exchange.handler = api_.Open(request, exchange, caller);
   if (exchange.handler == nullptr) exchange.Respond({.status = 400, .body = "Consul's API has no such path"});
 }
 

@@ -24,7 +24,8 @@ class LocalRequests {
   ~LocalRequests();  // Answers the unfinished requests with status 503.
 
   // Calls `done` exactly once, from the executor.
-  void Start(net::HttpRequest request, const std::string& peer, bool as_root, Done done);
+  void Start(net::HttpRequest request, const std::string& peer, const frontend::consul::ConsoleCaller& caller,
+             Done done);
 
  private:
   class Exchange;

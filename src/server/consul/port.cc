@@ -109,9 +109,9 @@ class PortImpl final : public Port {
     return GetDnsPort().AnswerDatagram(query, from);
   }
 
-  void ServeLocal(net::HttpRequest request, const std::string& peer, bool as_root,
+  void ServeLocal(net::HttpRequest request, const std::string& peer, const frontend::consul::ConsoleCaller& caller,
                   std::function<void(net::HttpResponse)> done) override {
-    local_requests_.Start(std::move(request), peer, as_root, std::move(done));
+    local_requests_.Start(std::move(request), peer, caller, std::move(done));
   }
 
   void Drain() override {

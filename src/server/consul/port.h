@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "coord/backend.h"
 #include "env/random.h"
+#include "frontend/consul/request.h"
 #include "host/group_host.h"
 #include "monitor/health/health_report.h"
 #include "net/http/http_server.h"
@@ -60,8 +61,9 @@ class Port {
   virtual void ServeDns(std::unique_ptr<net::Stream> stream) = 0;
   virtual std::string AnswerDatagram(std::string_view query, const net::IpAddress& from) = 0;
 
-  // Serves a request of the console. With `as_root`, no ACL applies. Calls `done` once, from the executor.
-  virtual void ServeLocal(net::HttpRequest request, const std::string& peer, bool as_root,
+  // Serves a request of the console. Calls `done` once, from the executor.
+  virtual void ServeLocal(net::HttpRequest request, const std::string& peer,
+                          const frontend::consul::ConsoleCaller& caller,
                           std::function<void(net::HttpResponse)> done) = 0;
 
   // These drain the HTTP connections, as net::Listener does. DNS is served until the Port is destroyed.

@@ -73,6 +73,7 @@ Status ClientEndpoints::Open(Dependencies deps) {
   deps_.emplace(std::move(deps));
   requests_.queue.SetElectionTimeout(config_.election_ns);
   top_service_.emplace(deps_->spaces.manager(), requests_);
+  history_service_.emplace(deps_->spaces.manager(), deps_->journal);
   traffic_settings_.emplace(config_.name, deps_->spaces.manager(), requests_.queue);
   StartFrontends();
   if (quarantined()) return Status::Ok();
@@ -117,6 +118,7 @@ void ClientEndpoints::LogServing() const {
 void ClientEndpoints::Poll(std::uint64_t now) {
   reactors_->Poll(now);
   top_service_->Tick();
+  history_service_->Tick();
   traffic_settings_->Tick();
   access_->Poll(now);
   health_reporter_->Poll(now);
@@ -310,6 +312,10 @@ void ClientEndpoints::FillDiskState(health::HealthReport* report) const {
                          .description = std::string(spaces::DescriptionOf(state.reason())),
                          .recovering = state.stage() == replica::DiskStage::kRecovering,
                          .stepped_aside = deps_->host.group().stepped_aside()};
+  if (deps_->journal == nullptr) return;
+  report->journal_bytes = static_cast<std::int64_t>(deps_->journal->stats().bytes);
+  report->journal_dropped = static_cast<std::int64_t>(deps_->journal->stats().dropped_lines);
+  report->journal_problem = deps_->journal->problem();
 }
 
 void ClientEndpoints::StartHealthReporter() {

@@ -26,6 +26,7 @@
 #include "requests/request_gate.h"
 #include "server/console/console.h"
 #include "server/consul/port.h"
+#include "server/history/history_service.h"
 #include "server/ports/access_monitor.h"
 #include "server/ports/admin.h"
 #include "server/ports/admin_socket.h"
@@ -55,6 +56,7 @@ class ClientEndpoints {
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;
+    JournalThread* journal = nullptr;   // Null with --journal off.
     const char* hold_reason = nullptr;  // If set, no client is served until AdmitClients().
   };
 
@@ -121,9 +123,11 @@ class ClientEndpoints {
   net::Reactor& reactor_;
   env::PosixClock clock_;
   env::OsRandom random_;
-  requests::NodeContext requests_{clock_, config_.slow_request_ns, config_.slow_apply_ns};
+  requests::NodeContext requests_{clock_, config_.slow_request_ns, config_.slow_apply_ns,
+                                  config_.journal.has_value() && config_.journal->all_writes};
   requests::RequestGate gate_{requests_, executor_};
   std::optional<TopService> top_service_;
+  std::optional<HistoryService> history_service_;
   std::optional<TrafficSettings> traffic_settings_;
   std::optional<Dependencies> deps_;
   std::optional<CrossSpaceService> cross_space_service_;

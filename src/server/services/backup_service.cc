@@ -8,6 +8,7 @@
 
 #include "base/time_units.h"
 #include "server/services/backup_pins.h"
+#include "server/services/call_handler.h"
 #include "server/services/deleted_spaces.h"
 #include "server/services/node_relay.h"
 #include "server/services/space_messages.h"
@@ -73,7 +74,8 @@ class BackupServiceImpl final : public BackupService {
     RegisterHandler(coord::NodeMethod::kPinBackup, &BackupServiceImpl::Pin);
     RegisterHandler(coord::NodeMethod::kListDeletedSpaces, &BackupServiceImpl::ListDeleted);
     RegisterHandler(coord::NodeMethod::kReadBackup, &BackupServiceImpl::Read);
-    RegisterHandler(coord::NodeMethod::kRestoreSpace, &BackupServiceImpl::Restore);
+    RegisterCallHandler<v1::PlantRequest>(space_context_.system_group.backend(), coord::NodeMethod::kRestoreSpace,
+                                          std::bind_front(&BackupServiceImpl::Restore, this));
     RegisterHandler(coord::NodeMethod::kConfirmBackup, &BackupServiceImpl::Confirm);
   }
 
@@ -99,9 +101,9 @@ class BackupServiceImpl final : public BackupService {
   void RegisterHandler(coord::NodeMethod method,
                        void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
     space_context_.system_group.backend().RegisterCallHandler(
-        method, [this, handler](const Context& context, const std::string& encoded, const ReplyFn& done) {
+        method, [this, handler](const Context& context, const coord::NodeCall& call, const ReplyFn& done) {
           Request request;
-          request.ParseFromString(encoded) ? (this->*handler)(context, request, done) : done(MalformedCall());
+          request.ParseFromString(call.request) ? (this->*handler)(context, request, done) : done(MalformedCall());
         });
   }
 
@@ -279,7 +281,7 @@ class BackupServiceImpl final : public BackupService {
     node_done({});
   }
 
-  void Restore(const Context&, const v1::PlantRequest& request, const ReplyFn& reply) {
+  void Restore(const v1::PlantRequest& request, const ReplyFn& reply, const coord::Origin& origin) {
     if (request.space_id() != 0)
       return restorer_.AddChunk(GroupId(request.space_id()), request.data(), ReplyWhenDone(reply));
     Result<coord::Space> space = space_service_.NewSpace(request.settings());
@@ -288,12 +290,15 @@ class BackupServiceImpl final : public BackupService {
     if (!request.replace() || space_context_.table().FindByName(space->name) == nullptr) {
       if (const Status ports_free = space_service_.CheckPorts(*space); !ports_free.ok()) return reply(ports_free);
     }
-    restorer_.Begin(*std::move(space), request.replace(), [reply](const Result<GroupId>& group) {
-      if (!group.ok()) return reply(group.status());
-      v1::PlantResponse response;
-      response.set_space_id(group->value);
-      reply(response.SerializeAsString());
-    });
+    restorer_.Begin(
+        *std::move(space), request.replace(),
+        [reply](const Result<GroupId>& group) {
+          if (!group.ok()) return reply(group.status());
+          v1::PlantResponse response;
+          response.set_space_id(group->value);
+          reply(response.SerializeAsString());
+        },
+        origin);
   }
 
   // ---- On the node that holds the data

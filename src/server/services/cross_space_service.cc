@@ -27,6 +27,7 @@ constexpr std::uint64_t kUnreservedBytesMax = 16 << 10;
 // The state of one RPC, until it is answered.
 struct CrossSpaceRpc {
   coord::RequestContext context;
+  coord::Origin origin;
   NamedGroup own_space;
   bool bound_to_space = false;
   std::string certificate;
@@ -71,9 +72,9 @@ class CrossSpaceService::Impl {
 
   template <class Request>
   void RegisterHandler(coord::NodeMethod method, void (Impl::*handler)(Request&, const Call&)) {
-    const auto dispatch = [this, handler](const coord::RequestContext& context, const std::string& encoded,
+    const auto dispatch = [this, handler](const coord::RequestContext& context, const coord::NodeCall& call,
                                           std::function<void(Result<std::string>)> done) {
-      const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(encoded);
+      const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(call.request);
       const coord::Space* row = manager_.context().table().Find(decoded.origin_space);
       if (row == nullptr && decoded.origin_space != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
       Request request;
@@ -82,8 +83,8 @@ class CrossSpaceService::Impl {
       }
       NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.origin_space};
       (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{
-                                    context, std::move(own_space), decoded.confined, std::string(decoded.certificate),
-                                    decoded.reserved_bytes, std::move(done)}));
+                                    context, call.origin, std::move(own_space), decoded.confined,
+                                    std::string(decoded.certificate), decoded.reserved_bytes, std::move(done)}));
     };
     manager_.context().system_group.backend().RegisterCallHandler(method, dispatch);
   }
@@ -165,6 +166,7 @@ class CrossSpaceService::Impl {
     for (const v1::Part& part : call->parts) call->spaces.push_back({part.space(), {}});
     Resolve(call, [this, call, next = std::move(next)]() mutable {
       std::vector<txn::Part>& parts = call->transaction.parts;
+      call->transaction.origin = call->origin;
       parts.reserve(call->spaces.size());
       for (v1::Part& wire : call->parts) {
         Result<txn::Part> part = ParsePart(wire, call->spaces[parts.size()], wiring_.options.max_txn_operations);

@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "requests/request.h"
+
 namespace quorate::server {
 namespace {
 
@@ -33,6 +35,28 @@ void NodeRelay::SendRequest(NodeId node, MessageType type, const std::string& re
   Writer out = RelayFrame(channel_, type, request_id);
   out.PutBytes(request);
   if (reachable) context_.router.Send(node, std::move(out));
+}
+
+void NodeRelay::AskAllNodes(MessageType type, const std::string& request, std::uint64_t timeout_ns,
+                            const std::function<void(const Replies&)>& done, const std::set<std::string>& skipped) {
+  const std::vector<coord::MemberInfo> members = context_.system_group.backend().members();
+  const auto replies = std::make_shared<Replies>();
+  for (const coord::MemberInfo& member : members) {
+    const std::string name = requests::EscapeText(member.name);
+    const auto collect = [replies, done, name, expected = members.size()](Result<std::string> reply) {
+      if (reply.ok()) {
+        replies->messages.push_back(*std::move(reply));
+      } else {
+        replies->missing_members.push_back(name);
+      }
+      if (replies->messages.size() + replies->missing_members.size() == expected) done(*replies);
+    };
+    if (skipped.contains(name)) {
+      collect(Status::Unavailable("skipped"));
+    } else {
+      SendRequest(NodeIdOf(member.id), type, request, collect, timeout_ns);
+    }
+  }
 }
 
 NodeRelay::ReplyFn NodeRelay::MakeReplyFn(NodeId node, std::uint64_t request_id) {

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "base/lifetime_guard.h"
 #include "base/time_units.h"
@@ -24,6 +26,11 @@ class NodeRelay final : private spaces::ChannelListener {
   using ReplyFn = std::function<void(Result<std::string>)>;
   using Handler = std::function<void(MessageType, const std::string& request, const ReplyFn&)>;
 
+  struct Replies {
+    std::vector<std::string> messages;
+    std::vector<std::string> missing_members;  // Their names, escaped.
+  };
+
   NodeRelay(spaces::SpaceContext& context, spaces::Channel channel, Handler handler);
   ~NodeRelay() override;
   NodeRelay(const NodeRelay&) = delete;
@@ -33,6 +40,9 @@ class NodeRelay final : private spaces::ChannelListener {
   // not answer in time, a later Tick fails the request with kAborted.
   void SendRequest(NodeId node, MessageType type, const std::string& request, ReplyFn reply,
                    std::uint64_t timeout_ns = 30 * kSecond);
+  // Sends the request to every member. The members in `skipped` count as missing at once.
+  void AskAllNodes(MessageType type, const std::string& request, std::uint64_t timeout_ns,
+                   const std::function<void(const Replies&)>& done, const std::set<std::string>& skipped = {});
   void Tick();
 
  private:

@@ -87,9 +87,9 @@ SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceMan
   RegisterHandler(coord::NodeMethod::kBalanceSpaces, &SpaceAdminService::Balance);
 }
 
-template <class Request>
+template <class Request, class... Rest>
 void SpaceAdminService::RegisterHandler(coord::NodeMethod method,
-                                        void (SpaceAdminService::*handler)(const Request&, const ReplyFn&)) {
+                                        void (SpaceAdminService::*handler)(const Request&, Rest...)) {
   RegisterCallHandler<Request>(manager_.context().system_group.backend(), method, std::bind_front(handler, this));
 }
 
@@ -123,19 +123,22 @@ spaces::Done SpaceAdminService::ReplyWithSpaceInfo(std::string name, ReplyFn rep
   };
 }
 
-void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& reply) {
+void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin) {
   Result<coord::Space> space = NewSpace(request);
   if (!space.ok()) return reply(space.status());
   if (const Status known = CheckLeaderZonesExist(request, table().policy()); !known.ok()) return reply(known);
   if (const Status ports_free = CheckPorts(*space); !ports_free.ok()) return reply(ports_free);
   manager_.admin().Create(
-      *std::move(space), [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {
+      *std::move(space),
+      [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {
         reply_with_info(created.status());
-      });
+      },
+      origin);
 }
 
-void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply) {
-  if (request.name() == coord::kDefaultSpace && ChangesOnlyLeaderZones(request)) return UpdateDefault(request, reply);
+void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin) {
+  if (request.name() == coord::kDefaultSpace && ChangesOnlyLeaderZones(request))
+    return UpdateDefault(request, reply, origin);
   coord::Space requested;  // Holds only the ports in this request, not the space's current ones.
   // A retention without a mode is valid or not depending on the space's current mode.
   if (const coord::Space* current = table().FindByName(request.name())) requested.overrides = current->overrides;
@@ -149,33 +152,40 @@ void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& r
     }
     return ApplySpaceSettings(request, space);
   };
-  manager_.admin().Update(request.name(), change, ReplyWithSpaceInfo(request.name(), reply));
+  manager_.admin().Update(request.name(), change, ReplyWithSpaceInfo(request.name(), reply), origin);
 }
 
-void SpaceAdminService::UpdateDefault(const v1::SpaceRequest& request, const ReplyFn& reply) {
+void SpaceAdminService::UpdateDefault(const v1::SpaceRequest& request, const ReplyFn& reply,
+                                      const coord::Origin& origin) {
   const auto change = [request](coord::PlacementPolicy& policy, const spaces::Nodes&) {
     RETURN_IF_ERROR(CheckLeaderZonesExist(request, policy));
     return ParseLeaderZones(request.leader_zones(), &policy.leader_zones);
   };
-  manager_.admin().SetPolicy(change, [this, reply](const Status& status) {
-    status.ok() ? DescribeDefault(/*serializable=*/true, reply) : reply(status);
-  });
+  manager_.admin().SetPolicy(
+      change,
+      [this, reply](const Status& status) {
+        status.ok() ? DescribeDefault(/*serializable=*/true, reply) : reply(status);
+      },
+      origin);
 }
 
-void SpaceAdminService::Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply) {
+void SpaceAdminService::Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply,
+                               const coord::Origin& origin) {
   if (request.confirm() != request.name()) {
     return reply(Status::InvalidArgument("quorate: nothing was deleted: it is confirmed by the space's name"));
   }
-  manager_.admin().Delete(request.name(), request.force(), ReplyWithSpaceInfo(request.name(), reply));
+  manager_.admin().Delete(request.name(), request.force(), ReplyWithSpaceInfo(request.name(), reply), origin);
 }
 
-void SpaceAdminService::Move(const v1::SpaceMove& request, const ReplyFn& reply) {
+void SpaceAdminService::Move(const v1::SpaceMove& request, const ReplyFn& reply, const coord::Origin& origin) {
   if (request.leader())
     return manager_.admin().MoveLeader(request.name(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
-  manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
+  manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ReplyWithSpaceInfo(request.name(), reply),
+                               origin);
 }
 
-void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply) {
+void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply,
+                                  const coord::Origin& origin) {
   // Skip the read barrier. If it failed, the client would wrongly conclude that nothing has changed.
   const spaces::Done list = [this, reply](const Status& status) {
     v1::ListSpacesRequest local;
@@ -189,7 +199,7 @@ void SpaceAdminService::SetPolicy(const v1::FleetPolicyRequest& request, const R
     const Result<spaces::NodeInfo> node = spaces::FindNodeByName(nodes, request.node());
     return node.ok() ? manager_.admin().SetDraining(node->id, request.drain(), policy) : node.status();
   };
-  manager_.admin().SetPolicy(change, list);
+  manager_.admin().SetPolicy(change, list, origin);
 }
 
 void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn& reply) {

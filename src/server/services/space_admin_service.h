@@ -31,16 +31,16 @@ class SpaceAdminService {
 
  private:
   using ReplyFn = std::function<void(Result<std::string>)>;
-  template <class Request>
-  void RegisterHandler(coord::NodeMethod method, void (SpaceAdminService::*handler)(const Request&, const ReplyFn&));
+  template <class Request, class... Rest>
+  void RegisterHandler(coord::NodeMethod method, void (SpaceAdminService::*handler)(const Request&, Rest...));
 
-  void Create(const v1::SpaceRequest& request, const ReplyFn& reply);
-  void Update(const v1::SpaceRequest& request, const ReplyFn& reply);
-  void Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply);
-  void Move(const v1::SpaceMove& request, const ReplyFn& reply);
-  void SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply);
+  void Create(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin);
+  void Update(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin);
+  void Delete(const v1::DeleteSpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin);
+  void Move(const v1::SpaceMove& request, const ReplyFn& reply, const coord::Origin& origin);
+  void SetPolicy(const v1::FleetPolicyRequest& request, const ReplyFn& reply, const coord::Origin& origin);
   void Describe(const v1::SpaceRequest& request, const ReplyFn& reply);
-  void UpdateDefault(const v1::SpaceRequest& request, const ReplyFn& reply);
+  void UpdateDefault(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin);
   void DescribeDefault(bool serializable, const ReplyFn& reply);
   void List(const v1::ListSpacesRequest& request, const ReplyFn& reply);
   void Balance(const v1::ListSpacesRequest& request, const ReplyFn& reply);

@@ -51,8 +51,7 @@ void TopService::Tick() {
 }
 
 Status TopService::CheckSpaceExists(const std::string& name) const {
-  const bool exists = name.empty() || name == coord::kDefaultSpace || context_.table().FindByName(name) != nullptr;
-  return exists ? Status::Ok() : coord::errors::NoSuchSpace(name);
+  return manager_.GroupOf(name) ? Status::Ok() : coord::errors::NoSuchSpace(name);
 }
 
 void TopService::Top(const v1::TopRequest& request, const CallReply& reply) {
@@ -60,7 +59,7 @@ void TopService::Top(const v1::TopRequest& request, const CallReply& reply) {
   if (const Status exists = CheckSpaceExists(request.space()); !exists.ok()) return reply(exists);
   v1::TopRequest for_nodes = request;
   for_nodes.set_rows(kTopRowsMax);
-  AskAllNodes(kTop, for_nodes.SerializeAsString(), [request, reply](const Replies& replies) {
+  relay_.AskAllNodes(kTop, for_nodes.SerializeAsString(), kTopReplyTimeoutNs, [request, reply](const Replies& replies) {
     requests::UsageTables tables;
     for (const std::string& message : replies.messages) {
       if (v1::TopResponse part; part.ParseFromString(message)) MergeTopResponse(part, &tables);
@@ -88,7 +87,7 @@ void TopService::Disconnect(const v1::DisconnectRequest& request, const CallRepl
   if (request.caller().empty() && request.address().empty())
     return reply(Status::InvalidArgument("quorate: name the caller or the address to disconnect"));
   if (const Status exists = CheckSpaceExists(request.space()); !exists.ok()) return reply(exists);
-  AskAllNodes(kDisconnect, request.SerializeAsString(), [reply](const Replies& replies) {
+  relay_.AskAllNodes(kDisconnect, request.SerializeAsString(), kTopReplyTimeoutNs, [reply](const Replies& replies) {
     v1::DisconnectResponse response;
     for (const std::string& message : replies.messages) {
       if (v1::DisconnectResponse part; part.ParseFromString(message))
@@ -97,23 +96,6 @@ void TopService::Disconnect(const v1::DisconnectRequest& request, const CallRepl
     for (const std::string& member : replies.missing_members) response.add_missing_members(member);
     reply(response.SerializeAsString());
   });
-}
-
-void TopService::AskAllNodes(MessageType type, const std::string& request,
-                             const std::function<void(const Replies&)>& done) {
-  const std::vector<coord::MemberInfo> members = context_.system_group.backend().members();
-  const auto replies = std::make_shared<Replies>();
-  for (const coord::MemberInfo& member : members) {
-    const auto collect = [replies, done, name = member.name, expected = members.size()](Result<std::string> reply) {
-      if (reply.ok()) {
-        replies->messages.push_back(*std::move(reply));
-      } else {
-        replies->missing_members.push_back(requests::EscapeText(name));
-      }
-      if (replies->messages.size() + replies->missing_members.size() == expected) done(*replies);
-    };
-    relay_.SendRequest(NodeIdOf(member.id), type, request, collect, kTopReplyTimeoutNs);
-  }
 }
 
 // ---- This node's part
@@ -162,21 +144,9 @@ void TopService::VisitGates(const std::function<void(requests::RequestGate&)>& v
   });
 }
 
-const coord::Machine* TopService::LocalMachine(const std::string& space) const {
-  host::GroupHost* host = &context_.system_group;
-  if (space != coord::kDefaultSpace) {
-    const coord::Space* row = context_.table().FindByName(space);
-    spaces::Replica* replica = row == nullptr ? nullptr : manager_.replicas().Find(row->group);
-    if (replica == nullptr) return nullptr;
-    replica->strand().Reclaim();
-    host = &replica->host();
-  }
-  return host->group().installing() ? nullptr : &host->machine();
-}
-
 // The scan yields after each step, so its sums are not those of a single revision.
 void TopService::ContinueScan(const std::shared_ptr<StorageScan>& scan) {
-  const coord::Machine* machine = LocalMachine(scan->request.space());
+  const coord::Machine* machine = manager_.LocalMachine(manager_.GroupOf(scan->request.space()));
   if (machine == nullptr || scan->model == kScannedModels.size()) {
     --running_scans_;
     if (machine == nullptr) return scan->reply(Status::Unavailable("quorate: the replica is not ready: try again"));

@@ -30,17 +30,13 @@ class TopService {
 
  private:
   enum MessageType : NodeRelay::MessageType { kTop = 2, kStorage = 3, kDisconnect = 4 };  // Wire format.
-  struct Replies {
-    std::vector<std::string> messages;
-    std::vector<std::string> missing_members;
-  };
+  using Replies = NodeRelay::Replies;
   struct StorageScan;
 
   void Top(const v1::TopRequest& request, const CallReply& reply);
   void Storage(const v1::TopRequest& request, const CallReply& reply);
   void Disconnect(const v1::DisconnectRequest& request, const CallReply& reply);
   Status CheckSpaceExists(const std::string& name) const;
-  void AskAllNodes(MessageType type, const std::string& request, const std::function<void(const Replies&)>& done);
 
   // ---- This node's part
   void OnRelayedRequest(NodeRelay::MessageType type, const std::string& encoded, const CallReply& reply);
@@ -49,7 +45,6 @@ class TopService {
   void VisitGates(const std::function<void(requests::RequestGate&)>& visit, const std::function<void()>& done,
                   std::size_t index = 0);
   void ContinueScan(const std::shared_ptr<StorageScan>& scan);
-  const coord::Machine* LocalMachine(const std::string& space) const;
 
   spaces::SpaceManager& manager_;
   spaces::SpaceContext& context_;

@@ -58,15 +58,18 @@ Result<std::string> ChangeLogLevel(const std::string& member_name, const v1::Log
 TrafficSettings::TrafficSettings(const std::string& member_name, spaces::SpaceManager& manager,
                                  requests::AdmissionQueue& queue)
     : manager_(manager), queue_(queue) {
-  const auto set_limit = [this](const v1::RateLimit& request, const CallReply& reply) {
+  const auto set_limit = [this](const v1::RateLimit& request, const CallReply& reply, const coord::Origin& origin) {
     const auto change = [this, request](coord::PlacementPolicy& policy, const spaces::Nodes&) {
       return ChangeRateLimit(request, manager_.context().table(), &policy.rate_limits);
     };
-    manager_.admin().SetPolicy(change, [this, reply](const Status& status) {
-      if (!status.ok()) return reply(status);
-      Tick();
-      reply(EncodeLimits(""));
-    });
+    manager_.admin().SetPolicy(
+        change,
+        [this, reply](const Status& status) {
+          if (!status.ok()) return reply(status);
+          Tick();
+          reply(EncodeLimits(""));
+        },
+        origin);
   };
   const auto list_limits = [this](const v1::ListLimitsRequest& request, const CallReply& reply) {
     reply(EncodeLimits(request.space()));

@@ -111,11 +111,14 @@ std::uint64_t EnsembleView::LeaderUptimeNs() const {
   return context_.clock.MonotonicNs() - last_non_leader_ns_;
 }
 
-void EnsembleView::Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done) {
+void EnsembleView::Propose(coord::CommandBody body, std::optional<coord::Origin> origin,
+                           std::function<void(const Result<coord::CommandOutcome>&)> done) {
   coord::RequestContext context;
   context.who = coord::ServerIdentity();
+  coord::Command command{{}, std::move(body)};
+  command.envelope.origin = std::move(origin);
   context_.host.backend().Propose(
-      context, {{}, std::move(body)},
+      context, std::move(command),
       lifetime_.Guard([done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
         outcome.ok() && !outcome->status.ok() ? done(outcome->status) : done(outcome);
       }));
@@ -136,7 +139,7 @@ void EnsembleView::Tick() {
   std::optional<coord::CommandBody> update = NextUpdate();
   next_poll_ns_ = update ? UINT64_MAX : now_ns + kEnsemblePollIntervalNs;
   if (!update) return;
-  Propose(*std::move(update), [this](const Result<coord::CommandOutcome>& outcome) {
+  Propose(*std::move(update), std::nullopt, [this](const Result<coord::CommandOutcome>& outcome) {
     next_poll_ns_ = outcome.ok() ? 0 : context_.clock.MonotonicNs() + kEnsemblePollIntervalNs;
   });
 }

@@ -53,7 +53,8 @@ class EnsembleView {
 
   // Proposes a command with the server's own permissions. If the state machine rejects the command, `done` gets that
   // error as its status. `done` is not called after this object is destroyed.
-  void Propose(coord::CommandBody body, std::function<void(const Result<coord::CommandOutcome>&)> done);
+  void Propose(coord::CommandBody body, std::optional<coord::Origin> origin,
+               std::function<void(const Result<coord::CommandOutcome>&)> done);
 
  private:
   void Tick();

@@ -88,9 +88,10 @@ void ReconfigHandler::Begin(const Request& request, const Done& done) {
   const EnsembleView::PublishedConfig published = ensemble_.ReadPublished();
   if (const Code code = Validate(request, published); code != Code::kOk) return done(code);
   done_ = done;
+  origin_ = request.origin;
   PlanSteps();
   const Code conflict_code = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
-  ensemble_.Propose(coord::SetZnodeConfig{FormatServerLines(new_servers_), published.mzxid},
+  ensemble_.Propose(coord::SetZnodeConfig{FormatServerLines(new_servers_), published.mzxid}, origin_,
                     [this, conflict_code](const Result<coord::CommandOutcome>& outcome) {
                       if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
                       const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
@@ -189,7 +190,7 @@ void ReconfigHandler::RunNextStep() {
     if (!IsApplied(step) && (next == nullptr || step.phase < next->phase)) next = &step;
   }
   if (next == nullptr) return Finish(Code::kOk);
-  ensemble_.Propose(next->command, [this](const Result<coord::CommandOutcome>& outcome) {
+  ensemble_.Propose(next->command, origin_, [this](const Result<coord::CommandOutcome>& outcome) {
     const std::uint64_t now_ns = context_.clock.MonotonicNs();
     if (outcome.ok()) deadline_ns_ = now_ns + kStepTimeoutNs;
     if (now_ns < deadline_ns_) {  // A safety check may pass on retry, once a new member has started.
@@ -207,7 +208,7 @@ void ReconfigHandler::Finish(std::optional<Code> code) {
   new_servers_.merge(old_servers_.lines);
   const std::string text = FormatServerLines(ensemble_.CurrentServers(new_servers_).lines);
   if (text == ensemble_.ReadPublished().text) return std::exchange(done_, nullptr)(code);
-  ensemble_.Propose(coord::SetZnodeConfig{text}, [this, code](const Result<coord::CommandOutcome>& outcome) {
+  ensemble_.Propose(coord::SetZnodeConfig{text}, origin_, [this, code](const Result<coord::CommandOutcome>& outcome) {
     std::exchange(done_, nullptr)(outcome.ok() ? code : std::nullopt);
   });
 }

@@ -58,6 +58,7 @@ class ReconfigHandler {
   std::map<std::string, std::uint64_t> joiners_;  // Maps a peer address to the expiry of its join request.
   // The state of the request in flight.
   Done done_;
+  coord::Origin origin_;
   EnsembleView::Servers old_servers_;
   ServerLines new_servers_;
   std::vector<Step> steps_;

@@ -59,6 +59,24 @@ class SpaceManager {
   const StandbyMonitor& standby_monitor() const { return standby_monitor_; }
   const DiskState& disk_state() const { return disk_monitor_.state(); }
 
+  // Returns zero if there is no such space. An empty name means `default`.
+  GroupId GroupOf(std::string_view space) const {
+    if (space.empty() || space == coord::kDefaultSpace) return coord::kSystemGroup;
+    const coord::Space* row = context_.table().FindByName(space);
+    return row == nullptr ? GroupId() : row->group;
+  }
+  // Returns null unless this node has a readable replica. The result is valid until control returns to the event loop.
+  const coord::Machine* LocalMachine(GroupId group) {
+    host::GroupHost* host = &context_.system_group;
+    if (group != coord::kSystemGroup) {
+      Replica* replica = replicas_.Find(group);
+      if (replica == nullptr) return nullptr;
+      replica->strand().Reclaim();
+      host = &replica->host();
+    }
+    return host->group().installing() ? nullptr : &host->machine();
+  }
+
  private:
   static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
     constexpr std::uint64_t kHeartbeatNs = 100 * kMillisecond;

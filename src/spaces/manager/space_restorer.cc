@@ -81,15 +81,16 @@ struct SpaceRestorer::Restore {
   std::uint64_t last_progress_ns = 0;
 };
 
-void SpaceRestorer::Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done) {
+void SpaceRestorer::Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done,
+                          const OptionalOrigin& origin) {
   const auto group = std::make_shared<GroupId>();
   const auto attempt =
-      lifetime_.Guard([this, requested = std::move(requested), replace, group](const Done& attempt_done) {
+      lifetime_.Guard([this, requested = std::move(requested), replace, group, origin](const Done& attempt_done) {
         Result<coord::Space> row = PrepareRestore(requested, replace);
         if (!row.ok()) return attempt_done(row.status());
         *group = row->group;
         restores_.at(*group)->pending_callback = attempt_done;
-        context_.Put(*std::move(row), PostStep(*group, &SpaceRestorer::OnStepDone));
+        context_.Put(*std::move(row), PostStep(*group, &SpaceRestorer::OnStepDone), origin);
       });
   manager_.admin().RunWithLatestTable(
       attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });

@@ -29,7 +29,8 @@ class SpaceRestorer {
 
   // Starts a restore. `requested` is interpreted as in SpaceAdmin::Create. If `replace` is set, the new space takes
   // over the name and ports of an existing space. `done` receives the group id to pass to AddChunk.
-  void Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done);
+  void Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done,
+             const OptionalOrigin& origin = {});
   // Adds the next bytes of the snapshot file. Only one call may be in flight. After an error, or 30 s without a chunk,
   // the restore is aborted and its data is removed.
   void AddChunk(GroupId group, std::string_view bytes, Done done);

@@ -89,11 +89,12 @@ Result<coord::Space> SpaceAdmin::GetRow(const std::string& name) const {
   return *space;
 }
 
-void SpaceAdmin::UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
-  const auto attempt = [this, name, change = std::move(change)](const Done& attempt_done) {
+void SpaceAdmin::UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done,
+                           const OptionalOrigin& origin) {
+  const auto attempt = [this, name, origin, change = std::move(change)](const Done& attempt_done) {
     Result<coord::Space> space = GetRow(name);
     const Status change_status = space.ok() ? change(*space) : space.status();
-    change_status.ok() ? context_.Put(*std::move(space), attempt_done) : attempt_done(change_status);
+    change_status.ok() ? context_.Put(*std::move(space), attempt_done, origin) : attempt_done(change_status);
   };
   RunWithLatestTable(attempt, std::move(done));
 }
@@ -124,19 +125,21 @@ Result<coord::Space> SpaceAdmin::NewRow(coord::Space requested) const {
   return requested;
 }
 
-void SpaceAdmin::Create(coord::Space requested, std::function<void(Result<GroupId>)> done) {
+void SpaceAdmin::Create(coord::Space requested, std::function<void(Result<GroupId>)> done,
+                        const OptionalOrigin& origin) {
   const auto group = std::make_shared<GroupId>();
-  const auto attempt = [this, requested = std::move(requested), group](const Done& attempt_done) {
+  const auto attempt = [this, origin, requested = std::move(requested), group](const Done& attempt_done) {
     Result<coord::Space> space = NewRow(requested);
     if (!space.ok()) return attempt_done(space.status());
     *group = space->group;
-    context_.Put(*std::move(space), attempt_done);
+    context_.Put(*std::move(space), attempt_done, origin);
   };
   RunWithLatestTable(
       attempt, [group, done = std::move(done)](const Status& status) { status.ok() ? done(*group) : done(status); });
 }
 
-void SpaceAdmin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done) {
+void SpaceAdmin::Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done,
+                        const OptionalOrigin& origin) {
   const auto validated_change = [this, change = std::move(change)](coord::Space& space) {
     const auto placement = [&space] { return std::tuple(space.replica_count, space.nodes, space.distinct_zones); };
     const auto before = placement();
@@ -148,15 +151,15 @@ void SpaceAdmin::Update(const std::string& name, std::function<Status(coord::Spa
     if (space.nodes != old_nodes) RETURN_IF_ERROR(ValidateNodeNames(space, nodes));
     return placement() == before ? Status() : CheckCapacity(space, nodes);
   };
-  UpdateRow(name, validated_change, std::move(done));
+  UpdateRow(name, validated_change, std::move(done), origin);
 }
 
-void SpaceAdmin::Delete(const std::string& name, bool force, Done done) {
+void SpaceAdmin::Delete(const std::string& name, bool force, Done done, const OptionalOrigin& origin) {
   using Phase = coord::Space::Phase;
-  const auto attempt = [this, name, force](const Done& attempt_done) {
+  const auto attempt = [this, name, force, origin](const Done& attempt_done) {
     Result<coord::Space> space = GetRow(name);
     if (!space.ok()) return attempt_done(space.status());
-    if (space->phase == Phase::kRestoring) return context_.Erase(*space, attempt_done);  // No node serves it.
+    if (space->phase == Phase::kRestoring) return context_.Erase(*space, attempt_done, origin);  // No node serves it.
     const bool serving = space->phase == Phase::kServing;
     if (serving && !force && !IsMajorityReachable(space->voters, repairer_.nodes())) {
       return attempt_done(Status::FailedPrecondition("quorate: most copies of space " + name +
@@ -165,12 +168,13 @@ void SpaceAdmin::Delete(const std::string& name, bool force, Done done) {
     if (serving) ++space->generation;
     space->phase = force || space->phase == Phase::kForceDeleting ? Phase::kForceDeleting : Phase::kDeleting;
     space->ports.clear();
-    context_.Put(*std::move(space), attempt_done);
+    context_.Put(*std::move(space), attempt_done, origin);
   };
   RunWithLatestTable(attempt, std::move(done));
 }
 
-void SpaceAdmin::MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done) {
+void SpaceAdmin::MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done,
+                             const OptionalOrigin& origin) {
   const auto move = [this, from, to](coord::Space& space) {
     RETURN_IF_ERROR(CheckServing(space));
     const Nodes nodes = repairer_.nodes();
@@ -190,7 +194,7 @@ void SpaceAdmin::MoveReplica(const std::string& name, const std::string& from, c
     spaces::MoveReplica(space, replica, target->id);
     return Status::Ok();
   };
-  UpdateRow(name, move, std::move(done));
+  UpdateRow(name, move, std::move(done), origin);
 }
 
 void SpaceAdmin::MoveLeader(const std::string& name, const std::string& to, Done done) {
@@ -207,13 +211,14 @@ void SpaceAdmin::MoveLeader(const std::string& name, const std::string& to, Done
   RunWithLatestTable(attempt, std::move(done));
 }
 
-void SpaceAdmin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done) {
-  const auto attempt = [this, change = std::move(change)](const Done& attempt_done) {
+void SpaceAdmin::SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done,
+                           const OptionalOrigin& origin) {
+  const auto attempt = [this, origin, change = std::move(change)](const Done& attempt_done) {
     coord::PlacementPolicy policy = context_.table().policy();
     const Nodes nodes = repairer_.nodes();
     std::erase_if(policy.draining, [&](NodeId node) { return FindNode(nodes, node) == nullptr; });
     const Status change_status = change(policy, nodes);
-    change_status.ok() ? context_.Put(std::move(policy), attempt_done) : attempt_done(change_status);
+    change_status.ok() ? context_.Put(std::move(policy), attempt_done, origin) : attempt_done(change_status);
   };
   RunWithLatestTable(attempt, std::move(done));
 }

@@ -23,15 +23,18 @@ class SpaceAdmin {
 
   // Creates a space with the name, protocol and settings in `requested`. If replica_count is 0, it defaults to the
   // number of nodes that `requested` names. If it names none, the default is 3, or all usable nodes if there are fewer.
-  void Create(coord::Space requested, std::function<void(Result<GroupId>)> done);
-  void Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
-  void Delete(const std::string& name, bool force, Done done);
+  void Create(coord::Space requested, std::function<void(Result<GroupId>)> done, const OptionalOrigin& origin = {});
+  void Update(const std::string& name, std::function<Status(coord::Space&)> change, Done done,
+              const OptionalOrigin& origin = {});
+  void Delete(const std::string& name, bool force, Done done, const OptionalOrigin& origin = {});
   // Moves a replica from one node to another. Fails with RESOURCE_EXHAUSTED if this space is already moving or the
   // policy's limit of concurrent moves is reached; the caller may retry later.
-  void MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done);
+  void MoveReplica(const std::string& name, const std::string& from, const std::string& to, Done done,
+                   const OptionalOrigin& origin = {});
   // Requests a leadership transfer. `done` runs when the request has been sent, not when the transfer is complete.
   void MoveLeader(const std::string& name, const std::string& to, Done done);
-  void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done);
+  void SetPolicy(std::function<Status(coord::PlacementPolicy&, const Nodes&)> change, Done done,
+                 const OptionalOrigin& origin = {});
   // Starts or ends a drain in `policy`, for use in SetPolicy. Fails if the other nodes cannot take the node's replicas.
   Status SetDraining(NodeId node, bool drain, coord::PlacementPolicy& policy) const;
   void Drain(NodeId node, bool drain, Done done);
@@ -46,7 +49,8 @@ class SpaceAdmin {
   Result<coord::Space> GetRow(const std::string& name) const;
 
  private:
-  void UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done);
+  void UpdateRow(const std::string& name, std::function<Status(coord::Space&)> change, Done done,
+                 const OptionalOrigin& origin = {});
   Status CheckCapacityWithout(NodeId node) const;
 
   SpaceContext& context_;

@@ -38,7 +38,8 @@ enum class Channel : std::uint8_t {
   kBackups = 6,
   kRelay = 7,
   kAudit = 8,
-  kTraffic = 9
+  kTraffic = 9,
+  kHistory = 10
 };
 
 class ChannelListener {

@@ -61,7 +61,7 @@ NodeId SpaceContext::NodeOf(coord::NodeTag tag) const {
   return peer == nullptr ? NodeId() : peer->node;
 }
 
-void SpaceContext::Put(coord::Space space, Done done) const {
+void SpaceContext::Put(coord::Space space, Done done, const OptionalOrigin& origin) const {
   if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(space))) {
     return done(Status::FailedPrecondition(
         "quorate: a space can have its own compaction setting, CA or leader zones only when every member is upgraded, "
@@ -70,14 +70,14 @@ void SpaceContext::Put(coord::Space space, Done done) const {
   LogDecision("space " + space.name + " (group " + std::to_string(space.group.value) + ") has the voters " +
               ReplicaIdsText(space.voters) + ", and should have " + ReplicaIdsText(space.desired));
   ++space.version;
-  ProposeAsServer(system_group.backend(), coord::PutSpace{coord::EncodeRow(space)}, std::move(done));
+  ProposeAsServer(system_group.backend(), coord::PutSpace{coord::EncodeRow(space)}, std::move(done), origin);
 }
 
-void SpaceContext::Erase(const coord::Space& space, Done done) const {
-  ProposeAsServer(system_group.backend(), coord::EraseSpace{space.group, space.version}, std::move(done));
+void SpaceContext::Erase(const coord::Space& space, Done done, const OptionalOrigin& origin) const {
+  ProposeAsServer(system_group.backend(), coord::EraseSpace{space.group, space.version}, std::move(done), origin);
 }
 
-void SpaceContext::Put(coord::PlacementPolicy policy, Done done) const {
+void SpaceContext::Put(coord::PlacementPolicy policy, Done done, const OptionalOrigin& origin) const {
   if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(policy))) {
     const std::string settings = policy.rate_limits.empty() ? "roles and leader zones" : "rate limits";
     return done(Status::FailedPrecondition(
@@ -85,16 +85,17 @@ void SpaceContext::Put(coord::PlacementPolicy policy, Done done) const {
         " can be set only when every member is upgraded, and the upgrade is finished (quorate upgrade finish)"));
   }
   ++policy.version;
-  ProposeAsServer(system_group.backend(), coord::PutPolicy{coord::EncodeRow(policy)}, std::move(done));
+  ProposeAsServer(system_group.backend(), coord::PutPolicy{coord::EncodeRow(policy)}, std::move(done), origin);
 }
 
-void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done) {
+void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done, const OptionalOrigin& origin) {
   coord::RequestContext context;
   context.who = coord::ServerIdentity();
-  backend.Propose(context, {{}, std::move(body)},
-                  [done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
-                    done(outcome.ok() ? outcome->status : outcome.status());
-                  });
+  coord::Command command{{}, std::move(body)};
+  command.envelope.origin = origin;
+  backend.Propose(context, std::move(command), [done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
+    done(outcome.ok() ? outcome->status : outcome.status());
+  });
 }
 
 }  // namespace quorate::spaces

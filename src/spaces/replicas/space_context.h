@@ -26,6 +26,7 @@ namespace quorate::spaces {
 class Replica;
 struct ReplicaSpec;
 using Done = std::function<void(Status)>;
+using OptionalOrigin = std::optional<coord::Origin>;  // Unset for a change that the server decides on.
 
 struct SpaceManagerOptions {
   // The timeouts, limits and failure handlers of every replica. Each replica fills in its own identity.
@@ -81,12 +82,12 @@ struct SpaceContext {
 
   // These propose a change to the space table under the server's identity. They fail with Reason::kFleetChanged if the
   // row has changed since the caller read it.
-  void Put(coord::Space space, Done done) const;
-  void Erase(const coord::Space& space, Done done) const;
-  void Put(coord::PlacementPolicy policy, Done done) const;
+  void Put(coord::Space space, Done done, const OptionalOrigin& origin = {}) const;
+  void Erase(const coord::Space& space, Done done, const OptionalOrigin& origin = {}) const;
+  void Put(coord::PlacementPolicy policy, Done done, const OptionalOrigin& origin = {}) const;
 };
 
 // Proposes `body` under the server's identity. `done` gets ok only if the command was applied and succeeded.
-void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done);
+void ProposeAsServer(coord::Backend& backend, coord::CommandBody body, Done done, const OptionalOrigin& origin = {});
 
 }  // namespace quorate::spaces

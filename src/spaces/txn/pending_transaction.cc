@@ -68,6 +68,7 @@ PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Ou
   std::iota(request_indexes.begin(), request_indexes.end(), 0);
   std::ranges::sort(request_indexes, {},
                     [&request_parts](std::size_t request_index) { return request_parts[request_index].group; });
+  pending->origin = std::move(transaction.origin);
   pending->parts.reserve(request_parts.size());
   for (const std::size_t request_index : request_indexes) {
     txn::Part& part = request_parts[request_index];
@@ -103,6 +104,7 @@ void PendingTransaction::Prepare(std::size_t part_index, const AttemptSpec& atte
   const Part& entry = parts[part_index];
   coord::Command command{{}, coord::PreparePart{Encode(attempt_terms), entry.command.request, entry.command.unchanged}};
   command.envelope.fences = entry.fences;
+  command.envelope.origin = origin;
   // `callback` keeps this object alive.
   context.Propose(terms.groups[part_index], ContextFor(part_index), std::move(command),
                   [this, part_index, callback = std::move(callback)](const Result<std::string>& reply) {

@@ -48,6 +48,7 @@ struct PendingTransaction {
   bool has_writes = false;
   bool in_doubt = false;  // An attempt may have committed.
   int retries = 0;
+  std::optional<coord::Origin> origin = {};
 };
 using PendingTransactionPtr = std::shared_ptr<PendingTransaction>;
 

@@ -12,6 +12,7 @@
 #include "cli/common/connection_flags.h"
 #include "cli/data/kv_requests.h"
 #include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {
@@ -48,7 +49,8 @@ Result<GrantedKeys> RangeOf(const RoleArguments& arguments) {
 }
 
 void SayOfRole(const RoleArguments& arguments, const std::string& sentence) {
-  std::puts(arguments.json ? JsonObject().Add("role", arguments.role).Line().c_str() : sentence.c_str());
+  std::puts(arguments.json ? JsonObject().AddBytes("role", arguments.role).Line().c_str()
+                           : Printable(sentence).c_str());
 }
 
 int CreateRole(RoleArguments& arguments) {
@@ -79,7 +81,7 @@ int ListRoles(RoleArguments& arguments) {
   return AskAuth<etcdserverpb::AuthRoleListResponse>(
       arguments, "role list", "RoleList", etcdserverpb::AuthRoleListRequest(), true, [&](const auto& answer) {
         for (const std::string& name : answer.roles()) {
-          std::puts(arguments.json ? JsonObject().Add("role", name).Line().c_str() : name.c_str());
+          std::puts(arguments.json ? JsonObject().AddBytes("role", name).Line().c_str() : Printable(name).c_str());
         }
       });
 }
@@ -151,19 +153,20 @@ void PrintRole(const std::string& role, const etcdserverpb::AuthRoleGetResponse&
                                 .AddBytes("key", permission.key())
                                 .AddBytes("range_end", permission.range_end()));
     }
-    std::puts(JsonObject().Add("role", role).Add("permissions", permissions).Line().c_str());
+    std::puts(JsonObject().AddBytes("role", role).Add("permissions", permissions).Line().c_str());
     return;
   }
-  std::string text = "Role " + role + "\n";
+  std::string text = "Role " + Printable(role) + "\n";
   for (const auto type : {authpb::Permission::READ, authpb::Permission::WRITE}) {
     text += type == authpb::Permission::READ ? "KV Read:\n" : "KV Write:\n";
     for (const authpb::Permission& permission : answer.perm()) {
       if (permission.permtype() != type && permission.permtype() != authpb::Permission::READWRITE) continue;
       const std::string& key = permission.key();
       const std::string& end = permission.range_end();
-      text += end.empty() ? "\t" + key : "\t[" + key + ", " + (end == kOpenEnd ? "<open ended>" : end + ")");
-      if (!end.empty() && !key.empty() && PrefixEnd(key) == end) text += " (prefix " + key + ")";
-      text += "\n";
+      std::string range = end.empty() ? key : "[" + key + ", " + (end == kOpenEnd ? "<open ended>" : end + ")");
+      if (!end.empty() && !key.empty() && PrefixEnd(key) == end) range += " (prefix " + key + ")";
+      text +=
+          "\t" + (key == kOpenEnd && end == kOpenEnd ? range : Printable(range)) + "\n";  // As etcdctl shows all keys.
     }
   }
   std::fwrite(text.data(), 1, text.size(), stdout);

@@ -10,6 +10,7 @@
 #include "cli/admin/commands.h"
 #include "cli/common/connection_flags.h"
 #include "toolkit/json.h"
+#include "toolkit/output.h"
 #include "toolkit/password.h"
 
 namespace quorate::cli {
@@ -26,7 +27,7 @@ struct UserArguments : ConnectionArguments {
 
 // One line: a sentence, or the user (and role) that it is about.
 void SayOfUser(const UserArguments& arguments, const std::string& sentence) {
-  if (!arguments.json) return void(std::puts(sentence.c_str()));
+  if (!arguments.json) return void(std::puts(Printable(sentence).c_str()));
   JsonObject line;
   line.Add("user", arguments.name);
   if (!arguments.role.empty()) line.Add("role", arguments.role);
@@ -80,7 +81,7 @@ int DeleteUser(UserArguments& arguments) {
 }
 
 int ShowRoles(const UserArguments& arguments, const std::vector<std::string>& roles) {
-  std::printf("User: %s\n", arguments.name.c_str());
+  std::printf("User: %s\n", Printable(arguments.name).c_str());
   for (const std::string& role : roles) {
     etcdserverpb::AuthRoleGetRequest request;
     request.set_role(role);
@@ -103,7 +104,7 @@ int ShowUser(const UserArguments& arguments, const etcdserverpb::AuthUserGetResp
   if (arguments.detail) return ShowRoles(arguments, roles);
   std::string line = "Roles:";
   for (const std::string& role : roles) line.append(" ").append(role);
-  std::printf("User: %s\n%s\n", arguments.name.c_str(), line.c_str());
+  std::printf("User: %s\n%s\n", Printable(arguments.name).c_str(), Printable(line).c_str());
   return kExitGood;
 }
 
@@ -121,7 +122,7 @@ int ListUsers(UserArguments& arguments) {
   return AskAuth<etcdserverpb::AuthUserListResponse>(
       arguments, "user list", "UserList", etcdserverpb::AuthUserListRequest(), true, [&](const auto& answer) {
         for (const std::string& name : answer.users()) {
-          std::puts(arguments.json ? JsonObject().Add("user", name).Line().c_str() : name.c_str());
+          std::puts(arguments.json ? JsonObject().Add("user", name).Line().c_str() : Printable(name).c_str());
         }
       });
 }

@@ -125,9 +125,11 @@ void AddDisconnect(CLI::App& app, Action* action) {
   const auto run = [request](space::SpacesClient& client) { return DisconnectClients(*request, client); };
   CLI::App& command = space::AddCommand(app, "disconnect", "Close the connections of a caller or an address.", action,
                                         run, space::CalledIn::kSelectedSpace);
+  const auto not_empty = [](const std::string& text) { return std::string(text.empty() ? "it is empty" : ""); };
   command.add_option("SPACE", *request->mutable_space(), "close only the connections to this space");
-  command.add_option("--caller", *request->mutable_caller(), "the caller, as `quorate top` shows it");
-  command.add_option("--address", *request->mutable_address(), "the client's IP address, with or without its port");
+  command.add_option("--caller", *request->mutable_caller(), "the caller, as `quorate top` shows it")->check(not_empty);
+  command.add_option("--address", *request->mutable_address(), "the client's IP address, with or without its port")
+      ->check(not_empty);
   command.footer("Clients may connect again. To slow one down, use `quorate limit set`.");
 }
 

@@ -13,11 +13,24 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kEtcdEnvPrefix = "ETCD_";
-constexpr std::array<std::string_view, 14> kQuorateOnlyFlags{
-    "protocol",     "memory",        "snapshot-rate",          "log-retention",
-    "log-keep",     "listen-admin",  "insecure-admin-gateway", "require-auth",
-    "etcd-version", "drain-timeout", "disk-stall-timeout",     "zone",
-    "role",         "max-staleness"};
+constexpr std::array<std::string_view, 18> kQuorateOnlyFlags{"protocol",
+                                                             "memory",
+                                                             "snapshot-rate",
+                                                             "log-retention",
+                                                             "log-keep",
+                                                             "listen-admin",
+                                                             "insecure-admin-gateway",
+                                                             "require-auth",
+                                                             "etcd-version",
+                                                             "drain-timeout",
+                                                             "disk-stall-timeout",
+                                                             "zone",
+                                                             "role",
+                                                             "max-staleness",
+                                                             "journal",
+                                                             "journal-exclude",
+                                                             "journal-size",
+                                                             "journal-retention"};
 
 std::string EtcdEnvVariableName(std::string_view flag, std::string_view prefix = kEtcdEnvPrefix) {
   std::string variable(prefix);

@@ -187,7 +187,8 @@ Status Join(Call& call) {
 
 Status RemoveFromCluster(Call& call, const Member& member) {
   if (!call.options().can_remove_members) return Unsupported("the members of a space are placed by the cluster");
-  call.api.group().RemoveMember(member.id, call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
+  call.api.group().RemoveMember(member.id, call.origin(),
+                                call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
   return {};
 }
 

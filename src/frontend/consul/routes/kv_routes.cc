@@ -1,6 +1,7 @@
 // Handlers for /v1/kv.
 #include <algorithm>
 
+#include "base/hex.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
 
@@ -64,6 +65,7 @@ Status ListKeys(Call& call) {
     index = IndexOf(call.store(), TopicOf(TopicKind::kAcls));
   }
   if (call.BlockIfUnchanged(index, {TopicOf(TopicKind::kKey, request.name)}, true)) return {};
+  if (limit != 0) call.AddHeader("X-Quorate-Space-Id", Hex(call.api.group().backend.cluster().cluster.value));
   if (page.items.empty() && !(keys_only && request.name.empty())) return call.Send(404);
   if (!page.last.empty()) call.AddHeader("X-Quorate-After", EscapeUrl(page.last));
   return call.RenderArray(std::move(page.items), [keys_only](Output& out, const auto& item) {

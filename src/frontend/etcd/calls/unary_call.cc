@@ -15,6 +15,15 @@
 namespace quorate::frontend::etcd {
 namespace {
 
+bool OnlyPuts(const coord::CommandBody& body) {
+  const auto* txn = std::get_if<coord::TxnRequest>(&body);
+  if (txn == nullptr) return std::holds_alternative<coord::PutRequest>(body);
+  const auto reads_or_puts = [](const coord::RequestOp& op) {
+    return std::holds_alternative<coord::PutRequest>(op) || std::holds_alternative<coord::RangeRequest>(op);
+  };
+  return std::ranges::all_of(txn->success, reads_or_puts) && std::ranges::all_of(txn->failure, reads_or_puts);
+}
+
 // Messages within messages. A transaction of 128 operations can be nested 128 deep, with two messages a level; the
 // library's default of 100 would refuse what etcd takes.
 constexpr int kMessageDepthMax = 300;
@@ -64,8 +73,17 @@ coord::RequestContext Reply::context() const {
   return context;
 }
 
-bool Reply::ShowFences(coord::Envelope* envelope) const {
-  const Status read = ReadFences(*state_->call, envelope);
+coord::Origin Reply::origin() const {
+  const requests::Request* described = request();
+  const bool has_user = described != nullptr && !described->caller.empty();
+  return {has_user ? described->caller : certificate_name(), call().peer()};
+}
+
+bool Reply::FillEnvelope(coord::Command* command) const {
+  const Status read = ReadFences(*state_->call, &command->envelope);
+  const requests::Request* described = request();
+  const bool is_routine = OnlyPuts(command->body) && !command->envelope.force;
+  if (!is_routine || described == nullptr || described->journals_all_writes()) command->envelope.origin = origin();
   if (!read.ok()) Fail(read);
   return read.ok();
 }

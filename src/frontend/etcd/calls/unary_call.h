@@ -47,8 +47,10 @@ class Reply {
   void AddWork(const WorkTimes& times) const {
     if (requests::Request* described = request()) described->AddWork(times);
   }
-  coord::RequestContext context() const;             // REQUIRES live()
-  bool ShowFences(coord::Envelope* envelope) const;  // the same; false: they are none, and the call has failed
+  coord::RequestContext context() const;  // REQUIRES live()
+  coord::Origin origin() const;           // REQUIRES live()
+  // Adds the call's fencing tokens and origin. If a token is malformed, fails the call and returns false.
+  bool FillEnvelope(coord::Command* command) const;
   // If the request or the listener bounds the age of a serializable read, puts that bound into context() and clears
   // `serializable`, so that the read passes a bounded barrier. Fails the call and returns false if the request's bound
   // is malformed. REQUIRES live()
@@ -155,7 +157,7 @@ void ReadThen(coord::Backend& backend, coord::Query&& query, const Reply& reply,
 template <class Answer>
 void ProposeThen(coord::Backend& backend, coord::CommandBody&& body, const Reply& reply, Answer answer) {
   coord::Command command{.envelope = {}, .body = std::move(body)};
-  if (!reply.ShowFences(&command.envelope)) return;
+  if (!reply.FillEnvelope(&command)) return;
   backend.Propose(reply.context(), std::move(command),
                   [reply, answer = std::move(answer)](const Result<coord::CommandOutcome>& outcome) {
                     if (!reply.live()) return;

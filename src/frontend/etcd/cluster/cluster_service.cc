@@ -97,7 +97,7 @@ void ProposeLearner(const Wiring& wiring, const coord::AddMember& add, const Rep
   const std::size_t limit = wiring.options.max_learners + wiring.backend.cluster().read_replicas;
   if (limit == 0) return reply.Fail(coord::errors::TooManyLearners());
   coord::Command command{.envelope = {}, .body = add};
-  if (!reply.ShowFences(&command.envelope)) return;
+  if (!reply.FillEnvelope(&command)) return;
   const auto finish = [&wiring, reply, id = add.id](const Result<coord::CommandOutcome>& outcome) {
     if (!reply.live()) return;
     const Status status = outcome.ok() ? outcome->status : outcome.status();

@@ -73,7 +73,7 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
   if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
   if (worker::FastPath* shortcuts = wiring_.options.shortcuts) {
     coord::Command command{.envelope = {}, .body = std::move(body)};
-    if (!reply.ShowFences(&command.envelope)) return;
+    if (!reply.FillEnvelope(&command)) return;
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto result) {
       if (!reply.live()) return;
       if (auto* large = std::get_if<worker::TooLarge<coord::CommandBody>>(&result)) {

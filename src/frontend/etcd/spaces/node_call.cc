@@ -20,6 +20,7 @@ constexpr std::size_t kLargeResponseBytes = 256 << 10;
 }  // namespace
 
 void CallNode(coord::Backend& backend, coord::NodeCall call, const Reply& reply) {
+  if (reply.live()) call.origin = reply.origin();
   ReadThen<std::string>(backend, std::move(call), reply,
                         [reply](std::string response, Revision) { reply.SendEncoded(std::move(response)); });
 }

@@ -23,7 +23,7 @@ void SendToNode(coord::Backend& node, coord::NodeMethod method, std::string requ
     Writer out(request.size() + sizeof reserved_bytes);
     out.PutRaw(request);
     out.Put64(reserved_bytes);
-    ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take()}, reply,
+    ReadThen<std::string>(node, coord::NodeCall{method, std::move(out).Take(), reply.origin()}, reply,
                           [&node, method, request = std::move(request), reply](std::string response, Revision) {
                             if (!response.starts_with(kCapacityRequestTag))
                               return reply.SendEncoded(std::move(response));
@@ -37,9 +37,9 @@ void ForwardCrossSpaceCall(coord::NodeMethod method, const Wiring& wiring, std::
                            const Reply& reply) {
   const Options& options = wiring.options;
   if (message.size() > options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  coord::Envelope envelope;
-  if (!reply.ShowFences(&envelope)) return;
-  if (!envelope.fences.empty() || envelope.force) {
+  coord::Command command;
+  if (!reply.FillEnvelope(&command)) return;
+  if (!command.envelope.fences.empty() || command.envelope.force) {
     return reply.Fail(
         Status::InvalidArgument("quorate: a lock is of one space: give its token as `fence` of that part"));
   }

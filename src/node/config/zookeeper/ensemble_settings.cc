@@ -15,7 +15,6 @@ struct SecurityKey {
 constexpr auto kSecurityKeys = std::to_array<SecurityKey>({
     {"admin.forceHttps", "false"},
     {"admin.needClientAuth", "false"},
-    {"audit.enable", "false"},
     {"authProvider.", ""},
     {"client.portUnification", "false"},
     {"DigestAuthenticationProvider.digestAlg", "SHA1"},

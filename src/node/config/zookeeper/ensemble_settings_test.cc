@@ -7,7 +7,7 @@ namespace {
 
 TEST(EnsembleSettingsTest, KeyThatRequestsAnUnsupportedProtectionIsRejected) {
   for (const std::string key :
-       {"audit.enable", "quorum.auth.serverRequireSasl", "metricsProvider.ssl.need.client.auth"}) {
+       {"admin.forceHttps", "quorum.auth.serverRequireSasl", "metricsProvider.ssl.need.client.auth"}) {
     for (const std::string origin : {"zoo.cfg:3", "--zookeeper"}) {
       Properties properties;
       properties.Set(key, "true", origin);
@@ -22,12 +22,12 @@ TEST(EnsembleSettingsTest, KeyThatRequestsAnUnsupportedProtectionIsRejected) {
 
 TEST(EnsembleSettingsTest, DisabledProtectionAndUnknownKeyInAFileAreIgnored) {
   Properties properties;
-  properties.Set("audit.enable", "FALSE", "zoo.cfg:1");
+  properties.Set("admin.forceHttps", "FALSE", "zoo.cfg:1");
   properties.Set("preAllocSize", "1024", "zoo.cfg:2");
   EnsembleSettings settings;
   IgnoreUnusedKeys(properties, &settings);
   EXPECT_TRUE(properties.status().ok()) << properties.status().message();
-  EXPECT_EQ(settings.ignored_keys, "audit.enable, preAllocSize");
+  EXPECT_EQ(settings.ignored_keys, "admin.forceHttps, preAllocSize");
 }
 
 }  // namespace

@@ -57,7 +57,7 @@ function breadcrumbs(route, store, folder) {
  * @param {Route} route @param {Store} store @param {string} folder
  */
 async function loadPage(route, store, folder) {
-  const id = route.with({key: "", revision: ""}).url, stamp = await store.stamp?.(folder), start = performance.now();
+  const id = route.with({key: "", revision: "", changes: ""}).url, stamp = await store.stamp?.(folder), start = performance.now();
   if (last?.id === id && (start < last.reuseUntil || (stamp && stamp === last.stamp))) return last.page;
   const text = route.get("search"), after = route.get("after");
   const page = text ? search(store, folder, after, text) : store.list(folder, after).then(found => ({...found, searched: 0}));

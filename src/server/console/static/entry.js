@@ -1,6 +1,7 @@
 // Shows one key or znode, with its earlier versions, and the dialogs that change it.
 import {nameOf} from "./api.js";
 import {fromHex, fromText, label, toHex, toText} from "./bytes.js";
+import {changesOf} from "./changes.js";
 import {field, input, openDialog} from "./dialog.js";
 import {diff} from "./diff.js";
 import {button, facts, h, loadSection, messageOf, note, section} from "./dom.js";
@@ -60,7 +61,8 @@ function actions(route, store, entry) {
   }
   const edit = () => openDialog(`Edit ${label(entry.key)}`, [whereNote(route), ...valueFields(entry.value)], "Save",
     values => checkValue().then(() => store.update(entry, valueOf(values))));
-  const remove = () => openDialog(`Delete ${label(entry.key)}?`, [whereNote(route), note("This cannot be undone.")], "Delete",
+  const undoable = route.get("model") ? "Only a backup can bring it back." : "quorate undo can bring it back until its history is compacted.";
+  const remove = () => openDialog(`Delete ${label(entry.key)}?`, [whereNote(route), note(undoable)], "Delete",
     () => checkValue().then(() => store.remove(entry)));
   return h("div", {class: "bar"}, button("Edit", edit), button("Delete", remove));
 }
@@ -83,15 +85,17 @@ async function history(route, store, entry) {
 /** @param {Route} route @param {Store} store */
 export function entryPane(route, store) {
   const key = route.get("key");
-  if (!key) return section("Value", note("Select a key to see its value."));
+  if (!key) return section("Value", note("Select a key to see its value."), route.form("Open", {key: "Any key, even a deleted one"}));
   return loadSection(label(key), async () => {
     const entry = await store.get(key);
-    if (!entry) return [note("This key does not exist.")];
+    const changes = await changesOf(route, entry?.version ?? "");
+    if (!entry) return [note("This key does not exist."), ...await history(route, store, {key, value: "", version: "", facts: []}), ...changes];
     return [
       actions(route, store, entry),
       entry.value ? h("pre", {id: "value", tabindex: 0}, pretty(entry.value)) : note("The value is empty."),
       facts([["size", size(entry.value.length) + (toText(entry.value) === null ? ", binary" : "")], ...entry.facts]),
       ...await history(route, store, entry),
+      ...changes,
     ];
   });
 }

@@ -1,0 +1,1 @@
+quorate_library(undo COLD . DEPS quorate_toolkit quorate_backup)

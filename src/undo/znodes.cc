@@ -1,0 +1,291 @@
+// The undo of znodes. Its requests are pipelined, and a session applies them in order.
+#include <algorithm>
+#include <set>
+
+#include "base/quantities.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/tree.h"
+#include "frontend/zookeeper/space_id.h"
+#include "toolkit/zookeeper/client.h"
+#include "undo/data_models.h"
+
+namespace quorate::cli::undo {
+namespace {
+
+using zookeeper::Client;
+using zookeeper::Code;
+using zookeeper::JuteReader;
+using zookeeper::JuteWriter;
+using zookeeper::Op;
+
+constexpr std::size_t kZnodesPerRound = 128;
+
+// The server hides the hash in a digest's id from a client that may not change the ACL.
+std::string EncodeAcl(coord::Acl acl, bool hides_hashes = false) {
+  for (coord::AclEntry& entry : acl) {
+    if (hides_hashes && entry.id.scheme == "digest") entry.id.id = entry.id.id.substr(0, entry.id.id.find(':')) + ":x";
+  }
+  std::string encoded;
+  JuteWriter(&encoded).Acl(acl);
+  return encoded;
+}
+
+Status StatusOfWrite(Code code) {
+  if (code == Code::kOk) return Status::Ok();
+  if (code == Code::kNodeExists || code == Code::kBadVersion) return ChangedSincePlan();
+  if (code == Code::kNoNode) return Status::NotFound("it or its parent does not exist");
+  if (code == Code::kNotEmpty) return Status::FailedPrecondition("it has children that stay");
+  if (code == Code::kNoAuth)
+    return {StatusCode::kPermissionDenied,
+            "an ACL or a guard forbids it: use --fence, or the super user in --zookeeper-user"};
+  if (code == Code::kQuotaExceeded) return Status::ResourceExhausted("a quota would be exceeded");
+  return Status::InvalidArgument("ZooKeeper error " + std::to_string(static_cast<int>(code)));
+}
+
+class Znodes final : public DataModel {
+ public:
+  Znodes(const Options& options, std::unique_ptr<Client> client, const coord::ZnodeTree& backup)
+      : options_(options), client_(std::move(client)), backup_(backup) {}
+
+  // The sync also makes the session's later reads current.
+  Result<std::string> ReadSpaceId() override {
+    client_->BeginRequest(Op::kSync).Buffer(frontend::zookeeper::kSpaceIdPath);
+    ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
+    const std::string_view path = JuteReader(reply.body).String();
+    return std::string(path.substr(std::min(path.size(), frontend::zookeeper::kSpaceIdPath.size())));
+  }
+
+  Status Compare(Plan* plan) override {
+    stack_.push_back({"/"});
+    while (!stack_.empty()) RETURN_IF_ERROR(VisitNext(plan));
+    if (plan->count(Decision::kRestore) != 0)
+      plan->Warn("A restored znode has new zxids and times. Its versions and its sequence counter restart at 0.");
+    return Status::Ok();
+  }
+
+  Result<std::vector<Status>> Write(std::span<const Step> steps) override {
+    // A version restarts if a znode is created again, so the plan's zxid is compared first.
+    std::vector<Status> results(steps.size());
+    std::vector<LiveZnode> current(steps.size());
+    for (const Step& step : steps) {
+      if (step.decision != Decision::kRestore) SendReads(step.item.key);
+    }
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+      if (steps[i].decision == Decision::kRestore) continue;
+      const Item& item = steps[i].item;
+      ASSIGN_OR_RETURN(current[i], ReceiveReads(item.key));
+      const std::optional<Item>& now = current[i].item;
+      if (!now || now->mod_revision != item.mod_revision || now->acl_version != item.acl_version)
+        results[i] = ChangedSincePlan();
+    }
+    for (const bool writes_acls : {false, true}) {
+      std::vector<std::size_t> sent;
+      for (std::size_t i = 0; i < steps.size(); ++i) {
+        if (results[i].ok() && (writes_acls ? SendAcl(steps[i], current[i]) : SendWrite(steps[i], current[i])))
+          sent.push_back(i);
+      }
+      for (const std::size_t i : sent) {
+        ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
+        results[i] = writes_acls || reply.code != Code::kOk ? StatusOfWrite(reply.code) : StatusOfMulti(reply.body);
+        if (writes_acls && !results[i].ok())
+          results[i] = {results[i].code(), "only its data is as planned, not its ACL: " + results[i].message()};
+      }
+    }
+    return results;
+  }
+
+ private:
+  struct Visit {
+    std::string path;
+    bool parent_is_new = false;        // The parent is not the znode that the backup has.
+    std::optional<Item> created = {};  // If set, this is the second visit, after the znode's children.
+  };
+  struct LiveZnode {
+    std::optional<Item> item;
+    std::int32_t version = 0;
+    bool is_readable = true;
+    std::set<std::string> children;
+  };
+
+  void SendReads(const std::string& path) {
+    client_->BeginRequest(Op::kGetData).Buffer(path).Bool(false);
+    client_->BeginRequest(Op::kGetAcl).Buffer(path);
+  }
+
+  Result<LiveZnode> ReceiveReads(const std::string& path) {
+    ASSIGN_OR_RETURN(const Client::Reply data, client_->NextReply());
+    ASSIGN_OR_RETURN(const Client::Reply acl, client_->NextReply());
+    LiveZnode live;
+    if (data.code == Code::kNoNode || acl.code == Code::kNoNode) return live;
+    live.is_readable = data.code == Code::kOk && acl.code == Code::kOk;
+    if (!live.is_readable) return live;
+    JuteReader in(data.body);
+    const std::optional<std::string> value(in.Buffer());
+    const coord::ZnodeStat stat = in.Stat();
+    if (!in.ok()) return client_->MalformedReplyError();
+    live.version = stat.version;
+    live.item = {path,
+                 value,
+                 EncodeAcl(JuteReader(acl.body).Acl()),
+                 stat.czxid,
+                 stat.mzxid,
+                 stat.aversion,
+                 stat.ephemeral_owner != 0};
+    if (const std::optional<coord::Znode> old = backup_.Find(path)) {
+      const coord::Acl& old_acl = backup_.AclOf(*old)->entries();
+      if (live.item->attributes == EncodeAcl(old_acl, /*hides_hashes=*/true))
+        live.item->attributes = EncodeAcl(old_acl);
+    }
+    return live;
+  }
+
+  bool IsAncestor(const std::string& path) const { return path.size() < options_.key.size(); }
+  bool ListsChildrenOf(const std::string& path) const { return options_.prefix && !IsAncestor(path); }
+
+  // Walks both trees depth first. A parent is restored before its children, and removed after them.
+  Status VisitNext(Plan* plan) {
+    if (stack_.back().created) {
+      RETURN_IF_ERROR(plan->Add(std::nullopt, stack_.back().created));
+      stack_.pop_back();
+    }
+    std::vector<Visit> visits;
+    while (!stack_.empty() && !stack_.back().created && visits.size() < kZnodesPerRound) {
+      const std::string& path = visits.emplace_back(std::move(stack_.back())).path;
+      stack_.pop_back();
+      SendReads(path);
+      if (ListsChildrenOf(path)) client_->BeginRequest(Op::kGetChildren).Buffer(path).Bool(false);
+    }
+    for (const Visit& visit : visits) {
+      ASSIGN_OR_RETURN(LiveZnode live, ReceiveReads(visit.path));
+      if (ListsChildrenOf(visit.path)) {
+        ASSIGN_OR_RETURN(const Client::Reply children, client_->NextReply());
+        for (const std::string_view name : JuteReader(children.body).Strings()) live.children.emplace(name);
+      }
+      RETURN_IF_ERROR(AddZnode(visit, std::move(live), plan));
+    }
+    return Status::Ok();
+  }
+
+  std::optional<Item> OldItem(const std::string& path) const {
+    const std::optional<coord::Znode> node = backup_.Find(path);
+    if (!node) return std::nullopt;
+    Item item{.key = path,
+              .attributes = EncodeAcl(backup_.AclOf(*node)->entries()),
+              .create_revision = node->czxid,
+              .has_session = node->lifetime == coord::Lifetime::kEphemeral};
+    if (!node->null_data) item.value = node->data;
+    return item;
+  }
+
+  // ZooKeeper does not store whether a znode is sequential, but its number is below its parent's counter.
+  bool WasSequential(const std::string& path) const {
+    constexpr std::size_t kDigits = 10;
+    if (path.size() <= kDigits) return false;
+    const std::string_view parent = coord::ParentOf(path);
+    const auto number = ParseInteger<std::uint32_t>(path.substr(path.size() - kDigits));
+    return number && std::cmp_less(*number, backup_.CountsOf(parent, backup_.Find(parent).value()).created);
+  }
+
+  Status AddZnode(const Visit& visit, LiveZnode live, Plan* plan) {
+    const std::string& path = visit.path;
+    const std::optional<Item> old = OldItem(path);
+    const bool is_missing = live.is_readable && !live.item;
+    if (is_missing && old && !old->has_session && visit.parent_is_new && WasSequential(path)) {
+      plan->Warn(
+          "The parent of sequential znodes was deleted, so its counter restarts. If they are restored, new sequential "
+          "znodes can sort before them, and creating one fails as long as its name is taken.");
+      if (!options_.restore_sequential) {
+        plan->Note(Decision::kSequential, path);
+        return Status::Ok();
+      }
+    }
+    const bool is_new = is_missing || (old && live.item && old->create_revision != live.item->create_revision);
+    if (IsAncestor(path)) {
+      stack_.push_back({options_.key.substr(0, options_.key.find('/', path.size() + 1)), is_new});
+      const std::optional<Item> wanted = OldItem(options_.key);
+      return is_missing && wanted && !wanted->has_session ? plan->Add(old, std::nullopt) : Status::Ok();
+    }
+    if (!live.is_readable) {
+      plan->Note(Decision::kUnreadable, path);
+    } else if (old) {
+      RETURN_IF_ERROR(plan->Add(old, live.item));
+    } else if (live.item && path != "/") {
+      live.item->value.reset();
+      stack_.push_back({.path = path, .created = live.item});
+    }
+    if (!options_.prefix) return Status::Ok();
+    for (const coord::PackedZnode& child : backup_.ChildrenOf(path)) live.children.emplace(child.name());
+    for (auto name = live.children.rbegin(); name != live.children.rend(); ++name) {
+      if (std::string child = coord::ChildOf(path, *name); child != coord::kSystemZnode)
+        stack_.push_back({std::move(child), is_new});
+    }
+    return Status::Ok();
+  }
+
+  // These two return false if there is nothing to send. Only a multi can present fencing tokens.
+  bool SendWrite(const Step& step, const LiveZnode& live) {
+    const Item& item = step.item;
+    if (step.decision == Decision::kRevert && item.value == live.item->value) return false;
+    JuteWriter out = client_->BeginRequest(Op::kMulti);
+    for (const std::string& token : options_.fences)
+      out.MultiHeader(Op::kCheck).Buffer("/" + std::string(coord::kFenceZnodePrefix) + token).Int(coord::kAnyVersion);
+    if (step.decision == Decision::kRemove) {
+      out.MultiHeader(Op::kDelete).Buffer(item.key).Int(live.version);
+    } else if (step.decision == Decision::kRevert) {
+      out.MultiHeader(Op::kSetData).Buffer(item.key).Buffer(item.value).Int(live.version);
+    } else {
+      constexpr std::int32_t kContainerMode = 4, kTtlMode = 5;
+      const coord::Znode old = backup_.Find(item.key).value();
+      const bool has_ttl = old.lifetime == coord::Lifetime::kTtl;
+      out.MultiHeader(has_ttl ? Op::kCreateTtl : Op::kCreate).Buffer(item.key).Buffer(item.value);
+      out.Acl(JuteReader(item.attributes).Acl());
+      if (has_ttl) {
+        out.Int(kTtlMode).Long(static_cast<std::int64_t>(old.ttl_ms));
+      } else {
+        out.Int(old.lifetime == coord::Lifetime::kContainer ? kContainerMode : 0);
+      }
+    }
+    out.MultiEnd();
+    return true;
+  }
+
+  bool SendAcl(const Step& step, const LiveZnode& live) {
+    const Item& item = step.item;
+    if (step.decision != Decision::kRevert || item.attributes == live.item->attributes) return false;
+    client_->BeginRequest(Op::kSetAcl)
+        .Buffer(item.key)
+        .Acl(JuteReader(item.attributes).Acl())
+        .Int(static_cast<std::int32_t>(item.acl_version));
+    return true;
+  }
+
+  // If a multi has failed, all its results are errors, and those before the cause have the code kOk.
+  Status StatusOfMulti(std::string_view body) const {
+    JuteReader in(body);
+    for (std::size_t i = 0; in.NextMultiOp() == Op::kError; ++i) {
+      const auto code = static_cast<Code>(in.Int());
+      if (code == Code::kOk) continue;
+      return i < options_.fences.size() ? Status::FailedPrecondition("the token of --fence holds no lock")
+                                        : StatusOfWrite(code);
+    }
+    return in.ok() ? Status::Ok() : client_->MalformedReplyError();
+  }
+
+  const Options& options_;
+  const std::unique_ptr<Client> client_;
+  const coord::ZnodeTree& backup_;
+  std::vector<Visit> stack_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<DataModel>> OpenZnodes(const Options& options, const ConnectionArguments& connection,
+                                              coord::Machine& backup) {
+  if (!coord::IsValidPath(options.key) || (options.key + "/").starts_with(coord::ChildOf(coord::kSystemZnode, "")))
+    return Status::InvalidArgument("KEY must be the path of a znode outside /zookeeper");
+  ASSIGN_OR_RETURN(const zookeeper::Ensemble ensemble, zookeeper::EnsembleOf(connection));
+  ASSIGN_OR_RETURN(std::unique_ptr<Client> client, Client::Open(ensemble));
+  return std::unique_ptr<DataModel>(std::make_unique<Znodes>(options, std::move(client), backup.znodes().tree()));
+}
+
+}  // namespace quorate::cli::undo
