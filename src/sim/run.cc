@@ -13,6 +13,8 @@
 #include "base/check_hook.h"
 #include "base/probe.h"
 #include "base/time_units.h"
+#include "sim/checkers/journal_checker.h"
+#include "sim/checkers/space_monitors.h"
 #include "sim/draw.h"
 #include "sim/faults/churn.h"
 #include "sim/faults/nemesis.h"
@@ -292,6 +294,7 @@ class Simulation {
     Monitor& monitor = cluster_.monitor();
     History history = workload_.history();
     if (options_.canary) Falsify(history);
+    std::vector<journal::Journal*> journals;
     for (Member* member : Members()) {
       coord::Machine& machine = member->machine();
       if (machine.applied().value < monitor.entries()) {
@@ -302,6 +305,7 @@ class Simulation {
       member->probe().CheckUpToDate();
       monitor.CompareState(member->id(), machine);
       monitor.Report(CheckDurability(history, member->id(), machine));
+      journals.push_back(&member->journal());
     }
     collections_.Judge();
     zookeeper_.CheckAtEnd();
@@ -309,6 +313,9 @@ class Simulation {
     monitor.CheckLeasesEnded();
     monitor.Report(CheckRevisions(history));
     monitor.Report(CheckLinearizability(history));
+    monitor.Report(CheckJournals(journals, coord::kSystemGroup, monitor.model_checker()));
+    for (const auto& [group, space] : monitor.spaces().all())
+      space.monitor->Report(CheckJournals(journals, group, space.monitor->model_checker()));
     if (!missing_effort_.empty()) monitor.Report("effort", missing_effort_);
   }
 

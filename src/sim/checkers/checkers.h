@@ -14,6 +14,7 @@
 //   membership        see sim/checkers/membership_checker.h
 //   model             every outcome and read is what sim/model says
 //   watch             a watch gives every event, once, in order, with the right previous values
+//   journal           see sim/checkers/journal_checker.h
 //   lease             a lease does not end before its time, and ends
 //   invariant         the core's own invariants and every CHECK (sim/runner reports it: a CHECK ends the process)
 //   recovery          a member that only crashed opens its disk again, and finds at least what it had called durable

@@ -57,6 +57,12 @@ coord::ConsulChanged ConsulModel::Run(const coord::ChangeConsul& change, Index i
     }
     DropOrphans();
   }
+  for (const auto& [key, entry] : before.keys) {
+    if (!state_.keys.contains(key)) key_changes_[index][key] = true;
+  }
+  for (const auto& [key, entry] : state_.keys) {
+    if (entry.modify_index == index) key_changes_[index][key] = false;
+  }
   for (const ModelQuery& query : ModelQueries()) {
     ResultHistory& results = results_[query.target()];
     if (std::string result = Evaluate(query); result != results.rbegin()->second) results[index] = std::move(result);

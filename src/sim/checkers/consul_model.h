@@ -44,6 +44,8 @@ class ConsulModel {
   const ResultHistory& ResultsOf(const ModelQuery& query) const { return results_.at(query.target()); }
   // Returns the index that `query` reports at `revision`.
   Index IndexAt(const ModelQuery& query, Index revision) const;
+  // Maps an index to the keys that it changed, and each key to whether it was deleted.
+  const std::map<Index, std::map<std::string, bool>>& key_changes() const { return key_changes_; }
   bool HasSession(const std::string& id) const { return state_.sessions.contains(id); }
   bool HasSessions() const { return !state_.sessions.empty(); }
 
@@ -73,6 +75,7 @@ class ConsulModel {
   std::string FormatInstances(const std::string& name) const;
 
   State state_;
+  std::map<Index, std::map<std::string, bool>> key_changes_;
   std::map<std::string, ResultHistory> results_;
   Index index_ = 0;  // The index of the command being applied.
   std::uint64_t now_ns_ = 0;

@@ -59,6 +59,7 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
       }
     }
     expected_.push_back(Digest(of_members && outcome.revision == right.revision ? outcome : right));
+    revisions_.push_back(model_.revision());
     if (leases) return leases;
   }
   const std::string& right = expected_[entry.index.value - 1];

@@ -42,6 +42,7 @@ class ModelChecker {
   Verdict CheckLeasesEnded() const;
 
   const Model& model() const { return model_; }
+  const std::vector<Revision>& revisions() const { return revisions_; }  // The model's revision at each log index.
 
  private:
   coord::CommandOutcome FollowTransaction(const coord::Command& command, const coord::CommandOutcome& outcome);
@@ -49,6 +50,7 @@ class ModelChecker {
                       std::uint64_t stamped_at_ns);
 
   Model model_;
+  std::vector<Revision> revisions_{model_.revision()};
   std::map<coord::cross_space::AttemptId, std::shared_ptr<const coord::TxnRequest>>
       parts_;                                            // prepared and not committed
   std::vector<std::string> expected_;                    // by index - 1

@@ -71,6 +71,7 @@ class Monitor {
     Report(model_.OnEvents(member, watch, next, revision, events));
   }
   const Model& model() const { return model_.model(); }
+  const ModelChecker& model_checker() const { return model_; }
   void CheckLeasesEnded() { Report(model_.CheckLeasesEnded()); }
   void OnLeadership(ReplicaId member, const consensus::Leadership& leadership);
   // The same, with the members in force on it.

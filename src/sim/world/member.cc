@@ -73,7 +73,9 @@ Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Mo
       level_(options_.first_level),
       leaps_(SeededRandom::ForPurpose(options_.seed, "leap", options_.core.self.value)),
       disk_executor_(std::make_unique<DiskExecutor>()),
-      disk_(std::make_unique<env::MemoryDisk>(*disk_executor_, random_.Next())) {
+      disk_(std::make_unique<env::MemoryDisk>(*disk_executor_, random_.Next())),
+      journal_(std::make_unique<SimulatedJournal>(*disk_executor_,
+                                                  SeededRandom::ForPurpose(options_.seed, "journal", id().value))) {
   probe_.set_appetite(options_.storage.watch_appetite);
   disk_->SetLatency([this](const std::string&, std::uint64_t) {
     if (faults_.disk_hangs_until_ns > scheduler_.now()) return faults_.disk_hangs_until_ns - scheduler_.now();
@@ -402,6 +404,7 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   options.feature_level_max = level_;
   options.sender = options_.storage.sender;
   options.receiver = options_.storage.receiver;
+  options.observe_changes = std::bind_front(&journal::Journal::Observe, &journal_->Start(life_->clock));
   const host::NodeServices node{*life_->log, *life_->transport, *disk_, life_->executor, life_->clock};
   Result<std::unique_ptr<host::GroupHost>> host =
       host::GroupHost::Start(options, node.ForSystemGroup(), Surroundings(), std::move(machine));
@@ -460,6 +463,7 @@ void Member::Crash(Exit how, env::Survival survival) {
   if (life_->transport != nullptr) network_.Detach(id(), how);
   disk_executor_->set_target(nullptr);
   disk_->Crash(survival);
+  journal_->Crash(survival);
   probe_.Detach();
   if (life_->host != nullptr) promised_ = machine().flushed();
   life_.reset();
@@ -482,6 +486,7 @@ void Member::CheckNothingDropped() {
 }
 
 void Member::DoChores() {
+  journal_->Tick();
   if (life_->book != nullptr) life_->book->Tick();
   if (options_.spaces) {
     spaces().manager().Tick();

@@ -29,6 +29,7 @@
 #include "sim/core/scheduler.h"
 #include "sim/world/address_book.h"
 #include "sim/world/network.h"
+#include "sim/world/simulated_journal.h"
 #include "store/engine_memory/memory_store.h"
 
 namespace quorate::sim {
@@ -148,6 +149,7 @@ class Member {
   // REQUIRES running().
   replica::Group& group();
   coord::Machine& machine();
+  journal::Journal& journal() { return journal_->running(); }
   SpaceRuntime& spaces();                                        // REQUIRES MemberOptions::spaces
   coord::Backend& backend(GroupId space = GroupId(1));           // what its clients ask
   coord::RequestContext Within(std::uint64_t timeout_ns) const;  // of a request, by its clock
@@ -208,6 +210,7 @@ class Member {
   LogIndex promised_;   // what the last life said was flushed when it ended
   std::unique_ptr<DiskExecutor> disk_executor_;
   std::unique_ptr<env::MemoryDisk> disk_;
+  std::unique_ptr<SimulatedJournal> journal_;
   store::MemoryStorage keyspace_;
   store::MemoryStorages spaces_rows_;
   std::unique_ptr<Life> life_;
