@@ -133,10 +133,10 @@ def flood_lines(seconds: float) -> Iterator[str]:
             yield line(title, "Quorate, limited to a fifth", *run_flood(True, flood, seconds, rate / 5))
 
 
-def instructions_per_request(program: str, operation: str) -> float:
+def instructions_per_request(program: str, operation: str, *flags: str) -> float:
     """Counts all threads of one member under callgrind, with 64 connections."""
     def command(cluster: Any, i: int) -> list[str]:
-        return ["valgrind", "--tool=callgrind", "--callgrind-out-file=counts", program, *servers.quorate_command(cluster, i)[1:]]
+        return ["valgrind", "--tool=callgrind", "--callgrind-out-file=counts", program, *servers.quorate_command(cluster, i)[1:], *flags]
 
     with tempfile.TemporaryDirectory() as directory, servers.Cluster("cost", 1, pathlib.Path(directory, "data"), command) as cluster:
         def control(flag: str) -> int:
