@@ -7,7 +7,10 @@
 #include <utility>
 
 #include "base/json_string.h"
+#include "base/time_units.h"
+#include "coord/errors.h"
 #include "frontend/etcd/calls/fence_metadata.h"
+#include "frontend/etcd/calls/heartbeat_metadata.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/json/reader.h"
@@ -63,13 +66,32 @@ HttpStatus HttpStatusOf(StatusCode code) {
   return {500, "Internal Server Error"};
 }
 
+std::string OutcomeField(const Status& status) {
+  const std::optional<bool> run = MayHaveRun(status);
+  return run ? std::string(R"(,"may_have_happened":)") + (*run ? "true" : "false") : "";
+}
+
+// Names the failures that clients must recognize, and that share their status code with others.
+std::string ReasonField(const Status& status) {
+  switch (coord::ReasonOf(status)) {
+    case coord::Reason::kFenced:
+      return R"(,"reason":"FENCED")";
+    case coord::Reason::kInvalidAuthToken:
+    case coord::Reason::kAuthRevisionOld:
+    case coord::Reason::kUserNameEmpty:
+      return R"(,"reason":"STALE_LOGIN")";
+    default:
+      return "";
+  }
+}
+
 // The last line of a stream that fails; nothing ends it, as in etcd.
-std::string ErrorLine(const Status& status) {
+std::string ErrorLine(const Status& status, const std::string& more_fields) {
   const HttpStatus http = HttpStatusOf(status.code());
   std::string line = "{\"error\":{\"grpc_code\":" + std::to_string(static_cast<int>(status.code())) +
                      ",\"http_code\":" + std::to_string(http.code) + ",\"message\":";
   AppendJsonString(status.message(), JsonEscaping::kGo, &line);
-  return line + ",\"http_status\":\"" + http.text + "\"}}";
+  return line + more_fields + ",\"http_status\":\"" + http.text + "\"}}";
 }
 
 Status DeadlineExceeded() {
@@ -103,10 +125,7 @@ net::HttpResponse ErrorResponse(const Status& status) {
   AppendJsonString(status.message(), JsonEscaping::kGo, &message);
   response.body = "{\"error\":" + message + ",\"message\":" + message +
                   ",\"code\":" + std::to_string(static_cast<int>(status.code()));
-  if (const std::optional<bool> run = MayHaveRun(status)) {
-    response.body += std::string(",\"may_have_happened\":") + (*run ? "true" : "false");
-  }
-  response.body += "}";
+  response.body += OutcomeField(status) + "}";
   AddCrossOriginHeaders(&response);
   return response;
 }
@@ -137,9 +156,26 @@ net::HttpResponse PlainText(int status, std::string text) {
 }
 
 void GatewayCall::Start() {
+  if (!goes_on_) heartbeat_ns_ = HeartbeatIntervalNs(OwnMetadata(headers_, kHeartbeatMetadata).value_or(""));
+  if (heartbeat_ns_ != 0) ArmHeartbeat();
   if (const Status good = SetDeadline(); !good.ok()) return Fail(good);
   if (deadline_ns_ != 0 && net::Reactor::NowNs() >= deadline_ns_) return Fail(DeadlineExceeded());
   if (!goes_on_) Open();
+}
+
+void GatewayCall::ArmHeartbeat() {
+  heartbeat_timer_ = executor_.After(heartbeat_ns_, [this] {
+    heartbeat_timer_ = 0;
+    if (state_.finished || state_.has_parts) return;
+    ArmHeartbeat();
+    if (state_.begun && queued_bytes() != 0) return;  // The client is not reading.
+    BeginResponse();
+    exchange_.Write("\n");
+  });
+}
+
+void GatewayCall::BeginResponse() {
+  if (!std::exchange(state_.begun, true)) exchange_.Begin(WithOwnHeaders(Success()));
 }
 
 void GatewayCall::Open() {
@@ -181,9 +217,10 @@ std::optional<std::string> GatewayCall::NextRequest(std::string* error) {
   return message->SerializeAsString();
 }
 
-net::HttpResponse GatewayCall::WithUnknownFields(net::HttpResponse response) const {
+net::HttpResponse GatewayCall::WithOwnHeaders(net::HttpResponse response) const {
   if (std::string names = unknown_fields_.HeaderValue(); !names.empty())
     response.headers.emplace_back(kUnknownFieldsHeader, std::move(names));
+  if (heartbeat_ns_ != 0) response.headers.emplace_back(kHeartbeatMetadata, std::to_string(NsToMs(heartbeat_ns_)));
   return response;
 }
 
@@ -217,7 +254,7 @@ void GatewayCall::OnWritable() {
 
 void GatewayCall::OnDone() {
   state_.finished = true;
-  CancelTimer();
+  CancelTimers();
   HandlerDone();
 }
 
@@ -226,8 +263,9 @@ void GatewayCall::HandlerDone() {
   if (handler != nullptr) handler->OnDone();
 }
 
-void GatewayCall::CancelTimer() {
+void GatewayCall::CancelTimers() {
   if (timer_ != 0) executor_.Cancel(std::exchange(timer_, 0));
+  if (heartbeat_timer_ != 0) executor_.Cancel(std::exchange(heartbeat_timer_, 0));
 }
 
 bool GatewayCall::AppendAsJson(std::string message, std::string* json) {
@@ -251,7 +289,7 @@ void GatewayCall::Send(std::string message) {
     answer_ = std::move(text);
     return;
   }
-  if (!std::exchange(state_.begun, true)) exchange_.Begin(WithUnknownFields(Success()));
+  BeginResponse();
   text += "}\n";
   exchange_.Write(std::move(text));
 }
@@ -261,8 +299,8 @@ void GatewayCall::SendPart(std::string&& part, std::size_t bytes_after) {
   std::string object;
   if (state_.finished || !AppendAsJson(std::move(part), &object)) return;
   std::string_view fields = std::string_view(object).substr(1, object.size() - 2);
-  std::string text = state_.begun ? "," : "{";
-  if (!std::exchange(state_.begun, true)) exchange_.Begin(WithUnknownFields(Success()));
+  std::string text = std::exchange(state_.has_parts, true) ? "," : "{";
+  BeginResponse();
   const std::string previous_list = std::exchange(open_list_, {});
   if (fields.ends_with(']') && bytes_after > 0) {
     open_list_ = fields.substr(0, fields.find('[') + 1);
@@ -281,24 +319,31 @@ void GatewayCall::Finish(const Status& status) {
   if (state_.finished) return;
   if (!status.ok()) return Fail(status);
   state_.finished = true;
-  net::HttpResponse response = WithUnknownFields(Success());
+  net::HttpResponse response = WithOwnHeaders(Success());
   if (!method_.gives_stream && !state_.begun) {
     response.body = answer_.has_value() ? std::move(*answer_) : "{}";
     return exchange_.Respond(std::move(response));
   }
   if (!std::exchange(state_.begun, true)) exchange_.Begin(response);
+  if (!method_.gives_stream && !state_.has_parts) exchange_.Write(std::move(answer_).value_or("{}"));
   exchange_.End();
 }
 
 void GatewayCall::Fail(const Status& status) {
   if (std::exchange(state_.finished, true)) return;
   if (request() != nullptr) request()->outcome = status.code();
-  if (!state_.begun) return exchange_.Respond(WithUnknownFields(ErrorResponse(status)));
-  if (!method_.gives_stream) {
+  const bool wants_details = heartbeat_ns_ != 0;  // Other clients expect etcd's fields.
+  if (!state_.begun) {
+    net::HttpResponse response = ErrorResponse(status);
+    if (wants_details) response.body.insert(response.body.size() - 1, ReasonField(status));
+    exchange_.Respond(WithOwnHeaders(std::move(response)));
+    return;
+  }
+  if (state_.has_parts) {
     exchange_.Abort();
     return;
   }
-  exchange_.Write(ErrorLine(status));
+  exchange_.Write(ErrorLine(status, wants_details ? OutcomeField(status) + ReasonField(status) : ""));
   exchange_.End();
 }
 
@@ -312,6 +357,7 @@ void GatewayCall::Reserve(std::size_t bytes) {
 
 std::optional<std::string> GatewayCall::metadata(std::string_view lower_case_name) const {
   if (lower_case_name == kSpaceMetadata || lower_case_name == kStalenessMetadata ||
+      lower_case_name == kHeartbeatMetadata ||
       std::find(kFenceMetadata.begin(), kFenceMetadata.end(), lower_case_name) != kFenceMetadata.end()) {
     return OwnMetadata(headers_, lower_case_name);
   }

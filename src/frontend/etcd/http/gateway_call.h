@@ -49,7 +49,7 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
         certificate_name_(std::move(request.certificate_name)),
         exchange_(exchange),
         executor_(executor) {}
-  ~GatewayCall() override { CancelTimer(); }
+  ~GatewayCall() override { CancelTimers(); }
 
   void Start();
 
@@ -75,16 +75,18 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
 
  private:
   Status SetDeadline();
+  void ArmHeartbeat();
+  void BeginResponse();
   void Open();
   // The next message of the body, encoded. Nothing: there is none, or (with `error`) it is malformed.
   std::optional<std::string> NextRequest(std::string* error);
-  net::HttpResponse WithUnknownFields(net::HttpResponse response) const;
+  net::HttpResponse WithOwnHeaders(net::HttpResponse response) const;
   bool AppendAsJson(std::string message, std::string* json);  // Fails the call if it returns false.
   void Feed();
   void HalfClose();
   void Fail(const Status& status);
   void HandlerDone();
-  void CancelTimer();
+  void CancelTimers();
 
   const GatewayMethod& method_;
   const OpenCall& open_;
@@ -101,8 +103,11 @@ class GatewayCall final : public net::HttpHandler, public net::ServerCall {
   UnknownFields unknown_fields_;
   std::uint64_t deadline_ns_ = 0;
   env::TimerId timer_ = 0;
+  std::uint64_t heartbeat_ns_ = 0;  // Zero if the client wants no heartbeats.
+  env::TimerId heartbeat_timer_ = 0;
   struct {
     bool begun = false;
+    bool has_parts = false;  // A part of the answer was sent, so nothing else may be written.
     bool finished = false;
     bool half_closed = false;
   } state_;

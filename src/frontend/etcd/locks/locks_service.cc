@@ -39,20 +39,32 @@ class AwaitEndCall final : public TicketCall {
   using TicketCall::TicketCall;
 
  private:
+  static constexpr int kOtherTicketsMax = 999;
+
   // Waits for a read barrier first, because on a lagging member a new ticket looks like one that has ended.
   void OnRequest(std::string_view message) override {
     v1::TicketRequest wire;
     if (!Parse(message, &wire)) return;
-    wiring().backend.ReadBarrier(ClientContext(), Bind([this, name = FromWire(wire)](const Status& status) {
+    if (wire.others_size() > kOtherTicketsMax) {
+      Finish(Status::InvalidArgument("quorate: one call can await at most 1,000 tickets"));
+      return;
+    }
+    std::vector<coord::TicketRef> tickets{FromWire(wire)};
+    for (const v1::TicketName& other : wire.others())
+      tickets.push_back({.lock = other.name(), .ticket = other.ticket()});
+    wiring().backend.ReadBarrier(ClientContext(), Bind([this, tickets = std::move(tickets)](const Status& status) {
                                    if (!open()) return;
                                    if (!status.ok()) return Finish(status);
                                    SetRequireLeader(true);
-                                   AwaitUpdate(ClientContext(), name, /*or_grant=*/false);
+                                   for (const coord::TicketRef& ticket : tickets) {
+                                     if (open()) AwaitUpdate(ClientContext(), ticket, /*or_grant=*/false);
+                                   }
                                  }));
   }
   void OnTicketUpdate(const coord::TicketState& state, Revision revision) override {
     v1::AwaitEndResponse wire;
     wire.set_why(state.end_status.message());
+    wire.set_ticket(state.ticket.id);
     FillHeader(wiring().backend, revision, wire.mutable_header());
     call().Send(wire.SerializeAsString());
     Finish({});

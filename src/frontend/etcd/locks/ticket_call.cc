@@ -48,13 +48,16 @@ void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::
     if (open()) Finish(ServerStopped());
   });
   if (!call_->WhenDraining(stop)) return stop();
-  awaiting_ = {name.ticket, wiring().random.Next()};
-  wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, awaiting_->listener},
-                        Bind([this](const Result<coord::Answer>& update) {
-                          awaiting_.reset();
+  const std::uint64_t listener = wiring().random.Next();
+  awaiting_[listener] = name.ticket;
+  wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, listener},
+                        Bind([this, listener, ticket = name.ticket](const Result<coord::Answer>& update) {
+                          awaiting_.erase(listener);
                           if (!open()) return;
                           if (!update.ok()) return OnAwaitFailed(update.status());
-                          OnTicketUpdate(std::get<coord::TicketState>(update->body), update->revision);
+                          auto state = std::get<coord::TicketState>(update->body);
+                          state.ticket.id = ticket;  // The state of an ended ticket does not name it.
+                          OnTicketUpdate(state, update->revision);
                         }));
 }
 
@@ -80,8 +83,10 @@ void TicketCall::Close() {
   if (std::exchange(call_, nullptr) == nullptr || service_context_.expired()) return;
   SetRequireLeader(false);
   // The cancellation is posted, because calls also end while the backend is being destroyed.
-  if (awaiting_)
-    wiring().executor.Post(Bind([this, stop = *awaiting_] { wiring().backend.Read({}, stop, [](const auto&) {}); }));
+  for (const auto& [listener, ticket] : awaiting_) {
+    const coord::CancelAwaitTicket stop{ticket, listener};
+    wiring().executor.Post(Bind([this, stop] { wiring().backend.Read({}, stop, [](const auto&) {}); }));
+  }
   OnClosed();
 }
 

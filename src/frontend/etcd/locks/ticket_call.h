@@ -5,6 +5,7 @@
 // Not thread-safe: runs on the thread of its frontend.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -44,7 +45,8 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   net::ServerCall& call() const { return *call_; }
   coord::RequestContext ClientContext() const;
   bool Parse(std::string_view message, google::protobuf::MessageLite* request);  // On failure, also ends the call.
-  // Calls OnTicketUpdate when the ticket ends or, if `or_grant` is set, when it is granted.
+  // Calls OnTicketUpdate when the ticket ends or, if `or_grant` is set, when it is granted. A call may await several
+  // tickets.
   void AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant);
   // If `required` is set, a lasting loss of the leader fails the call. A partitioned member learns of no updates, so
   // the client should try another member.
@@ -58,9 +60,9 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   void Close();
 
   const std::weak_ptr<const LocksService::Context> service_context_;
-  net::ServerCall* call_;                 // Null once the call has ended.
-  const std::shared_ptr<CallAuth> auth_;  // Null for an anonymous caller.
-  std::optional<coord::CancelAwaitTicket> awaiting_;
+  net::ServerCall* call_;                              // Null once the call has ended.
+  const std::shared_ptr<CallAuth> auth_;               // Null for an anonymous caller.
+  std::map<std::uint64_t, coord::TicketId> awaiting_;  // By listener.
 };
 
 }  // namespace quorate::frontend::etcd

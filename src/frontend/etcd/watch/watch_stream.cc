@@ -7,6 +7,7 @@
 #include "base/limits/log_topics.h"
 #include "base/limits/refusals.h"
 #include "coord/errors.h"
+#include "frontend/etcd/calls/heartbeat_metadata.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/kv/wire_encoder.h"
@@ -239,7 +240,11 @@ void WatchStream::ReportIdleWatches() {
 }
 
 void WatchStream::ArmProgressTimer() {
-  const std::uint64_t interval = std::max(wiring_.options.progress_interval_ns, kProgressIntervalMinNs);
+  std::uint64_t interval = std::max(wiring_.options.progress_interval_ns, kProgressIntervalMinNs);
+  if (call_ != nullptr && watches_.size() == 1) {  // With many watches, a short interval would be costly.
+    const std::uint64_t heartbeat = HeartbeatIntervalNs(call_->metadata(kHeartbeatMetadata).value_or(""));
+    if (heartbeat != 0) interval = std::min(interval, heartbeat);
+  }
   // The jitter keeps streams that were opened together, as after a restart, from all reporting at once.
   const std::uint64_t delay = interval + wiring_.random.Below(interval / 10);
   progress_timer_ = wiring_.executor.After(delay, [this] {
