@@ -73,9 +73,10 @@ std::string OutcomeField(const Status& status) {
 
 // Names the failures that clients must recognize, and that share their status code with others.
 std::string ReasonField(const Status& status) {
+  // The vote of a space in a transaction keeps only the code and the text of a refusal.
+  if (status.code() == StatusCode::kFailedPrecondition && status.message().starts_with("quorate: fenced"))
+    return R"(,"reason":"FENCED")";
   switch (coord::ReasonOf(status)) {
-    case coord::Reason::kFenced:
-      return R"(,"reason":"FENCED")";
     case coord::Reason::kInvalidAuthToken:
     case coord::Reason::kAuthRevisionOld:
     case coord::Reason::kUserNameEmpty:
