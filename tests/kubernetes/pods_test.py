@@ -23,6 +23,7 @@ import threading
 import time
 import urllib.request
 
+from chart_test import pod_template
 from harness.cluster import QUORATE, ROOT, copy_data_dir, run, wait_for
 from kubelet import Kubelet, isolate
 from mock_control_plane import BASE, MockControlPlane
@@ -374,6 +375,10 @@ def chart_with_default_values_renders_the_manifests():
         text = re.sub(r'quorate-settings-\w+|, "annotations": {"checksum/settings": "\w+"}|"annotations": {"checksum/settings": "\w+"}, ',
                       lambda found: "quorate-settings" if found[0].startswith("quorate") else "", json.dumps(objects))
         by_name = {(one["kind"], one["metadata"]["name"]): one for one in json.loads(text) if one["kind"] != "PersistentVolumeClaim"}
+        for one in by_name.values():  # The chart adds Helm's labels.
+            one["metadata"].pop("labels", None)
+            if pod := pod_template(one):
+                pod["metadata"]["labels"] = pod["metadata"]["labels"]["app.kubernetes.io/name"]
         return {name: with_sorted_lists(one) for name, one in by_name.items()}
 
     def with_sorted_lists(value):  # Kustomize puts the items of a patch first, and the chart last.
@@ -388,7 +393,7 @@ def chart_with_default_values_renders_the_manifests():
         manifests, chart = normalized(plane.objects), normalized(plane.render_chart(*flags))
         assert manifests.keys() == chart.keys() and not [(manifests[name], chart[name]) for name in chart if manifests[name] != chart[name]]
     values = ("tls.enabled=true,monitoring.podMonitor=true,monitoring.rules=true,monitoring.labels.release=main,storage.className=fast,"
-              "backup.enabled=false,backup.keep=7,settings.quota-backend-bytes=8589934592,image.pullSecrets={registry},ports.etcd=80")
+              "backup.suspend=true,backup.keep=7,settings.quota-backend-bytes=8589934592,image.pullSecrets={registry},ports.etcd=80")
     text = json.dumps(plane.render_chart("--namespace", "shop", "--set", values))
     for expected in ("*.quorate-peers.shop.svc.cluster.local", '"quorate.shop"', "QuorateNoMajority", '"podMetricsEndpoints"', '"release": "main"',
                      '"storageClassName": "fast"', '"--keep", "7"', '"8589934592"', '[{"name": "registry"}]', '"quorate:80"'):

@@ -1,11 +1,48 @@
-{{/* Takes (list $ FILE...), and returns the objects in those manifests as a YAML map from "KIND/NAME" to the object. */}}
+{{/*
+Returns the prefix of every object's name, which is also the label app.kubernetes.io/name. Existing releases select their pods by that label
+alone, and a StatefulSet's selector is immutable. So the label must differ between the releases in a namespace.
+*/}}
+{{- define "quorate.name" -}}
+{{- $name := .Values.fullnameOverride | default .Values.nameOverride | default "quorate" }}
+{{- if regexMatch "-(backup|restore|peers)$" $name }}{{ fail (print "the name " $name " could belong to another release's job or Service") }}{{ end }}
+{{- $name }}
+{{- end }}
+
+{{/* Takes (list $ METADATA), and adds the standard and common labels and annotations. Existing entries take precedence. */}}
+{{- define "quorate.label" -}}
+{{- $root := index . 0 }}
+{{- $metadata := index . 1 }}
+{{- $standard := dict "app.kubernetes.io/name" (include "quorate.name" $root) "app.kubernetes.io/instance" $root.Release.Name
+                      "app.kubernetes.io/version" $root.Chart.AppVersion "app.kubernetes.io/managed-by" $root.Release.Service
+                      "helm.sh/chart" (print $root.Chart.Name "-" $root.Chart.Version | replace "+" "_") }}
+{{- include "quorate.addEntries" (list $metadata "labels" $root.Values.commonLabels $standard) }}
+{{- include "quorate.addEntries" (list $metadata "annotations" $root.Values.commonAnnotations) }}
+{{- end }}
+
+{{/* Takes (list $ OBJECT), and returns the object as a YAML document with the release's namespace and labels. */}}
+{{- define "quorate.document" -}}
+{{- $object := index . 1 }}
+{{- $_ := set $object.metadata "namespace" (first .).Release.Namespace }}
+{{- include "quorate.label" (list (first .) $object.metadata) }}
+---
+{{ toYaml $object }}
+{{- end }}
+
+{{/*
+Takes (list $ FILE...), and returns the objects in those manifests as a YAML map from "KIND/NAME" to the object. The keys have the manifests'
+names. The objects, and the references between them, are renamed after quorate.name.
+*/}}
 {{- define "quorate.load" -}}
 {{- $root := first . }}
+{{- $name := include "quorate.name" $root }}
 {{- $objects := dict }}
 {{- range $file := rest . }}
   {{- range $root.Files.Get (print "manifests/" $file) | required (print "the chart lacks manifests/" $file) | splitList "\n---\n" }}
     {{- $object := fromYaml . }}
-    {{- $_ := set $objects (print $object.kind "/" $object.metadata.name) $object }}
+    {{- $renamed := regexReplaceAll `("|"data-)quorate\b` (toJson $object) (print "${1}" $name)
+                    | replace ".quorate-peers." (print "." $name "-peers.")
+                    | replace (printf `"command":[%q` $name) `"command":["quorate"` }}
+    {{- $_ := set $objects (print $object.kind "/" $object.metadata.name) (fromJson $renamed) }}
   {{- end }}
 {{- end }}
 {{- toYaml $objects }}
@@ -13,17 +50,75 @@
 
 {{/* Takes (list MAP KEY ITEMS), and appends ITEMS to the list under KEY. */}}
 {{- define "quorate.append" -}}
-{{- $_ := set (index . 0) (index . 1) (concat (get (index . 0) (index . 1) | default list) (index . 2)) }}
+{{- if index . 2 }}{{ $_ := set (index . 0) (index . 1) (concat (get (index . 0) (index . 1) | default list) (index . 2)) }}{{ end }}
 {{- end }}
 
-{{/* Takes (list $ POD_SPEC), and sets the image and the placement. */}}
+{{/* Takes (list MAP KEY SOURCE...), and adds the entries that the map under KEY lacks. */}}
+{{- define "quorate.addEntries" -}}
+{{- $entries := get (index . 0) (index . 1) | default dict }}
+{{- range slice . 2 | compact }}{{ $entries = merge dict $entries . }}{{ end }}
+{{- if $entries }}{{ $_ := set (index . 0) (index . 1) $entries }}{{ end }}
+{{- end }}
+
+{{/* Takes (list MAP KEY FIELDS), and replaces those fields of the map under KEY. A null removes a field. */}}
+{{- define "quorate.override" -}}
+{{- $fields := get (index . 0) (index . 1) | default dict }}
+{{- range $name, $value := index . 2 }}
+  {{- if kindIs "invalid" $value }}{{ $_ := unset $fields $name }}{{ else }}{{ $_ := set $fields $name $value }}{{ end }}
+{{- end }}
+{{- if $fields }}{{ $_ := set (index . 0) (index . 1) $fields }}{{ end }}
+{{- end }}
+
+{{/* Takes (list $ IMAGE_VALUES), and returns the image's reference. */}}
+{{- define "quorate.image" -}}
+{{- $root := index . 0 }}
+{{- $image := index . 1 }}
+{{- $registry := ($root.Values.global).imageRegistry | default $image.registry }}
+{{- $namesRegistry := regexMatch "^(localhost|[^/]*[.:][^/]*)/" $image.repository }}
+{{- if and $registry (not $namesRegistry) }}{{ $registry }}/{{ end }}
+{{- $image.repository }}
+{{- with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag | default $root.Chart.AppVersion }}{{ end }}
+{{- end }}
+
+{{/* Takes (list $ POD_TEMPLATE VALUES...), and applies the pod values. A value in a later map replaces the value in an earlier map. */}}
 {{- define "quorate.adjustPod" -}}
 {{- $root := index . 0 }}
-{{- $pod := index . 1 }}
-{{- $_ := set (first $pod.containers) "image" (print $root.Values.image.repository ":" ($root.Values.image.tag | default $root.Chart.AppVersion)) }}
-{{- range $root.Values.image.pullSecrets }}{{ include "quorate.append" (list $pod "imagePullSecrets" (list (dict "name" .))) }}{{ end }}
-{{- with $root.Values.nodeSelector }}{{ $_ := set $pod "nodeSelector" . }}{{ end }}
-{{- with $root.Values.tolerations }}{{ $_ := set $pod "tolerations" . }}{{ end }}
+{{- $metadata := (index . 1).metadata }}
+{{- $pod := (index . 1).spec }}
+{{- $container := first $pod.containers }}
+{{- $values := dict }}
+{{- range slice . 2 }}{{ range $name, $value := . }}{{ $_ := set $values $name $value }}{{ end }}{{ end }}
+
+{{- include "quorate.addEntries" (list $metadata "labels" $values.podLabels) }}
+{{- include "quorate.addEntries" (list $metadata "annotations" $values.podAnnotations) }}
+{{- include "quorate.label" (list $root $metadata) }}
+
+{{- $_ := set $container "image" (include "quorate.image" (list $root $values.image)) }}
+{{- with $values.image.pullPolicy }}{{ $_ = set $container "imagePullPolicy" . }}{{ end }}
+{{- $secrets := list }}
+{{- range list ($root.Values.global).imagePullSecrets $root.Values.imagePullSecrets $root.Values.image.pullSecrets $values.image.pullSecrets }}
+  {{- range . }}{{ $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) }}{{ end }}
+{{- end }}
+{{- include "quorate.append" (list $pod "imagePullSecrets" (uniq $secrets)) }}
+
+{{- range $name := list "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" "initContainers" "serviceAccountName" }}
+  {{- with get $values $name }}{{ $_ = set $pod $name . }}{{ end }}
+{{- end }}
+{{- with $values.resources }}{{ $_ = set $container "resources" . }}{{ end }}
+{{- include "quorate.override" (list $pod "affinity" $values.affinity) }}
+{{- include "quorate.override" (list $pod "securityContext" $values.podSecurityContext) }}
+{{- include "quorate.override" (list $container "securityContext" $values.securityContext) }}
+
+{{- /* Server-side apply refuses two variables with the same name. */}}
+{{- range $extra := $values.extraEnv }}
+  {{- range $container.env }}{{ if eq .name $extra.name }}{{ $_ = set $container "env" (without $container.env .) }}{{ end }}{{ end }}
+  {{- include "quorate.append" (list $container "env" (list $extra)) }}
+{{- end }}
+{{- with $values.extraEnvFrom }}{{ $_ = set $container "envFrom" (concat . ($container.envFrom | default list)) }}{{ end }}
+{{- include "quorate.append" (list $container "command" $values.extraArgs) }}
+{{- include "quorate.append" (list $container "volumeMounts" $values.extraVolumeMounts) }}
+{{- include "quorate.append" (list $pod "volumes" $values.extraVolumes) }}
+{{- include "quorate.append" (list $pod "containers" $values.extraContainers) }}
 {{- end }}
 
 {{/* Takes (list POD_SPEC PATCH), and adds the variables and volumes of a patch from the TLS overlay. */}}
