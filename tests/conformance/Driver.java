@@ -1,41 +1,41 @@
 import java.io.BufferedReader;
-import java.io.FileInputStream;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.KeyFactory;
-import java.security.KeyStore;
-import java.security.cert.Certificate;
-import java.security.cert.CertificateFactory;
-import java.security.spec.PKCS8EncodedKeySpec;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Base64;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import javax.net.ssl.KeyManagerFactory;
-import javax.net.ssl.SSLContext;
-import javax.net.ssl.TrustManagerFactory;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import quorate.Cache;
 import quorate.Code;
 import quorate.Database;
 import quorate.Event;
 import quorate.FencedLock;
+import quorate.Group;
 import quorate.Leader;
+import quorate.Listing;
 import quorate.LockOptions;
+import quorate.Mutex;
 import quorate.QuorateClient;
 import quorate.QuorateException;
+import quorate.Run;
 import quorate.Token;
 import quorate.Transaction;
 import quorate.Watch;
@@ -44,15 +44,20 @@ import quorate.Watch;
 final class Driver {
   private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
   private static final Duration TIMEOUT = Duration.ofMillis(Long.parseLong(setting("TIMEOUT_MS")));
+  private static final Duration ENDLESS = Duration.ofDays(1);
   private static final Map<String, String> KINDS = Map.of(
       "OutcomeUnknownException", "unknown", "UnavailableException", "unavailable",
       "FencedException", "fenced", "LockBusyException", "busy", "DeadlockException", "deadlock",
       "LockLostException", "lost", "CompactedException", "compacted",
-      "TransactionAbortedException", "aborted", "AlreadyCommittedException", "committed");
+      "TransactionAbortedException", "aborted", "AlreadyCommittedException", "committed",
+      "PartialRollbackException", "partial");
 
   private final QuorateClient client;
   private final Map<String, FencedLock> locks = new HashMap<>();
+  private volatile boolean closing;
   private Watch watch;
+  private Group group;
+  private Cache cache;
   private Connection orders;
   private Connection stock;
 
@@ -60,7 +65,7 @@ final class Driver {
     QuorateClient.Builder builder = QuorateClient.builder(setting("ENDPOINTS"))
         .space(setting("SPACE")).login(setting("USER"), setting("PASSWORD"))
         .timeout(TIMEOUT);
-    client = (setting("CA").isEmpty() ? builder : builder.tls(tls())).build();
+    client = (setting("CA").isEmpty() ? builder : builder.tls(file("CA"), file("CERT"), file("KEY"))).build();
   }
 
   public static void main(String[] arguments) throws Exception {
@@ -81,29 +86,35 @@ final class Driver {
     return System.getenv().getOrDefault("DRIVER_" + name, "");
   }
 
-  private static Certificate certificate(String file) throws Exception {
-    try (FileInputStream in = new FileInputStream(file)) {
-      return CertificateFactory.getInstance("X.509").generateCertificate(in);
-    }
+  private static Path file(String name) {
+    return setting(name).isEmpty() ? null : Path.of(setting(name));
   }
 
-  private static SSLContext tls() throws Exception {
-    KeyStore store = KeyStore.getInstance("PKCS12");
-    store.load(null, null);
-    store.setCertificateEntry("ca", certificate(setting("CA")));
-    TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
-    trust.init(store);
-    if (!setting("CERT").isEmpty()) {
-      String pem = Files.readString(Path.of(setting("KEY"))).replaceAll("-----.*-----", "");
-      PKCS8EncodedKeySpec key = new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem));
-      store.setKeyEntry("client", KeyFactory.getInstance("EC").generatePrivate(key), new char[0],
-          new Certificate[] {certificate(setting("CERT"))});
+  private static Duration seconds(String number) {
+    return Duration.ofSeconds(Long.parseLong(number));
+  }
+
+  private static Duration millis(String number) {
+    return Duration.ofMillis(Long.parseLong(number));
+  }
+
+  private static LockOptions exclusive(String ttl) {
+    return LockOptions.exclusive().withTtl(seconds(ttl));
+  }
+
+  private static <T> List<T> inParallel(List<Callable<T>> tasks) throws Exception {
+    ExecutorService pool = Executors.newFixedThreadPool(tasks.size());
+    try {
+      List<T> results = new ArrayList<>();
+      for (Future<T> result : pool.invokeAll(tasks)) {
+        results.add(result.get());
+      }
+      return results;
+    } catch (ExecutionException e) {
+      throw e.getCause() instanceof QuorateException cause ? cause : e;
+    } finally {
+      pool.shutdown();
     }
-    KeyManagerFactory keys = KeyManagerFactory.getInstance("SunX509");
-    keys.init(store, new char[0]);
-    SSLContext context = SSLContext.getInstance("TLS");
-    context.init(keys.getKeyManagers(), trust.getTrustManagers(), null);
-    return context;
   }
 
   private static String words(Enum<?> constant) {
@@ -141,6 +152,12 @@ final class Driver {
       case "sell": return sell(a[1], a[2], a[3], a[4], a[5], a[6]);
       case "outcome": return words(client.outcome(a[1]));
       case "bench": return bench(a[1], Integer.parseInt(a[2]), Long.parseLong(a[3]));
+      case "lock-many": return lockMany(a[1], Integer.parseInt(a[2]), Long.parseLong(a[3]));
+      case "lock-stuck": return lockStuck(a[1], exclusive(a[2]));
+      case "lock-cancel": return lockAndCancel(a[1], exclusive(a[2]), Long.parseLong(a[3]));
+      case "reenter": return reenter(a[1]);
+      case "members": return group.members().entrySet().stream().map(Object::toString).collect(Collectors.joining(" "));
+      case "cached": return cached();
       default: runWithoutResult(a);
     }
     return "";
@@ -153,6 +170,30 @@ final class Driver {
       case "watch" -> watch = client.watchPrefix(a[1], Long.parseLong(a[2]));
       case "sign-in" -> client.signIn(a[1], a[2], a[3]);
       case "transfer" -> transfer(a[1], Integer.parseInt(a[2]), a[3]);
+      case "close" -> {
+        closing = true;
+        client.close();
+      }
+      case "parallel-get" -> inParallel(Collections.nCopies(Integer.parseInt(a[2]), () -> client.get(a[1])));
+      case "mutex" -> count(a[1], Integer.parseInt(a[2]), Integer.parseInt(a[3]));
+      case "mutex-hold" -> {
+        Mutex mutex = client.mutex(a[1], exclusive(a[2]).withMaxHold(millis(a[3])));
+        mutex.lock();
+        mutex.grant().awaitLoss(ENDLESS);
+      }
+      case "lead" -> client.lead(a[1], a[2], seconds(a[3]), run -> lead(run, a[1], a[2]));
+      case "observe" -> client.observe(a[1], leader -> OUT.println("event leader " + leader.map(Leader::value).orElse("-")));
+      case "join" -> {
+        group = client.group(a[1]);
+        group.join(a[2], a[3], seconds(a[4]));
+      }
+      case "cache" -> cache = client.cache(a[1], event -> OUT.println("event change " + change(event)), ENDLESS);
+      case "once-per" -> client.oncePer(a[1], millis(a[2]), seconds(a[3]), run -> {
+        OUT.println("event run " + run.start().toEpochMilli() + " " + run.token().number());
+        if (a[4].equals("endless")) {
+          Thread.sleep(ENDLESS.toMillis());
+        }
+      });
       case "churn" -> churn();
       case "connect" -> {
         orders = DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + a[1] + "/shop?user=shop&sslmode=disable");
@@ -169,8 +210,7 @@ final class Driver {
         other.get("any");
       }
     }
-    while (Thread.activeCount() > threads + 10) {
-      System.gc();
+    while (Thread.activeCount() > threads) {
       Thread.sleep(200);
     }
   }
@@ -185,9 +225,94 @@ final class Driver {
     return keep(client.lock(name, waitMs < 0 ? options : options.withWait(Duration.ofMillis(waitMs))));
   }
 
+  private int lockMany(String prefix, int count, long ttl) {
+    for (int i = 0; i < count; i++) {
+      lock(prefix + i, "exclusive", ttl, -1);
+    }
+    return Thread.activeCount();
+  }
+
+  private long lockStuck(String name, LockOptions options) {
+    FencedLock lock = client.lock(name, options.withListener(state -> new Semaphore(0).acquireUninterruptibly()));
+    CompletableFuture.runAsync(() -> {
+      if (lock.awaitLoss(ENDLESS)) {
+        OUT.println("event signalled");
+      }
+    });
+    return keep(lock);
+  }
+
+  private String lockAndCancel(String name, LockOptions options, long millis) {
+    CompletableFuture<Void> interrupt = CompletableFuture.runAsync(
+        Thread.currentThread()::interrupt, CompletableFuture.delayedExecutor(millis, TimeUnit.MILLISECONDS));
+    try {
+      keep(client.lock(name, options));
+      return "granted";
+    } catch (QuorateException e) {
+      if (e.code() != Code.CANCELLED) {
+        throw e;
+      }
+      return "cancelled";
+    } finally {
+      interrupt.join();
+      Thread.interrupted();
+    }
+  }
+
+  private void count(String name, int threads, int times) throws Exception {
+    Mutex mutex = client.mutex(name, LockOptions.exclusive());
+    inParallel(Collections.nCopies(threads, () -> {
+      for (int i = 0; i < times; i++) {
+        mutex.lock();
+        try {
+          int count = client.get(name).map(item -> Integer.parseInt(item.text())).orElse(0);
+          client.put(name, String.valueOf(count + 1), mutex.grant().token());
+        } finally {
+          mutex.unlock();
+        }
+      }
+      return null;
+    }));
+  }
+
+  private String reenter(String name) {
+    Mutex mutex = client.reentrantMutex(name, LockOptions.exclusive());
+    mutex.lock();
+    mutex.lock();
+    Token token = mutex.grant().token();
+    mutex.unlock();
+    int inner = client.holds(token) ? 1 : 0;
+    mutex.unlock();
+    return inner + " " + (client.holds(token) ? 1 : 0);
+  }
+
+  private void lead(Run run, String name, String value) {
+    OUT.println("event leading " + run.token().number());
+    try {
+      Thread.sleep(ENDLESS.toMillis());
+    } catch (InterruptedException e) {
+      if (closing) {
+        client.put(name + "/last", value, run.token());
+      }
+    } finally {
+      OUT.println("event stopped");
+    }
+  }
+
+  private String cached() {
+    String state = cache.isCurrent() ? "current " : "stale ";
+    Listing listing = cache.snapshot();
+    return state + listing.revision()
+        + listing.items().stream().map(item -> " " + item.key() + "=" + item.text()).collect(Collectors.joining());
+  }
+
+  private static String change(Event event) {
+    return event.item().key() + " " + (event.deleted() ? "-" : event.item().text());
+  }
+
   private String next() {
     Event event = watch.next();
-    return event.item().key() + " " + (event.deleted() ? "-" : event.item().text()) + " " + event.item().modRevision();
+    return change(event) + " " + event.item().modRevision();
   }
 
   private void transfer(String key, int times, String lock) {
@@ -224,7 +349,12 @@ final class Driver {
       sale.expect(key, 0);
       sale.put(key, amount);
       List.of(tokens(lock)).forEach(sale::fence);
-      if (end.equals("commit")) {
+      if (end.startsWith("own-commit")) {
+        inOrders.execute("COMMIT");
+      } else if (end.startsWith("myisam")) {
+        inStock.execute("INSERT INTO notes VALUES (" + row + ")");
+      }
+      if (!end.endsWith("rollback")) {
         sale.commit();
       }
       return sale.id();
@@ -244,12 +374,6 @@ final class Driver {
         return count;
       });
     }
-    ExecutorService pool = Executors.newFixedThreadPool(threads);
-    long total = 0;
-    for (Future<Long> count : pool.invokeAll(tasks)) {
-      total += count.get();
-    }
-    pool.shutdown();
-    return total;
+    return inParallel(tasks).stream().mapToLong(Long::longValue).sum();
   }
 }

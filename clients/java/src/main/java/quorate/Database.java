@@ -3,6 +3,7 @@ package quorate;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Optional;
 
 /** A participant in a {@link Transaction}. */
 public interface Database {
@@ -34,6 +35,11 @@ public interface Database {
 
   /** Rolls the branch back, whether or not it is prepared. */
   void rollback() throws SQLException;
+
+  /** Returns why changes may have survived the last rollback, if any may have. */
+  default Optional<String> remainingChanges() {
+    return Optional.empty();
+  }
 
   /** Closes the connection, and so leaves the branch to recovery. */
   void abandon() throws SQLException;

@@ -139,7 +139,7 @@ public final class Draft {
         parts.add(draft.conditions(name));
       }
     });
-    JsonObject part = Json.objects(run(Cluster.Effect.REPEATABLE, "", parts), "parts").get(0);
+    JsonObject part = Json.objects(run(Call.Kind.REPEATABLE, "", parts), "parts").get(0);
     if (Json.flag(part, "responses_lost")) {
       failure = new QuorateException(Code.RESOURCE_EXHAUSTED, "that is too much to read at once");
       throw failure;
@@ -159,21 +159,22 @@ public final class Draft {
       JsonArray parts = new JsonArray();
       spaces.forEach((name, draft) -> parts.add(Json.add(draft.conditions(name),
           "fence", Json.fences(draft.fences), "success", Json.operations(draft.writes))));
-      run(Cluster.Effect.DEDUPLICATED, Json.newTransactionId(), parts);
+      run(Call.Kind.DEDUPLICATED, Json.newTransactionId(), parts);
     }
   }
 
-  private JsonObject run(Cluster.Effect effect, String id, JsonArray parts) {
+  private JsonObject run(Call.Kind kind, String id, JsonArray parts) {
     if (failure != null) {
       throw failure;
     }
     JsonObject body = Json.object("id", id, "parts", parts);
     try {
-      JsonObject response = cluster.retry(effect, limit, member -> {
+      Call call = new Call(cluster, kind, limit);
+      JsonObject response = call.retry(() -> {
         for (JsonObject part : Json.objects(body, "parts")) {
-          Json.add(part, "token", cluster.authToken(Json.text(part, "space"), limit));
+          Json.add(part, "token", call.token(Json.text(part, "space")));
         }
-        return cluster.exchange(member, "dtx/run", body, cluster.headers(limit), limit);
+        return call.open("dtx/run", body).receive(true);
       });
       if (!Json.flag(response, "succeeded")) {
         throw new TransactionAbortedException(

@@ -2,117 +2,144 @@ package quorate;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import java.io.BufferedReader;
 import java.io.IOException;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
+import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
-import java.util.Map;
-import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.Flow;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.security.GeneralSecurityException;
+import java.util.Objects;
 
 /**
- * One HTTP request to one member's JSON gateway, and the lines of its response. {@link Cluster} adds
- * failover, retries and login. One thread may receive at a time, and any thread may close it.
+ * One attempt of a {@link Call} on one connection, and the messages of its response. One thread may
+ * receive at a time. The timer closes the connection if it is silent, or if the call's limit ends.
  *
  * <p>A failure is an {@link OutcomeUnknownException} if the member may have executed the request.
  */
 final class Exchange implements AutoCloseable {
-  private static final long POLL_MILLIS = 100;
+  private static final long SILENCE_MILLIS = 2_500;
+  private static final long MISSED_HEARTBEAT_MILLIS = 1_500;
+  private static final long WRITE_SILENCE_MILLIS = 8_000;
+  private static final long SILENCE_WITHOUT_HEARTBEATS_MILLIS = 10_000;
+  private static final int MAX_DOUBLINGS = 3;
 
-  final Cluster.Member member;
-  private volatile Runnable whileWaiting;
-  private final AtomicBoolean sent = new AtomicBoolean();
-  // Holds each line as a String, and then a Throwable that says why there are no more.
-  private final BlockingQueue<Object> received = new LinkedBlockingQueue<>();
-  private volatile CompletableFuture<?> response;
-  private volatile int status;
-  private volatile Flow.Subscription subscription;
-  private volatile boolean complete;
+  private final Cluster cluster;
+  private final Call call;
+  private final HttpConnection connection;
+  private final BufferedReader lines;
+  private final Runnable tick = this::supervise;
+  private volatile boolean waiting = true; // A stream that nobody reads does not count as silent.
+  private boolean ended;
 
-  /**
-   * Sends the request. If {@code whole} is true, its response is one message. {@code whileWaiting}
-   * runs whenever nothing has arrived for a moment, and ends the wait by throwing.
-   */
-  Exchange(HttpClient http, Cluster.Member member, String path, JsonObject body,
-      Map<String, String> headers, boolean whole, Runnable whileWaiting) {
-    this.member = member;
-    this.whileWaiting = whileWaiting;
-    HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(member.url + "/v3/" + path));
-    headers.forEach(request::header);
-    response = http.sendAsync(request.POST(sendOnce(Json.utf8(body.toString()))).build(), info -> {
-      status = info.statusCode();
-      return whole ? wholeBody() : HttpResponse.BodySubscribers.fromLineSubscriber(new Lines());
-    });
-    response.whenComplete((ignored, error) -> {
-      if (error != null) {
-        received.add(error);
-      }
-    });
+  /** Sends the request. */
+  Exchange(Cluster cluster, Call call, HttpConnection connection, String path, JsonObject body) {
+    this.cluster = cluster;
+    this.call = call;
+    this.connection = connection;
+    lines = new BufferedReader(new InputStreamReader(connection, StandardCharsets.UTF_8));
+    connection.silentMillis.set(0);
+    cluster.workers.addTick(tick);
+    try {
+      connection.post("/v3/" + path, call.headers, body.toString());
+    } catch (IOException | GeneralSecurityException | RuntimeException e) {
+      throw broken(e);
+    }
   }
 
-  /** Returns the next message of the response. */
-  JsonObject receive() {
-    Object next = awaitNext();
-    if (next instanceof Throwable error) {
-      Throwable cause = error instanceof CompletionException ? error.getCause() : error;
-      QuorateException failure = failure(Code.UNAVAILABLE, member.url + ": " + cause);
-      failure.initCause(cause);
-      throw failure;
+  /** Returns the next message. After the last one, the connection returns to the pool. */
+  JsonObject receive(boolean isLast) {
+    String line;
+    waiting = true;
+    try {
+      do {
+        line = lines.readLine();
+      } while ("".equals(line)); // Empty lines are heartbeats.
+      if (isLast) {
+        lines.skip(Long.MAX_VALUE);
+      }
+    } catch (IOException | RuntimeException e) {
+      throw broken(e);
     }
-    if (subscription != null) {
-      subscription.request(1);
+    waiting = false;
+    try {
+      return decode(Objects.toString(line, "without a message"));
+    } catch (QuorateException e) {
+      if (e.code() == Code.UNAVAILABLE || call.kind == Call.Kind.PROBE) {
+        cluster.pool.reportFailure(connection);
+      }
+      throw e;
+    } finally {
+      if (isLast && end()) {
+        cluster.pool.putBack(connection);
+      }
     }
-    return decode((String) next);
+  }
+
+  /** Leaves a member that can no longer serve the stream. */
+  void fail() {
+    cluster.pool.reportFailure(connection);
   }
 
   @Override
   public void close() {
-    // An idle connection refers to its last exchange. If that led back to the HttpClient, the
-    // garbage collector could never end the HttpClient's thread.
-    whileWaiting = () -> {
-      throw new QuorateException(Code.CANCELLED, "cancelled");
-    };
-    if (!complete) {
-      response.cancel(true);
-      if (subscription != null) {
-        subscription.cancel();
+    if (end()) {
+      connection.close();
+    }
+  }
+
+  /** Returns true only once, so that the timer never closes a connection that is in use again. */
+  private synchronized boolean end() {
+    cluster.workers.removeTick(tick);
+    boolean first = !ended;
+    ended = true;
+    return first;
+  }
+
+  /** Counts silence in ticks, so that a pause of this JVM is not blamed on the member. */
+  private synchronized void supervise() {
+    long silence = waiting && !ended ? connection.silentMillis.addAndGet(Workers.TICK_MILLIS) : 0;
+    long allowed = connection.heartbeats
+        ? SILENCE_MILLIS << Math.min(call.silentAttempts, MAX_DOUBLINGS)
+        : SILENCE_WITHOUT_HEARTBEATS_MILLIS;
+    boolean mayBeSilent = call.kind == Call.Kind.LONG_POLL && !connection.heartbeats;
+    if (call.limit.hasEnded()) {
+      // A client with a short timeout must also leave a silent member.
+      boolean suspect = silence >= MISSED_HEARTBEAT_MILLIS && !mayBeSilent;
+      if (!ended && (suspect || call.kind == Call.Kind.PROBE)) {
+        fail();
+      }
+      close();
+    } else if (silence >= allowed && mayBeSilent) {
+      cluster.pool.closeIdle(); // The probe of a new connection then tests the member.
+      close();
+    } else if (silence >= allowed && call.kind != Call.Kind.PROBE) {
+      fail();
+      boolean keepsWaiting = call.kind == Call.Kind.RENEWAL
+          || (call.kind == Call.Kind.WRITE && silence < WRITE_SILENCE_MILLIS);
+      if (!keepsWaiting) {
+        call.silentAttempts++;
+        close();
       }
     }
   }
 
-  private Object awaitNext() {
-    try {
-      Object next;
-      while ((next = received.poll(POLL_MILLIS, TimeUnit.MILLISECONDS)) == null) {
-        whileWaiting.run();
-      }
-      return next;
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw failure(Code.CANCELLED, "the thread was interrupted");
-    } catch (QuorateException e) {
-      throw failure(e.code(), e.getMessage());
+  private synchronized QuorateException broken(Exception cause) {
+    String reason = connection.endpoint + (ended ? " did not answer" : ": " + cause);
+    if (!ended && !Thread.currentThread().isInterrupted()) {
+      fail();
     }
-  }
-
-  /** If the body has not been sent, it never will be, so the request certainly has no effect. */
-  private QuorateException failure(Code code, String message) {
-    return QuorateException.of(code, message, sent.getAndSet(true));
+    close();
+    QuorateException failure = call.limit.hasEnded()
+        ? call.limit.failure(reason) : new UnavailableException(Code.UNAVAILABLE, reason);
+    failure.initCause(cause);
+    return failure.withOutcome(true);
   }
 
   private JsonObject decode(String line) {
+    int status = connection.status;
     JsonObject error;
     Code code;
     try {
       JsonObject message = JsonParser.parseString(line).getAsJsonObject();
-      member.heardAt = System.nanoTime();
       if (status == 200 && !message.has("error")) {
         return message.has("result") ? message.getAsJsonObject("result") : message;
       }
@@ -125,63 +152,35 @@ final class Exchange implements AutoCloseable {
         default -> false;
       };
       throw QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
-          String.format("%s: HTTP %d %.200s", member.url, status, line), !refused);
+          String.format("%s: HTTP %d %.200s", connection.endpoint, status, line), !refused);
+    }
+    if (call.kind == Call.Kind.PROBE && code != Code.UNAVAILABLE) {
+      return error; // A refusal also shows that the member works.
+    }
+    String text = Json.text(error, "message");
+    String reason = connection.heartbeats ? Json.text(error, "reason") : reasonOf(code, text);
+    if (reason.equals("FENCED")) {
+      throw new FencedException(code, text);
+    }
+    if (reason.equals("STALE_LOGIN")) {
+      call.discardTokens();
     }
     boolean uncertain = switch (code) {
       case CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE ->
           !error.has("may_have_happened") || Json.flag(error, "may_have_happened");
       default -> false;
     };
-    throw QuorateException.of(code, Json.text(error, "message"), uncertain);
+    throw QuorateException.of(code, text, uncertain);
   }
 
-  /** Records when the body is sent, and refuses the resend that some system properties enable. */
-  private HttpRequest.BodyPublisher sendOnce(byte[] body) {
-    return HttpRequest.BodyPublishers.fromPublisher(subscriber -> {
-      if (!sent.getAndSet(true)) {
-        HttpRequest.BodyPublishers.ofByteArray(body).subscribe(subscriber);
-      } else { // A body shorter than its declared length fails the request.
-        HttpRequest.BodyPublishers.noBody().subscribe(subscriber);
-      }
-    }, body.length);
-  }
-
-  private HttpResponse.BodySubscriber<Void> wholeBody() {
-    return HttpResponse.BodySubscribers.mapping(
-        HttpResponse.BodySubscribers.ofString(StandardCharsets.UTF_8), text -> {
-          complete = true;
-          // Otherwise HttpClient completes its future on the common pool, which starts a thread
-          // for each task if the machine has at most two cores.
-          if (response != null) {
-            response.complete(null);
-          }
-          int end = text.indexOf('\n');
-          received.add(end < 0 ? text : text.substring(0, end));
-          return null;
-        });
-  }
-
-  /** Requests one line at a time, so that a slow reader slows the server down. */
-  private final class Lines implements Flow.Subscriber<String> {
-    @Override
-    public void onSubscribe(Flow.Subscription lines) {
-      subscription = lines;
-      lines.request(1);
+  /** Members up to version 0.7.3 state the reason of an error only in its text. */
+  private static String reasonOf(Code code, String text) {
+    if (code == Code.FAILED_PRECONDITION && text.contains("quorate: fenced")) {
+      return "FENCED";
     }
-
-    @Override
-    public void onNext(String line) {
-      received.add(line);
-    }
-
-    @Override
-    public void onError(Throwable error) {
-      received.add(error);
-    }
-
-    @Override
-    public void onComplete() {
-      received.add(new IOException("the response ended"));
-    }
+    boolean stale = text.contains("etcdserver: invalid auth token")
+        || text.contains("etcdserver: revision of auth store is old")
+        || text.contains("etcdserver: user name is empty");
+    return stale ? "STALE_LOGIN" : "";
   }
 }

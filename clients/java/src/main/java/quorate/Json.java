@@ -101,6 +101,15 @@ final class Json {
     return add(key(key), "target", "MOD", "mod_revision", modRevision);
   }
 
+  static JsonObject swap(String key, long modRevision, byte[] value) {
+    return object(
+        "compare", array(hasRevision(key, modRevision)), "success", operations(Map.of(key, value)));
+  }
+
+  static JsonObject token(Token token) {
+    return object("name", token.lock(), "token", token.number());
+  }
+
   /** Returns the operations of a transaction. A null value deletes its key. */
   static JsonArray operations(Map<String, byte[]> writes) {
     JsonArray operations = new JsonArray();

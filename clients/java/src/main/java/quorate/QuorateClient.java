@@ -1,12 +1,13 @@
 package quorate;
 
 import com.google.gson.JsonObject;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 
@@ -24,8 +25,6 @@ import javax.net.ssl.SSLContext;
  */
 public final class QuorateClient implements AutoCloseable {
   private static final Duration TRANSACTION_LIMIT = Duration.ofSeconds(30);
-  // The server reports the end of a grant but not the next grant, so a vacant election is polled.
-  private static final long VACANCY_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
   /** Collects the settings of a client. */
   public static final class Builder {
@@ -59,6 +58,11 @@ public final class QuorateClient implements AutoCloseable {
       return this;
     }
 
+    /** Reads them from PEM files. Without a client certificate, the last two are null. */
+    public Builder tls(Path ca, Path certificate, Path key) {
+      return tls(PemFiles.load(ca, certificate, key));
+    }
+
     /** Sets how long a request may take, including failover. The default is five seconds. */
     public Builder timeout(Duration timeout) {
       this.timeout = Objects.requireNonNull(timeout);
@@ -76,11 +80,9 @@ public final class QuorateClient implements AutoCloseable {
   }
 
   private final Cluster cluster;
-  private final Sessions sessions;
 
   private QuorateClient(Cluster cluster) {
     this.cluster = cluster;
-    sessions = new Sessions(cluster);
   }
 
   /** Each argument lists members, separated by commas: "host:2379" or "https://host:2379". */
@@ -88,10 +90,19 @@ public final class QuorateClient implements AutoCloseable {
     return new Builder(List.of(String.join(",", endpoints).split(",")));
   }
 
-  /** Cancels open requests and watches. Locks that are still held are lost. */
+  /**
+   * Withdraws the waiters, stops the recipes, waits for their functions, and releases their locks.
+   * Then cancels open requests and watches, and ends the client's threads. Other held locks are
+   * lost but not released, because their holders may still be running.
+   */
   @Override
   public void close() {
-    cluster.close();
+    close(Limit.FOREVER);
+  }
+
+  /** Like {@link #close()}, but after the timeout the recipes' locks are left to expire. */
+  public void close(Duration timeout) {
+    cluster.close(timeout);
   }
 
   /** Waits for an exclusive lock. Locks are not reentrant. An interrupt withdraws the request. */
@@ -106,7 +117,64 @@ public final class QuorateClient implements AutoCloseable {
    * @throws DeadlockException if the request was chosen to break a deadlock
    */
   public FencedLock lock(String name, LockOptions options) {
-    return FencedLock.acquire(cluster, sessions, name, options);
+    return cluster.sessions.acquire(name, options, cluster.accepting);
+  }
+
+  /** Returns a reusable lock. Its own methods limit the wait, and the options do not. */
+  public Mutex mutex(String name, LockOptions options) {
+    return new Mutex(cluster, name, options, false);
+  }
+
+  /** Returns a reusable lock that its holding thread may acquire again. */
+  public Mutex reentrantMutex(String name, LockOptions options) {
+    return new Mutex(cluster, name, options, true);
+  }
+
+  /**
+   * Runs the task whenever this process leads, and stops it if the leadership is in doubt or lost.
+   * After the task has returned, the recipe resigns and stands again.
+   */
+  public Recipe lead(String name, String value, Duration ttl, Run.Task task) {
+    LockOptions options = LockOptions.exclusive().withTtl(ttl).withOwner(value);
+    return new Election(cluster, name).candidate(options, task).start();
+  }
+
+  /** Reports the current leader or a vacancy, and then each change. */
+  public Recipe observe(String name, Consumer<Optional<Leader>> listener) {
+    return new Election(cluster, name).observer(listener).start();
+  }
+
+  /** Runs the task at most once in each period among all processes, and stops it after a loss. */
+  public Recipe oncePer(String name, Duration period, Duration ttl, Run.Task task) {
+    return new PeriodicJob(cluster, name, period, LockOptions.exclusive().withTtl(ttl), task).start();
+  }
+
+  /** Keeps a key alive for as long as this process lives. Returns once the key is written. */
+  public Registration register(String key, String value, Duration ttl) {
+    return register(key, value, ttl, Limit.FOREVER);
+  }
+
+  public Registration register(String key, String value, Duration ttl, Duration timeout) {
+    return Recipe.establish(new Registration(cluster, key, value, ttl), timeout);
+  }
+
+  /** Keeps a local copy of the keys with a prefix. Returns once they are listed. */
+  public Cache cache(String prefix) {
+    return cache(prefix, event -> {}, Limit.FOREVER);
+  }
+
+  /** The listener gets the listed keys and then each change, in order, on a worker thread. */
+  public Cache cache(String prefix, Consumer<Event> listener, Duration timeout) {
+    return Recipe.establish(new Cache(cluster, prefix, listener), timeout);
+  }
+
+  /** Follows the members that register under a prefix. Returns once they are listed. */
+  public Group group(String prefix) {
+    return new Group(prefix, cache(prefix));
+  }
+
+  public Group group(String prefix, Consumer<Event> listener, Duration timeout) {
+    return new Group(prefix, cache(prefix, listener, timeout));
   }
 
   /** Waits until this client leads the election. Others can read the value. Close to resign. */
@@ -120,7 +188,7 @@ public final class QuorateClient implements AutoCloseable {
 
   /** Returns the current leader of the election, if there is one. */
   public Optional<Leader> leader(String name) {
-    return holder(name).map(holder -> leaderOf(name, holder));
+    return new Election(cluster, name).await(leader -> true, cluster.lifetime);
   }
 
   /**
@@ -128,30 +196,26 @@ public final class QuorateClient implements AutoCloseable {
    * short-lived leader may be skipped.
    */
   public Leader nextLeader(String name, Leader last) {
-    Limit limit = new Limit(Limit.FOREVER);
-    while (true) {
-      JsonObject holder = holder(name).orElse(null);
-      if (holder == null) {
-        limit.sleep(VACANCY_POLL_NANOS);
-      } else if (last == null || Json.number(holder, "token") > last.token().number()) {
-        return leaderOf(name, holder);
-      } else {
-        JsonObject body = Json.object("name", name, "ticket", holder.get("ticket"));
-        cluster.await("locks/await-end", body, limit);
-      }
-    }
+    return nextLeader(name, last, Limit.FOREVER);
+  }
+
+  /** Throws {@link UnavailableException} if there is no such leader within the timeout. */
+  public Leader nextLeader(String name, Leader last, Duration timeout) {
+    long after = last == null ? 0 : last.token().number();
+    return new Election(cluster, name).await(
+        leader -> leader.isPresent() && leader.get().token().number() > after,
+        cluster.limit(timeout)).orElseThrow();
   }
 
   /** Makes every further write to a key with the prefix need a valid token of the lock. */
   public void guard(String lock, String prefix) {
     JsonObject body = Json.object("name", lock, "prefix", Json.utf8(prefix));
-    cluster.call("locks/guard", body, Cluster.Effect.DEDUPLICATED, new Limit(cluster.timeout));
+    cluster.call("locks/guard", body, Call.Kind.DEDUPLICATED, cluster.limit(cluster.timeout));
   }
 
   /** Asks whether a token still holds its lock. False is final; true may be outdated at once. */
   public boolean holds(Token token) {
-    JsonObject body = Json.object("name", token.lock(), "token", token.number());
-    return Json.flag(cluster.call("locks/check", body), "holds");
+    return Json.flag(cluster.call("locks/check", Json.token(token)), "holds");
   }
 
   public Optional<KeyValue> get(String key) {
@@ -186,8 +250,7 @@ public final class QuorateClient implements AutoCloseable {
    * zero means that the key must not exist.
    */
   public boolean compareAndSwap(String key, long modRevision, byte[] value, Token... fences) {
-    JsonObject body = Json.object("compare", Json.array(Json.hasRevision(key, modRevision)),
-        "success", Json.operations(Map.of(key, value)));
+    JsonObject body = Json.swap(key, modRevision, value);
     return Json.flag(write("kv/txn", body, fences), "succeeded");
   }
 
@@ -218,13 +281,13 @@ public final class QuorateClient implements AutoCloseable {
    * @throws TransactionAbortedException if conflicts use up the timeout
    */
   public <T> T transact(Duration timeout, Function<Draft, T> function) {
-    return Draft.transact(cluster, new Limit(timeout), function);
+    return Draft.transact(cluster, cluster.limit(timeout), function);
   }
 
   /** Logs in to another space, for that space's keys in {@link #transact}. */
   public void signIn(String space, String user, String password) {
     cluster.setLogin(space, user, password);
-    cluster.authToken(space, new Limit(cluster.timeout));
+    cluster.logins.get(space).get(cluster.limit(cluster.timeout));
   }
 
   /** Starts a transaction with databases, with a new id and a limit of 30 seconds. */
@@ -251,19 +314,6 @@ public final class QuorateClient implements AutoCloseable {
   }
 
   private JsonObject write(String path, JsonObject body, Token... fences) {
-    return cluster.call(path, body, Cluster.Effect.WRITE, new Limit(cluster.timeout), fences);
-  }
-
-  private Optional<JsonObject> holder(String name) {
-    if (name.isEmpty()) {
-      throw new IllegalArgumentException("an election needs a name");
-    }
-    JsonObject response = cluster.call("locks/list", Json.object("name", name, "tickets", 1));
-    return Json.objects(response, "locks").stream()
-        .flatMap(lock -> Json.objects(lock, "holders").stream()).findFirst();
-  }
-
-  private static Leader leaderOf(String name, JsonObject holder) {
-    return new Leader(Json.text(holder, "owner"), new Token(name, Json.number(holder, "token")));
+    return cluster.call(path, body, Call.Kind.WRITE, cluster.limit(cluster.timeout), fences);
   }
 }

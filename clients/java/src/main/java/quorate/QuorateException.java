@@ -23,9 +23,6 @@ public class QuorateException extends RuntimeException {
     if (code == Code.UNAVAILABLE || code == Code.DEADLINE_EXCEEDED) {
       return new UnavailableException(code, message);
     }
-    if (code == Code.FAILED_PRECONDITION && message.contains("quorate: fenced")) {
-      return new FencedException(code, message);
-    }
     return new QuorateException(code, message);
   }
 
@@ -35,7 +32,25 @@ public class QuorateException extends RuntimeException {
 
   /** Returns whether a write may have taken effect, or still may. */
   public boolean mayHaveHappened() {
-    return this instanceof OutcomeUnknownException;
+    return this instanceof OutcomeUnknownException || this instanceof PartialRollbackException;
+  }
+
+  /** Returns this failure of one attempt as the failure of the whole request. */
+  QuorateException withOutcome(boolean uncertain) {
+    if (uncertain == mayHaveHappened()) {
+      return this;
+    }
+    QuorateException changed = of(code, getMessage(), uncertain);
+    changed.initCause(getCause());
+    return changed;
+  }
+
+  /** Returns whether repeating the request cannot help. */
+  boolean isRefusal() {
+    return switch (code) {
+      case INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED -> !mayHaveHappened();
+      default -> this instanceof FencedException;
+    };
   }
 
   boolean isUnanswered() {

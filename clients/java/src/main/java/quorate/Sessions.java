@@ -1,64 +1,52 @@
 package quorate;
 
-import com.google.gson.JsonObject;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 
-/**
- * Provides the leases of lock requests. It keeps those of ended requests, so that the next request
- * needs no new lease. Idle sessions expire. Thread-safe.
- */
+/** Assigns each request for a lock to the one session for its TTL. Thread-safe. */
 final class Sessions {
-  /** The times are those of {@link BootClock}. The TTL counts from when a renewal was sent. */
-  record Session(long lease, long ttl, long renewedAt, long call) {
-    long renewAt() {
-      return renewedAt + ttl / 4;
-    }
-
-    long doubtAt() {
-      return renewedAt + ttl / 2;
-    }
-
-    /** The last tenth of the TTL allows for clock drift, and gives the holder time to stop. */
-    long lostAt() {
-      return renewedAt + ttl / 10 * 9;
-    }
-  }
-
+  /** The requests that are waiting, or whose release is unconfirmed. */
+  final Set<FencedLock> unsettled = ConcurrentHashMap.newKeySet();
   private final Cluster cluster;
-  private final List<Session> idle = new ArrayList<>();
+  private final Map<Duration, SharedResult<Session>> byTtl = new ConcurrentHashMap<>();
 
   Sessions(Cluster cluster) {
     this.cluster = cluster;
   }
 
-  Session take(Duration ttl) {
-    synchronized (idle) {
-      long now = BootClock.nanos();
-      idle.removeIf(session -> now >= session.renewAt());
-      for (int i = 0; i < idle.size(); i++) {
-        if (idle.get(i).ttl == ttl.toNanos()) {
-          Session session = idle.remove(i);
-          return new Session(session.lease, session.ttl, session.renewedAt, session.call + 1);
-        }
+  FencedLock acquire(String name, LockOptions options, Limit outer) {
+    Objects.requireNonNull(name);
+    // The server enforces the wait, but only while it has a majority.
+    Limit limit = outer.within(options.maxWait().plus(cluster.timeout));
+    AtomicLong thread = options.threadNumber();
+    for (FencedLock earlier : unsettled) {
+      if (earlier.obstructs(name, thread)) {
+        cluster.await(earlier.ended, limit);
       }
     }
-    Session session = grant(ttl);
-    // Finding a member that works may have used up half of the TTL. A second request is fast.
-    return BootClock.nanos() < session.doubtAt() ? session : grant(ttl);
-  }
-
-  /** The cluster must have confirmed the request's end, or a renewal could keep it alive. */
-  void putBack(Session session) {
-    synchronized (idle) {
-      idle.add(session);
+    SharedResult<Session> shared = byTtl.computeIfAbsent(options.ttl,
+        ttl -> new SharedResult<>(cluster, () -> new Session(cluster, ttl, cluster.lifetime)));
+    Limit grantLimit = limit.within(cluster.timeout);
+    while (!grantLimit.hasEnded()) {
+      Session session = shared.get(grantLimit);
+      FencedLock lock = new FencedLock(cluster, session, name, options, thread, limit);
+      if (session.admit(lock)) {
+        lock.acquire();
+        return lock;
+      }
+      shared.discard(session);
     }
+    throw grantLimit.failure(cluster.lastFailure);
   }
 
-  private Session grant(Duration ttl) {
-    long sentAt = BootClock.nanos();
-    JsonObject response = cluster.call("lease/grant", Json.object("TTL", ttl.toSeconds()));
-    return new Session(Json.number(response, "ID"), ttl.toNanos(), sentAt, 1);
+  void awaitSettled(Limit limit) {
+    while (!unsettled.isEmpty() && !limit.hasEnded()) {
+      limit.sleep(TimeUnit.MILLISECONDS.toNanos(2));
+    }
   }
 }

@@ -20,12 +20,13 @@ import java.util.Map;
 public final class Transaction implements AutoCloseable {
   private final Cluster cluster;
   private final String id;
-  private final Limit decisionLimit;
+  private Limit decisionLimit;
   private final JsonObject reference;
   private final Map<String, Database> started = new LinkedHashMap<>();
   private final JsonArray compares = new JsonArray();
   private final Map<String, byte[]> writes = new LinkedHashMap<>();
   private final List<String> pending = new ArrayList<>();
+  private final List<String> remains = new ArrayList<>(); // What the rollback could not undo.
   private boolean ended;
 
   Transaction(Cluster cluster, Map<String, Database> databases, String ownId, Duration limit) {
@@ -35,7 +36,7 @@ public final class Transaction implements AutoCloseable {
     this.cluster = cluster;
     id = ownId == null ? Json.newTransactionId() : ownId;
     // By then recovery has aborted an undecided transaction, and a working store would report it.
-    decisionLimit = new Limit(limit.multipliedBy(2));
+    decisionLimit = cluster.limit(limit.multipliedBy(2));
     JsonArray names = new JsonArray();
     databases.keySet().forEach(names::add);
     JsonObject begun = cluster.call("dtx/begin", Json.object(
@@ -100,10 +101,15 @@ public final class Transaction implements AutoCloseable {
    * Commits all databases and keys.
    *
    * @throws TransactionAbortedException if nothing has changed
+   * @throws PartialRollbackException if it was aborted, but changes may remain
    * @throws OutcomeUnknownException if the store did not report the outcome
    */
   public void commit() {
     checkOpen();
+    if (cluster.lifetime.isCancelled()) { // Prepared branches would have to wait for recovery.
+      rollback("");
+      throw aborted("the client is closed");
+    }
     for (Map.Entry<String, Database> database : started.entrySet()) {
       try {
         database.getValue().prepare();
@@ -112,7 +118,7 @@ public final class Transaction implements AutoCloseable {
       }
     }
     if (decisionLimit.remainingNanos() < cluster.timeout.toNanos()) {
-      decisionLimit.restart(cluster.timeout);
+      decisionLimit = cluster.limit(cluster.timeout);
     }
     JsonObject body =
         Json.add(reference.deepCopy(), "compare", compares, "success", Json.operations(writes));
@@ -120,7 +126,7 @@ public final class Transaction implements AutoCloseable {
     String reason = "another client decided it";
     try {
       JsonObject decided =
-          cluster.call("dtx/decide", body, Cluster.Effect.DEDUPLICATED, decisionLimit);
+          cluster.call("dtx/decide", body, Call.Kind.DEDUPLICATED, decisionLimit);
       outcome = Outcome.of(decided);
       if (Json.flag(decided, "compares_failed")) {
         reason = "a key has changed, or a token is stale";
@@ -140,10 +146,19 @@ public final class Transaction implements AutoCloseable {
     }
   }
 
-  /** Rolls the transaction back, unless it has ended. */
+  /**
+   * Rolls the transaction back, unless it has ended.
+   *
+   * @throws PartialRollbackException if changes may remain
+   */
   @Override
   public void close() {
-    rollback("");
+    if (!ended) {
+      rollback("");
+      if (!remains.isEmpty()) {
+        throw aborted("it was closed without a commit");
+      }
+    }
   }
 
   private void checkOpen() {
@@ -153,11 +168,9 @@ public final class Transaction implements AutoCloseable {
   }
 
   private void rollback(String reason) {
-    if (!ended) {
-      // No commit was requested, so the branches may be rolled back even without the store.
-      endBranches(Outcome.ABORTED);
-      abort(reason);
-    }
+    // No commit was requested, so the branches may be rolled back even without the store.
+    endBranches(Outcome.ABORTED);
+    abort(reason);
   }
 
   private QuorateException fail(String database, Exception cause) {
@@ -169,15 +182,16 @@ public final class Transaction implements AutoCloseable {
   }
 
   private QuorateException aborted(String reason) {
-    return new TransactionAbortedException(
-        Code.ABORTED, "transaction " + id + " was aborted: " + reason);
+    String message = "transaction " + id + " was aborted: " + reason;
+    return remains.isEmpty() ? new TransactionAbortedException(Code.ABORTED, message)
+        : new PartialRollbackException(message + "; changes may remain in " + remains);
   }
 
   /** Returns the recorded outcome, which is a commit if an earlier request has decided so. */
   private Outcome abort(String reason) {
     JsonObject body = Json.add(reference.deepCopy(), "why", String.format("%.200s", reason));
     try {
-      return Outcome.of(cluster.cleanUp("dtx/abort", body));
+      return Outcome.of(Cluster.despiteInterrupt(() -> cluster.call("dtx/abort", body)));
     } catch (QuorateException e) {
       return Outcome.UNKNOWN;
     }
@@ -195,6 +209,7 @@ public final class Transaction implements AutoCloseable {
       } catch (SQLException | RuntimeException e) {
         abandon(name, database);
       }
+      database.remainingChanges().ifPresent(cause -> remains.add(name + ": " + cause));
     });
   }
 

@@ -1,0 +1,108 @@
+package quorate;
+
+import com.google.gson.JsonObject;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/** A local copy of the keys with a prefix. It always shows one revision of the store. */
+public final class Cache extends Recipe {
+  private static final int PAGE_SIZE = 1000;
+
+  private final String prefix;
+  private final Consumer<Event> listener;
+  private final SortedMap<String, KeyValue> items = new TreeMap<>(); // Also guards the revision.
+  private long revision;
+  private volatile boolean current;
+  private CompletableFuture<Void> listenerCalls = CompletableFuture.completedFuture(null);
+
+  Cache(Cluster cluster, String prefix, Consumer<Event> listener) {
+    super(cluster);
+    this.prefix = prefix;
+    this.listener = Objects.requireNonNull(listener);
+  }
+
+  /** Returns a key by its full name. Do not modify its value. */
+  public Optional<KeyValue> get(String key) {
+    synchronized (items) {
+      return Optional.ofNullable(items.get(key));
+    }
+  }
+
+  /** Returns all keys, and the revision that the copy has reached. */
+  public Listing snapshot() {
+    synchronized (items) {
+      return new Listing(List.copyOf(items.values()), revision);
+    }
+  }
+
+  /** Returns whether the cache is connected to a member, and has caught up with it. */
+  public boolean isCurrent() {
+    return current;
+  }
+
+  @Override
+  void step() {
+    long from = list() + 1;
+    try (WatchStream changes = new WatchStream(cluster, Json.prefix(prefix), from, lifetime)) {
+      while (!lifetime.isCancelled()) {
+        List<Event> events = changes.next();
+        apply(events, changes.revision());
+        current = changes.isCurrent();
+        established.complete(null);
+      }
+    } finally {
+      current = false;
+    }
+  }
+
+  /** Reads all keys at one revision, applies the differences, and returns that revision. */
+  private long list() {
+    JsonObject request = Json.add(Json.prefix(prefix), "limit", PAGE_SIZE);
+    Map<String, KeyValue> missing = new TreeMap<>(items);
+    List<Event> events = new ArrayList<>();
+    long listed = 0;
+    JsonObject page;
+    do {
+      page = cluster.call("kv/range", request, Call.Kind.REPEATABLE, lifetime);
+      listed = listed == 0 ? Json.revision(page) : listed;
+      for (JsonObject encoded : Json.objects(page, "kvs")) {
+        KeyValue item = Json.item(encoded);
+        if (!item.equals(missing.remove(item.key()))) {
+          events.add(new Event(item, false));
+        }
+        byte[] key = Base64.getDecoder().decode(Json.text(encoded, "key")); // It may not be UTF-8.
+        Json.add(request, "key", Arrays.copyOf(key, key.length + 1), "revision", listed);
+      }
+    } while (Json.flag(page, "more"));
+    for (String key : missing.keySet()) {
+      events.add(new Event(new KeyValue(key, new byte[0], listed), true));
+    }
+    apply(events, listed);
+    return listed;
+  }
+
+  private void apply(List<Event> events, long reached) {
+    synchronized (items) {
+      for (Event event : events) {
+        items.compute(event.item().key(), (key, old) -> event.deleted() ? null : event.item());
+      }
+      revision = reached;
+    }
+    for (Event event : events) {
+      listenerCalls = cluster.workers.after(listenerCalls, () -> {
+        if (!lifetime.isCancelled()) {
+          listener.accept(event);
+        }
+      });
+    }
+  }
+}

@@ -1,0 +1,132 @@
+package quorate;
+
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/**
+ * Work that continues in the background, through any failure of the cluster, until it or its client
+ * is closed. Thread-safe.
+ */
+public abstract class Recipe implements AutoCloseable {
+  final Cluster cluster;
+  final Limit lifetime;
+  // A refusal ends the recipe, unless the recipe has completed this future.
+  final CompletableFuture<Void> established = new CompletableFuture<>();
+  private final CompletableFuture<Void> ended = new CompletableFuture<>();
+  private volatile Thread thread;
+
+  Recipe(Cluster cluster) {
+    this.cluster = cluster;
+    lifetime = cluster.accepting.within(Limit.FOREVER);
+  }
+
+  /** Tells the recipe to stop, and returns at once. */
+  public final void stop() {
+    lifetime.cancel();
+  }
+
+  /** Waits until the recipe has ended. If a refusal has ended it, throws that exception. */
+  public final void await() {
+    await(Limit.FOREVER);
+  }
+
+  /** Like {@link #await()}, but returns false after the timeout. */
+  public final boolean await(Duration timeout) {
+    if (new Limit(timeout).timesOut(ended)) {
+      return false;
+    }
+    cluster.await(ended, lifetime);
+    return true;
+  }
+
+  /** Stops the recipe, and waits for its function and for the release of its lock or key. */
+  @Override
+  public final void close() {
+    stop();
+    Cluster.despiteInterrupt(() -> join(new Limit(Limit.FOREVER)));
+  }
+
+  /** Runs repeatedly on the recipe's thread, with a pause after each exception. */
+  abstract void step();
+
+  /** Runs after the last step. */
+  void finish() {}
+
+  final boolean isCurrentThread() {
+    return thread == Thread.currentThread();
+  }
+
+  final boolean join(Limit limit) {
+    return !isCurrentThread() && limit.await(ended);
+  }
+
+  final Recipe start() {
+    synchronized (cluster) { // Closing the client must not miss this recipe.
+      if (lifetime.isCancelled()) {
+        throw new QuorateException(Code.CANCELLED, "the client is closed");
+      }
+      cluster.recipes.add(this);
+    }
+    cluster.workers.execute(this::run);
+    return this;
+  }
+
+  /** Starts a recipe, and waits until it is established. */
+  static <T extends Recipe> T establish(T recipe, Duration timeout) {
+    recipe.start();
+    try {
+      recipe.cluster.await(recipe.established, recipe.lifetime.within(timeout));
+      return recipe;
+    } catch (RuntimeException e) {
+      recipe.stop();
+      throw e;
+    }
+  }
+
+  /** Waits for a lock, runs the action, and releases the lock. */
+  final void withLock(String name, LockOptions options, Consumer<FencedLock> action) {
+    FencedLock lock = cluster.sessions.acquire(name, options.withoutDeadlockDetection(), lifetime);
+    try {
+      action.accept(lock);
+    } finally {
+      lock.release();
+      if (lock.state() == LockState.RELEASED) {
+        cluster.accepting.within(cluster.timeout).await(lock.ended); // A closing client waits itself.
+      }
+    }
+  }
+
+  private void run() {
+    thread = Thread.currentThread();
+    try {
+      repeatSteps();
+    } catch (RuntimeException | Error e) {
+      Workers.warn("a recipe has ended: " + e, e instanceof QuorateException ? null : e);
+      established.completeExceptionally(e);
+      ended.completeExceptionally(e);
+    } finally {
+      finish();
+      thread = null;
+      cluster.recipes.remove(this);
+      ended.complete(null);
+    }
+  }
+
+  private void repeatSteps() {
+    int failures = 0;
+    while (!lifetime.isCancelled()) {
+      Thread.interrupted(); // An interrupt by the application would fail every further request.
+      try {
+        step();
+        failures = 0;
+      } catch (QuorateException e) {
+        if (e.isRefusal() && !established.isDone()) {
+          throw e;
+        }
+        lifetime.backOff(failures);
+        failures++;
+      }
+    }
+  }
+}
