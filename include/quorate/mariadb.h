@@ -31,6 +31,9 @@ namespace quorate {
 
 class MariaDb final : public Database {
  public:
+  // RollBack's report if the program has run XA COMMIT or XA ROLLBACK.
+  static constexpr char kEndedByProgram[] = "the program has ended the transaction, so its changes may remain";
+
   explicit MariaDb(MYSQL* connection, Timeouts timeouts = Timeouts::kOfTransaction)
       : connection_(connection), timeouts_(timeouts) {}
 
@@ -39,24 +42,25 @@ class MariaDb final : public Database {
     name_ = XaName(branch.xa_global, branch.xa_qualifier, branch.xa_format);
     const std::string start = "XA START " + name_;
     if (timeouts_ == Timeouts::kOfTransaction) {
-      return Ask(
+      return AskToStart(
           "SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "
           "@quorate_row = @@innodb_lock_wait_timeout, " +
           TimeoutsWith("wait_timeout") + "; " + start);
     }
     const Session session{mysql_thread_id(connection_), limit_};
-    if (session == set_) return Ask(start);
+    if (session == set_) return AskToStart(start);
     // Unlike wait_timeout, these timeouts do not close a connection that is idle between transactions.
     // idle_write_transaction_timeout is cleared because it would take precedence.
     return [this, session,
-            begun = Ask("SET SESSION idle_write_transaction_timeout = 0, " + TimeoutsWith("idle_transaction_timeout") +
-                        "; " + start)] {
+            begun = AskToStart("SET SESSION idle_write_transaction_timeout = 0, " +
+                               TimeoutsWith("idle_transaction_timeout") + "; " + start)] {
       DatabaseAnswer answer = begun();
       set_ = answer.word == Word::kYes ? session : Session();
       return answer;
     };
   }
   Answer Prepare() override {
+    if (InTransaction()) with_program_ = false;
     if ((connection_->server_status & SERVER_STATUS_IN_TRANS_READONLY) == 0)
       return Ask("XA END " + name_ + "; XA PREPARE " + name_);
     return [ended = CommitAlone()] {  // The server rejects writes in a read-only transaction, so it can commit at once.
@@ -68,18 +72,28 @@ class MariaDb final : public Database {
   Answer Commit() override { return Ask(Restore() + "XA COMMIT " + name_); }
   Answer RollBack() override {
     DiscardUnreadResults();
-    const bool warned = mysql_errno(connection_) == kDeadlock && WarnedOfPartialRollback();
+    const bool left_transaction = std::exchange(with_program_, false) && !InTransaction();
+    bool warned = mysql_errno(connection_) == kDeadlock && WarnedOfPartialRollback();
+    bool gone = false;
+    if (left_transaction) {  // After a deadlock, the server still knows the branch.
+      gone = Ask("XA ROLLBACK " + name_)().word == Word::kNo && mysql_errno(connection_) == kUnknownBranch;
+      warned = warned || WarnedOfPartialRollback();
+    }
     // The handler ignores errors, so that the rollback works in every XA state.
-    return [this, warned,
+    return [this, warned, gone,
             ended = Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + Restore() + "XA END " + name_ +
                         "; XA ROLLBACK " + name_)] {
       DatabaseAnswer answer = ended();
       if (answer.word == Word::kYes && (warned || (mysql_warning_count(connection_) > 0 && WarnedOfPartialRollback())))
         answer.why = "changes to non-transactional tables were not rolled back";
+      if (gone) answer = {Word::kYes, kEndedByProgram};
       return answer;
     };
   }
-  Answer CommitAlone() override { return Ask(Restore() + "XA END " + name_ + "; XA COMMIT " + name_ + " ONE PHASE"); }
+  Answer CommitAlone() override {
+    if (InTransaction()) with_program_ = false;
+    return Ask(Restore() + "XA END " + name_ + "; XA COMMIT " + name_ + " ONE PHASE");
+  }
 
   // Returns whether the last statement rolled the transaction back and left changes in a table without transactions,
   // such as a MyISAM, Aria or MEMORY table.
@@ -104,6 +118,16 @@ class MariaDb final : public Database {
 
   static constexpr unsigned kDeadlock = 1213;  // the server has rolled the transaction back
   static constexpr std::string_view kIncompleteRollback = "1196";
+  static constexpr unsigned kUnknownBranch = 1397;  // XAER_NOTA
+
+  bool InTransaction() const { return (connection_->server_status & SERVER_STATUS_IN_TRANS) != 0; }
+  Answer AskToStart(const std::string& statements) {
+    return [this, begun = Ask(statements)] {
+      DatabaseAnswer answer = begun();
+      with_program_ = answer.word == Word::kYes;
+      return answer;
+    };
+  }
 
   // The connection accepts no statement until the rows of the program's last query are read.
   void DiscardUnreadResults() {
@@ -161,6 +185,7 @@ class MariaDb final : public Database {
   const Timeouts timeouts_;
   Session set_;  // With kOfSession: the session and limit for which the timeouts are already set.
   std::string name_;
+  bool with_program_ = false;  // The branch has started, and only the program can have ended it.
   std::chrono::milliseconds limit_{0};
 };
 

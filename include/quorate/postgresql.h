@@ -20,6 +20,7 @@
 #include <sys/socket.h>
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -31,22 +32,23 @@ class PostgreSql final : public Database {
  public:
   explicit PostgreSql(PGconn* connection, Timeouts timeouts = Timeouts::kOfTransaction)
       : connection_(connection), timeouts_(timeouts) {
-    PQregisterEventProc(connection_, NoteWrites, "quorate", nullptr);  // Fails harmlessly if already registered.
+    PQregisterEventProc(connection_, NoteResult, "quorate", nullptr);  // Fails harmlessly if already registered.
   }
 
   Answer Start(const Branch& branch) override {
     branch_ = branch;
-    started_ = prepared_ = false;
+    started_ = prepared_ = ending_ = false;
     if (PQstatus(connection_) != CONNECTION_OK) return Now(Refused());
     if (PQtransactionStatus(connection_) != PQTRANS_IDLE)
       return Now({Word::kNo, "the connection is in a transaction of its own"});
     started_ = true;
-    PQsetInstanceData(connection_, NoteWrites, nullptr);
+    PQsetInstanceData(connection_, NoteResult, nullptr);
     if (timeouts_ == Timeouts::kOfTransaction) return Ask("BEGIN" + SetTimeouts("LOCAL"));
     const Session session{PQbackendPID(connection_), branch.limit};
     if (session == set_) return Ask("BEGIN");
     return [this, session, begun = Ask("BEGIN" + SetTimeouts("SESSION") + "; COMMIT; BEGIN")] {
       DatabaseAnswer answer = begun();
+      PQsetInstanceData(connection_, NoteResult, nullptr);  // That COMMIT was not the program's.
       set_ = answer.word == Word::kYes ? session : Session();
       return answer;
     };
@@ -54,9 +56,8 @@ class PostgreSql final : public Database {
 
   Answer Prepare() override {
     if (!InTransaction()) return Now(Refused());
-    prepared_ = true;
-    if (PQinstanceData(connection_, NoteWrites) != nullptr)
-      return Ask("PREPARE TRANSACTION " + Name(), "PREPARE TRANSACTION");
+    prepared_ = ending_ = true;
+    if (Saw(kWrite)) return Ask("PREPARE TRANSACTION " + Name(), "PREPARE TRANSACTION");
     wrote_ = false;
     Answer prepared = Ask("SELECT pg_current_xact_id_if_assigned() IS NOT NULL; PREPARE TRANSACTION " + Name(),
                           "PREPARE TRANSACTION");
@@ -71,13 +72,21 @@ class PostgreSql final : public Database {
   Answer Commit() override { return Ask("COMMIT PREPARED " + Name()); }
   Answer RollBack() override {
     if (prepared_) return Ask("ROLLBACK PREPARED " + Name());
-    if (!std::exchange(started_, false) || PQstatus(connection_) != CONNECTION_OK) return Now({});  // Nothing to undo.
+    if (!std::exchange(started_, false)) return Now({});  // Nothing to undo.
     // Discard results that the program left unread.
     if (PQtransactionStatus(connection_) == PQTRANS_ACTIVE) (void)Receive();
     const bool over = PQstatus(connection_) != CONNECTION_OK || PQtransactionStatus(connection_) == PQTRANS_IDLE;
-    return over ? Now({}) : Ask("ROLLBACK");
+    const bool partial = !ending_ && (Saw(kEnd) || (over && Saw(kStatementAfterRollback)));
+    return [partial, ended = over ? Now({}) : Ask("ROLLBACK")] {
+      const DatabaseAnswer answer = ended();  // If it fails, the connection is lost, which also rolls back.
+      return partial ? DatabaseAnswer{Word::kYes, "changes that the program committed were not rolled back"} : answer;
+    };
   }
-  Answer CommitAlone() override { return InTransaction() ? Ask("COMMIT", "COMMIT") : Now(Refused()); }
+  Answer CommitAlone() override {
+    if (!InTransaction()) return Now(Refused());
+    ending_ = true;
+    return Ask("COMMIT", "COMMIT");
+  }
 
  private:
   using Word = DatabaseAnswer::Word;
@@ -87,15 +96,28 @@ class PostgreSql final : public Database {
   using Rows = std::unique_ptr<PGresult, FreeRows>;
   using Session = std::pair<int, std::chrono::milliseconds>;  // The backend's process id, and the limit.
 
-  // A libpq event handler that marks the connection when a statement reports changed rows. Prepare then does not have
-  // to query whether the branch is read-only. The handler is static because it stays registered on the connection after
-  // this object is destroyed.
-  static int NoteWrites(PGEventId event, void* about, void* /*given*/) {
+  // What the command tags have shown since Start. ROLLBACK TO SAVEPOINT has the same tag as ROLLBACK.
+  enum Mark : std::uintptr_t { kWrite = 1, kRollback = 2, kStatementAfterRollback = 4, kEnd = 8 };
+  static std::uintptr_t MarksOf(const PGconn* connection) {
+    return reinterpret_cast<std::uintptr_t>(PQinstanceData(connection, NoteResult));
+  }
+  bool Saw(Mark mark) const { return (MarksOf(connection_) & mark) != 0; }
+
+  // A libpq event handler that sets the marks. They show without a query that the branch has written, or that the
+  // program has ended it. The handler is static because it stays registered on the connection after this object is
+  // destroyed.
+  static int NoteResult(PGEventId event, void* about, void* /*given*/) {
     if (event != PGEVT_RESULTCREATE) return 1;
     const auto& [connection, answer] = *static_cast<PGEventResultCreate*>(about);
     const std::string_view tag = PQcmdStatus(answer);
+    std::uintptr_t marks = MarksOf(connection);
     if ((tag.starts_with("INSERT") || tag.starts_with("UPDATE") || tag.starts_with("DELETE")) && !tag.ends_with(" 0"))
-      PQsetInstanceData(connection, NoteWrites, connection);
+      marks |= kWrite;
+    if (tag == "COMMIT" || tag == "PREPARE TRANSACTION") marks |= kEnd;
+    if ((marks & kRollback) != 0)
+      marks |= tag == "BEGIN" || tag == "START TRANSACTION" ? kEnd : kStatementAfterRollback;
+    if (tag == "ROLLBACK") marks |= kRollback;
+    PQsetInstanceData(connection, NoteResult, reinterpret_cast<void*>(marks));  // NOLINT(performance-no-int-to-ptr)
     return 1;
   }
 
@@ -107,7 +129,7 @@ class PostgreSql final : public Database {
            " statement_timeout = " + limit + set + " idle_in_transaction_session_timeout = " + limit;
   }
 
-  bool InTransaction() const { return PQtransactionStatus(connection_) == PQTRANS_INTRANS; }
+  bool InTransaction() const { return PQtransactionStatus(connection_) == PQTRANS_INTRANS && !Saw(kEnd); }
 
   // Sends `text` immediately. If `tag` is not null, the last result must have that command tag.
   Answer Ask(const std::string& text, const char* tag = nullptr) {
@@ -168,6 +190,7 @@ class PostgreSql final : public Database {
   DatabaseAnswer Refused() const {
     switch (PQtransactionStatus(connection_)) {
       case PQTRANS_IDLE:
+      case PQTRANS_INTRANS:  // The program has begun another transaction.
         return {Word::kNo, "the program has ended the transaction by itself"};
       case PQTRANS_ACTIVE:
         return {Word::kNo, "the program has not read the answer to its last statement"};
@@ -187,6 +210,7 @@ class PostgreSql final : public Database {
   Branch branch_;
   bool started_ = false;
   bool prepared_ = false;  // PREPARE TRANSACTION was sent and may have succeeded.
+  bool ending_ = false;    // The branch was intact when Prepare or CommitAlone took it over from the program.
   bool wrote_ = false;
   std::chrono::steady_clock::time_point until_;
 };

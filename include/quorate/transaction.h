@@ -119,6 +119,9 @@ struct Ended {
   std::vector<StepResult> results;  // One for each step on keys. Empty if the store's response was lost.
   // Databases that did not confirm the commit or rollback. Recovery (`quorate dtx recover`) ends their branches.
   std::vector<std::string> pending;
+  // The transaction aborted, but some of its changes may remain, so a retry could repeat them. Either the program ended
+  // a database's transaction itself, or it wrote to a table without transactions. `why` names the database.
+  bool partial_rollback = false;
 };
 
 class QUORATE_API Transaction {

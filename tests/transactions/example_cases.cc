@@ -224,6 +224,29 @@ void RollBackNamesRemainingChanges(Shop& shop) {
   mysql_query(shop.my, "DROP TABLE journal");
 }
 
+void OwnCommitIsAPartialRollback(Shop& shop) {
+  const std::pair<const char*, bool> cases[] = {{"COMMIT", true},
+                                                {"COMMIT AND CHAIN", true},
+                                                {"COMMIT; BEGIN; SELECT 1 / 0", true},
+                                                {"ROLLBACK; SELECT 1", true},
+                                                {"ROLLBACK; SELECT 1; BEGIN", true},
+                                                {"ROLLBACK", false},
+                                                {"SAVEPOINT a; ROLLBACK TO a; SELECT 1 / 0", false}};
+  for (const bool one_phase : {false, true}) {
+    for (const auto& [sql, partial] : cases) {
+      Transaction one = Transaction::Begin(shop.store, {{"orders", shop.orders}}, {.one_phase = one_phase}).value();
+      PQclear(PQexec(shop.pg, sql));
+      const Ended ended = one.Commit();
+      Expect(ended.outcome == Outcome::kAborted && ended.partial_rollback == partial, sql);
+    }
+  }
+  shop.stock.Start({.xa_format = 1, .xa_global = "own", .limit = std::chrono::seconds(60)})();
+  mysql_query(shop.my, "XA END 'own'");
+  mysql_query(shop.my, "XA COMMIT 'own' ONE PHASE");
+  Expect(shop.stock.Prepare()().word == DatabaseAnswer::Word::kNo, "a committed branch was prepared");
+  Expect(shop.stock.RollBack()().why == MariaDb::kEndedByProgram, "XA COMMIT was not reported");
+}
+
 void CheckGuarantees(Shop& shop) {
   const std::string timeouts =
       "SELECT CONCAT(@@wait_timeout, '/', @@lock_wait_timeout, '/', @@innodb_lock_wait_timeout)";
@@ -288,6 +311,7 @@ void CheckGuarantees(Shop& shop) {
   ReadOnlyBranchIsDetected(shop);
   RollBackSucceedsWithUnreadResults(shop);
   RollBackNamesRemainingChanges(shop);
+  OwnCommitIsAPartialRollback(shop);
   SessionTimeoutsFollowTheTransactionLimit(shop);
   std::cout << "good\n";
 }

@@ -126,6 +126,7 @@ class Transaction::Impl {
   }
   void NoteRemainingChanges(const std::string& database, const DatabaseAnswer& rolled_back) {
     if (rolled_back.word != AnswerCode::kYes || rolled_back.why.empty()) return;
+    result_.partial_rollback = true;
     result_.why += (result_.why.empty() ? "" : "; ") + database + ": " + rolled_back.why;
   }
 
@@ -272,6 +273,7 @@ Ended Transaction::Impl::EndOnePhase(const Txn* keys) {
                                                                       : Outcome::kCommitted;
   if (keys == nullptr) NoteRemainingChanges(name, result);
   if (!result.why.empty()) SetReasonIfEmpty(name + ": " + result.why);
+  if (keys != nullptr && result.word == AnswerCode::kNo) NoteRemainingChanges(name, WaitCatching(database->RollBack()));
   return std::move(result_);
 }
 

@@ -129,7 +129,8 @@ class MariaDbSession final : public Session {
     const Result<std::string> commits = QueryValue(connection_.get(), "SHOW SESSION STATUS LIKE 'Com\\_xa\\_commit'");
     if (commits.ok() && *commits != "0") return "the statements before the one that ran XA COMMIT";
     const bool rolled_back = answer.word == DatabaseAnswer::Word::kYes;
-    const bool partial_rollback = rolled_back_partly_ || (rolled_back && !answer.why.empty());
+    const bool warned = !answer.why.empty() && answer.why != quorate::MariaDb::kEndedByProgram;
+    const bool partial_rollback = rolled_back_partly_ || (rolled_back && warned);
     if (rolled_back && !partial_rollback) return {};
     const std::string& tables = non_transactional_tables_;
     if (partial_rollback)
