@@ -71,7 +71,9 @@ class QUORATE_API Grant {
   // run.
   State state() const;
   std::chrono::nanoseconds left() const;  // Time until the lock is lost, unless a renewal succeeds.
-  std::stop_token lost() const;           // Stopped when the lock is lost.
+  // Stopped when the lock is lost. If the client's thread is late, as when a callback blocks it, another thread stops
+  // the token before the TTL ends.
+  std::stop_token lost() const;
 
   // Stops the renewals and releases the lock. If the request fails, you may call Release again. If the lock was already
   // lost, returns the reason for the loss. In a callback, Release does not wait for the response.

@@ -20,6 +20,7 @@ constexpr std::uint64_t kPauseBetweenRoundsNs = 100'000'000;  // when no member 
 constexpr std::uint64_t kLongestWaitNs = 1'000'000'000;       // a wait without limit must not overflow the clock
 constexpr std::uint64_t kBetweenAskedToStopNs = 100'000'000;
 constexpr std::uint64_t kNoLimit = UINT64_MAX;
+constexpr std::uint64_t kLeaderSearchNsMax = 5'000'000'000;
 
 // One call's collected answer.
 struct Collector : net::ClientCallHandler {
@@ -72,6 +73,17 @@ bool KeepsItsText(const net::CallEnd& end) {
   return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 
+// Returns false for the requests that a member may be able to serve alone, such as those of `status` and `doctor`.
+bool NeedsLeader(std::string_view method, const google::protobuf::MessageLite& request, EtcdClient::Effect effect) {
+  if (const auto* range = dynamic_cast<const etcdserverpb::RangeRequest*>(&request)) return !range->serializable();
+  const auto is_in = [method](std::initializer_list<std::string_view> services) {
+    return std::ranges::any_of(services, [method](auto name) { return method.find(name) != std::string_view::npos; });
+  };
+  if (is_in({"/PromoteStandby", "/ListHeld"})) return false;
+  if (is_in({".Cluster/", ".Spaces/"})) return effect == EtcdClient::Effect::kWrite;
+  return is_in({".KV/", ".Lease/", ".Auth/", ".Locks/", ".Transactions/"});
+}
+
 }  // namespace
 
 class EtcdClient::Impl {
@@ -109,9 +121,46 @@ class EtcdClient::Impl {
     return true;
   }
 
+  // A member that is cut off from its peers would hold a request until the timeout. So a request first searches the
+  // endpoints for a member with a leader. After the search it waits at any member, which also explains a failure best.
+  void StartSearch() {
+    search_until_ns_ = Reactor::NowNs() + std::min(options_.timeout_ns / 5 * 4, kLeaderSearchNsMax);
+  }
+  bool searching() const { return Reactor::NowNs() < search_until_ns_; }
+  bool ShouldRequireLeader() const { return endpoints_.size() > 1 && searching(); }
+  void ContinueSearch() {
+    NextEndpoint();
+    if (current_ == 0)
+      RunUntil(std::min(Reactor::NowNs() + kPauseBetweenRoundsNs, search_until_ns_), [] { return false; });
+  }
+
+  // Whether a connection timed out in the last Connect. Behind a load balancer, the next may reach another member.
+  bool met_silent_member() const { return met_silent_member_; }
+
+  // Runs until `ended` is true, and probes the member whenever it is silent. Returns false if the member has frozen.
+  template <class Condition>
+  bool RunWhileResponsive(Condition ended, std::uint64_t longest_wait_ns) {
+    for (;;) {
+      const std::uint64_t received = channel_->metrics().bytes.received;
+      const auto silent = [&] { return channel_->metrics().bytes.received == received; };
+      if (RunUntil(Reactor::NowNs() + options_.connect_timeout_ns, ended, longest_wait_ns)) return true;
+      if (!silent()) continue;
+      Collector probe;
+      net::ClientCall* const call =
+          channel_->Unary(path::kMemberList, {}, &probe, options_.connect_timeout_ns, &metadata_);
+      if (call == nullptr) continue;
+      RunUntil(
+          kNoLimit, [&] { return probe.done || ended(); }, longest_wait_ns);
+      if (!probe.done) call->Cancel();
+      RunUntil(kNoLimit, [&] { return probe.done; });
+      if (silent() && probe.end.status.code() == StatusCode::kDeadlineExceeded) return false;
+    }
+  }
+
   // A ready channel to some member, each tried at most once; the last failure otherwise.
   Status Connect(std::uint64_t limit_ns) {
     Status last = Status::Unavailable("no time left to connect to " + current().ToString());
+    met_silent_member_ = false;
     for (std::size_t tried = 0; tried < endpoints_.size(); ++tried) {
       if (channel_ != nullptr && channel_->state() == ChannelState::kReady) return Status::Ok();
       last = ConnectOne(limit_ns);
@@ -124,12 +173,18 @@ class EtcdClient::Impl {
   // After it, calls are made as the user of the options, if there is one.
   Status SignIn(std::uint64_t limit_ns) {
     for (std::size_t refusals = 0;;) {
-      Status status = SignInHere(limit_ns);
-      if (status.code() != StatusCode::kUnavailable || !TryAnotherMember(&refusals)) return status;
+      const bool require_leader = ShouldRequireLeader();
+      Status status = SignInHere(limit_ns, require_leader);
+      if (status.code() != StatusCode::kUnavailable) return status;
+      if (require_leader) {
+        ContinueSearch();
+      } else if (!TryAnotherMember(&refusals)) {
+        return status;
+      }
       RETURN_IF_ERROR(Connect(limit_ns));
     }
   }
-  Status SignInHere(std::uint64_t limit_ns) {
+  Status SignInHere(std::uint64_t limit_ns, bool require_leader) {
     if (options_.user.empty() || signed_in_) return Status::Ok();
     const std::uint64_t now = Reactor::NowNs();
     if (now >= limit_ns) return {StatusCode::kDeadlineExceeded, "context deadline exceeded"};
@@ -137,7 +192,9 @@ class EtcdClient::Impl {
     request.set_name(options_.user);
     request.set_password(options_.password);
     Collector call;
-    if (channel_->Unary(path::kAuthenticate, request.SerializeAsString(), &call, limit_ns - now) == nullptr) {
+    net::CallMetadata headers;
+    if (require_leader) headers.emplace_back(kRequireLeaderMetadata, "true");
+    if (channel_->Unary(path::kAuthenticate, request.SerializeAsString(), &call, limit_ns - now, &headers) == nullptr) {
       return Status::Unavailable("connect: " + current().ToString() + ": lost");
     }
     RunUntil(kNoLimit, [&] { return call.done; });
@@ -163,7 +220,11 @@ class EtcdClient::Impl {
     signed_in_ = false;
     return true;
   }
-  const net::CallMetadata* metadata() const { return &metadata_; }
+  net::CallMetadata metadata(bool require_leader) const {
+    net::CallMetadata headers = metadata_;
+    if (require_leader) headers.emplace_back(kRequireLeaderMetadata, "true");
+    return headers;
+  }
 
   // Waits a little before every member is tried again.
   bool Pause(std::uint64_t limit_ns) {
@@ -187,6 +248,7 @@ class EtcdClient::Impl {
     channel_->Connect(current().host, current().port, current().tls, current().space, current().token);
     const bool settled = RunUntil(limit_ns, [&] { return channel_->state() != ChannelState::kConnecting; });
     if (channel_->state() == ChannelState::kReady) return Status::Ok();
+    if (Reactor::NowNs() - now >= options.connect_timeout_ns) met_silent_member_ = true;
     return settled && !closed_because_.ok() ? closed_because_
                                             : Status::Unavailable("connect: " + current().ToString() + ": timed out");
   }
@@ -196,6 +258,8 @@ class EtcdClient::Impl {
   boost::asio::io_context context_{1};
   Reactor reactor_;
   std::size_t current_ = 0;
+  std::uint64_t search_until_ns_ = 0;
+  bool met_silent_member_ = false;
   Status closed_because_;
   std::unique_ptr<net::GrpcChannel> channel_;
   bool signed_in_ = false;
@@ -218,19 +282,24 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
     return Status::ResourceExhausted("trying to send message larger than max (" + std::to_string(bytes.size()) +
                                      " vs. " + std::to_string(max) + ")");
   }
+  const bool needs_leader = NeedsLeader(path, request, effect);
+  impl_->StartSearch();
   bool again = false;
   std::size_t refusals = 0;
   Status refusal;  // The answer of a member says more than a later failure to reach another one.
   for (;;) {
     if (Status connected = impl_->Connect(limit); !connected.ok()) {
       if (impl_->options().patient && impl_->Pause(limit)) continue;
+      if (needs_leader && impl_->searching() && impl_->met_silent_member()) continue;
       return refusal.ok() ? connected : refusal;
     }
     RETURN_IF_ERROR(impl_->SignIn(limit));
     Collector call;
     const std::uint64_t now = Reactor::NowNs();
     if (now >= limit) return {StatusCode::kDeadlineExceeded, "context deadline exceeded"};
-    if (impl_->channel().Unary(path, bytes, &call, limit - now, impl_->metadata()) == nullptr) {
+    const bool require_leader = needs_leader && impl_->ShouldRequireLeader();
+    const net::CallMetadata metadata = impl_->metadata(require_leader);
+    if (impl_->channel().Unary(path, bytes, &call, limit - now, &metadata) == nullptr) {
       impl_->NextEndpoint();
       continue;
     }
@@ -243,6 +312,11 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
       return Status::Ok();
     }
     if (impl_->SignInAgain(call.end.status, &again)) continue;
+    if (require_leader && IsRefusedWithoutLeader(path, call.end)) {
+      refusal = call.end.status;
+      impl_->ContinueSearch();
+      continue;
+    }
     const bool lost = impl_->channel().state() != ChannelState::kReady;
     if (!lost) {
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
@@ -429,15 +503,24 @@ Status EtcdClient::Watch(const etcdserverpb::WatchCreateRequest& create,
                     : Status(StatusCode::kCancelled, response.cancel_reason());
     }
   };
-  for (;;) {
+  const auto restart_timeout = [&] {
+    limit = Reactor::NowNs() + impl_->options().timeout_ns;
+    impl_->StartSearch();
+  };
+  impl_->StartSearch();
+  for (bool frozen = false;;) {
     Status connected = impl_->Connect(limit);
     if (!connected.ok()) {
+      if (frozen && stop && stop()) return Status::Ok();
+      if (frozen && impl_->met_silent_member()) restart_timeout();  // A watch outlasts a pause of its only member.
       if (!impl_->Pause(limit)) return connected;
       continue;
     }
     RETURN_IF_ERROR(impl_->SignIn(limit));
     WatchCollector watch(on_message);
-    net::ClientCall* call = impl_->channel().Start(path::kWatch, &watch, 0, impl_->metadata());
+    const bool require_leader = impl_->ShouldRequireLeader();
+    const net::CallMetadata metadata = impl_->metadata(require_leader);
+    net::ClientCall* call = impl_->channel().Start(path::kWatch, &watch, 0, &metadata);
     if (call == nullptr) {
       impl_->NextEndpoint();
       continue;
@@ -449,15 +532,19 @@ Status EtcdClient::Watch(const etcdserverpb::WatchCreateRequest& create,
       if (watch.messages > 0 && !watch.done && progress_wanted_.exchange(false)) call->Send(ProgressRequest());
       return stopped || watch.done || verdict.has_value();
     };
-    impl_->RunUntil(kNoLimit, ended, stop ? kBetweenAskedToStopNs : kLongestWaitNs);
+    frozen = !impl_->RunWhileResponsive(ended, stop ? kBetweenAskedToStopNs : kLongestWaitNs);
     // It was served until now, however long nothing had happened: others are tried for the whole time.
-    if (watch.messages > 0) limit = Reactor::NowNs() + impl_->options().timeout_ns;
+    if (watch.messages > 0 || frozen) restart_timeout();
     if (!watch.done) {
       call->Cancel();
       impl_->RunUntil(kNoLimit, [&] { return watch.done; });
     }
     if (verdict) return *verdict;
     if (stopped) return Status::Ok();
+    if (frozen || (require_leader && IsRefusedWithoutLeader(path::kWatch, watch.end))) {
+      impl_->ContinueSearch();
+      continue;
+    }
     if (watch.end.status.code() != StatusCode::kUnavailable) return watch.end.status;
     impl_->NextEndpoint();
     if (!impl_->Pause(limit)) return watch.end.status;
@@ -483,7 +570,7 @@ Status EtcdClient::Snapshot(const std::function<Status(const etcdserverpb::Snaps
     RETURN_IF_ERROR(impl_->Connect(limit));
     RETURN_IF_ERROR(impl_->SignIn(limit));
     WatchCollector stream(on_message);
-    net::CallMetadata metadata = *impl_->metadata();
+    net::CallMetadata metadata = impl_->metadata(false);
     if (!etcds) metadata.emplace_back("quorate-snapshot", "1");  // frontend/etcd/cluster/snapshot_call.h
     net::ClientCall* call = impl_->channel().Unary(path::kSnapshot, {}, &stream, 0, &metadata);
     if (call == nullptr) {

@@ -32,7 +32,7 @@ struct Member : net::GrpcService {
       ++member_.requests;
       if (member_.fault == Fault::kHang) return;
       if (member_.fault == Fault::kFail) {
-        return call_.Finish(Status::Unavailable("etcdserver: no leader"));
+        return call_.Finish(Status::Unavailable("etcdserver: leader changed"));
       }
       if (member_.fault == Fault::kFailLikeAProxy) return call_.Finish(Status::Unavailable(kTimedOut));
       if (path_ == path::kWatch) return Watch(message);
@@ -192,7 +192,7 @@ TEST(EtcdClientTest, AnswerOfTheServerIsFinalEvenWhenItSaysUnavailable) {
   Member other;
   net::TestServer second(&other);
   EtcdClient client({At(server.port()), At(second.port())}, {});
-  EXPECT_EQ(client.Put(PutRequest()).status(), Status::Unavailable("etcdserver: no leader"));
+  EXPECT_EQ(client.Put(PutRequest()).status(), Status::Unavailable("etcdserver: leader changed"));
   EXPECT_EQ(second.Run([&] { return other.requests; }), 0);
 }
 

@@ -1,9 +1,20 @@
 // Decides whether a failed write may have taken effect. docs/guide/clients.md states the rule for users. Any thread.
 #pragma once
 
+#include <string_view>
+
 #include "net/client/grpc_client.h"
 
 namespace quorate::client {
+
+// With this metadata set to "true", a member that has no leader refuses the call at once.
+inline constexpr char kRequireLeaderMetadata[] = "hasleader";
+
+// Returns whether a call with that metadata was refused in this way, and so had no effect. etcd sends no trailer.
+inline bool IsRefusedWithoutLeader(std::string_view path, const net::CallEnd& end) {
+  if (end.status.message() != "etcdserver: no leader") return false;
+  return end.told ? !end.may_have_run : path.starts_with("/etcdserverpb.");
+}
 
 inline bool IsOutcomeUnknown(const net::CallEnd& end) {
   if (!end.may_have_run) return false;

@@ -8,6 +8,8 @@
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
+#include <functional>
+#include <future>
 #include <iostream>
 #include <iterator>
 #include <map>
@@ -75,6 +77,8 @@ class Driver {
   std::string Run(const Words& a) {
     const std::string& command = a[0];
     if (command == "lock") return Lock(a[1], a[2], std::stol(a[3]), std::stol(a[4]));
+    if (command == "lock-stuck") return LockStuck(a[1], std::stol(a[2]));
+    if (command == "parallel-get") return ParallelGet(a[1], std::stoi(a[2]));
     if (command == "campaign") return Keep(Election(client_, a[1]).Campaign(a[2]).value());
     if (command == "leader") return Describe(Election(client_, a[1]).Leader());
     if (command == "next-leader") return Describe(Election(client_, a[1]).NextLeader({"", std::stol(a[2])}));
@@ -145,6 +149,22 @@ class Driver {
     return Keep(Lockable(client_, request).Lock().value());
   }
 
+  std::string LockStuck(const std::string& name, long ttl) {
+    const auto block = [exiting = exiting_](const auto&...) { exiting.wait(); };
+    const LockOptions options{
+        .ttl = std::chrono::seconds(ttl), .on_in_doubt = block, .on_confirmed = block, .on_lost = block};
+    Grant grant = Mutex(client_, name, options).Lock().value();
+    loss_reports_.emplace_back(grant.lost(), [] { Say("event signalled"); });
+    return Keep(std::move(grant));
+  }
+
+  std::string ParallelGet(const std::string& key, int threads) {
+    std::vector<std::future<Reply<Found>>> reads(threads);
+    for (auto& read : reads) read = std::async(std::launch::async, [&] { return client_.Get(key); });
+    for (auto& read : reads) read.get().value();
+    return "";
+  }
+
   // The library starts a watch in the background, so this fixes the first revision, as the other libraries do.
   std::string StartWatch(const std::string& prefix, std::int64_t from) {
     events_.clear();
@@ -198,11 +218,18 @@ class Driver {
     PQclear(PQexec(orders_, ("UPDATE account SET amount = amount - " + change).c_str()));  // Commit must see a failure.
     if (mysql_query(stock_, ("UPDATE account SET amount = amount + " + change).c_str()) != 0)
       throw std::runtime_error(mysql_error(stock_));
-    if (a[6] == "rollback") return sale.id();
+    const std::string& ending = a[6];
+    if (ending == "rollback") return sale.id();
+    if (ending.starts_with("own-commit")) PQclear(PQexec(orders_, "COMMIT"));
+    if (ending.starts_with("myisam") && mysql_query(stock_, ("INSERT INTO notes VALUES (" + a[2] + ")").c_str()) != 0)
+      throw std::runtime_error(mysql_error(stock_));
     Txn keys = Txn().If(Missing(key)).Then(Put{key, amount});
     if (a[5] != "-") keys.conditions.push_back(grants_.at(a[5]).StillHeld());
-    const Ended ended = sale.Commit(keys);
-    if (!ended.committed()) throw Refusal((ended.outcome == Outcome::kAborted ? "aborted " : "unknown ") + ended.why);
+    const bool rolls_back = ending.ends_with("-rollback");
+    const Ended ended = rolls_back ? sale.RollBack() : sale.Commit(keys);
+    if (ended.partial_rollback) throw Refusal("partial " + ended.why);
+    if (!rolls_back && !ended.committed())
+      throw Refusal((ended.outcome == Outcome::kAborted ? "aborted " : "unknown ") + ended.why);
     return sale.id();
   }
 
@@ -226,6 +253,9 @@ class Driver {
   std::deque<Event> events_;
   PGconn* orders_ = nullptr;
   MYSQL* stock_ = nullptr;
+  std::deque<std::stop_callback<std::function<void()>>> loss_reports_;
+  std::promise<void> exit_;  // Its destructor unblocks the stuck callbacks before the grants are released.
+  std::shared_future<void> exiting_ = exit_.get_future().share();
 };
 
 void Serve() {

@@ -25,7 +25,9 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
         message_(std::move(message)),
         metadata_(WithFences(fences(), std::move(metadata))),
         on_response_(std::move(on_response)),
-        on_error_(std::move(on_error)) {}
+        on_error_(std::move(on_error)) {
+    if (method.needs_leader) metadata_.emplace_back(kRequireLeaderMetadata, "true");
+  }
 
  private:
   void OnBegin() override { StartAttempt(); }
@@ -50,13 +52,14 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
       cluster.ResetBackoff();
       return Finish();
     }
-    const bool unknown = IsOutcomeUnknown(end);
+    const bool refused = !end.may_have_run || (method_.needs_leader && IsRefusedWithoutLeader(method_.path, end));
+    const bool unknown = !refused && IsOutcomeUnknown(end);
     outcome_unknown_ = outcome_unknown_ || unknown;
     if (!reauthenticated_ && cluster.ReauthenticateIfExpired(status)) {
       reauthenticated_ = true;
       return cluster.AddWaiter(this);
     }
-    if (!end.may_have_run || (method_.idempotent && status.code() == StatusCode::kUnavailable)) {
+    if (refused || (method_.idempotent && status.code() == StatusCode::kUnavailable)) {
       last_error_ = status;
       cluster.FailOver(connection_id_);
       return cluster.AddWaiter(this);
@@ -95,7 +98,7 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
 
   const Method method_;
   const std::string message_;
-  const net::CallMetadata metadata_;
+  net::CallMetadata metadata_;
   ResponseCallback on_response_;
   ErrorCallback on_error_;
   std::string response_;

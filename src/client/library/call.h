@@ -2,6 +2,7 @@
 // called from any thread. Callbacks run as described for Client::Core::Begin.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
@@ -22,9 +23,10 @@ struct Method {
   bool blocks_shutdown = false;  // The Client's destructor waits for the call.
   bool defer_wake = false;       // See Client::Core::Begin.
   bool deduplicated = false;     // A write that its id makes idempotent. may_have_happened covers all attempts.
+  bool needs_leader = true;      // A member without a leader refuses the request, which then goes to the next member.
 };
-inline constexpr Method MethodOf(const Get&) {
-  return {path::kRange, true};
+inline constexpr Method MethodOf(const Get& get) {
+  return {.path = path::kRange, .idempotent = true, .needs_leader = !get.serializable};
 }
 inline constexpr Method MethodOf(const Put&) {
   return {path::kPut, false};
@@ -32,8 +34,15 @@ inline constexpr Method MethodOf(const Put&) {
 inline constexpr Method MethodOf(const Delete&) {
   return {path::kDeleteRange, false};
 }
-inline constexpr Method MethodOf(const Txn&) {
-  return {path::kTxn, false};
+inline Method MethodOf(const Txn& txn) {
+  const auto is_local = [](const Step& step) {
+    const Get* const get = std::get_if<Get>(&step.request);
+    return get != nullptr && get->serializable;
+  };
+  const bool has_steps = !txn.then_steps.empty() || !txn.else_steps.empty();
+  const bool local =
+      has_steps && std::ranges::all_of(txn.then_steps, is_local) && std::ranges::all_of(txn.else_steps, is_local);
+  return {.path = path::kTxn, .idempotent = false, .needs_leader = !local};
 }
 inline constexpr Method MethodOf(const Compact&) {
   return {path::kCompact, false};

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <random>
 #include <utility>
 
 #include "base/time_units.h"
 #include "client/library/wire.h"
+#include "client/outcome.h"
 #include "client/paths.h"
 
 namespace quorate::client {
@@ -14,13 +16,11 @@ namespace {
 
 constexpr std::uint64_t kBackoffNs =
     100 * kMillisecond;  // After the first failed round. Doubles with each further round.
-constexpr std::size_t kBackoffDoublingsMax = 4;
-constexpr std::uint64_t kIdleCheckFactor = 5;  // Liveness checks are less frequent if only streams are open.
+constexpr std::size_t kBackoffDoublingsMax = 3;
 
 std::string ProbeRequest() {
-  Get get{Keys::All()};
+  Get get{std::string(1, '\0')};
   get.count_only = get.serializable = true;
-  get.limit = 1;
   return Encode(get);
 }
 
@@ -62,7 +62,7 @@ net::ClientCall* ClusterConnection::Start(std::string_view path, std::string mes
                                           std::uint64_t timeout_ns, bool streaming, net::CallMetadata extra_metadata) {
   if (!connected() || !authenticated_) return nullptr;
   net::ClientCall* call = nullptr;
-  if (streaming) extra_metadata.emplace_back("hasleader", "true");
+  if (streaming) extra_metadata.emplace_back(kRequireLeaderMetadata, "true");
   if (!extra_metadata.empty()) extra_metadata.insert(extra_metadata.begin(), metadata_.begin(), metadata_.end());
   const net::CallMetadata& metadata = extra_metadata.empty() ? metadata_ : extra_metadata;
   if (streaming) {
@@ -72,7 +72,7 @@ net::ClientCall* ClusterConnection::Start(std::string_view path, std::string mes
     call = channel_->Unary(path, std::move(message), handler, timeout_ns, &metadata);
     if (!std::exchange(recent_unary_call_, true)) ScheduleLivenessCheck(timeout_ns_);
   }
-  if (!liveness_check_scheduled_) ScheduleLivenessCheck(timeout_ns_ * kIdleCheckFactor);
+  if (!liveness_check_scheduled_) ScheduleLivenessCheck(timeout_ns_);
   if (call == nullptr) FailOver(connection_id_);  // The channel accepts no more calls.
   return call;
 }
@@ -127,7 +127,9 @@ void ClusterConnection::FailOver(std::uint64_t connection_id) {
   if (consecutive_failures_ % endpoints_.size() != 0) return Connect();
   const std::size_t rounds = consecutive_failures_ / endpoints_.size();
   backing_off_ = true;
-  backoff_timer_.expires_after(std::chrono::nanoseconds(kBackoffNs << std::min(rounds - 1, kBackoffDoublingsMax)));
+  const std::uint64_t pause_ns = kBackoffNs << std::min(rounds - 1, kBackoffDoublingsMax);
+  const std::uint64_t jitter_ns = std::random_device()() % (pause_ns / 2);
+  backoff_timer_.expires_after(std::chrono::nanoseconds(pause_ns - jitter_ns));
   backoff_timer_.async_wait([this](const boost::system::error_code& error) {
     if (error) return;
     backing_off_ = false;
@@ -137,15 +139,19 @@ void ClusterConnection::FailOver(std::uint64_t connection_id) {
 
 void ClusterConnection::ProbeAndFailOver(std::uint64_t connection_id) {
   if (connection_id != connection_id_ || channel_ == nullptr) return;
+  CloseIfUnresponsive(channel_.get());
+  FailOver(connection_id);
+}
+
+void ClusterConnection::CloseIfUnresponsive(net::GrpcChannel* channel) {
   const auto probe = suspect_probes_.emplace(suspect_probes_.end());
-  *probe = std::make_unique<InternalCall>([this, probe, channel = channel_.get()](const Status& end, std::string_view) {
+  *probe = std::make_unique<InternalCall>([this, probe, channel](const Status& end, std::string_view) {
     if (end.code() == StatusCode::kDeadlineExceeded) channel->Close();
     suspect_probes_.erase(probe);
   });
-  if (channel_->Unary(path::kRange, ProbeRequest(), probe->get(), timeout_ns_, &metadata_) == nullptr) {
+  if (channel->Unary(path::kRange, ProbeRequest(), probe->get(), timeout_ns_, &metadata_) == nullptr) {
     suspect_probes_.erase(probe);
   }
-  FailOver(connection_id);
 }
 
 void ClusterConnection::Authenticate() {
@@ -154,14 +160,18 @@ void ClusterConnection::Authenticate() {
       [this, connection_id = connection_id_](const Status& end, std::string_view response) {
         OnAuthenticated(connection_id, end, response);
       });
+  net::CallMetadata metadata;
+  // Later rounds accept any member, because one without a leader may still report that authentication is off.
+  if (consecutive_failures_ < endpoints_.size()) metadata.emplace_back(kRequireLeaderMetadata, "true");
   if (channel_->Unary(path::kAuthenticate, EncodeAuthenticateRequest(user_, password_), auth_call_.get(),
-                      timeout_ns_) == nullptr) {
+                      timeout_ns_ << std::min(login_timeouts_, kBackoffDoublingsMax), &metadata) == nullptr) {
     auth_call_ = nullptr;  // The connection is closing.
   }
 }
 
 void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Status& status, std::string_view response) {
   auth_call_ = nullptr;
+  login_timeouts_ = status.code() == StatusCode::kDeadlineExceeded ? login_timeouts_ + 1 : 0;
   const bool auth_disabled = status.message() == "etcdserver: authentication is not enabled";
   std::string token;
   if (status.ok() && DecodeToken(response, &token)) metadata_ = {{"token", token}};
@@ -171,8 +181,11 @@ void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Statu
     return NotifyWaiters();
   }
   last_error_ = status;
-  if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded)
-    return FailOver(connection_id);
+  if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded) {
+    FailOver(connection_id);
+    Connect();  // A newer connection may have been waiting for this login.
+    return;
+  }
   for (Waiter* const waiter : std::vector<Waiter*>(waiters_.begin(), waiters_.end())) {
     if (!waiter->waiting_) continue;
     RemoveWaiter(waiter);
@@ -217,6 +230,9 @@ void ClusterConnection::CheckLiveness() {
     draining_channels_.pop_back();
   }
   std::erase_if(draining_channels_, [](const auto& channel) { return channel->metrics().calls_open == 0; });
+  if (suspect_probes_.empty()) {  // A watch stays on its old connection, whose member may freeze later.
+    for (const auto& channel : draining_channels_) CloseIfUnresponsive(channel.get());
+  }
   const bool busy = connected() && channel_->metrics().calls_open > 0;
   if (busy && last_bytes_received_ == channel_->metrics().bytes.received && probe_ == nullptr) {
     probe_ =
@@ -228,9 +244,8 @@ void ClusterConnection::CheckLiveness() {
     if (channel_->Unary(path::kRange, ProbeRequest(), probe_.get(), timeout_ns_, &metadata_) == nullptr)
       probe_ = nullptr;
   }
-  const bool recent_unary_call = std::exchange(recent_unary_call_, false);
-  if (busy || !draining_channels_.empty())
-    ScheduleLivenessCheck(recent_unary_call ? timeout_ns_ : timeout_ns_ * kIdleCheckFactor);
+  recent_unary_call_ = false;
+  if (busy || !draining_channels_.empty()) ScheduleLivenessCheck(timeout_ns_);
 }
 
 }  // namespace quorate::client

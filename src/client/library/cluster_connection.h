@@ -80,6 +80,7 @@ class ClusterConnection {
   void Authenticate();
   void OnAuthenticated(std::uint64_t connection_id, const Status& status, std::string_view response);
   void NotifyWaiters();
+  void CloseIfUnresponsive(net::GrpcChannel* channel);
   // The liveness check repeats for as long as calls are open.
   void ScheduleLivenessCheck(std::uint64_t delay_ns);
   void CheckLiveness();
@@ -94,6 +95,7 @@ class ClusterConnection {
   Status last_error_;
   std::list<Waiter*> waiters_;
   bool authenticated_;
+  std::size_t login_timeouts_ = 0;  // Each doubles the time for the next login, which is expensive for the member.
   net::CallMetadata metadata_;
   bool backing_off_ = false;
   boost::asio::steady_timer backoff_timer_;
@@ -104,7 +106,7 @@ class ClusterConnection {
   std::uint64_t last_bytes_received_ = 0;  // The channel's byte count when the check was scheduled.
   std::unique_ptr<InternalCall> auth_call_;
   std::unique_ptr<InternalCall> probe_;
-  std::list<std::unique_ptr<InternalCall>> suspect_probes_;  // Sent by ProbeAndFailOver. Must outlive the channels.
+  std::list<std::unique_ptr<InternalCall>> suspect_probes_;  // Of old connections. Must outlive the channels.
   std::uint64_t connection_id_ = 0;
   std::unique_ptr<net::GrpcChannel> channel_;
   std::vector<std::unique_ptr<net::GrpcChannel>> draining_channels_;  // Old connections that may have open calls.

@@ -27,6 +27,7 @@
 #include "client/library/cluster_connection.h"
 #include "client/library/ledger.h"
 #include "client/library/lock_session_pool.h"
+#include "client/library/loss_watchdog.h"
 #include "client/library/space_users.h"
 #include "net/reactor.h"
 
@@ -104,6 +105,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
 
   client::LedgerCache ledger;
   client::LockSessionPool lock_sessions;
+  client::LossWatchdog loss_watchdog;
   client::SpaceUsers space_users;
 
  private:

@@ -101,7 +101,8 @@ void Grant::Impl::OnAcquireReply(const Reply<client::TicketInfo>& reply) {
 }
 
 bool Grant::Impl::EndIfExpired() {
-  if (!ended() && client::BootTime() >= session_.lost_at()) {
+  const bool expired = client::BootTime() >= session_.lost_at() || loss_->source.stop_requested();
+  if (!ended() && expired) {
     End({ErrorCode::kUnavailable,
          std::string(then_ ? "the place in the queue" : "the lock") + " could not be renewed within its TTL"});
   }
@@ -115,7 +116,7 @@ void Grant::Impl::Tick() {
   if (now >= long_poll_at_) StartLongPoll();
   if (ended()) return;  // The client is shutting down.
   doubt_at_ = session_.doubt_at();
-  lost_at_ = session_.lost_at();
+  loss_->lost_at = session_.lost_at();
   auto next = std::min({renew_at_, long_poll_at_, session_.lost_at()});
   if (granted()) next = std::min(next, now + client::kBootTimePollInterval);
   timer_.expires_after(next - now);
@@ -128,6 +129,7 @@ void Grant::Impl::Tick() {
 void Grant::Impl::NotifyHolder(bool in_doubt) {
   if (then_) {
     if (in_doubt) return;
+    core().loss_watchdog.Add(loss_);
     return std::exchange(then_,
                          {})(Grant(core().shared_from_this(), std::static_pointer_cast<Impl>(shared_from_this())));
   }
@@ -175,12 +177,14 @@ void Grant::Impl::OnEnd(const Error* error) {
   if (counted_) --core().lock_sessions.active_tickets;
   if (error == nullptr) {
     released_ = true;
+    loss_->handled = true;
   } else if (then_) {
     if (session_.lease != 0 && !session_returned_) SendRelease([](const Reply<Done>&) {});
     std::exchange(then_, {})(*error);
   } else {
     lost_error_ = *error;
-    lost_.request_stop();
+    loss_->handled = true;
+    loss_->source.request_stop();
     if (request_.options.on_lost) request_.options.on_lost(*error);
   }
 }
@@ -198,7 +202,7 @@ Reply<Done> Grant::Impl::Release() {
   core().RunAndWait([this] {
     if (!EndIfExpired()) Finish();
   });
-  if (lost_.stop_requested()) return lost_error_;
+  if (loss_->handled && !released_) return lost_error_;
   const auto promise = std::make_shared<std::promise<Reply<Done>>>();
   auto result = promise->get_future();
   SendRelease([self = shared_from_this(), this, promise](Reply<Done> done) {
@@ -215,8 +219,8 @@ Grant::State Grant::Impl::state() const {
 }
 
 std::chrono::nanoseconds Grant::Impl::left() const {
-  if (released_ || lost_.stop_requested()) return {};
-  return std::max(lost_at_.load() - client::BootTime(), std::chrono::nanoseconds::zero());
+  if (released_ || loss_->source.stop_requested()) return {};
+  return std::max(loss_->lost_at.load() - client::BootTime(), std::chrono::nanoseconds::zero());
 }
 
 }  // namespace quorate

@@ -32,7 +32,7 @@ class Grant::Impl final : public Client::Core::Operation {
   const FencingToken& token() const { return token_; }
   State state() const;
   std::chrono::nanoseconds left() const;
-  std::stop_token lost() const { return lost_.get_token(); }
+  std::stop_token lost() const { return loss_->source.get_token(); }
   Reply<Done> Release();
 
  private:
@@ -69,11 +69,10 @@ class Grant::Impl final : public Client::Core::Operation {
 
   // Other threads read the following members.
   std::atomic<std::chrono::nanoseconds> doubt_at_{};
-  std::atomic<std::chrono::nanoseconds> lost_at_{};
   std::atomic<bool> released_ = false;          // The holder called Release.
   std::atomic<bool> session_returned_ = false;  // The ticket has ended, and its session is back in the pool.
-  Error lost_error_;                            // Written before lost_ is signalled.
-  std::stop_source lost_;
+  Error lost_error_;                            // Written before LossSignal::handled is set.
+  const std::shared_ptr<client::LossSignal> loss_ = std::make_shared<client::LossSignal>();
 };
 
 }  // namespace quorate
