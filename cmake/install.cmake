@@ -24,7 +24,7 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
   install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
   install(DIRECTORY docs deploy proto DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program PATTERN CMakeLists.txt EXCLUDE
           PATTERN generate EXCLUDE)
-  foreach(language python go java)
+  foreach(language cpp python go java)
     install(FILES clients/${language}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/clients/${language} COMPONENT program)
   endforeach()
   if(TARGET quorate-drivers)  # The target exists only if the databases' client libraries are installed.

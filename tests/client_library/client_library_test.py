@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Builds programs that use the C++ client library as docs/guide/clients.md describes, and runs them against a three-node cluster.
+"""Builds programs that use the C++ client library as clients/cpp/README.md describes, and runs them against a three-node cluster.
 
-The guide's example programs use the library from `cmake --install`. Another program fetches the library from a git URL, and must survive
-the failure of its node. Each program is built from scratch in a fixed directory, so that ccache can reuse earlier results. The guide's
-Python and JavaScript examples are run too.
+The README's example programs use the library from `cmake --install`. Another program fetches the library from a git URL, and must survive
+the failure of its node. Each program is built from scratch in a fixed directory, so that ccache can reuse earlier results. The
+Python and JavaScript examples of docs/guide/clients.md are run too.
 """
 import os
 import pathlib
@@ -23,9 +23,9 @@ WORK = ROOT / "build/client_library"
 BUILD_SECONDS = 1800  # Allows for a busy machine.
 
 
-def code_blocks(language):
-    """Returns the guide's code blocks in the given language, in order."""
-    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/guide/clients.md").read_text(), re.MULTILINE | re.DOTALL)
+def code_blocks(language, page="clients/cpp/README.md"):
+    """Returns the page's code blocks in the given language, in order."""
+    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
 def run_checked(*command, **options):
@@ -97,7 +97,7 @@ def program_built_with_the_fetched_library_survives_a_node_failure():
 
 def run_script(interpreter, language):
     with Cluster(3) as cluster:
-        script = code_blocks(language)[0]
+        script = code_blocks(language, "docs/guide/clients.md")[0]
         for port, member in zip((2379, 2479, 2579), cluster.members):
             script = script.replace(f"127.0.0.1:{port}", member.etcd)
         assert run_checked(interpreter, "-", input=script, env={**os.environ, "NODE_PATH": str(npm.INSTALLED / "node_modules")}) == "hello\n"
