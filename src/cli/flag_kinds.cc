@@ -26,7 +26,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
-     "--program-timeout --max-staleness TTL "},
+     "--program-timeout --max-staleness --once-per TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes "},
     {FlagKind::kList,
      " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https --leader-zones SERVERS "

@@ -9,6 +9,7 @@ import re
 import signal
 import sqlite3
 import subprocess
+import time
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, Proxy, run, wait_for
 
@@ -91,6 +92,67 @@ def locks_run_is_mutually_exclusive_and_returns_the_right_exit_status():
         shell.sh("quorate locks run a -- sh -c 'sleep 600 & echo $! >left' && ! test -e /proc/$(cat left)")
         assert shell.sh("quorate locks ls --json") == ""
         assert shell.sh("quorate lock ls -- echo recipe") == "recipe\n"
+
+
+def once_per_runs_one_command_in_each_period():
+    period_ms, job = 365 * 86400 * 1000, "a --ttl 1h --once-per 365d"
+    with cluster_shell() as shell:
+        start = int(time.time() * 1000) // period_ms * period_ms
+        holder = shell.run("a --ttl 1h", UNTIL_GO)
+        shell.await_queue("a", 1, 0)
+        rivals = [shell.run(job, "echo $QUORATE_FENCING_TOKEN >>tokens") for _ in range(4)]
+        shell.await_queue("a", 1, 4)
+        shell.sh("touch go")
+        wait_exit(holder)
+        assert sum("already claimed" in wait_exit(rival) for rival in rivals) == 3
+        assert shell.sh("quorate get a --print-value-only") == f"{start} {shell.read('tokens')}\n"
+
+        shell.sh(f"quorate put a '{start - period_ms} 1'")
+        assert "already claimed" in wait_exit(shell.run(job, f"quorate locks run {job} -- false && exit 9"), 9)
+        wait_exit(shell.run(job, "false"))  # The failed run is not repeated.
+        for record, status in {f"{start + period_ms} 1": 0, "": 1, "12": 1, "1 2 3": 1, "other data": 1}.items():
+            shell.sh(f"quorate put a '{record}'")
+            wait_exit(shell.run(job, "exit 9"), status)
+            assert shell.sh("quorate get a --print-value-only") == record + "\n"
+        for words in ("0", "999ms", "''", "1h --shared", "1h --places 2"):
+            shell.sh(f"quorate locks run b --once-per {words} -- true", 2)
+
+
+def commands_skip_a_first_endpoint_without_a_leader():
+    with cluster_shell() as shell, Cluster(2) as minority:
+        lonely, peer = minority.members
+        shell.sh(f"quorate put k stale --endpoints {lonely.etcd}")
+        peer.kill()
+        wait_for("the loss of the leader", lambda: lonely.metric("etcd_server_has_leader") == 0)
+        shell.environment["QUORATE_ENDPOINTS"] = f"{lonely.etcd},{shell.cluster.endpoints}"
+        shell.sh("quorate put k new && quorate lease grant 1h && quorate locks run a --once-per 1h -- true && quorate lock b -- true")
+        shell.start("sh", "-c", "exec quorate watch k --rev 1 >events")
+        assert "new" in shell.read("events")
+        assert shell.sh("quorate get k") == "k\nnew\n" and shell.sh("quorate get k --consistency s") == "k\nstale\n"
+        shell.sh("quorate user add root:pw && quorate auth enable")
+        shell.sh("quorate put k v --user root:pw && quorate locks run a --user root:pw -- true")
+
+        writer = shell.start("quorate", "put", "k", "elected", "--endpoints", minority.endpoints)
+        peer.start()
+        wait_exit(writer)
+
+
+def commands_leave_a_frozen_member_behind_one_address():
+    with cluster_shell(3) as shell:
+        leader = shell.cluster.leader()
+        frozen = next(member for member in shell.cluster.members if member is not leader)
+        with contextlib.closing(Proxy(frozen.etcd)) as balancer:
+            shell.environment["QUORATE_ENDPOINTS"] = balancer.address
+            shell.sh("quorate put k before")
+            shell.start("sh", "-c", "exec quorate watch k --rev 1 >events")
+            shell.read("events")
+            frozen.process.send_signal(signal.SIGSTOP)
+            earlier = set(balancer.open)
+            writer = shell.start("quorate", "put", "k", "after")
+            wait_for("a connection to the frozen member", lambda: balancer.open - earlier)
+            balancer.target = leader.etcd
+            wait_exit(writer)
+            wait_for("the event", lambda: "after" in shell.read("events"))
 
 
 def signals_reach_the_command_or_end_the_wait():
@@ -204,6 +266,7 @@ def each_write_command_needs_a_fence_or_force_write_for_guarded_keys():
             assert "token given none" in shell.sh(write, 1)
             assert f"token given {stale}, token current {token}" in shell.sh(f"{write} --fence {stale}", 1)
             shell.sh(f"{write} --fence ''", 2)
+            shell.sh(f"{write} --fence 0", 2)
             shell.sh(f"{write} --force-write '100 % nötig ' --who olga")
             shell.sh(f"{write} --fence 'a=b, c={token}'")
         records = [json.loads(line) for line in shell.sh("quorate locks ls --incidents --json").splitlines()]
@@ -255,6 +318,8 @@ def the_client_library_lock_cases_pass():
 
 
 run([locks_run_is_mutually_exclusive_and_returns_the_right_exit_status, signals_reach_the_command_or_end_the_wait,
+     once_per_runs_one_command_in_each_period, commands_skip_a_first_endpoint_without_a_leader,
+     commands_leave_a_frozen_member_behind_one_address,
      the_command_has_the_terminal_and_gets_ctrl_c_once, a_disconnected_holder_is_stopped_before_the_next_holder_starts,
      a_job_that_is_stopped_past_its_ttl_writes_nothing, no_child_process_survives_a_killed_holder_or_a_broken_lock,
      holder_and_queue_order_survive_the_failure_of_their_member, a_deadlock_of_nested_runs_is_shown_and_ended,

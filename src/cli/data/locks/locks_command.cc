@@ -266,14 +266,25 @@ void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std:
       commands.AddNamed("run", "Run the command after -- while holding a lock; stop it if the lock is lost.",
                         [tail](const auto& given) { return RunUnderLock(given, given, *tail); });
   AddLockRequestOptions(*run, &args);
+  const auto set_period = [&args](double seconds) {
+    args.once_per = std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
+  };
+  run->add_option_function<double>("--once-per", set_period,
+                                   "run the command at most once in each period of this length, across all machines")
+      ->check(CLI::Range(1.0, kLockWaitSecondsMax))
+      ->excludes("--shared")
+      ->excludes("--places");
   run->footer(
       "The command gets its fencing token in QUORATE_FENCING_TOKEN. Signals are\n"
       "forwarded to it. If renewals fail, the command and its child processes get\n"
       "SIGTERM at 70% of the TTL and SIGKILL at 90%.\n"
       "Exit status: the command's own, or 75 lock held by others, 76 lock lost, 77\n"
       "deadlock.\n"
-      "Example:\n"
-      "  quorate locks run backup --wait 1m -- ./backup.sh");
+      "With --once-per, the key NAME records the last claimed period. If the current\n"
+      "period is already claimed, the command is skipped and the exit status is 0.\n"
+      "Examples:\n"
+      "  quorate locks run backup --wait 1m -- ./backup.sh\n"
+      "  quorate locks run report --once-per 1h -- ./report.sh");
   CLI::App* const acquire =
       commands.AddNamed("acquire", "Acquire a lock for one TTL and print TOKEN TICKET.", AcquireTicket);
   AddLockRequestOptions(*acquire, &args);

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "cli/data/locks/lock_print.h"
+#include "cli/data/locks/period_claim.h"
 #include "cli/data/locks/supervisor.h"
 #include "client/boot_time.h"
 #include "toolkit/output.h"
@@ -138,6 +139,15 @@ void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaite
   } while (!waiter.Wait(supervisor.fd()));
 }
 
+int ReportRunFailure(const quorate::Error& error) {
+  return ReportLockFailure(kLocksRunCommand, {static_cast<StatusCode>(error.code), error.text});
+}
+
+int ReportClaimedPeriod(const std::string& name) {
+  PrintRunNotice(name + " is already claimed for this period: the command was skipped");
+  return 0;
+}
+
 int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions& options,
                       const LockRequestArguments& arguments, const std::vector<std::string>& command,
                       EventWaiter& waiter) {
@@ -151,6 +161,11 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
   auto future = promise.get_future();
   std::stop_source cancel;
   quorate::Client client(endpoints, options);
+  if (arguments.once_per) {  // Do not wait for the lock while this period's run holds it.
+    const Reply<bool> unclaimed = IsPeriodUnclaimed(client, arguments.name, *arguments.once_per);
+    if (!unclaimed.ok()) return ReportRunFailure(unclaimed.error());
+    if (!*unclaimed) return ReportClaimedPeriod(arguments.name);
+  }
   const auto on_reply = [&](Reply<quorate::Grant> reply) {
     promise.set_value(std::move(reply));
     waiter.Wake();
@@ -166,8 +181,12 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
   }
   Reply<quorate::Grant> grant = future.get();
   if (interrupted != 0) return 128 + interrupted;
-  if (!grant.ok())
-    return ReportLockFailure(kLocksRunCommand, {static_cast<StatusCode>(grant.error().code), grant.error().text});
+  if (!grant.ok()) return ReportRunFailure(grant.error());
+  if (arguments.once_per) {
+    const Reply<bool> won = ClaimPeriod(client, *grant, *arguments.once_per);
+    if (!won.ok()) return ReportRunFailure(won.error());
+    if (!*won) return ReportClaimedPeriod(arguments.name);
+  }
 
   MonitorLock(*grant, supervisor, waiter);
   const std::optional<int> status = supervisor.Finish();
