@@ -15,20 +15,13 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
-	"net/http"
 	"net/url"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-const (
-	defaultTimeout     = 5 * time.Second
-	connectTimeout     = 2 * time.Second
-	maxIdleConnections = 256
-)
+const defaultTimeout = 5 * time.Second
 
 // Config describes how to reach a cluster.
 type Config struct {
@@ -47,17 +40,20 @@ type Config struct {
 
 // Client is a client of one cluster. It is safe for concurrent use.
 type Client struct {
-	space     string
-	timeout   time.Duration
-	transport *http.Transport
-	members   []*member
-	current   atomic.Pointer[member]
-	sessions  sessionPool
-	closed    context.Context // Done after Close.
-	close     context.CancelFunc
+	space                string
+	timeout              time.Duration
+	endpoints            []string
+	tls                  *tls.Config
+	pool                 pool
+	closing, closed      context.Context // Done when Close starts, and when it ends.
+	startClose, endClose context.CancelFunc
+	active               sync.WaitGroup // Counts waiters and recipes.
 
-	mu     sync.Mutex
-	logins map[string]login // By space.
+	mu       sync.Mutex                             // No other mutex is taken under it.
+	logins   map[string]*shared[*login]             // By space.
+	sessions map[time.Duration]*shared[*session]    // By TTL.
+	releases map[*Lock]*task[struct{}]              // Those that are in flight.
+	cancels  map[context.Context]context.CancelFunc // One for each waiter and recipe.
 }
 
 // New returns a client. The first request connects.
@@ -66,20 +62,17 @@ func New(config Config) (*Client, error) {
 		return nil, newError(CodeInvalidArgument, "a client needs at least one endpoint")
 	}
 	c := &Client{
-		space:   config.Space,
-		timeout: config.Timeout,
-		logins:  map[string]login{},
-		transport: &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
-			TLSClientConfig:     config.TLS.Clone(),
-			TLSHandshakeTimeout: connectTimeout,
-			MaxIdleConnsPerHost: maxIdleConnections,
-			IdleConnTimeout:     time.Minute,
-			DisableCompression:  true,
-		},
+		space:    config.Space,
+		timeout:  config.Timeout,
+		tls:      config.TLS.Clone(),
+		logins:   map[string]*shared[*login]{},
+		sessions: map[time.Duration]*shared[*session]{},
+		releases: map[*Lock]*task[struct{}]{},
+		cancels:  map[context.Context]context.CancelFunc{},
 	}
+	c.pool = pool{client: c, generation: 1, dialLimit: minDialLimit}
 	if config.TLS != nil {
-		c.transport.TLSClientConfig.NextProtos = nil // A configuration that is shared with gRPC may ask for HTTP/2.
+		c.tls.NextProtos = nil // A configuration that is shared with gRPC may ask for HTTP/2.
 	}
 	if c.timeout <= 0 {
 		c.timeout = defaultTimeout
@@ -89,13 +82,13 @@ func New(config Config) (*Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.members = append(c.members, &member{index: len(c.members), url: base})
+		c.endpoints = append(c.endpoints, base)
 	}
-	c.current.Store(c.members[0])
 	if config.User != "" {
-		c.logins[c.space] = login{user: config.User, password: config.Password}
+		c.setUser(c.space, config.User, config.Password)
 	}
-	c.closed, c.close = context.WithCancel(context.Background())
+	c.closing, c.startClose = context.WithCancel(context.Background())
+	c.closed, c.endClose = context.WithCancel(context.Background())
 	return c, nil
 }
 
@@ -116,9 +109,41 @@ func parseEndpoint(endpoint string, useTLS bool) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-// Close cancels open requests and watches. Locks that are still held are lost, and end with their TTL.
+// Close withdraws waiters, stops the recipes, waits for their functions, and releases their locks and registrations.
+// A recipe's function must therefore not call it. Close then cancels open requests and watches. Other locks that are
+// still held are lost, and end with their TTL, because their holders may still be running.
 func (c *Client) Close() error {
-	c.close()
-	c.transport.CloseIdleConnections()
+	c.mu.Lock()
+	c.startClose()
+	for _, cancel := range c.cancels {
+		cancel()
+	}
+	c.mu.Unlock()
+	c.active.Wait()
+	ctx, cancel := context.WithTimeout(c.closed, c.timeout)
+	defer cancel()
+	c.awaitReleases(ctx, func(*Lock) bool { return true })
+	c.endClose()
+	c.pool.closeIdle()
 	return nil
+}
+
+// enter returns a context that Close cancels. Close then waits for the call of leave.
+func (c *Client) enter(parent context.Context) (ctx context.Context, leave func()) {
+	ctx, cancel := context.WithCancel(parent)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closing.Err() != nil {
+		cancel()
+		return ctx, cancel
+	}
+	c.active.Add(1)
+	c.cancels[ctx] = cancel
+	return ctx, func() {
+		cancel()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.cancels, ctx)
+		c.active.Done()
+	}
 }

@@ -28,7 +28,8 @@ type Database interface {
 	Prepare(ctx context.Context) error
 	// Commit commits the prepared branch.
 	Commit(ctx context.Context) error
-	// Rollback rolls the branch back, whether or not it is prepared.
+	// Rollback rolls the branch back, whether or not it is prepared. It returns ErrPartialRollback if the branch has
+	// ended, but changes may remain.
 	Rollback(ctx context.Context) error
 	// Abandon closes the connection, and so leaves the branch to recovery.
 	Abandon()
@@ -36,21 +37,21 @@ type Database interface {
 
 // PostgreSQL lets a connection to PostgreSQL take part in a Tx. The connection must not be in a transaction, and the
 // server needs max_prepared_transactions above 0.
-func PostgreSQL(conn *sql.Conn) Database { return &postgreSQL{connection: connection{conn}} }
+func PostgreSQL(conn *sql.Conn) Database { return &postgreSQL{sqlConnection: sqlConnection{conn}} }
 
 // MariaDB lets a connection to MariaDB take part in a Tx.
-func MariaDB(conn *sql.Conn) Database { return &mariaDB{connection: connection{conn}} }
+func MariaDB(conn *sql.Conn) Database { return &mariaDB{sqlConnection: sqlConnection{conn}} }
 
-type connection struct{ conn *sql.Conn }
+type sqlConnection struct{ conn *sql.Conn }
 
-func (c connection) exec(ctx context.Context, format string, arguments ...any) error {
+func (c sqlConnection) exec(ctx context.Context, format string, arguments ...any) error {
 	_, err := c.conn.ExecContext(ctx, fmt.Sprintf(format, arguments...))
 	return err
 }
 
 // Abandon reports the connection as broken, because Close would return it to its pool with the branch still open.
 // That blocks while the program has unclosed rows, and then finishes in the background.
-func (c connection) Abandon() {
+func (c sqlConnection) Abandon() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -62,28 +63,48 @@ func (c connection) Abandon() {
 	}
 }
 
+// rollbackResult reports remaining changes even if the rollback has failed.
+func (c sqlConnection) rollbackResult(partial bool, err error) error {
+	if !partial {
+		return err
+	}
+	if err != nil {
+		c.Abandon()
+	}
+	return ErrPartialRollback
+}
+
 type postgreSQL struct {
-	connection
+	sqlConnection
 	name     string // Quoted for SQL.
 	prepared bool
+	checked  bool // It is known whether the program has ended the transaction itself.
+	ended    bool
 }
 
 func (p *postgreSQL) Start(ctx context.Context, branch Branch) error {
-	p.name, p.prepared = "'"+strings.ReplaceAll(branch.PostgreSQLName, "'", "''")+"'", false
+	*p = postgreSQL{sqlConnection: p.sqlConnection, name: "'" + strings.ReplaceAll(branch.PostgreSQLName, "'", "''") + "'"}
 	limit := branch.Limit.Milliseconds()
 	// No database can detect a deadlock that spans two of them, so lock waits time out after half of the limit.
 	err := p.exec(ctx, "BEGIN; SET LOCAL lock_timeout = %d; SET LOCAL statement_timeout = %d; "+
-		"SET LOCAL idle_in_transaction_session_timeout = %d; SET LOCAL quorate.branch = %s", limit/2+1, limit, limit, p.name)
+		"SET LOCAL idle_in_transaction_session_timeout = %d; SET LOCAL quorate.branch = %s; SET quorate.committed = %[4]s",
+		limit/2+1, limit, limit, p.name)
 	if err != nil {
 		p.Abandon()
 	}
 	return err
 }
 
+// check finds out whether the program has ended the transaction. In a failed transaction, it returns an error.
+func (p *postgreSQL) check(ctx context.Context) error {
+	err := p.conn.QueryRowContext(ctx, "SELECT current_setting('quorate.branch', true) IS DISTINCT FROM "+p.name).Scan(&p.ended)
+	p.checked = err == nil
+	return err
+}
+
 func (p *postgreSQL) Prepare(ctx context.Context) error {
-	// PREPARE TRANSACTION reports no error if the transaction has failed or ended. This query detects both.
-	err := p.conn.QueryRowContext(ctx, "SELECT 1 WHERE current_setting('quorate.branch', true) = "+p.name).Scan(new(int))
-	if errors.Is(err, sql.ErrNoRows) {
+	err := p.check(ctx) // PREPARE TRANSACTION reports no error if the transaction has failed or ended.
+	if p.ended {
 		return errors.New("the program has ended the transaction itself")
 	}
 	if err == nil {
@@ -101,15 +122,21 @@ func (p *postgreSQL) Rollback(ctx context.Context) error {
 	if p.prepared {
 		return p.exec(ctx, "ROLLBACK PREPARED %s", p.name)
 	}
-	return p.exec(ctx, "ROLLBACK")
+	failed := !p.checked && p.check(ctx) != nil
+	err := p.exec(ctx, "ROLLBACK")
+	if failed && err == nil { // The failed transaction may be a later one. This setting survives only a commit of ours.
+		err = p.conn.QueryRowContext(ctx, "SELECT current_setting('quorate.committed', true) IS NOT DISTINCT FROM "+p.name).Scan(&p.ended)
+	}
+	return p.rollbackResult(p.ended, err)
 }
 
 const restoreMariaDBTimeouts = "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, " +
 	"SESSION innodb_lock_wait_timeout = @quorate_row"
 
 type mariaDB struct {
-	connection
-	xid string
+	sqlConnection
+	xid     string
+	partial bool
 }
 
 func (m *mariaDB) run(ctx context.Context, format string, arguments ...any) error {
@@ -118,16 +145,31 @@ func (m *mariaDB) run(ctx context.Context, format string, arguments ...any) erro
 
 func (m *mariaDB) Start(ctx context.Context, branch Branch) error {
 	m.xid = fmt.Sprintf("X'%x',X'%x',%d", branch.XAGlobal, branch.XAQualifier, branch.XAFormat)
+	m.partial = false
 	seconds := (branch.Limit + time.Second - 1) / time.Second
 	// Recovery cannot end a prepared branch while its connection is open, so wait_timeout closes the connection of a
 	// stopped program.
-	return m.run(ctx, "XA START %s; SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "+
+	return m.run(ctx, "XA START %s; SET @quorate_ended = 0, @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "+
 		"@quorate_row = @@innodb_lock_wait_timeout, SESSION wait_timeout = %d, SESSION lock_wait_timeout = %[3]d, "+
 		"SESSION innodb_lock_wait_timeout = %[3]d", m.xid, seconds, (seconds+1)/2)
 }
 
+// readWarnings notices if the last statement has rolled back, as in a deadlock, and left changes in a table without
+// transactions. A broken connection shows in the next statement.
+func (m *mariaDB) readWarnings(ctx context.Context) {
+	const incompleteRollback = 1196
+	rows, err := m.conn.QueryContext(ctx, "SHOW WARNINGS")
+	for err == nil && rows.Next() {
+		var code int
+		if rows.Scan(new(string), &code, new(string)) == nil && code == incompleteRollback {
+			m.partial = true
+		}
+	}
+}
+
 func (m *mariaDB) Prepare(ctx context.Context) error {
-	return m.run(ctx, "XA END %[1]s; XA PREPARE %[1]s", m.xid)
+	m.readWarnings(ctx)
+	return m.run(ctx, "XA END %[1]s; SET @quorate_ended = 1; XA PREPARE %[1]s", m.xid)
 }
 
 func (m *mariaDB) Commit(ctx context.Context) error {
@@ -135,7 +177,15 @@ func (m *mariaDB) Commit(ctx context.Context) error {
 }
 
 func (m *mariaDB) Rollback(ctx context.Context) error {
-	// The handler ignores errors, so that the rollback works in every XA state.
-	return m.run(ctx, "DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; "+restoreMariaDBTimeouts+
-		"; XA END %[1]s; XA ROLLBACK %[1]s", m.xid)
+	m.readWarnings(ctx)
+	// The first handler ignores errors, so that the rollback works in every XA state. The errors 1397 and 1400 mean that
+	// the branch is gone. Unless Prepare has ended it, the program has, and may have committed it.
+	err := m.run(ctx, "DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; "+
+		"DECLARE CONTINUE HANDLER FOR 1196 SET @quorate_partial = 1; "+
+		"DECLARE CONTINUE HANDLER FOR 1397, 1400 SET @quorate_partial = NOT @quorate_ended; "+
+		restoreMariaDBTimeouts+", @quorate_partial = 0; XA END %[1]s; XA ROLLBACK %[1]s", m.xid)
+	if err == nil && !m.partial {
+		err = m.conn.QueryRowContext(ctx, "SELECT @quorate_partial").Scan(&m.partial)
+	}
+	return m.rollbackResult(m.partial, err)
 }

@@ -190,15 +190,14 @@ func (d *Draft) run(e effect, id string, parts []object) []partResponse {
 		Succeeded bool
 		Parts     []partResponse
 	}
-	d.failure = d.client.retry(d.ctx, e, func(m *member) *Error {
-		header, err := d.client.header(d.ctx)
-		for i := 0; i < len(parts) && err == nil; i++ {
-			parts[i]["token"], err = d.client.authToken(d.ctx, parts[i]["space"].(string))
+	r := d.client.newRequest(e, "dtx/run", object{"id": id, "parts": parts})
+	d.failure = d.client.retry(d.ctx, r, func() (err *Error) {
+		for _, part := range parts {
+			if part["token"], err = d.client.authToken(d.ctx, r, part["space"].(string)); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		}
-		return d.client.exchange(d.ctx, m, request{"dtx/run", object{"id": id, "parts": parts}, header}, &response)
+		return d.client.send(d.ctx, nil, r, &response)
 	})
 	if d.failure == nil && !response.Succeeded {
 		d.failure = newError(CodeAborted, "other clients changed the keys that the transaction read").as(ErrAborted)

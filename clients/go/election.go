@@ -40,17 +40,60 @@ func (c *Client) NextLeader(ctx context.Context, name string, last Leader) (Lead
 		holder, err := c.holder(ctx, name)
 		switch {
 		case err != nil:
-		case holder.Ticket == 0:
-			c.sleep(ctx, vacancyPollInterval)
-		case holder.Token > last.Token.Number:
+		case holder.Ticket != 0 && holder.Token > last.Token.Number:
 			return Leader{holder.Owner, Token{name, holder.Token}}, nil
 		default:
-			err = c.await(ctx, "locks/await-end", object{"name": name, "ticket": holder.Ticket}, &struct{}{})
+			err = c.awaitChange(ctx, name, holder)
 		}
 		if err != nil {
 			return Leader{}, err
 		}
 	}
+}
+
+// Lead runs f whenever this process leads the election. The context of f ends when the leadership is in doubt or lost,
+// or when Lead must end. After f has returned, Lead logs its error, resigns, and stands again.
+//
+// Lead blocks until ctx is done, the client is closed, or the cluster refuses it permanently, and returns that reason.
+func (c *Client) Lead(ctx context.Context, name, value string, f func(context.Context, Token) error, options ...LockOption) error {
+	mutex := c.NewMutex(name, options...)
+	mutex.options = append(mutex.options, WithOwner(value))
+	return c.repeat(ctx, func(ctx context.Context) *Error {
+		err := mutex.hold(ctx, InDoubt, func(ctx context.Context, l *Lock) *Error {
+			logFailure("the leader of "+name, f(ctx, l.Token()))
+			return nil
+		})
+		if err == nil {
+			c.sleep(ctx, jitter(maxBackoff))
+		}
+		return err
+	})
+}
+
+// Observe calls f with the current leader, and then after each change. During a vacancy, elected is false. A short
+// term or vacancy may be skipped. Observe blocks and ends like Lead.
+func (c *Client) Observe(ctx context.Context, name string, f func(leader Leader, elected bool)) error {
+	reported := int64(-1)
+	return c.repeat(ctx, func(ctx context.Context) *Error {
+		holder, err := c.holder(ctx, name)
+		if err != nil {
+			return err
+		}
+		if holder.Token != reported {
+			reported = holder.Token
+			f(Leader{holder.Owner, Token{name, holder.Token}}, holder.Ticket != 0)
+		}
+		return c.awaitChange(ctx, name, holder)
+	})
+}
+
+// awaitChange returns when the lock may have another holder.
+func (c *Client) awaitChange(ctx context.Context, name string, holder wireTicket) *Error {
+	if holder.Ticket == 0 {
+		c.sleep(ctx, vacancyPollInterval)
+		return nil
+	}
+	return c.do(ctx, c.newRequest(longPoll, "locks/await-end", object{"name": name, "ticket": holder.Ticket}), &struct{}{})
 }
 
 // holder returns the zero value if the lock is free.

@@ -50,6 +50,9 @@ var (
 	ErrLockLost = errors.New("quorate: the lock was lost")
 	// ErrAborted means that a transaction changed nothing, because of a conflict, a stale token or a database.
 	ErrAborted = errors.New("quorate: the transaction was aborted")
+	// ErrPartialRollback means that a transaction was aborted, but that some of its changes may remain in a database.
+	// The error also matches ErrOutcomeUnknown, and never ErrAborted.
+	ErrPartialRollback = errors.New("quorate: changes may remain in a database")
 	// ErrAlreadyCommitted means that a transaction with this id has committed before.
 	ErrAlreadyCommitted = errors.New("quorate: the transaction has committed before")
 )
@@ -61,13 +64,15 @@ type Error struct {
 	// MayHaveHappened is true if a write may have taken effect, or still may.
 	MayHaveHappened bool
 
-	kind  error // One of the Err variables, or nil.
-	cause error
+	kind         error // One of the Err variables, or nil.
+	cause        error
+	reason       string // Distinguishes refusals that have the same code.
+	proxyFailure bool   // A proxy has given up, as after a timeout, so the request itself may be valid.
 }
 
 func (e *Error) Error() string {
 	text := "quorate: " + strings.TrimPrefix(e.Message, "quorate: ")
-	if e.MayHaveHappened {
+	if e.MayHaveHappened && e.kind != ErrPartialRollback {
 		text += " (it is unknown whether the request took effect)"
 	}
 	return text
@@ -80,13 +85,13 @@ func (e *Error) Unwrap() error { return e.cause }
 func (e *Error) Is(target error) bool {
 	switch {
 	case e.MayHaveHappened:
-		return target == ErrOutcomeUnknown
+		return target == ErrOutcomeUnknown || target == ErrPartialRollback && e.kind == target
 	case e.kind != nil:
 		return target == e.kind
 	case e.unanswered():
 		return target == ErrUnavailable
 	default:
-		return target == ErrFenced && e.Code == CodeFailedPrecondition && strings.Contains(e.Message, "quorate: fenced")
+		return target == ErrFenced && e.Code == CodeFailedPrecondition && e.reason == reasonFenced
 	}
 }
 
@@ -108,20 +113,37 @@ func (e *Error) orNil() error {
 
 func (e *Error) unanswered() bool { return e.Code == CodeUnavailable || e.Code == CodeDeadlineExceeded }
 
-func (e *Error) staleLogin() bool {
-	return strings.Contains(e.Message, "etcdserver: invalid auth token") ||
-		strings.Contains(e.Message, "etcdserver: revision of auth store is old") ||
-		strings.Contains(e.Message, "etcdserver: user name is empty")
+// permanent reports whether e is a refusal that a retry cannot fix.
+func (e *Error) permanent() bool {
+	return e.Code == CodeInvalidArgument && !e.proxyFailure || e.Code == CodePermissionDenied || e.Code == CodeUnauthenticated
+}
+
+const reasonFenced, reasonStaleLogin = "FENCED", "STALE_LOGIN"
+
+// reasonFromText is for members up to version 0.7.3, which send no reason.
+func reasonFromText(message string) string {
+	for _, text := range []string{"invalid auth token", "revision of auth store is old", "user name is empty"} {
+		if strings.Contains(message, "etcdserver: "+text) {
+			return reasonStaleLogin
+		}
+	}
+	if strings.Contains(message, "quorate: fenced") {
+		return reasonFenced
+	}
+	return ""
 }
 
 // interruption returns an error if ctx is done or the client is closed.
 func (c *Client) interruption(ctx context.Context) *Error {
 	switch err := ctx.Err(); {
-	case c.lifetime(ctx).Err() != nil:
+	case c.closed.Err() != nil || err == context.Canceled && c.closing.Err() != nil:
 		return &Error{Code: CodeCanceled, Message: "the client is closed", cause: context.Canceled}
 	case err == nil:
 		return nil
 	case errors.Is(err, context.DeadlineExceeded):
+		if failure := c.pool.dialFailure.Load(); failure != nil {
+			return &Error{Code: CodeDeadlineExceeded, Message: "timed out: " + failure.Message, cause: err}
+		}
 		return &Error{Code: CodeDeadlineExceeded, Message: err.Error(), cause: err}
 	default:
 		return &Error{Code: CodeCanceled, Message: err.Error(), cause: err}

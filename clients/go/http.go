@@ -1,12 +1,13 @@
 package quorate
 
-// This file sends single requests to one member's JSON gateway. retry.go adds failover, retries and login.
+// This file sends single requests to one member's JSON gateway. retry.go adds retries and login.
 
 import (
 	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,8 +17,12 @@ import (
 )
 
 const (
-	silenceLimit = time.Second // A member that has answered nothing for this long is probed.
-	probeTimeout = 2 * time.Second
+	heartbeatHeader   = "Quorate-Heartbeat-Ms"
+	monitorInterval   = 250 * time.Millisecond
+	minSilenceLimit   = 2500 * time.Millisecond
+	maxSilenceLimit   = 20 * time.Second
+	writeSilenceLimit = 8 * time.Second
+	oldSilenceLimit   = 10 * time.Second // For members up to version 0.7.3, which send no heartbeats.
 )
 
 // These HTTP statuses refuse a request's target or size. A proxy may send others after forwarding the request.
@@ -25,113 +30,168 @@ var refusalStatuses = map[int]bool{404: true, 405: true, 413: true, 414: true, 4
 
 type object = map[string]any // A JSON object.
 
-type member struct {
-	index     int
-	url       string
-	responses atomic.Uint64 // Counts the messages that the member has sent.
-}
-
+// request holds what the attempts of one request share.
 type request struct {
-	path   string
-	body   object
-	header http.Header
+	effect       effect
+	path         string
+	body         object
+	space, token string
+	fences       []Token
+	silenceLimit time.Duration // After this much silence, the connection has failed.
+	minWait      time.Duration // The request stays on a silent connection for at least this long.
+
+	// These fields describe the latest attempt.
+	logins     []*login
+	sentAt     time.Duration
+	heartbeats atomic.Bool
 }
 
-// outlivesClient marks the context of a request that Close does not cancel.
-type outlivesClient struct{}
+func (c *Client) newRequest(e effect, path string, body object) *request {
+	r := &request{effect: e, path: path, body: body, space: c.space, silenceLimit: minSilenceLimit}
+	if e == write {
+		r.minWait = writeSilenceLimit
+	}
+	return r
+}
 
-// stream is an open response, whose lines are JSON messages.
+func (r *request) header() http.Header {
+	header := http.Header{"Grpc-Metadata-Hasleader": {"true"}, heartbeatHeader: {"1000"}}
+	optional := map[string]string{"Quorate-Space": percentEncode(r.space), "Authorization": r.token, "Quorate-Fence": fenceText(r.fences)}
+	for name, value := range optional {
+		if value != "" {
+			header.Set(name, value)
+		}
+	}
+	return header
+}
+
+// stream is an open response, whose lines are JSON messages or empty heartbeats.
 type stream struct {
-	member *member
-	body   io.ReadCloser
-	status int
-	lines  *bufio.Reader
-	cancel context.CancelFunc
-	silent atomic.Bool // The member has not answered a probe.
+	client  *Client
+	conn    *connection
+	request *request
+	url     string
+	ctx     context.Context
+	cancel  context.CancelFunc
+	body    io.ReadCloser
+	status  int
+	lines   *bufio.Reader
+	silence atomic.Int64 // How long the current read has waited, in nanoseconds.
+	paused  atomic.Bool  // Nothing reads the stream, so silence means nothing.
+	silent  atomic.Bool  // The monitor has ended the stream.
 }
 
-// exchange makes one attempt of a request that has one response.
-func (c *Client) exchange(ctx context.Context, m *member, r request, response any) *Error {
-	s, err := c.open(ctx, m, r, true)
+// exchange makes one attempt of a request that has one response. If the member works, the connection enters the pool.
+func (c *Client) exchange(ctx context.Context, conn *connection, r *request, response any) *Error {
+	s, err := c.open(ctx, conn, r)
 	if err != nil {
 		return err
 	}
-	defer s.close()
+	defer s.cancel()
 	err = s.receive(response)
-	_, _ = io.Copy(io.Discard, s.lines) // Reading to the end lets the connection be reused.
+	if err != nil && err.Code == CodeUnavailable {
+		s.close()
+	} else if _, unread := io.Copy(io.Discard, s.lines); unread != nil || s.ctx.Err() != nil {
+		s.close()
+	} else {
+		c.pool.put(s.conn)
+	}
 	return err
 }
 
-// open sends a request. If monitored is true, the stream ends when its member stops working.
-func (c *Client) open(ctx context.Context, m *member, r request, monitored bool) (*stream, *Error) {
-	if monitored && m != c.current.Load() { // The login has failed over.
-		return nil, errResend
-	}
+// open sends a request. If conn is nil, it waits for a connection from the pool.
+func (c *Client) open(ctx context.Context, conn *connection, r *request) (*stream, *Error) {
 	data, err := json.Marshal(r.body)
 	if err != nil {
 		return nil, &Error{Code: CodeInvalidArgument, Message: err.Error(), cause: err}
 	}
-	s := &stream{member: m}
-	ctx, s.cancel = context.WithCancel(ctx)
+	if conn == nil {
+		var interrupted *Error
+		if conn, interrupted = c.pool.take(ctx, r.effect == longPoll); interrupted != nil {
+			return nil, interrupted
+		}
+	}
+	s := &stream{client: c, conn: conn, request: r, url: c.endpoints[conn.endpoint], body: http.NoBody}
+	s.ctx, s.cancel = context.WithCancel(ctx)
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	post, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodPost,
-		m.url+"/v3/"+r.path, bytes.NewReader(data))
+	post, err := http.NewRequestWithContext(httptrace.WithClientTrace(s.ctx, trace), http.MethodPost,
+		s.url+"/v3/"+r.path, bytes.NewReader(data))
 	if err != nil {
-		s.cancel()
+		s.close()
 		return nil, &Error{Code: CodeInvalidArgument, Message: err.Error(), cause: err}
 	}
-	post.Header = r.header
-	if monitored {
-		go c.monitor(ctx, s)
-	}
-	// The transport repeats a POST only if it has written no byte of it.
-	response, err := c.transport.RoundTrip(post)
+	post.Header, r.sentAt = r.header(), bootTime()
+	r.heartbeats.Store(conn.heartbeats)
+	go s.monitor(r.silenceLimit, conn.heartbeats)
+	response, err := conn.transport.RoundTrip(post)
 	if err != nil {
-		s.cancel()
-		return nil, s.broken(err, connected.Load())
+		defer s.close()
+		// The transport dials again for a POST only if it has written no byte of it.
+		return nil, s.broken(err, connected.Load() && !errors.Is(err, errConnectionClosed))
 	}
-	s.body, s.status, s.lines = response.Body, response.StatusCode, bufio.NewReader(response.Body)
+	conn.heartbeats = response.Header.Get(heartbeatHeader) != ""
+	conn.dialed.Store(!response.Close) // Behind a proxy without keep-alive, each request needs a new socket.
+	s.body, s.status, s.lines = response.Body, response.StatusCode, bufio.NewReader(s)
 	return s, nil
 }
 
-// monitor ends the stream if the client is closed, or if the member is stopped or unreachable.
-func (c *Client) monitor(ctx context.Context, s *stream) {
-	defer s.cancel()
-	for {
-		responses := s.member.responses.Load()
-		if !c.sleep(ctx, silenceLimit) {
-			return
-		}
-		if s.member.responses.Load() == responses {
-			c.probe(ctx, s.member)
-		}
-		if s.member.responses.Load() == responses {
-			s.silent.Store(true)
-			return
-		}
-	}
+// Read reads the body, and lets the monitor measure the wait.
+func (s *stream) Read(buffer []byte) (int, error) {
+	s.silence.Store(0)
+	s.paused.Store(false)
+	defer s.paused.Store(true)
+	return s.body.Read(buffer)
 }
 
-// probe makes a member that works send a response, which may be a refusal.
-func (c *Client) probe(ctx context.Context, m *member) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	body := object{"key": []byte{0}, "serializable": true}
-	if s, err := c.open(ctx, m, request{"kv/range", body, spaceHeader(c.space)}, false); err == nil {
-		_ = s.receive(&struct{}{})
-		s.close()
+// monitor ends the stream if the client is closed or the connection is silent. It counts its own intervals instead of
+// reading a clock, so a pause of this process is not mistaken for silence.
+func (s *stream) monitor(limit time.Duration, heartbeats bool) {
+	defer s.cancel()
+	c, r := s.client, s.request
+	wait, silenceIsNormal := longer(limit, r.minWait), !heartbeats && r.effect == longPoll
+	if !heartbeats {
+		wait = longer(wait, oldSilenceLimit)
+	}
+	for c.sleep(s.ctx, monitorInterval) {
+		if s.paused.Load() {
+			continue
+		}
+		silence := time.Duration(s.silence.Add(int64(monitorInterval)))
+		if silence >= limit && !silenceIsNormal {
+			c.pool.failOver(s.conn)
+		}
+		if silence < wait {
+			continue
+		}
+		if silenceIsNormal {
+			c.pool.closeIdle() // The next attempt gets a newly probed connection.
+			// An idle watch stays on an old member that works, because its revision may have been compacted.
+			if r.path == "watch" && c.probe(s.conn.endpoint, limit) == nil {
+				s.silence.Store(0)
+				continue
+			}
+		}
+		s.silent.Store(true)
+		return
 	}
 }
 
 // receive decodes the next message into response.
 func (s *stream) receive(response any) *Error {
 	line, err := s.lines.ReadBytes('\n')
+	for err == nil && s.status == http.StatusOK && len(bytes.TrimSpace(line)) == 0 {
+		line, err = s.lines.ReadBytes('\n')
+	}
 	if err != nil && (err != io.EOF || len(line) == 0) {
 		return s.broken(err, true)
 	}
 	if s.status != http.StatusOK || bytes.HasPrefix(line, []byte(`{"error":`)) {
-		return s.refusal(line)
+		refusal := s.refusal(line)
+		if refusal.Code == CodeUnavailable {
+			s.client.pool.failOver(s.conn)
+		}
+		return refusal
 	}
 	if bytes.HasPrefix(line, []byte(`{"result":`)) {
 		response = &struct{ Result any }{response}
@@ -139,7 +199,6 @@ func (s *stream) receive(response any) *Error {
 	if err := json.Unmarshal(line, response); err != nil {
 		return s.broken(err, true)
 	}
-	s.member.responses.Add(1)
 	return nil
 }
 
@@ -147,7 +206,7 @@ func (s *stream) refusal(line []byte) *Error {
 	type status struct {
 		Code            Code
 		StreamCode      Code `json:"grpc_code"`
-		Message         string
+		Message, Reason string
 		MayHaveHappened *bool `json:"may_have_happened"`
 	}
 	var found status
@@ -158,14 +217,18 @@ func (s *stream) refusal(line []byte) *Error {
 	parsed := json.Unmarshal(line, target) == nil
 	code := found.Code + found.StreamCode
 	if !parsed || code < CodeCanceled || code > CodeUnauthenticated { // A proxy's JSON may have an HTTP status as its code.
-		message := fmt.Sprintf("%s: HTTP %d %.200q", s.member.url, s.status, line)
+		message := fmt.Sprintf("%s: HTTP %d %.200q", s.url, s.status, line)
 		if s.status/100 == 4 {
-			return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: !refusalStatuses[s.status]}
+			forwarded := !refusalStatuses[s.status]
+			return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: forwarded, proxyFailure: forwarded}
 		}
 		return &Error{Code: CodeUnavailable, Message: message, MayHaveHappened: true}
 	}
-	s.member.responses.Add(1)
 	err := newError(code, found.Message)
+	err.reason = found.Reason
+	if !s.conn.heartbeats {
+		err.reason = reasonFromText(found.Message)
+	}
 	switch err.Code {
 	case CodeCanceled, CodeUnknown, CodeDeadlineExceeded, CodeInternal, CodeUnavailable:
 		err.MayHaveHappened = found.MayHaveHappened == nil || *found.MayHaveHappened
@@ -174,36 +237,21 @@ func (s *stream) refusal(line []byte) *Error {
 }
 
 func (s *stream) broken(cause error, sent bool) *Error {
-	if s.silent.Load() {
-		return &Error{Code: CodeUnavailable, Message: s.member.url + " does not answer", MayHaveHappened: sent}
+	if s.ctx.Err() == nil {
+		s.client.pool.failOver(s.conn)
 	}
-	message := s.member.url + ": " + cause.Error()
+	if s.silent.Load() {
+		if s.conn.heartbeats {
+			s.request.silenceLimit = shorter(2*s.request.silenceLimit, maxSilenceLimit)
+		}
+		return &Error{Code: CodeUnavailable, Message: s.url + " does not answer", MayHaveHappened: sent}
+	}
+	message := s.url + ": " + cause.Error()
 	return &Error{Code: CodeUnavailable, Message: message, MayHaveHappened: sent, cause: cause}
 }
 
 func (s *stream) close() {
-	s.body.Close()
 	s.cancel()
-}
-
-// sleep returns false if ctx is done or the client is closed before the time has passed.
-func (c *Client) sleep(ctx context.Context, duration time.Duration) bool {
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	case <-c.lifetime(ctx).Done():
-		return false
-	}
-}
-
-// lifetime returns a context that is done once Close must cancel the request.
-func (c *Client) lifetime(request context.Context) context.Context {
-	if request.Value(outlivesClient{}) != nil {
-		return context.Background()
-	}
-	return c.closed
+	s.body.Close()
+	s.conn.close()
 }

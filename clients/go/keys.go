@@ -65,10 +65,15 @@ func (c *Client) Delete(ctx context.Context, key string, fences ...Token) (exist
 // CompareAndSwap writes a key only if it has the given mod revision, and reports whether it did. A modRevision of zero
 // means that the key must not exist.
 func (c *Client) CompareAndSwap(ctx context.Context, key string, modRevision int64, value []byte, fences ...Token) (swapped bool, err error) {
+	swapped, failure := c.compareAndSwap(ctx, key, modRevision, value, fences...)
+	return swapped, failure.orNil()
+}
+
+func (c *Client) compareAndSwap(ctx context.Context, key string, modRevision int64, value []byte, fences ...Token) (bool, *Error) {
 	var response struct{ Succeeded bool }
 	body := object{"compare": []object{hasRevision(key, modRevision)}, "success": writeSet{key: copyOf(value)}.operations()}
 	failure := c.call(ctx, write, "kv/txn", body, &response, fences...)
-	return response.Succeeded, failure.orNil()
+	return response.Succeeded, failure
 }
 
 type responseHeader struct {
@@ -83,6 +88,7 @@ type wireKeyValue struct {
 type rangeResponse struct {
 	Header responseHeader
 	Kvs    []wireKeyValue
+	More   bool
 }
 
 func (r rangeResponse) items() []KeyValue {

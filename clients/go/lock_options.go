@@ -12,7 +12,21 @@ type lockOptions struct {
 	request  object
 	ttl      time.Duration
 	wait     *time.Duration // Nil means no limit.
+	thread   uint64
+	maxHold  time.Duration
 	onChange func(LockState)
+	signal   func(LockState) // The recipes' listener, which runs under the session's mutex.
+}
+
+func newLockOptions(name string, options []LockOption) lockOptions {
+	o := lockOptions{request: object{"name": name}, ttl: defaultTTL}
+	for _, option := range options {
+		option(&o)
+	}
+	if o.thread == 0 { // The server would treat the whole session as one thread, and report false deadlocks.
+		o.thread = randomNumber() | 1
+	}
+	return o
 }
 
 // WithTTL sets how long the lock stays held after this process dies: whole seconds, from two seconds to a day. The
@@ -45,9 +59,11 @@ func WithPermits(permits int) LockOption {
 // WithThread enables deadlock detection. Give the same random number to all locks of one task that releases no lock
 // while it waits for another.
 func WithThread(number uint64) LockOption {
-	return func(o *lockOptions) { o.request["thread"] = number }
+	return func(o *lockOptions) { o.thread = number }
 }
 
-// WithOnChange calls f when the lock is InDoubt, Held again, or Lost. Keep f short, because its goroutine also renews
-// the lock.
+// WithMaxHold limits how long the lock is held. It then counts as lost, and is released a tenth of the TTL later.
+func WithMaxHold(limit time.Duration) LockOption { return func(o *lockOptions) { o.maxHold = limit } }
+
+// WithOnChange calls f when the lock is InDoubt, Held again, or Lost. The calls run in order, on their own goroutine.
 func WithOnChange(f func(LockState)) LockOption { return func(o *lockOptions) { o.onChange = f } }

@@ -7,7 +7,9 @@ package quorate
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -41,6 +43,7 @@ type Tx struct {
 	compares  []object
 	writes    writeSet
 	pending   []string
+	partial   []string // The databases in which changes may have survived the rollback.
 	ended     bool
 }
 
@@ -125,8 +128,9 @@ func (tx *Tx) Expect(key string, modRevision int64) {
 // Fence aborts the transaction unless token holds its lock at the commit.
 func (tx *Tx) Fence(token Token) { tx.Expect("\x00quorate/fence/"+token.Lock, token.Number) }
 
-// Commit commits all databases and keys. Its error matches ErrAborted if nothing has changed, and ErrOutcomeUnknown if
-// the decision is unknown. After the transaction has ended, Commit returns sql.ErrTxDone.
+// Commit commits all databases and keys. Its error matches ErrAborted if nothing has changed, ErrPartialRollback if
+// changes may have survived an abort, and otherwise ErrOutcomeUnknown. After the transaction has ended, Commit returns
+// sql.ErrTxDone.
 func (tx *Tx) Commit(ctx context.Context) error {
 	if tx.ended {
 		return sql.ErrTxDone
@@ -144,11 +148,11 @@ func (tx *Tx) Commit(ctx context.Context) error {
 	body := object{"id": tx.id, "attempt": tx.attempt, "compare": tx.compares, "success": tx.writes.operations()}
 	reason := "another client decided it"
 	if err := tx.client.call(ctx, deduplicated, "dtx/decide", body, &decided); err != nil {
-		decided, reason = tx.abort(err.Message), err.Message
+		decided, reason = tx.abort(context.Background(), err.Message), err.Message
 	} else if decided.ComparesFailed {
 		reason = "a key has changed, or a token is stale"
 	}
-	tx.endBranches(decided.outcome())
+	tx.endBranches(context.Background(), decided.outcome()) // Even if ctx is done, the rows must be unlocked.
 	switch decided.outcome() {
 	case Committed:
 		return nil
@@ -159,44 +163,67 @@ func (tx *Tx) Commit(ctx context.Context) error {
 	}
 }
 
-// Rollback aborts the transaction. It does nothing if the transaction has ended, so it is safe to defer.
-func (tx *Tx) Rollback() { tx.rollback("") }
+// Rollback aborts the transaction. It does nothing if the transaction has ended, so it is safe to defer. It can only
+// log a partial rollback, whereas RollbackContext returns it.
+func (tx *Tx) Rollback() { logFailure("rollback", tx.RollbackContext(context.Background())) }
 
-func (tx *Tx) rollback(reason string) {
-	if !tx.ended {
-		// No commit was requested, so the branches may be rolled back even if the store is unreachable.
-		tx.endBranches(Aborted)
-		tx.abort(reason)
+// RollbackContext is like Rollback. If changes may remain, its error matches ErrPartialRollback. If ctx ends first, it
+// returns the error of ctx, and closes the remaining connections, which rolls them back without that check.
+func (tx *Tx) RollbackContext(ctx context.Context) error {
+	if tx.ended {
+		return nil
 	}
+	tx.rollback(ctx, "")
+	if len(tx.partial) > 0 {
+		return tx.aborted("the program rolled it back", nil)
+	}
+	return ctx.Err()
+}
+
+func (tx *Tx) rollback(ctx context.Context, reason string) {
+	// No commit was requested, so the branches may be rolled back even if the store is unreachable.
+	tx.endBranches(ctx, Aborted)
+	tx.abort(ctx, reason)
 }
 
 func (tx *Tx) fail(database string, cause error) error {
 	reason := database + ": " + cause.Error()
-	tx.rollback(reason)
+	tx.rollback(context.Background(), reason)
 	return tx.aborted(reason, cause)
 }
 
 func (tx *Tx) aborted(reason string, cause error) error {
 	message := fmt.Sprintf("transaction %s was aborted: %s", tx.id, reason)
+	if len(tx.partial) > 0 {
+		message += "; changes may remain in " + strings.Join(tx.partial, " and ")
+		return &Error{Code: CodeDataLoss, Message: message, MayHaveHappened: true, kind: ErrPartialRollback, cause: cause}
+	}
 	return &Error{Code: CodeAborted, Message: message, kind: ErrAborted, cause: cause}
 }
 
 // abort returns the recorded decision, which is a commit if an earlier request has decided so.
-func (tx *Tx) abort(reason string) (decided decision) {
+func (tx *Tx) abort(ctx context.Context, reason string) (decided decision) {
 	body := object{"id": tx.id, "attempt": tx.attempt, "why": fmt.Sprintf("%.200s", reason)}
-	if tx.client.call(context.Background(), repeatable, "dtx/abort", body, &decided) != nil {
+	if tx.client.call(ctx, repeatable, "dtx/abort", body, &decided) != nil {
 		return decision{}
 	}
 	return decided
 }
 
-// endBranches does not use the caller's context, because an unfinished branch keeps its rows locked.
-func (tx *Tx) endBranches(outcome Outcome) {
+func (tx *Tx) endBranches(ctx context.Context, outcome Outcome) {
 	tx.ended = true
 	for _, name := range sortedKeys(tx.databases) {
 		database := tx.databases[name]
-		ctx, cancel := context.WithTimeout(context.Background(), tx.limit)
-		if !(outcome == Committed && database.Commit(ctx) == nil || outcome == Aborted && database.Rollback(ctx) == nil) {
+		ctx, cancel := context.WithTimeout(ctx, tx.limit)
+		err := ErrOutcomeUnknown
+		if outcome == Committed {
+			err = database.Commit(ctx)
+		} else if outcome == Aborted {
+			err = database.Rollback(ctx)
+		}
+		if errors.Is(err, ErrPartialRollback) {
+			tx.partial = append(tx.partial, name)
+		} else if err != nil {
 			tx.pending = append(tx.pending, name)
 			database.Abandon()
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,7 +26,11 @@ type Watcher struct {
 	keys         object
 	nextRevision int64
 	stream       *stream // Nil while the watcher is disconnected.
+	createdAt    int64   // The member's revision when the stream was opened.
 	events       []Event
+	forwarding   sync.Once
+	channel      chan Event
+	failure      atomic.Pointer[Error]
 }
 
 type watchResponse struct {
@@ -49,12 +55,17 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix string, fromRevision in
 	return c.watch(ctx, keyRange(prefix, true), fromRevision)
 }
 
-func (c *Client) watch(ctx context.Context, keys object, fromRevision int64) (*Watcher, error) {
-	w := &Watcher{client: c, keys: keys, nextRevision: fromRevision}
+func (c *Client) newWatcher(ctx context.Context, keys object, fromRevision int64) *Watcher {
+	w := &Watcher{client: c, keys: keys, nextRevision: fromRevision, channel: make(chan Event)}
 	w.ctx, w.cancel = context.WithCancel(ctx)
+	return w
+}
+
+func (c *Client) watch(ctx context.Context, keys object, fromRevision int64) (*Watcher, error) {
+	w := c.newWatcher(ctx, keys, fromRevision)
 	// The stream outlives the timeout, so the timeout cannot be part of its context.
 	timeout := time.AfterFunc(c.timeout, w.cancel)
-	err := c.retry(w.ctx, repeatable, w.connect)
+	err := w.connect()
 	if !timeout.Stop() {
 		err = &Error{Code: CodeDeadlineExceeded, Message: "timed out: no member started the watch"}
 	}
@@ -68,15 +79,28 @@ func (c *Client) watch(ctx context.Context, keys object, fromRevision int64) (*W
 // Next blocks until the next event, however long no member is reachable. If history is missing, the error matches
 // ErrCompacted. After Close, it matches context.Canceled.
 func (w *Watcher) Next() (Event, error) {
-	for len(w.events) == 0 {
-		if err := w.read(); err != nil {
-			return Event{}, err
-		}
+	if err := w.awaitEvents(); err != nil {
+		return Event{}, err
 	}
 	event := w.events[0]
 	w.events = w.events[1:]
 	return event, nil
 }
+
+// Events returns the events as a channel, for use in select. The channel is closed when the watch ends, and Err then
+// gives the reason. After the first call, do not call Next.
+func (w *Watcher) Events() <-chan Event {
+	w.forwarding.Do(func() {
+		go func() {
+			defer close(w.channel)
+			w.failure.Store(w.forward())
+		}()
+	})
+	return w.channel
+}
+
+// Err returns why the channel of Events was closed, or nil while it is open.
+func (w *Watcher) Err() error { return w.failure.Load().orNil() }
 
 // Close ends the watch.
 func (w *Watcher) Close() error {
@@ -84,40 +108,68 @@ func (w *Watcher) Close() error {
 	return nil
 }
 
-func (w *Watcher) connect(m *member) *Error {
-	header, err := w.client.header(w.ctx)
-	if err != nil {
-		return err
+func (w *Watcher) forward() *Error {
+	for {
+		if err := w.awaitEvents(); err != nil {
+			return err
+		}
+		select {
+		case w.channel <- w.events[0]:
+			w.events = w.events[1:]
+			continue
+		case <-w.ctx.Done():
+		case <-w.client.closed.Done():
+		}
+		return w.client.interruption(w.ctx)
 	}
-	header.Set("Grpc-Metadata-Hasleader", "true") // A member without a leader ends the watch instead of staying silent.
-	w.keys["start_revision"], w.keys["progress_notify"] = w.nextRevision, true
-	w.stream, err = w.client.open(w.ctx, m, request{"watch", object{"create_request": w.keys}, header}, true)
-	if err != nil {
-		return err
-	}
-	created, err := w.receive()
-	if err == nil && w.nextRevision == 0 {
-		w.nextRevision = created.Header.Revision + 1
-	}
-	return err
 }
 
-func (w *Watcher) read() *Error {
-	if w.stream == nil {
-		if err := w.client.retry(w.ctx, repeatable, w.connect); err != nil {
+// awaitEvents reads and reconnects until there is an event.
+func (w *Watcher) awaitEvents() *Error {
+	var pauses backoff
+	for len(w.events) == 0 {
+		if w.stream == nil {
+			if err := w.connect(); err != nil {
+				return err
+			}
+		}
+		switch err := w.read(); {
+		case err == nil:
+			pauses.reset()
+		case err.Code == CodeOutOfRange || err.Code == CodePermissionDenied:
 			return err
+		default:
+			w.client.sleep(w.ctx, pauses.next())
 		}
 	}
-	m := w.stream.member
-	response, err := w.receive()
-	if err != nil {
-		if err.Code == CodeOutOfRange || err.Code == CodePermissionDenied {
+	return nil
+}
+
+func (w *Watcher) connect() *Error {
+	c := w.client
+	w.keys["start_revision"], w.keys["progress_notify"] = w.nextRevision, true
+	r := c.newRequest(longPoll, "watch", object{"create_request": w.keys})
+	return c.retry(w.ctx, r, func() (err *Error) {
+		if r.token, err = c.authToken(w.ctx, r, c.space); err != nil {
 			return err
 		}
-		if w.client.sleep(w.ctx, backoffStep) && err.unanswered() {
-			w.client.failOver(m)
+		if w.stream, err = c.open(w.ctx, nil, r); err != nil {
+			return err
 		}
-		return nil
+		created, err := w.receive()
+		w.createdAt = created.Header.Revision
+		if err == nil && w.nextRevision == 0 {
+			w.nextRevision = w.createdAt + 1
+		}
+		return err
+	})
+}
+
+// read processes one message of the open stream.
+func (w *Watcher) read() *Error {
+	response, err := w.receive()
+	if err != nil {
+		return err
 	}
 	seen := response.Header.Revision // A response without events reports progress.
 	for _, event := range response.Events {
@@ -137,14 +189,29 @@ func (w *Watcher) receive() (response watchResponse, err *Error) {
 	case response.CompactRevision != 0:
 		message := fmt.Sprintf("the history before revision %d was compacted", response.CompactRevision)
 		err = newError(CodeOutOfRange, message).as(ErrCompacted)
-	case strings.Contains(response.CancelReason, "permission denied"):
-		err = newError(CodePermissionDenied, response.CancelReason)
 	case response.Canceled:
-		err = newError(CodeCanceled, response.CancelReason)
+		err = w.refusal(response.CancelReason)
 	default:
 		return response, nil
 	}
 	w.stream.close()
 	w.stream = nil
 	return response, err
+}
+
+// refusal decodes a reason of the form "rpc error: code = NAME desc = ...".
+func (w *Watcher) refusal(reason string) *Error {
+	err := newError(CodeCanceled, reason)
+	switch name, _, _ := strings.Cut(strings.TrimPrefix(reason, "rpc error: code = "), " "); name {
+	case "Unauthenticated":
+		err.Code, err.reason = CodeUnauthenticated, reasonStaleLogin
+	case "InvalidArgument":
+		err.Code, err.reason = CodeInvalidArgument, reasonStaleLogin
+	case "PermissionDenied":
+		err.Code = CodePermissionDenied
+	case "Unavailable":
+		err.Code = CodeUnavailable
+		w.client.pool.failOver(w.stream.conn)
+	}
+	return err
 }

@@ -129,8 +129,13 @@ func sell(id string, row, amount int64, key, lock, end string) (any, error) {
 	for _, token := range tokens(lock) {
 		tx.Fence(token)
 	}
-	if end == "rollback" {
-		return tx.ID(), nil
+	if strings.HasPrefix(end, "own-commit") {
+		must(orders.ExecContext(ctx, "COMMIT"))
+	} else if strings.HasPrefix(end, "myisam") {
+		must(stock.ExecContext(ctx, "INSERT INTO notes VALUES (?)", row))
+	}
+	if strings.HasSuffix(end, "rollback") {
+		return tx.ID(), tx.RollbackContext(ctx)
 	}
 	return tx.ID(), tx.Commit(ctx)
 }
@@ -187,11 +192,11 @@ func run(command string, a []string) (result any, err error) {
 		watcher, err = client.WatchPrefix(ctx, a[0], number(a[1]))
 		return "", err
 	case "next":
-		event, err := watcher.Next()
-		if event.Deleted {
-			event.Value = []byte("-")
+		event, open := <-watcher.Events()
+		if !open {
+			return nil, watcher.Err()
 		}
-		return fmt.Sprintf("%s %s %d", event.Key, event.Value, event.Revision), err
+		return fmt.Sprint(describe(event), " ", event.Revision), nil
 	case "sign-in":
 		return "", client.SignIn(ctx, a[0], a[1], a[2])
 	case "transfer":
@@ -213,10 +218,13 @@ func run(command string, a []string) (result any, err error) {
 	case "bench":
 		return bench(a[0], number(a[1]), number(a[2])), nil
 	}
-	panic("unknown command " + command)
+	return runRecipe(command, a)
 }
 
 func kindOf(err error) string {
+	if errors.Is(err, quorate.ErrPartialRollback) { // It also matches ErrOutcomeUnknown.
+		return "partial"
+	}
 	for kind, target := range kinds {
 		if errors.Is(err, target) {
 			return kind

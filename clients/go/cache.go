@@ -1,0 +1,139 @@
+package quorate
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+const cachePageSize = 1000
+
+// Cache is a local copy of the keys with a prefix, as they were at one revision. It is safe for concurrent use.
+type Cache struct {
+	client   *Client
+	prefix   string
+	onChange func(Event)
+	calls    callQueue
+	stop     func() error
+	current  atomic.Bool
+	listed   bool // Only the background goroutine uses it.
+
+	mu       sync.RWMutex // The background goroutine is the only writer, so it reads without the mutex.
+	items    map[string]KeyValue
+	revision int64
+}
+
+// Cache waits until it has listed a prefix, and then follows the changes until Close. After the start, ctx has no
+// effect. If onChange is not nil, another goroutine calls it for each initial key and then for each change, in order.
+func (c *Client) Cache(ctx context.Context, prefix string, onChange func(Event)) (cache *Cache, err error) {
+	cache = &Cache{client: c, prefix: prefix, onChange: onChange, items: map[string]KeyValue{}}
+	if cache.stop, err = c.maintain(ctx, cache.follow, func() *Error { return nil }); err != nil {
+		return nil, err
+	}
+	return cache, nil
+}
+
+// Get returns a key, and whether it exists.
+func (c *Cache) Get(key string) (KeyValue, bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	item, found := c.items[key]
+	item.Value = copyOf(item.Value)
+	return item, found
+}
+
+// Items returns all keys, sorted, and the revision at which the store had exactly these.
+func (c *Cache) Items() (items []KeyValue, revision int64) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, key := range sortedKeys(c.items) {
+		items = append(items, KeyValue{key, copyOf(c.items[key].Value), c.items[key].ModRevision})
+	}
+	return items, c.revision
+}
+
+// Revision returns the revision that the cache has reached.
+func (c *Cache) Revision() int64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.revision
+}
+
+// Current reports whether the cache is connected and has caught up.
+func (c *Cache) Current() bool { return c.current.Load() }
+
+// Close stops the updates. It does not wait for a running call of onChange.
+func (c *Cache) Close() error { return c.stop() }
+
+// follow applies changes until its watch is disconnected.
+func (c *Cache) follow(ctx context.Context, ready func()) *Error {
+	if !c.listed {
+		if err := c.list(ctx); err != nil {
+			return err
+		}
+	}
+	w := c.client.newWatcher(ctx, keyRange(c.prefix, true), c.revision+1)
+	defer w.Close()
+	err := w.connect()
+	for ; err == nil; err = w.read() {
+		c.apply(ctx, w.events, w.nextRevision-1)
+		w.events = nil
+		// Old members report progress too rarely to show that the cache has caught up.
+		c.current.Store(c.revision >= w.createdAt || !w.stream.conn.heartbeats)
+		ready()
+	}
+	c.current.Store(false)
+	c.listed = err.kind != ErrCompacted
+	return err
+}
+
+// list reads all keys at one revision, and applies the differences.
+func (c *Cache) list(ctx context.Context) *Error {
+	var changes []Event
+	var revision int64
+	page, exists := keyRange(c.prefix, true), map[string]bool{}
+	for more := true; more; {
+		var response rangeResponse
+		page["limit"], page["revision"] = cachePageSize, revision
+		if err := c.client.do(ctx, c.client.newRequest(repeatable, "kv/range", page), &response); err != nil {
+			return err
+		}
+		if revision == 0 {
+			revision = response.Header.Revision
+		}
+		for _, item := range response.items() {
+			exists[item.Key], page["key"] = true, []byte(item.Key+"\x00")
+			if c.items[item.Key].ModRevision != item.ModRevision {
+				changes = append(changes, Event{Key: item.Key, Value: item.Value, Revision: item.ModRevision})
+			}
+		}
+		more = response.More
+	}
+	for _, key := range sortedKeys(c.items) {
+		if !exists[key] {
+			changes = append(changes, Event{Key: key, Deleted: true, Revision: revision})
+		}
+	}
+	c.apply(ctx, changes, revision)
+	return nil
+}
+
+func (c *Cache) apply(ctx context.Context, changes []Event, revision int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.revision = revision
+	for _, change := range changes {
+		if change.Deleted {
+			delete(c.items, change.Key)
+		} else {
+			c.items[change.Key] = KeyValue{change.Key, copyOf(change.Value), change.Revision}
+		}
+	}
+	if c.onChange != nil && len(changes) > 0 {
+		c.calls.add(func() {
+			for i := 0; i < len(changes) && ctx.Err() == nil; i++ {
+				c.onChange(changes[i])
+			}
+		})
+	}
+}

@@ -1,0 +1,71 @@
+package quorate
+
+import "context"
+
+// Mutex is a reusable lock, which any number of goroutines may share. Each acquisition has its own Lock, so a holder
+// that has lost the mutex cannot release it for its successor. It is not reentrant.
+type Mutex struct {
+	client  *Client
+	name    string
+	options []LockOption
+}
+
+// NewMutex returns a mutex without sending a request.
+func (c *Client) NewMutex(name string, options ...LockOption) *Mutex {
+	return &Mutex{c, name, append([]LockOption{}, options...)}
+}
+
+// Lock is like Client.Lock. Unless WithWait limits the wait, it joins the queue again after a transient failure.
+func (m *Mutex) Lock(ctx context.Context) (*Lock, error) {
+	l, err := m.lock(ctx, nil)
+	return l, err.orNil()
+}
+
+// Do runs f while it holds the mutex. The context of f ends with ctx, a loss of the lock, or Client.Close. If the lock
+// was lost, the error matches ErrLockLost. Otherwise Do returns the result of f.
+func (m *Mutex) Do(ctx context.Context, f func(context.Context, Token) error) (result error) {
+	ctx, leave := m.client.enter(ctx)
+	defer leave()
+	err := m.hold(ctx, Lost, func(ctx context.Context, l *Lock) *Error {
+		result = f(ctx, l.Token())
+		if loss := l.Err(); loss != nil {
+			result = loss
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return result
+}
+
+func (m *Mutex) lock(ctx context.Context, signal func(LockState)) (*Lock, *Error) {
+	var pauses backoff
+	for {
+		o := newLockOptions(m.name, m.options)
+		o.signal = signal
+		l, err := m.client.lock(ctx, m.name, o)
+		if err == nil || err.permanent() || err.kind != nil || o.wait != nil || m.client.closing.Err() != nil {
+			return l, err
+		}
+		if !m.client.sleep(ctx, pauses.next()) {
+			return nil, m.client.interruption(ctx)
+		}
+	}
+}
+
+// hold runs f under the lock, and cancels its context when the lock reaches the state stopAt or a later one.
+func (m *Mutex) hold(ctx context.Context, stopAt LockState, f func(context.Context, *Lock) *Error) *Error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l, err := m.lock(ctx, func(state LockState) {
+		if state >= stopAt {
+			cancel()
+		}
+	})
+	if err != nil {
+		return err
+	}
+	defer l.ReleaseContext(m.client.closing) // Close waits for all confirmations together.
+	return f(ctx, l)
+}
