@@ -1,19 +1,22 @@
 """Drives the Python library. drivers.py describes the commands."""
+import asyncio
 import concurrent.futures
 import contextlib
 import os
 import ssl
 import sys
+import threading
 import time
 
 import psycopg
 import pymysql
 
 import quorate
+import quorate.aio
 
 KINDS = {quorate.OutcomeUnknown: "unknown", quorate.Unavailable: "unavailable", quorate.Fenced: "fenced", quorate.LockBusy: "busy",
          quorate.Deadlock: "deadlock", quorate.LockLost: "lost", quorate.Compacted: "compacted", quorate.TransactionAborted: "aborted",
-         quorate.AlreadyCommitted: "committed"}
+         quorate.AlreadyCommitted: "committed", quorate.PartialRollback: "partial"}
 
 
 def setting(name):
@@ -24,14 +27,19 @@ def say(*words):
     os.write(1, (" ".join(map(str, words)).replace("\n", " ") + "\n").encode())
 
 
+def in_parallel(threads, function):
+    with concurrent.futures.ThreadPoolExecutor(int(threads)) as pool:
+        return list(pool.map(function, range(int(threads))))
+
+
 class Commands:
     def __init__(self):
         tls = ssl.create_default_context(cafile=setting("CA")) if setting("CA") else None
         if setting("CERT"):
             tls.load_cert_chain(setting("CERT"), setting("KEY"))
-        self.client = quorate.Client(setting("ENDPOINTS"), space=setting("SPACE"), user=setting("USER"), password=setting("PASSWORD"), tls=tls,
-                                     timeout=int(setting("TIMEOUT_MS")) / 1000)
-        self.locks = {}
+        self.aio = quorate.aio.Client(setting("ENDPOINTS"), space=setting("SPACE"), user=setting("USER"), password=setting("PASSWORD"), tls=tls,
+                                      timeout=int(setting("TIMEOUT_MS")) / 1000)
+        self.client, self.locks, self.is_closing = self.aio.blocking, {}, False
 
     def token(self, name):
         return None if name == "-" else self.locks[name].token
@@ -120,7 +128,11 @@ class Commands:
             sale.put(key, amount)
             if lock != "-":
                 sale.fence(self.token(lock))
-            if end == "rollback":
+            if end.startswith("own-commit"):
+                self.orders.commit()
+            if end.startswith("myisam"):
+                self.stock.cursor().execute("INSERT INTO notes VALUES (%s)", (int(row),))
+            if end.endswith("rollback"):
                 sale.rollback()
         return sale.id
 
@@ -135,8 +147,89 @@ class Commands:
                     count += 1
             return count
         end = time.monotonic() + int(seconds)
-        with concurrent.futures.ThreadPoolExecutor(int(threads)) as pool:
-            return sum(pool.map(acquire_repeatedly, range(int(threads))))
+        return sum(in_parallel(threads, acquire_repeatedly))
+
+    def close(self):
+        self.is_closing = True
+        self.client.close()
+
+    def parallel_get(self, key, threads):
+        in_parallel(threads, lambda _: self.client.get(key))
+
+    def lock_many(self, prefix, count, ttl):
+        for number in range(int(count)):
+            self.lock(f"{prefix}{number}", "exclusive", ttl, "-1")
+        return threading.active_count()
+
+    def lock_stuck(self, name, ttl):
+        lock = self.client.lock(name, ttl=int(ttl), on_change=lambda _: threading.Event().wait())
+        threading.Thread(target=lambda: lock.lost.wait() and say("event signalled"), daemon=True).start()
+
+    def lock_cancel(self, name, ttl, ms):
+        async def request():
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(int(ms) / 1000), self.aio.lock(name, ttl=int(ttl)):
+                    return "granted"
+            return "cancelled"
+        return asyncio.run(request())
+
+    def mutex(self, name, threads, times):
+        mutex = self.client.mutex(name)
+
+        @mutex
+        def increment():
+            item = self.client.get(name)
+            self.client.put(name, str(int(item.value) + 1 if item else 1), fence=mutex.token)
+        in_parallel(threads, lambda _: [increment() for _ in range(int(times))])
+
+    def mutex_hold(self, name, ttl, hold_ms):
+        mutex = self.client.mutex(name, ttl=int(ttl), max_hold=int(hold_ms) / 1000)
+        mutex.acquire()
+        mutex.grant.lost.wait()
+
+    def reenter(self, name):
+        mutex = self.client.mutex(name, reentrant=True)
+        with mutex as lock:
+            mutex.acquire()
+            mutex.release()
+            inside = self.client.holds(lock.token)
+        return f"{inside:d} {self.client.holds(lock.token):d}"
+
+    def lead(self, name, value, ttl):
+        def work(turn):
+            say("event leading", turn.token.number)
+            turn.stop.wait()
+            if self.is_closing:
+                self.client.put(name + "/last", value, fence=turn.token)
+            say("event stopped")
+        self.client.lead(name, value, work, ttl=int(ttl))
+
+    def observe(self, name):
+        def report():
+            for leader in self.client.observe(name):
+                say("event leader", leader.value if leader else "-")
+        threading.Thread(target=report, daemon=True).start()
+
+    def join(self, prefix, name, value, ttl):
+        self.group = self.client.group(prefix)
+        self.group.join(name, value, ttl=int(ttl))
+
+    def members(self):
+        return " ".join(f"{name}={value.decode()}" for name, value in self.group.members().items())
+
+    def cache(self, prefix):
+        self.copy = self.client.cache(prefix, on_change=lambda event: say("event change", event.key.decode(), (event.value or b"-").decode()))
+
+    def cached(self):
+        state, listing = "current" if self.copy.is_current else "stale", self.copy.listing()
+        return " ".join([state, str(listing.revision), *(f"{item.key.decode()}={item.value.decode()}" for item in listing.items)])
+
+    def once_per(self, name, period_ms, ttl, length):
+        def work(turn):
+            say("event run", round(turn.period_start * 1000), turn.token.number)
+            if length == "endless":
+                turn.stop.wait()
+        self.client.once_per(name, int(period_ms) / 1000, work, ttl=int(ttl))
 
 
 def main():

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""Tests what only the Python library has, such as its asyncio wrapper, and that the libraries carry the project's version."""
+"""Tests what only the Python library has, such as its client for asyncio, and that the libraries carry the project's version."""
 import asyncio
 import concurrent.futures
-import os
+import itertools
+import multiprocessing
 import pickle
 import re
 import sys
+import threading
 
 from harness.cluster import PATIENCE_SECONDS, ROOT, run, wait_for
 from harness.spaces import SpacesCluster
@@ -20,7 +22,7 @@ def raises(kind, function):
         function()
     except kind as error:
         return error
-    raise AssertionError(f"no {kind.__name__}")
+    raise AssertionError(f"no {kind}")
 
 
 def asyncio_tasks_lock_watch_and_withdraw_when_cancelled():
@@ -33,13 +35,16 @@ def asyncio_tasks_lock_watch_and_withdraw_when_cancelled():
                 await client.put("last", str(number), fence=lock.token)
 
         async with client.watch("last") as events:
+            (timeout,) = await asyncio.gather(asyncio.wait_for(anext(events), 0.01), return_exceptions=True)
+            assert isinstance(timeout, TimeoutError)
             async with client.lock("door", ttl=3600):
-                tasks = [asyncio.create_task(enter(number)) for number in range(40)]  # More than asyncio's default executor has threads.
-                await asyncio.to_thread(wait_for, "all waiters", lambda: waiters() == 40)
+                tasks = [asyncio.create_task(enter(number)) for number in range(200)]
+                await asyncio.to_thread(wait_for, "all waiters", lambda: waiters() == 200)
+                assert threading.active_count() < 10
                 tasks.pop().cancel()
-                await asyncio.to_thread(wait_for, "the withdrawal", lambda: waiters() == 39)
+                await asyncio.to_thread(wait_for, "the withdrawal", lambda: waiters() == 199)
             await asyncio.gather(*tasks)
-            assert sorted([int((await anext(events)).value) for _ in tasks]) == list(range(39))
+            assert sorted([int((await anext(events)).value) for _ in tasks]) == list(range(199))
         try:
             async with client.campaign("door", "ann") as lock:
                 assert (await client.next_leader("door")).value == "ann"
@@ -69,9 +74,11 @@ def any_bytes_are_keys_and_misuse_is_refused():
         assert client.get("never") is None
         error = pickle.loads(pickle.dumps(raises(quorate.Fenced, lambda: client.put("key", "", fence=quorate.Token("door", 1)))))
         assert (error.code, error.may_have_happened) == (quorate.Code.FAILED_PRECONDITION, False)
-        if (child := os.fork()) == 0:
-            os._exit("forked" not in str(raises(quorate.QuorateError, lambda: client.get("key"))))
-        assert os.waitpid(child, 0)[1] == 0
+        writes = (lambda fence: client.put("never", "", fence=fence), lambda fence: client.delete("b", fence=fence),
+                  lambda fence: client.compare_and_swap("never", 0, "", fence=fence))
+        for write, fence in itertools.product(writes, (0, 7, False, "", b"", "12", [0], [""], [None], quorate.Token("door", 0))):
+            raises((TypeError, quorate.QuorateError), lambda: write(fence))
+        assert client.get("never") is None and client.get("b")
         lock = client.lock("door", ttl=3600)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiter = pool.submit(client.lock, "door", ttl=3600)
@@ -79,6 +86,73 @@ def any_bytes_are_keys_and_misuse_is_refused():
             client.close()
         assert "closed" in str(waiter.exception()) and "waiters" not in cluster.call("locks/list")["locks"][0]
         assert lock.lost.wait(PATIENCE_SECONDS) and "closed" in str(raises(quorate.QuorateError, lambda: client.get("key")))
+
+
+def no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold():
+    def child():
+        assert lock.state is quorate.LockState.LOST and not mutex.acquire(blocking=False)
+        raises(quorate.LockLost, lock.release)
+        raises(RuntimeError, mutex.release)
+        raises(quorate.QuorateError, lambda: next(watch))
+        with client.lock("own") as own:
+            client.put("key", "child", fence=own.token)
+        for inherited in (watch, registration, client):
+            inherited.close()
+
+    with SpacesCluster(1) as cluster, quorate.Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as client:
+        cluster.wait_for_locks()
+        lock, mutex, watch = client.lock("door", ttl=3600), client.mutex("gate", ttl=3600, reentrant=True), client.watch("key")
+        with lock, mutex, client.register("parent", ttl=3600) as registration:
+            raises(RuntimeError, lock.__enter__)
+            process = multiprocessing.get_context("fork").Process(target=child)
+            process.start()
+            process.join(PATIENCE_SECONDS)
+            assert process.exitcode == 0 and next(watch).value == b"child"
+            assert client.holds(lock.token) and client.holds(mutex.token) and client.get("parent")
+        raises(RuntimeError, lock.__enter__)
+        released, broken = client.lock("door"), client.lock("window")
+        released.release()
+        raises(RuntimeError, released.__enter__)
+        cluster.call("locks/break", {"name": "window", "why": "a test"})
+        assert broken.lost.wait(PATIENCE_SECONDS) and raises(quorate.LockLost, broken.__enter__)
+        raises(TypeError, lambda: mutex(asyncio.sleep))
+
+
+def recipes_run_as_tasks_with_asyncio():
+    async def scenario(client):
+        async def work(turn):
+            try:
+                await turns.put(turn.token)
+                await asyncio.Event().wait()
+            finally:
+                await turns.put(await client.holds(turn.token))
+
+        turns, changes, mutex = asyncio.Queue(), asyncio.Queue(), client.mutex("gate", ttl=3600, reentrant=True)
+        async with client.group("workers/", on_change=changes.put_nowait) as group, client.register("workers/ann", "1", ttl=3600):
+            assert (await changes.get()).value == b"1" and group.members() == {"ann": b"1"}
+        assert await asyncio.wait_for(mutex.acquire(), PATIENCE_SECONDS)
+        async with mutex as lock:
+            assert not await client.mutex("gate").acquire(timeout=0)
+        await mutex.release()
+        assert not await client.holds(lock.token)
+
+        job = asyncio.create_task(client.once_per("job", 3600, work, ttl=3600))
+        token = await turns.get()
+        job.cancel()
+        await asyncio.wait([job])
+        assert await turns.get() is True and not await client.holds(token)
+
+        leading = asyncio.create_task(client.lead("door", "ann", work, ttl=3600))
+        assert await turns.get() == (await anext(client.observe("door"))).token
+        cluster.call("locks/break", {"name": "door", "why": "a test"})
+        assert await turns.get() is False and await client.holds(await turns.get())
+        await client.aclose()
+        await leading
+        assert turns.get_nowait() is True and "locks" not in cluster.call("locks/list")
+
+    with SpacesCluster(1) as cluster:
+        cluster.wait_for_locks()
+        asyncio.run(asyncio.wait_for(scenario(quorate.aio.Client(cluster.endpoints, timeout=PATIENCE_SECONDS)), PATIENCE_SECONDS))
 
 
 def the_libraries_and_the_chart_carry_the_version_of_the_project():
@@ -91,4 +165,5 @@ def the_libraries_and_the_chart_carry_the_version_of_the_project():
 
 if __name__ == "__main__":
     run([asyncio_tasks_lock_watch_and_withdraw_when_cancelled, any_bytes_are_keys_and_misuse_is_refused,
+         no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold, recipes_run_as_tasks_with_asyncio,
          the_libraries_and_the_chart_carry_the_version_of_the_project])

@@ -6,18 +6,21 @@
 
 `quorate.aio` has the same client for asyncio.
 """
+from ._cache import Cache, Group
 from ._client import Client
 from ._databases import Branch, Database, MariaDB, PostgreSQL
 from ._draft import Draft
-from ._errors import (AlreadyCommitted, Code, Compacted, Deadlock, Fenced, LockBusy, LockLost, OutcomeUnknown, QuorateError, TransactionAborted,
-                      Unavailable)
-from ._lock import Lock, LockState
+from ._errors import (AlreadyCommitted, Code, Compacted, Deadlock, Fenced, LockBusy, LockLost, OutcomeUnknown, PartialRollback, QuorateError,
+                      TransactionAborted, Unavailable)
+from ._lock import Lock, Mutex
+from ._recipes import Recipe, Registration, Turn
+from ._session import LockState
 from ._transaction import Outcome, Transaction
 from ._values import Event, KeyValue, Leader, Listing, Token
 from ._watch import Watch
 
 __all__ = [
-    "AlreadyCommitted", "Branch", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "KeyValue", "Leader", "Listing",
-    "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Outcome", "OutcomeUnknown", "PostgreSQL", "QuorateError", "Token", "Transaction",
-    "TransactionAborted", "Unavailable", "Watch",
+    "AlreadyCommitted", "Branch", "Cache", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "Group", "KeyValue",
+    "Leader", "Listing", "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Mutex", "Outcome", "OutcomeUnknown", "PartialRollback",
+    "PostgreSQL", "QuorateError", "Recipe", "Registration", "Token", "Transaction", "TransactionAborted", "Turn", "Unavailable", "Watch",
 ]

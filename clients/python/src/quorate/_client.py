@@ -1,37 +1,33 @@
 """The public methods of the client."""
 import math
 import os
-import secrets
 import ssl
 import threading
-from collections.abc import Callable, Mapping, Sequence
+import weakref
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
-from ._cluster import Cluster, Effect, Limit
+from ._cache import Cache, Group
+from ._cluster import Cluster
+from ._core import Core
 from ._databases import Database
 from ._draft import Draft, transact
-from ._lock import Lock, LockState, SessionPool
+from ._http import Endpoint
+from ._lock import Lock, Mutex, OnChange, thread_number
+from ._loop import Listener, call_soon, run
+from ._recipes import Job, Lead, OncePer, Recipe, Registration, Turn, running_recipe
+from ._tickets import LockOptions
 from ._transaction import Outcome, Transaction, outcome_of
-from ._values import (Data, Fence, Json, KeyValue, Leader, Listing, Token, decode_item, encode, fence_text, has_revision, key_range, revision_of,
-                      to_bytes, write_operation)
-from ._watch import Watch
+from ._values import Data, Event, Fence, Json, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
+from ._watch import Watch, WatchStream
 
 T = TypeVar("T")
-OnChange = Callable[[LockState], object] | None
-VACANCY_POLL_SECONDS = 0.2  # The server reports the end of a grant, but not the next grant.
-
-_this_thread = threading.local()
 
 
-def lock_request(name: str, wait: float | None, owner: str, shared: bool, permits: int | None) -> Json:
-    if shared and permits is not None:
-        raise ValueError("a lock is either shared or a semaphore")
-    request: Json = {"name": name, "owner": owner, "mode": "SHARED" if shared else "EXCLUSIVE"}
-    if permits is not None:
-        request |= {"mode": "SEMAPHORE", "places": permits}
-    if wait is not None and wait != math.inf:
-        request |= {"wait_ms": math.ceil(wait * 1000)} if wait > 0 else {"no_wait": True}
-    return request
+def _close_idle_connections(cores: dict[int, Core]) -> None:
+    if core := cores.get(os.getpid()):
+        core.cluster.pool.keeps_idle = False
+        call_soon(core.cluster.pool.close_idle)
 
 
 class Client:
@@ -49,10 +45,13 @@ class Client:
 
     def __init__(self, endpoints: str | Sequence[str], *, space: str = "", user: str = "", password: str = "", tls: ssl.SSLContext | None = None,
                  timeout: float = 5.0) -> None:
-        self._cluster = Cluster(endpoints.split(",") if isinstance(endpoints, str) else endpoints, space, tls, timeout)
-        self._sessions = SessionPool(self._cluster)
-        if user:
-            self._cluster.set_login(space, user, password)
+        if not endpoints:
+            raise ValueError("a client needs at least one endpoint")
+        self._endpoints = [Endpoint(address.strip(), tls) for address in (endpoints.split(",") if isinstance(endpoints, str) else endpoints)]
+        self._space, self._timeout = space, timeout
+        self._credentials: dict[str, Json] = {space: {"name": user, "password": password}} if user else {}
+        self._cores: dict[int, Core] = {}  # By process id.
+        weakref.finalize(self, _close_idle_connections, self._cores).atexit = False
 
     def __enter__(self) -> "Client":
         return self
@@ -61,8 +60,43 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Cancels open requests and watches. Locks that are still held are lost, and end with their TTL."""
-        self._cluster.close()
+        """Withdraws waiters, closes the recipes, and cancels open requests and watches.
+
+        Other locks that are still held are lost, and end with their TTL, because their holders may still be running.
+        """
+        run(self._core().close(wait=not self._is_own_recipe_calling()))
+
+    # Recipes
+
+    def mutex(self, name: str, *, ttl: int = 10, owner: str = "", reentrant: bool = False, max_hold: float = math.inf) -> Mutex:
+        """Returns a reusable lock, without acquiring it. After `max_hold` seconds, a grant is lost, and is released soon afterwards."""
+        return Mutex(lambda: self._core().tickets, LockOptions(name, ttl, owner, max_hold=max_hold), reentrant)
+
+    def lead(self, name: str, value: str, function: Callable[[Turn], object], *, ttl: int = 10) -> Recipe:
+        """Runs `function` on another thread whenever this process leads. It should return when Turn.stop is set, and resigns by returning."""
+        return Lead(self._core(), LockOptions(name, ttl, value), Job(function))._start_blocking(None)
+
+    def observe(self, name: str) -> Iterator[Leader | None]:
+        """Yields the leader, or None for a vacancy, and then each change until the client is closed. A short-lived state may be skipped."""
+        state: list[Leader | None] = []
+        while state := run(self._core().observe(name, state)):
+            yield state[0]
+
+    def once_per(self, name: str, period: float, function: Callable[[Turn], object], *, ttl: int = 10) -> Recipe:
+        """Runs `function` on another thread in each period of that many seconds, unless another process has claimed the period."""
+        return OncePer(self._core(), LockOptions(name, ttl), Job(function), period)._start_blocking(None)
+
+    def register(self, key: Data, value: Data = b"", *, ttl: int = 10, timeout: float = math.inf) -> Registration:
+        """Writes a key, and keeps it until the registration is closed, or for at most `ttl` seconds after this process dies."""
+        return Registration(self._core(), key, value, ttl)._start_blocking(timeout)
+
+    def cache(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None, timeout: float = math.inf) -> Cache:
+        """Lists the keys with the prefix, and keeps that copy current. `on_change` gets the later changes, on another thread."""
+        return Cache(self._core(), prefix, Listener(on_change) if on_change else None)._start_blocking(timeout)
+
+    def group(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None, timeout: float = math.inf) -> Group:
+        """Like cache(), for keys that processes register."""
+        return Group(self._core(), prefix, Listener(on_change) if on_change else None)._start_blocking(timeout)
 
     # Locks
 
@@ -76,11 +110,11 @@ class Client:
             owner: Describes the holder to operators, in at most 256 bytes.
             shared: Take the lock as one of any number of readers.
             permits: Take one permit of a semaphore that has this many. All concurrent users must pass the same number.
-            on_change: Called with IN_DOUBT, HELD again, or LOST. Keep it short, because its thread also renews the lock.
+            on_change: Called with IN_DOUBT, HELD again, or LOST, on a thread of its own.
             detect_deadlocks: Attribute the lock to the calling thread. Pass False if another thread will release it.
         """
-        request = {**lock_request(name, wait, owner, shared, permits), "thread": self._thread_number() if detect_deadlocks else 0}
-        return Lock(self._cluster, self._sessions, request, ttl, on_change, threading.Event())
+        options = LockOptions(name, ttl, owner, shared, permits)
+        return Lock(self._core().tickets, options, math.inf if wait is None else wait, on_change, thread_number() if detect_deadlocks else 0)
 
     def campaign(self, name: str, value: str, *, ttl: int = 10, wait: float | None = None, on_change: OnChange = None,
                  detect_deadlocks: bool = True) -> Lock:
@@ -89,46 +123,43 @@ class Client:
 
     def leader(self, name: str) -> Leader | None:
         """Returns the current leader of the election, or None."""
-        return self._holder(name, self._cluster.limit())[0]
+        return run(self._core().leader(name))
 
     def next_leader(self, name: str, after: Leader | None = None, *, timeout: float = math.inf) -> Leader:
         """Waits for a leader that was elected after `after`, or for any leader. A short-lived leader may be skipped."""
-        return self._next_leader(name, after, Limit(Limit.after(timeout).deadline, is_long_poll=True))
+        return run(self._core().next_leader(name, after, timeout))
 
     def guard(self, lock: str, prefix: Data) -> None:
         """Makes every further write to a key with the prefix need a valid token of the lock."""
-        self._cluster.call("locks/guard", {"name": lock, "prefix": encode(prefix)}, Effect.DEDUPLICATED, self._cluster.limit())
+        run(self._core().guard(lock, prefix))
 
     def holds(self, token: Token) -> bool:
         """Asks the cluster whether the token still holds its lock. False is final, whereas True may be outdated at once."""
-        return bool(self._read("locks/check", {"name": token.lock, "token": token.number}).get("holds"))
+        return run(self._core().holds(token))
 
     # Keys
 
     def get(self, key: Data) -> KeyValue | None:
-        items = self._read("kv/range", key_range(key, False)).get("kvs")
-        return decode_item(items[0]) if items else None
+        return run(self._core().get(key))
 
     def get_prefix(self, prefix: Data) -> Listing:
-        response = self._read("kv/range", key_range(prefix, True))
-        return Listing([decode_item(item) for item in response.get("kvs", ())], revision_of(response))
+        return decode_listing(run(self._core().cluster.call("kv/range", key_range(prefix, True))))
 
     def put(self, key: Data, value: Data, *, fence: Fence = None) -> int:
         """Writes a key, and returns its new mod revision. Raises Fenced if a token in `fence` is stale."""
-        return revision_of(self._write("kv/put", {"key": encode(key), "value": encode(value)}, fence))
+        return run(self._core().put(key, value, fence_text(fence)))
 
     def delete(self, key: Data, *, fence: Fence = None) -> bool:
         """Deletes a key, and returns whether it existed."""
-        return "deleted" in self._write("kv/deleterange", key_range(key, False), fence)
+        return run(self._core().delete(key, fence_text(fence)))
 
     def compare_and_swap(self, key: Data, mod_revision: int, value: Data, *, fence: Fence = None) -> bool:
         """Writes a key only if it has this mod revision, and returns whether it did. Zero means that the key must not exist."""
-        body = {"compare": [has_revision(key, mod_revision)], "success": [write_operation(key, to_bytes(value))]}
-        return bool(self._write("kv/txn", body, fence).get("succeeded"))
+        return run(self._core().compare_and_swap(key, mod_revision, value, fence_text(fence)))
 
     def watch(self, key: Data, *, prefix: bool = False, from_revision: int = 0) -> Watch:
         """Starts to watch a key or a prefix. By default, the watch reports the changes after this call."""
-        return Watch(self._cluster, key_range(key, prefix), from_revision)
+        return Watch(WatchStream(self._core().cluster, key_range(key, prefix), from_revision))
 
     # Transactions
 
@@ -138,12 +169,11 @@ class Client:
         If a key that it read has changed, `function` runs again, so it should have no other effects. If it raises an exception, nothing is
         written. Raises TransactionAborted if conflicts use up the timeout.
         """
-        return transact(self._cluster, function, Limit.after(timeout))
+        return transact(self._core().cluster, function, timeout, threading.Event())
 
     def sign_in(self, space: str, user: str, password: str) -> None:
         """Logs in to another space, for that space's keys in transact()."""
-        self._cluster.set_login(space, user, password)
-        self._cluster.auth_token(space, self._cluster.limit())
+        run(self._core().cluster.sign_in(space, user, password))
 
     def begin(self, databases: Mapping[str, Database], *, id: str | None = None, limit: float = 30.0) -> Transaction:
         """Starts a transaction in each database. Then run statements on the connections, but do not commit or roll back there.
@@ -153,41 +183,19 @@ class Client:
             id: Milliseconds since 1970, a dash, and 1 to 22 letters or digits. An id commits at most once, and then raises AlreadyCommitted.
             limit: The seconds after which recovery may abort the transaction.
         """
-        return Transaction(self._cluster, databases, id, limit)
+        return Transaction(self._core().cluster, databases, id, limit)
 
     def outcome(self, transaction_id: str) -> Outcome:
         """Returns the outcome of a transaction that begin() started. The store keeps outcomes for a day."""
-        return outcome_of(self._read("dtx/get", {"id": transaction_id}))
+        return outcome_of(run(self._core().cluster.call("dtx/get", {"id": transaction_id})))
 
-    def _read(self, path: str, body: Json) -> Json:
-        return self._cluster.call(path, body, Effect.REPEATABLE, self._cluster.limit())
+    def _core(self) -> Core:
+        """A forked child gets connections and sessions of its own."""
+        process = os.getpid()
+        if process not in self._cores:
+            self._cores.setdefault(process, Core(Cluster(self._endpoints, self._space, self._timeout, self._credentials)))
+        return self._cores[process]
 
-    def _write(self, path: str, body: Json, fence: Fence) -> Json:
-        tokens = fence_text(fence)
-        return self._cluster.call(path, body, Effect.WRITE, self._cluster.limit(), {"quorate-fence": tokens} if tokens else None)
-
-    def _holder(self, name: str, limit: Limit) -> tuple[Leader | None, str]:
-        """Returns the leader and its ticket."""
-        if not name:
-            raise ValueError("an election needs a name")
-        for lock in self._cluster.call("locks/list", {"name": name, "tickets": 1}, Effect.REPEATABLE, limit).get("locks", ()):
-            for holder in lock.get("holders", ()):
-                return Leader(holder.get("owner", ""), Token(name, int(holder["token"]))), holder["ticket"]
-        return None, ""
-
-    def _next_leader(self, name: str, after: Leader | None, limit: Limit) -> Leader:
-        while True:
-            leader, ticket = self._holder(name, limit)
-            if leader is None:
-                limit.cancelled.wait(min(VACANCY_POLL_SECONDS, limit.remaining()))
-            elif after is None or leader.token.number > after.token.number:
-                return leader
-            else:
-                self._cluster.call("locks/await-end", {"name": name, "ticket": ticket}, Effect.REPEATABLE, limit)
-
-    @staticmethod
-    def _thread_number() -> int:
-        """Returns a random number that identifies the calling thread to all clients of this process."""
-        if not hasattr(_this_thread, "number"):
-            _this_thread.number = secrets.randbits(62) + 1
-        return int(_this_thread.number) + os.getpid()  # A forked child inherits the number.
+    def _is_own_recipe_calling(self) -> bool:
+        recipe = running_recipe.get()
+        return recipe is not None and recipe._core is self._core()

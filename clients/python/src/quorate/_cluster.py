@@ -1,27 +1,23 @@
 """Sends requests to whichever member works, logs in, and decides which failures are safe to retry."""
+import asyncio
+import contextlib
 import dataclasses
 import enum
-import functools
-import math
 import os
-import ssl
-import threading
 import time
 import urllib.parse
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
-from ._errors import Code, OutcomeUnknown, QuorateError, error_for
-from ._http import AttemptFailed, Connection, Member
-from ._values import Json, encode
+from ._errors import Code, OutcomeUnknown, QuorateError, Unavailable, client_closed, error_for
+from ._http import AttemptFailed, Connection, Endpoint
+from ._loop import Backoff, spawn
+from ._pool import ConnectionPool
+from ._values import Json
 
-T = TypeVar("T")
-SILENCE_SECONDS = 1.0  # A member that has answered nothing for this long is probed.
-PROBE_SECONDS = 2.0
-RESEND_SECONDS = 10.0
-SEND_SECONDS_MAX = 60.0
-BACKOFF_SECONDS, BACKOFF_SECONDS_MAX = 0.05, 1.0
-STALE_LOGIN_TEXTS = ("etcdserver: invalid auth token", "etcdserver: revision of auth store is old", "etcdserver: user name is empty")
+SILENCE_SECONDS, SILENCE_SECONDS_MAX = 2.5, 20.0
+SILENCE_SECONDS_OF_WRITE = 8.0
+SILENCE_SECONDS_WITHOUT_HEARTBEATS = 10.0
+LOGIN_SECONDS = 60.0
 
 
 class Effect(enum.Enum):
@@ -31,168 +27,172 @@ class Effect(enum.Enum):
 
 
 @dataclasses.dataclass
-class Limit:
-    """Ends a request at a deadline, by time.monotonic(), or when `cancelled` is set or the client is closed."""
-
-    deadline: float
-    cancelled: threading.Event = dataclasses.field(default_factory=threading.Event)
-    # A long poll is sent again periodically. Behind a load balancer, its own connection can be dead while probes succeed.
+class Request:
+    path: str
+    body: Json
+    effect: Effect = Effect.REPEATABLE
+    deadline: float | None = None  # By time.monotonic(). The default is the client's timeout.
+    headers: Mapping[str, str] = dataclasses.field(default_factory=dict)
     is_long_poll: bool = False
     survives_close: bool = False
+    login_space: str | None = None  # Set if the request is the login to this space.
+    renewal_attempt: int | None = None  # Set for a renewal, whose session does the retrying.
+    on_stream: Callable[[Connection, Json], None] | None = None  # Gets a stream's first message, and owns the connection unless it raises.
 
-    @staticmethod
-    def after(seconds: float) -> "Limit":
-        return Limit(time.monotonic() + seconds)
-
-    def remaining(self) -> float:
-        return self.deadline - time.monotonic()
-
-
-class _Resend(Exception):
-    """Starts the attempt again, without counting it as a failure of the member."""
+    # The progress of the request.
+    connection: Connection | None = None  # Set while an attempt is in flight.
+    uncertain: bool = False
+    last_failure: str = ""
+    silence_seconds: float = SILENCE_SECONDS
 
 
-@dataclasses.dataclass
-class _Login:
-    user: str
-    password: str = dataclasses.field(repr=False)
-    token: str | None = dataclasses.field(default=None, repr=False)  # Empty if authentication is disabled.
+def space_header(space: str) -> dict[str, str]:
+    return {"quorate-space": urllib.parse.quote(space, safe="")} if space else {}
 
 
 class Cluster:
-    """The members of one cluster, of which one is current. Thread-safe."""
+    """One process's access to a cluster. `credentials` has the body of the login for each space."""
 
-    def __init__(self, endpoints: Sequence[str], space: str, tls: ssl.SSLContext | None, timeout: float) -> None:
-        if not endpoints:
-            raise ValueError("a client needs at least one endpoint")
+    def __init__(self, endpoints: Sequence[Endpoint], space: str, timeout: float, credentials: dict[str, Json]) -> None:
         self.space, self.timeout = space, timeout
-        self.closed = threading.Event()
-        self._members = [Member(endpoint.strip(), tls) for endpoint in endpoints]
-        self.current = self._members[0]
-        self._logins: dict[str, _Login] = {}
+        self.pool = ConnectionPool(endpoints, space_header(space))
+        self.is_closed = False
+        self.on_close: set[Callable[[], None]] = set()
+        self._credentials = credentials
+        self._tokens: dict[str, str] = {}
+        self._logins: dict[str, asyncio.Task[None]] = {}
         self._process = os.getpid()
 
+    @property
+    def is_inherited(self) -> bool:
+        return os.getpid() != self._process
+
+    def check_process(self) -> None:
+        if self.is_inherited:
+            raise QuorateError(Code.FAILED_PRECONDITION, "a forked process cannot continue what its parent has started")
+
     def close(self) -> None:
-        self.closed.set()
-        for member in self._members:
-            member.close_idle_connections()
+        self.is_closed, self.pool.keeps_idle = True, False
+        self.pool.close_idle()
+        while self.on_close:
+            self.on_close.pop()()
 
-    def fail_over(self, member: Member) -> None:
-        """Sends further requests to the next member, unless another thread has already left `member`."""
-        if self.current is member:
-            self.current = self._members[(self._members.index(member) + 1) % len(self._members)]
+    async def call(self, path: str, body: Json, effect: Effect = Effect.REPEATABLE, deadline: float | None = None) -> Json:
+        return await self.send(Request(path, body, effect, deadline))
 
-    def limit(self, timeout: float | None = None) -> Limit:
-        return Limit.after(self.timeout if timeout is None else timeout)
+    async def send(self, request: Request) -> Json:
+        """Repeats the request until it succeeds, its deadline passes, or another attempt would be useless or unsafe."""
+        def interrupt() -> None:
+            if not limit.expired() and not request.survives_close:
+                limit.reschedule(0)
+        self.check_process()
+        if self.is_closed and not request.survives_close:
+            raise client_closed()
+        seconds = self.timeout if request.deadline is None else request.deadline - time.monotonic()
+        if seconds <= 0:
+            raise Unavailable(Code.DEADLINE_EXCEEDED, "timed out")
+        try:
+            async with asyncio.timeout(seconds) as limit:
+                self.on_close.add(interrupt)
+                return await self._retry(request)
+        except TimeoutError:
+            reason = self.pool.last_failure or request.last_failure or "no member answered"
+            if request.connection:
+                reason, request.uncertain = f"{request.connection.endpoint.address} did not answer", True
+                if not request.is_long_poll:
+                    self.pool.fail_over(request.connection.generation)
+            error = client_closed() if self.is_closed else error_for(Code.DEADLINE_EXCEEDED, "timed out: " + reason)
+        except QuorateError as refusal:
+            error = refusal
+        finally:
+            self.on_close.discard(interrupt)
+        if request.uncertain and request.effect is not Effect.REPEATABLE:
+            raise OutcomeUnknown(error.code, error.message) from error.__cause__
+        raise error
 
-    def call(self, path: str, body: Json, effect: Effect, limit: Limit, headers: Mapping[str, str] | None = None) -> Json:
-        return self.retry(effect, limit, lambda member: self.exchange(member, path, body, limit, {**self.headers(limit), **(headers or {})}))
-
-    def retry(self, effect: Effect, limit: Limit, attempt: Callable[[Member], T]) -> T:
-        """Calls `attempt` until it succeeds, `limit` ends, or another attempt would be useless or unsafe."""
-        if os.getpid() != self._process:
-            raise QuorateError(Code.FAILED_PRECONDITION, "a forked process must create its own client")
-        uncertain = logged_in_again = False
-        failures, last_reason = 0, ""
+    async def _retry(self, request: Request) -> Json:
+        backoff, logged_in_again = Backoff(), False
+        # Each part of a transaction across spaces carries the token for its own space.
+        spaces = [self.space, *(part["space"] for part in request.body.get("parts", ()))] if request.login_space is None else []
         while True:
-            member = self.current
+            tokens = {space: await self._auth_token(space) for space in spaces}
             try:
-                self._check(limit, last_reason, in_flight=False)
-                return attempt(member)
-            except _Resend:
-                continue
-            except QuorateError as error:  # The login failed, so this attempt was not sent.
-                if uncertain:
-                    raise OutcomeUnknown(error.code, error.message) from error
-                raise
+                return await self._attempt(request, tokens)
             except AttemptFailed as caught:
                 failure = caught
-            uncertain = uncertain or (failure.uncertain and effect is not Effect.REPEATABLE)
-            if not logged_in_again and self._logins and any(text in failure.message for text in STALE_LOGIN_TEXTS):
+            request.connection, request.last_failure = None, failure.message
+            request.uncertain = request.uncertain or failure.uncertain
+            if failure.reason == "STALE_LOGIN" and not logged_in_again and self._credentials:
                 logged_in_again = True
-                for login in list(self._logins.values()):
-                    login.token = None
+                self._tokens = {space: token for space, token in self._tokens.items() if token != tokens.get(space)}
                 continue
-            if failure.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
-                self.fail_over(member)
-            if failure.code != Code.UNAVAILABLE or (uncertain and effect is Effect.WRITE):
-                raise (OutcomeUnknown if uncertain else error_for)(failure.code, failure.message) from failure.__cause__
-            logged_in_again, last_reason = False, failure.message
-            failures += 1
-            rounds, rest = divmod(failures, len(self._members))
-            if rest == 0:
-                limit.cancelled.wait(min(BACKOFF_SECONDS * rounds, BACKOFF_SECONDS_MAX, limit.remaining()))
+            is_unsafe = request.uncertain and request.effect is Effect.WRITE
+            if failure.code != Code.UNAVAILABLE or is_unsafe or request.renewal_attempt is not None:
+                raise error_for(failure.code, failure.message, failure.reason) from failure.__cause__
+            logged_in_again = False
+            await backoff.pause()
 
-    def exchange(self, member: Member, path: str, body: Json, limit: Limit, headers: Mapping[str, str], probe: bool = True) -> Json:
-        """Makes one attempt of a request that has one response."""
-        connection, response = self.open(member, path, body, limit, headers, whole=True, probe=probe)
-        member.reuse(connection)
-        if self.closed.is_set():
-            member.close_idle_connections()
+    async def _attempt(self, request: Request, tokens: Mapping[str, str]) -> Json:
+        body, headers = request.body, {**space_header(self.space if request.login_space is None else request.login_space), **request.headers}
+        if tokens.get(self.space):
+            headers["Authorization"] = tokens[self.space]
+        if "parts" in body:
+            body = {**body, "parts": [{**part, "token": tokens[part["space"]]} for part in body["parts"]]}
+        if request.renewal_attempt is None:
+            connection = await self.pool.take(request.is_long_poll)
+        else:
+            connection = await self.pool.take_for_renewal(request.renewal_attempt)
+        request.connection = connection
+        self._limit_silence(request, connection)
+        try:
+            connection.send(request.path, body, headers)
+            response = await connection.receive(whole=request.on_stream is None)
+            if request.on_stream:
+                request.on_stream(connection, response)
+                request.connection = None
+                return response
+        except BaseException as error:
+            if isinstance(error, AttemptFailed) and error.code == Code.UNAVAILABLE:
+                self.pool.fail_over(connection.generation)
+            self.pool.put_back(connection)  # It is closed unless the response was read to its end.
+            raise
+        self.pool.put_back(connection)
         return response
 
-    def open(self, member: Member, path: str, body: Json, limit: Limit, headers: Mapping[str, str], *, whole: bool,
-             probe: bool = True) -> tuple[Connection, Json]:
-        """Sends a request, and returns its connection and the first message of its response."""
-        if probe and member is not self.current:  # The login has failed over.
-            raise _Resend()
-        timeout = min(max(limit.remaining(), 0.001), SEND_SECONDS_MAX)
-        connection = member.connect(timeout)
-        connection.while_waiting = functools.partial(self._keep_waiting, member, limit, time.monotonic() if probe else math.inf)
-        try:
-            connection.send(path, body, headers, timeout)
-            return connection, connection.receive(whole)
-        except BaseException:
-            connection.close()
-            raise
-
-    def _check(self, limit: Limit, reason: str, in_flight: bool) -> None:
-        if limit.cancelled.is_set() or (self.closed.is_set() and not limit.survives_close):
-            raise AttemptFailed(Code.CANCELLED, "the client is closed" if self.closed.is_set() else "the request was cancelled", in_flight)
-        if limit.remaining() <= 0:
-            raise AttemptFailed(Code.DEADLINE_EXCEEDED, "timed out" + (reason and ": " + reason), in_flight)
-
-    def _keep_waiting(self, member: Member, limit: Limit, sent_at: float) -> None:
-        """Ends the wait for a response at its limit, or if the member is stopped or unreachable."""
-        self._check(limit, f"{member.address} did not answer", in_flight=True)
-        now = time.monotonic()
-        if limit.is_long_poll and now >= sent_at + RESEND_SECONDS:
-            raise _Resend()
-        if now < max(sent_at, member.heard_at) + SILENCE_SECONDS:
-            return
-        probe_limit = dataclasses.replace(limit, deadline=min(limit.deadline, now + PROBE_SECONDS))
-        try:
-            self.exchange(member, "kv/range", {"key": encode(b"\0"), "serializable": True}, probe_limit, self._space_header(self.space), probe=False)
-        except AttemptFailed as failure:
-            if member.heard_at < now and failure.code != Code.CANCELLED:  # A refusal also shows that the member works.
-                raise AttemptFailed(Code.UNAVAILABLE, failure.message, True) from None
+    def _limit_silence(self, request: Request, connection: Connection) -> None:
+        async def tolerates_silence() -> bool:
+            if request.on_stream and not connection.has_heartbeats and request.connection is None:
+                return await self.pool.passes_probe(connection.endpoint)
+            self.pool.fail_over(connection.generation)
+            request.silence_seconds = min(2 * request.silence_seconds, SILENCE_SECONDS_MAX)
+            return request.effect is Effect.WRITE and time.monotonic() < sent_at + SILENCE_SECONDS_OF_WRITE
+        sent_at = time.monotonic()
+        connection.silence_seconds = request.silence_seconds if connection.has_heartbeats else SILENCE_SECONDS_WITHOUT_HEARTBEATS
+        connection.tolerates_silence = tolerates_silence
 
     # Login
 
-    def set_login(self, space: str, user: str, password: str) -> None:
-        self._logins[space] = _Login(user, password)
+    async def sign_in(self, space: str, user: str, password: str) -> None:
+        self._credentials[space] = {"name": user, "password": password}
+        self._tokens.pop(space, None)
+        await self._log_in(space, self.timeout)
 
-    def auth_token(self, space: str, limit: Limit) -> str:
-        """Returns the auth token for a space, and logs in if necessary. The result is empty if no login is needed."""
-        login = self._logins.get(space)
-        if login is None:
-            return ""
-        token = login.token
-        if token is None:
-            body = {"name": login.user, "password": login.password}
-            try:
-                token = self.retry(Effect.REPEATABLE, limit,
-                                   lambda member: self.exchange(member, "auth/authenticate", body, limit, self._space_header(space)))["token"]
-            except QuorateError as error:
-                if "authentication is not enabled" not in error.message:
-                    raise
-            login.token = token = token or ""
-        return token
+    async def _auth_token(self, space: str) -> str:
+        """The result is empty if no login is needed."""
+        while space in self._credentials and space not in self._tokens:
+            if space not in self._logins or self._logins[space].done():
+                self._logins[space] = spawn(self._log_in(space, LOGIN_SECONDS))
+            with contextlib.suppress(Unavailable):  # The request has its own deadline.
+                await asyncio.shield(self._logins[space])
+        return self._tokens.get(space, "")
 
-    def headers(self, limit: Limit) -> dict[str, str]:
-        token = self.auth_token(self.space, limit)
-        return {**self._space_header(self.space), **({"Authorization": token} if token else {})}
-
-    @staticmethod
-    def _space_header(space: str) -> dict[str, str]:
-        return {"quorate-space": urllib.parse.quote(space, safe="")} if space else {}
+    async def _log_in(self, space: str, timeout: float) -> None:
+        credentials, token = self._credentials[space], ""
+        try:
+            request = Request("auth/authenticate", credentials, deadline=time.monotonic() + timeout, login_space=space, survives_close=self.is_closed)
+            token = (await self.send(request)).get("token", "")
+        except QuorateError as error:
+            if error.code != Code.FAILED_PRECONDITION:  # That code means that authentication is disabled.
+                raise
+        if self._credentials[space] is credentials:
+            self._tokens[space] = token

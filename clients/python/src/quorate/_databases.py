@@ -4,6 +4,11 @@ import dataclasses
 import math
 from typing import Any, Protocol
 
+from ._errors import Code, PartialRollback
+
+POSTGRESQL_IDLE, POSTGRESQL_IN_TRANSACTION = 0, 2
+MARIADB_INCOMPLETE_ROLLBACK = 1196
+
 
 @dataclasses.dataclass(frozen=True)
 class Branch:
@@ -29,7 +34,7 @@ class Database(Protocol):
         """Commits the prepared branch."""
 
     def rollback(self) -> None:
-        """Rolls the branch back, whether or not it is prepared."""
+        """Rolls the branch back, whether or not it is prepared. Afterwards, it raises PartialRollback if changes may remain."""
 
     def abandon(self) -> None:
         """Closes the connection, and so leaves the branch to recovery."""
@@ -48,19 +53,21 @@ class PostgreSQL:
     def __init__(self, connection: Any) -> None:
         self._connection = connection
         self._name = ""
-        self._prepared = self._autocommit = False
+        self._prepared = self._autocommit = self._is_verified = False
 
     def start(self, branch: Branch) -> None:
-        if self._connection.info.transaction_status != 0:
+        if self._connection.info.transaction_status != POSTGRESQL_IDLE:
             raise RuntimeError("the connection is closed, or in a transaction of its own")
         self._name, self._prepared = "'" + branch.postgresql_name.replace("'", "''") + "'", False
+        self._is_verified = False
         # The driver must not send BEGIN, because COMMIT PREPARED cannot run inside a transaction.
         self._autocommit, self._connection.autocommit = self._connection.autocommit, True
         limit = math.ceil(branch.limit * 1000)
         try:
             # No database can detect a deadlock that spans two of them, so lock waits time out after half of the limit.
             _execute(self._connection, f"BEGIN {self._modes()}; SET LOCAL lock_timeout = {limit // 2 + 1}; SET LOCAL statement_timeout = {limit}; "
-                                       f"SET LOCAL idle_in_transaction_session_timeout = {limit}; SET LOCAL quorate.branch = {self._name}")
+                                       f"SET LOCAL idle_in_transaction_session_timeout = {limit}; SET LOCAL quorate.branch = {self._name}; "
+                                       f"SET quorate.committed = {self._name}")
         except Exception:
             with contextlib.suppress(Exception):
                 self.rollback()
@@ -68,7 +75,8 @@ class PostgreSQL:
 
     def prepare(self) -> None:
         # PREPARE TRANSACTION reports no error if the transaction has failed or ended. This query detects both.
-        if not _execute(self._connection, f"SELECT 1 WHERE current_setting('quorate.branch', true) = {self._name}"):
+        self._is_verified = self._names_branch("quorate.branch")
+        if not self._is_verified:
             raise RuntimeError("the program has ended the transaction itself")
         _execute(self._connection, f"PREPARE TRANSACTION {self._name}")
         self._prepared = True
@@ -77,10 +85,27 @@ class PostgreSQL:
         self._end(f"COMMIT PREPARED {self._name}")
 
     def rollback(self) -> None:
-        self._end(f"ROLLBACK PREPARED {self._name}" if self._prepared else "ROLLBACK")
+        if self._is_verified:
+            self._end(f"ROLLBACK PREPARED {self._name}" if self._prepared else "ROLLBACK")
+            return
+        connection = self._connection
+        if connection.closed == 1 and not getattr(connection, "broken", False):  # In psycopg 3, `with connection:` commits and closes.
+            raise PartialRollback(Code.DATA_LOSS, "the program has closed the connection, and may have committed before")
+        status = connection.info.transaction_status
+        # Even after the program's own rollback, its further statements were committed one by one.
+        has_ended = status == POSTGRESQL_IDLE or (status == POSTGRESQL_IN_TRANSACTION and not self._names_branch("quorate.branch"))
+        if status != POSTGRESQL_IDLE:
+            _execute(connection, "ROLLBACK")
+        has_ended = has_ended or self._names_branch("quorate.committed")  # This setting survives only a commit.
+        connection.autocommit = self._autocommit
+        if has_ended:
+            raise PartialRollback(Code.DATA_LOSS, "the program has ended the transaction itself")
 
     def abandon(self) -> None:
         self._connection.close()
+
+    def _names_branch(self, setting: str) -> bool:
+        return bool(_execute(self._connection, f"SELECT 1 WHERE current_setting('{setting}', true) = {self._name}"))
 
     def _modes(self) -> str:
         """Returns the modes that psycopg 3 would add to its own BEGIN. In autocommit mode, psycopg2 sets them for the session."""
@@ -120,11 +145,19 @@ class MariaDB:
         self._run(f"{self._RESTORE}; XA COMMIT {self._xid}")
 
     def rollback(self) -> None:
+        warned = self._has_warned()  # A deadlock has already rolled the transaction back.
         # The handler ignores errors, so that the rollback works in every XA state.
         self._run(f"DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; {self._RESTORE}; XA END {self._xid}; XA ROLLBACK {self._xid}")
+        if warned or self._has_warned():
+            raise PartialRollback(Code.DATA_LOSS, "tables without transactions were not rolled back")
 
     def abandon(self) -> None:
         self._connection.close()
+
+    def _has_warned(self) -> bool:
+        with contextlib.closing(self._connection.cursor()) as cursor:
+            cursor.execute("SHOW WARNINGS")
+            return any(row["Code" if isinstance(row, dict) else 1] == MARIADB_INCOMPLETE_ROLLBACK for row in cursor.fetchall())
 
     def _run(self, statements: str) -> None:
         _execute(self._connection, f"BEGIN NOT ATOMIC {statements}; END")

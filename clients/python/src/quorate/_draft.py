@@ -7,13 +7,14 @@ import collections
 import dataclasses
 import inspect
 import random
+import threading
 import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from ._cluster import Cluster, Effect, Limit
+from ._cluster import Cluster, Effect
 from ._errors import Code, QuorateError, TransactionAborted
-from ._http import Member
+from ._loop import run
 from ._values import (Data, Json, KeyValue, Token, decode_item, fence_text, has_revision, key_range, new_transaction_id, to_bytes,
                       write_operation)
 
@@ -43,9 +44,9 @@ class _SpaceDraft:
 class Draft:
     """One attempt of Client.transact(). Reads go to the cluster and see the draft's own writes, which are buffered. Not thread-safe."""
 
-    def __init__(self, cluster: Cluster, limit: Limit) -> None:
+    def __init__(self, cluster: Cluster, deadline: float, cancelled: threading.Event) -> None:
         """For use by Client only."""
-        self._cluster, self._limit = cluster, limit
+        self._cluster, self._deadline, self._cancelled = cluster, deadline, cancelled
         self._spaces: dict[str, _SpaceDraft] = collections.defaultdict(_SpaceDraft)
         self._failure: BaseException | None = None  # Prevents the commit, even if the function has caught it.
 
@@ -94,13 +95,11 @@ class Draft:
                        for name, draft in self._spaces.items()], new_transaction_id())
 
     def _run(self, parts: list[Json], commit_id: str) -> Json:
-        cluster, limit = self._cluster, self._limit
-
-        def attempt(member: Member) -> Json:
-            body = {"id": commit_id, "parts": [{**part, "token": cluster.auth_token(part["space"], limit)} for part in parts]}
-            return cluster.exchange(member, "dtx/run", body, limit, cluster.headers(limit))
+        effect = Effect.DEDUPLICATED if commit_id else Effect.REPEATABLE
         try:
-            response = cluster.retry(Effect.DEDUPLICATED if commit_id else Effect.REPEATABLE, limit, attempt)
+            if self._cancelled.is_set():
+                raise QuorateError(Code.CANCELLED, "the transaction was cancelled")
+            response = run(self._cluster.call("dtx/run", {"id": commit_id, "parts": parts}, effect, self._deadline))
             if not response.get("succeeded"):
                 raise _Conflict()
             if not commit_id and response["parts"][0].get("responses_lost"):
@@ -111,10 +110,10 @@ class Draft:
         return response
 
 
-def transact(cluster: Cluster, function: Callable[[Draft], T], limit: Limit) -> T:
-    pause = 0.0
+def transact(cluster: Cluster, function: Callable[[Draft], T], timeout: float, cancelled: threading.Event) -> T:
+    pause, deadline = 0.0, time.monotonic() + timeout
     while True:
-        started_at, draft = time.monotonic(), Draft(cluster, limit)
+        started_at, draft = time.monotonic(), Draft(cluster, deadline, cancelled)
         try:
             result = function(draft)
             if inspect.iscoroutine(result):
@@ -126,8 +125,8 @@ def transact(cluster: Cluster, function: Callable[[Draft], T], limit: Limit) -> 
             if conflict is not draft._failure:
                 raise  # The conflict belongs to an enclosing transaction.
         # An attempt's duration estimates how long a competing transaction takes.
-        elapsed = time.monotonic() - started_at
-        if limit.remaining() < 2 * elapsed:
+        elapsed, remaining = time.monotonic() - started_at, deadline - time.monotonic()
+        if remaining < 2 * elapsed:
             raise TransactionAborted(Code.ABORTED, "other clients changed the keys in every attempt")
-        pause = min(max(FIRST_PAUSE_FACTOR * elapsed, min(4 * pause, PAUSE_SECONDS_MAX)), limit.remaining() / 4)
-        limit.cancelled.wait(random.uniform(0, pause))
+        pause = min(max(FIRST_PAUSE_FACTOR * elapsed, min(4 * pause, PAUSE_SECONDS_MAX)), remaining / 4)
+        cancelled.wait(random.uniform(0, pause))

@@ -71,14 +71,28 @@ class TransactionAborted(QuorateError):
     """A transaction changed nothing, because of a conflict, a stale token or a database's failure."""
 
 
+class PartialRollback(QuorateError):
+    """A transaction was aborted, but some of its rows may remain. Do not repeat it before you have checked the database."""
+
+    may_have_happened = True
+
+
 class AlreadyCommitted(QuorateError):
     """A transaction with this id has committed before."""
 
 
-def error_for(code: Code, message: str) -> QuorateError:
+def client_closed() -> QuorateError:
+    return QuorateError(Code.CANCELLED, "the client is closed")
+
+
+def is_permanent(error: QuorateError) -> bool:
+    return error.code in (Code.INVALID_ARGUMENT, Code.PERMISSION_DENIED, Code.UNAUTHENTICATED)
+
+
+def error_for(code: Code, message: str, reason: str = "") -> QuorateError:
     """Returns the most specific exception for a failure that had no effect."""
     if code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
         return Unavailable(code, message)
-    if code == Code.FAILED_PRECONDITION and "quorate: fenced" in message:
+    if code == Code.FAILED_PRECONDITION and reason == "FENCED":
         return Fenced(code, message)
     return QuorateError(code, message)

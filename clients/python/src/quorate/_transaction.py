@@ -6,12 +6,14 @@ decision may end a branch. If the program dies, recovery (`quorate serve --datab
 import contextlib
 import enum
 import math
+import time
 from collections.abc import Callable, Mapping
 from types import TracebackType
 
-from ._cluster import Cluster, Effect, Limit
+from ._cluster import Cluster, Effect
 from ._databases import Branch, Database
-from ._errors import AlreadyCommitted, Code, OutcomeUnknown, QuorateError, TransactionAborted
+from ._errors import AlreadyCommitted, Code, OutcomeUnknown, PartialRollback, QuorateError, TransactionAborted
+from ._loop import run
 from ._values import Data, Json, Token, has_revision, new_transaction_id, to_bytes, write_operation
 
 REASON_CHARACTERS_MAX = 200
@@ -43,13 +45,13 @@ class Transaction:
         self.pending: list[str] = []
         self._cluster = cluster
         # By twice the limit, recovery has aborted an undecided transaction, and a working store would report that.
-        self._decision_limit = Limit.after(2 * limit)
+        self._decision_deadline = time.monotonic() + 2 * limit
         self._compares: list[Json] = []
         self._writes: dict[bytes, bytes | None] = {}
         self._started: dict[str, Database] = {}
         self._ended = False
         body = {"id": self.id, "databases": list(databases), "limit_ms": math.ceil(limit * 1000), "retry": bool(id)}
-        begun = cluster.call("dtx/begin", body, Effect.REPEATABLE, cluster.limit())
+        begun = run(cluster.call("dtx/begin", body))
         if outcome_of(begun) is Outcome.COMMITTED:
             raise AlreadyCommitted(Code.ALREADY_EXISTS, f"transaction {self.id} has committed before")
         self._reference = {"id": self.id, "attempt": begun.get("attempt", 0)}
@@ -83,6 +85,8 @@ class Transaction:
 
     def fence(self, token: Token) -> None:
         """Aborts the transaction unless the token holds its lock at the commit."""
+        if token.number <= 0:
+            raise ValueError("a token's number is positive")
         self.expect("\0quorate/fence/" + token.lock, token.number)
 
     def commit(self) -> None:
@@ -101,11 +105,16 @@ class Transaction:
             raise OutcomeUnknown(Code.UNAVAILABLE, f"the outcome of transaction {self.id} is unknown: {reason}")
 
     def rollback(self, reason: str = "") -> None:
-        """Aborts the transaction, and records `reason` for operators. Does nothing if the transaction has ended."""
+        """Aborts the transaction, and records `reason` for operators. Does nothing if the transaction has ended.
+
+        Like commit(), it raises PartialRollback if changes may remain in a database.
+        """
         if not self._ended:
             # No commit was requested, so the branches may be rolled back even if the store is unreachable.
-            self._end_branches(Outcome.ABORTED)
-            self._abort(reason)
+            try:
+                self._end_branches(Outcome.ABORTED)
+            finally:
+                self._abort(reason)
 
     def _check_open(self) -> None:
         if self._ended:
@@ -122,9 +131,9 @@ class Transaction:
 
     def _decide(self) -> tuple[Outcome, str]:
         body = {**self._reference, "compare": self._compares, "success": [write_operation(key, value) for key, value in self._writes.items()]}
-        limit = Limit(max(self._decision_limit.deadline, self._cluster.limit().deadline))
+        deadline = max(self._decision_deadline, time.monotonic() + self._cluster.timeout)
         try:
-            decided = self._cluster.call("dtx/decide", body, Effect.DEDUPLICATED, limit)
+            decided = run(self._cluster.call("dtx/decide", body, Effect.DEDUPLICATED, deadline))
         except QuorateError as error:
             return self._abort(error.message), error.message
         return outcome_of(decided), "a key has changed, or a token is stale" if decided.get("compares_failed") else "another client decided it"
@@ -133,17 +142,22 @@ class Transaction:
         """Returns the recorded outcome, which is a commit if an earlier request has decided so."""
         try:
             body = {**self._reference, "why": reason[:REASON_CHARACTERS_MAX]}
-            return outcome_of(self._cluster.call("dtx/abort", body, Effect.REPEATABLE, self._cluster.limit()))
+            return outcome_of(run(self._cluster.call("dtx/abort", body)))
         except QuorateError:
             return Outcome.UNKNOWN
 
     def _end_branches(self, outcome: Outcome) -> None:
-        self._ended = True
+        self._ended, remains = True, []
         for name, database in self._started.items():
             if outcome is not Outcome.UNKNOWN:
                 with contextlib.suppress(Exception):
-                    (database.commit if outcome is Outcome.COMMITTED else database.rollback)()
+                    try:
+                        (database.commit if outcome is Outcome.COMMITTED else database.rollback)()
+                    except PartialRollback as partial:
+                        remains.append(f"{name}: {partial}")
                     continue
             self.pending.append(name)
             with contextlib.suppress(Exception):
                 database.abandon()
+        if remains:
+            raise PartialRollback(Code.DATA_LOSS, f"transaction {self.id} was aborted, but changes may remain in " + "; ".join(remains))

@@ -76,6 +76,10 @@ def revision_of(response: Json) -> int:
     return int(response["header"]["revision"])
 
 
+def decode_listing(response: Json) -> Listing:
+    return Listing([decode_item(item) for item in response.get("kvs", ())], revision_of(response))
+
+
 def has_revision(key: Data, mod_revision: int) -> Json:
     return {"key": encode(key), "target": "MOD", "mod_revision": mod_revision}
 
@@ -88,7 +92,14 @@ def write_operation(key: Data, value: Data | None) -> Json:
 
 
 def fence_text(fence: Fence) -> str:
-    return str(fence) if isinstance(fence, Token) else ",".join(map(str, fence or ()))
+    if fence is None:
+        return ""
+    if isinstance(fence, str | bytes) or not isinstance(fence, Token | Iterable):
+        raise TypeError(f"a fence is a Token, such as lock.token, or several of them, and not {fence!r}")
+    tokens = [fence] if isinstance(fence, Token) else list(fence)
+    if not all(tokens):
+        raise TypeError(f"the fence {tokens!r} has an empty token")
+    return ",".join(map(str, tokens))
 
 
 def new_transaction_id() -> str:

@@ -1,15 +1,112 @@
-"""Watches keys, and resumes on another member without missing or repeating an event."""
+"""Watches keys, and resumes on another connection without missing or repeating an event."""
+import asyncio
 import collections
 import math
-import threading
+import re
+import weakref
 
-from ._cluster import STALE_LOGIN_TEXTS, Cluster, Effect
-from ._errors import Code, Compacted, QuorateError, error_for
-from ._http import AttemptFailed, Connection, Member
+from ._cluster import Cluster, Request
+from ._errors import Code, Compacted, error_for
+from ._http import AttemptFailed, Connection
+from ._loop import Backoff, call_soon, run, spawn
 from ._values import Event, Json, decode_item, revision_of
 
-RESUME_DELAY = 0.05
-REQUIRE_LEADER = {"Grpc-Metadata-Hasleader": "true"}  # A member without a leader ends the watch instead of staying silent.
+CODES_BY_NAME = {code.name.title().replace("_", ""): code for code in Code}
+
+
+def check_cancellation(message: Json) -> None:
+    if "compact_revision" in message:
+        raise Compacted(Code.OUT_OF_RANGE, f"the history before revision {message['compact_revision']} was compacted")
+    if message.get("canceled"):
+        reason = message.get("cancel_reason", "the watch was cancelled")
+        named = re.match(r"rpc error: code = (\w+)", reason)
+        code = CODES_BY_NAME.get(named[1] if named else "", Code.CANCELLED)
+        if code in (Code.UNAUTHENTICATED, Code.INVALID_ARGUMENT):
+            raise AttemptFailed(Code.UNAUTHENTICATED, reason, False, "STALE_LOGIN")
+        raise AttemptFailed(code, reason, False)
+
+
+class WatchStream:
+    """Reads only when asked to, so a slow application costs no memory. Any thread may create it, and take from `events`."""
+
+    def __init__(self, cluster: Cluster, keys: Json, from_revision: int) -> None:
+        self.cluster, self._keys, self.next_revision = cluster, keys, from_revision
+        self.events: collections.deque[Event] = collections.deque()
+        self.is_closed = False
+        self._connection: Connection | None = None
+        self._opened_at_revision = 0
+        self._reading: asyncio.Task[None] | None = None
+        self._backoff = Backoff()
+
+    def is_current(self) -> bool:
+        return self._connection is not None and (self.next_revision > self._opened_at_revision or not self._connection.has_heartbeats)
+
+    async def open(self, deadline: float | None = None) -> None:
+        body = {"create_request": {**self._keys, "start_revision": self.next_revision, "progress_notify": True}}
+        await self.cluster.send(Request("watch", body, deadline=deadline, is_long_poll=deadline is not None, on_stream=self._on_created))
+
+    async def step(self) -> list[Event]:
+        """Connects, reads one message, or notices a failure of the connection."""
+        connection = self._connection
+        if connection is None:
+            await self._backoff.pause()
+            await self.open(math.inf)
+            return []
+        try:
+            message = await connection.receive(whole=False)
+            check_cancellation(message)
+        except BaseException as failure:
+            self.disconnect()
+            if not isinstance(failure, AttemptFailed):
+                raise
+            if failure.code == Code.PERMISSION_DENIED:
+                raise error_for(failure.code, failure.message) from None
+            if failure.code == Code.UNAVAILABLE:
+                self.cluster.pool.fail_over(connection.generation)
+            return []
+        self._backoff, events = Backoff(), []
+        for event in message.get("events", ()):
+            item = decode_item(event["kv"])
+            events.append(Event(item.key, None if event.get("type") == "DELETE" else item.value, item.mod_revision))
+        # A message without events reports progress.
+        self.next_revision = max(self.next_revision, (events[-1].revision if events else revision_of(message)) + 1)
+        return events
+
+    async def wait_for_events(self) -> None:
+        """The reading goes on if this wait is cancelled, so no message is lost."""
+        self.cluster.check_process()
+        if self._reading is None or self._reading.done():
+            self._reading = spawn(self._read_events())
+        reading = self._reading
+        await asyncio.wait([reading])
+        if not self.is_closed:
+            reading.result()
+
+    def close(self) -> None:
+        """Any thread may call this."""
+        self.is_closed = True
+        if not self.cluster.is_inherited:
+            call_soon(self.disconnect)
+
+    def disconnect(self) -> None:
+        self.cluster.on_close.discard(self.disconnect)
+        if self.is_closed and self._reading:
+            self._reading.cancel()
+        if self._connection:
+            self._connection.close()
+            self._connection = None
+
+    async def _read_events(self) -> None:
+        while not self.events and not self.is_closed:
+            self.events.extend(await self.step())
+
+    def _on_created(self, connection: Connection, created: Json) -> None:
+        check_cancellation(created)
+        self._connection, self._opened_at_revision = connection, revision_of(created)
+        self.next_revision = self.next_revision or revision_of(created) + 1
+        self.cluster.on_close.add(self.disconnect)
+        if self.is_closed or self.cluster.is_closed:
+            self.disconnect()
 
 
 class Watch:
@@ -18,14 +115,11 @@ class Watch:
     One thread may iterate at a time. Any thread may call close(), which ends the iteration.
     """
 
-    def __init__(self, cluster: Cluster, keys: Json, from_revision: int) -> None:
+    def __init__(self, stream: WatchStream) -> None:
         """For use by Client only. Returns once the watch has started."""
-        self._cluster, self._keys, self._next_revision = cluster, keys, from_revision
-        self._events: collections.deque[Event] = collections.deque()
-        self._reading = threading.Lock()
-        self._limit = cluster.limit()
-        self._connection: Connection | None = cluster.retry(Effect.REPEATABLE, self._limit, self._open)
-        self._limit.deadline = math.inf
+        self._stream = stream
+        weakref.finalize(self, stream.close).atexit = False
+        run(stream.open())
 
     def __enter__(self) -> "Watch":
         return self
@@ -38,72 +132,11 @@ class Watch:
 
     def __next__(self) -> Event:
         """Blocks until the next event, however long no member is reachable. Raises Compacted if history is missing."""
-        with self._reading:
-            while not self._limit.cancelled.is_set():
-                if self._events:
-                    return self._events.popleft()
-                try:
-                    self._read()
-                except BaseException as error:
-                    self._disconnect()  # A message may have been read in part.
-                    if not (isinstance(error, QuorateError) and self._limit.cancelled.is_set()):
-                        raise
-            self._disconnect()
-            raise StopIteration
+        while not self._stream.is_closed:
+            if self._stream.events:
+                return self._stream.events.popleft()
+            run(self._stream.wait_for_events())
+        raise StopIteration
 
     def close(self) -> None:
-        self._limit.cancelled.set()
-        if self._reading.acquire(blocking=False):  # Otherwise the reading thread disconnects.
-            self._disconnect()
-            self._reading.release()
-
-    def _disconnect(self) -> None:
-        if self._connection is not None:
-            self._connection.close()
-            self._connection = None
-
-    def _open(self, member: Member) -> Connection:
-        body = {"create_request": {**self._keys, "start_revision": self._next_revision, "progress_notify": True}}
-        limit = self._limit
-        connection, created = self._cluster.open(member, "watch", body, limit, {**self._cluster.headers(limit), **REQUIRE_LEADER}, whole=False)
-        try:
-            self._check_cancellation(created)
-        except BaseException:
-            connection.close()
-            raise
-        self._next_revision = self._next_revision or revision_of(created) + 1
-        return connection
-
-    def _read(self) -> None:
-        if self._cluster.closed.is_set():
-            raise QuorateError(Code.CANCELLED, "the client is closed")
-        if self._connection is None:
-            self._connection = self._cluster.retry(Effect.REPEATABLE, self._limit, self._open)
-        try:
-            message = self._connection.receive(whole=False)
-            self._check_cancellation(message)
-        except AttemptFailed as failure:
-            if failure.code == Code.PERMISSION_DENIED:
-                raise error_for(failure.code, failure.message) from None
-            if failure.code == Code.UNAVAILABLE:
-                self._cluster.fail_over(self._connection.member)
-            self._disconnect()
-            self._limit.cancelled.wait(RESUME_DELAY)
-            return
-        events = []
-        for event in message.get("events", ()):
-            item = decode_item(event["kv"])
-            events.append(Event(item.key, None if event.get("type") == "DELETE" else item.value, item.mod_revision))
-        self._events.extend(events)
-        # A message without events reports progress.
-        self._next_revision = max(self._next_revision, (events[-1].revision if events else revision_of(message)) + 1)
-
-    @staticmethod
-    def _check_cancellation(message: Json) -> None:
-        if "compact_revision" in message:
-            raise Compacted(Code.OUT_OF_RANGE, f"the history before revision {message['compact_revision']} was compacted")
-        if message.get("canceled"):
-            reason = message.get("cancel_reason", "the watch was cancelled")
-            code = (Code.UNAUTHENTICATED if any(text in reason for text in STALE_LOGIN_TEXTS) else
-                    Code.PERMISSION_DENIED if "permission denied" in reason else Code.CANCELLED)
-            raise AttemptFailed(code, reason, False)
+        self._stream.close()

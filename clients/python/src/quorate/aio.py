@@ -1,4 +1,4 @@
-"""The client for asyncio. Each call runs the blocking client on a thread of its own, so a waiting lock delays no other call.
+"""The client for asyncio. A wait costs no thread, and locks are renewed even while the application's loop is busy.
 
     async with client.lock("billing") as lock:
         await client.put("billing/total", "12", fence=lock.token)
@@ -11,45 +11,104 @@ import contextlib
 import math
 import ssl
 import threading
-from collections.abc import AsyncIterator, Callable, Sequence
-from typing import TypeVar
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from typing import Any, TypeVar
 
-from . import _client, _lock
-from ._cluster import Limit
+from . import _client
+from ._cache import Cache, Group
 from ._draft import Draft, transact
-from ._errors import QuorateError
-from ._lock import LockState
-from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token
-from ._watch import Watch
+from ._errors import Code, Deadlock, LockBusy
+from ._lock import OnChange, end_block
+from ._loop import call_soon, in_thread, logger, run, run_async
+from ._recipes import Job, Lead, OncePer, Recipe, Registration, Turn, running_recipe
+from ._session import LockState
+from ._tickets import LockOptions, Ticket, Tickets
+from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
+from ._watch import WatchStream
 
-__all__ = ["Client", "Lock"]
+__all__ = ["Client", "Lock", "Mutex"]
 T = TypeVar("T")
+R = TypeVar("R", bound=Recipe)
 
 
-async def _in_thread(function: Callable[[], T], cancelled: threading.Event | None = None, undo: Callable[[T], object] | None = None) -> T:
-    """If the task is cancelled, sets `cancelled`, and passes a result that arrives anyway to `undo`."""
-    future: concurrent.futures.Future[T] = concurrent.futures.Future()
-    future.set_running_or_notify_cancel()
+def _on_this_loop(function: Callable[[T], object]) -> Callable[[T], None]:
+    def schedule(value: T) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(function, value)
+    loop = asyncio.get_running_loop()
+    return schedule
 
-    def run() -> None:
-        try:
-            future.set_result(function())
-        except BaseException as error:
-            future.set_exception(error)
 
-    def discard_result() -> None:
-        with contextlib.suppress(QuorateError):
-            if undo is not None and future.exception() is None:
-                undo(future.result())
-    threading.Thread(target=run, daemon=True).start()
+@contextlib.asynccontextmanager
+async def _running(recipe: R, timeout: float | None) -> AsyncIterator[R]:
     try:
-        return await asyncio.wrap_future(future)
-    except asyncio.CancelledError:
-        if cancelled is not None:
-            cancelled.set()
-        if undo is not None:  # The process waits for this thread, so that a cancelled request leaves its queue.
-            threading.Thread(target=discard_result, daemon=False).start()
-        raise
+        await run_async(recipe._start(timeout))
+        yield recipe
+    finally:
+        call_soon(recipe._cancel)  # This works even if the task is cancelled again.
+        await run_async(recipe._close(wait=True))
+
+
+class _TaskJob(Job):
+    """Runs the application's function as a task on the application's loop."""
+
+    def __init__(self, function: Callable[[Turn], Awaitable[object]]) -> None:
+        self._coroutine_function = function
+        self._task: asyncio.Task[None] | None = None
+        self._schedule: Callable[[Callable[[], object]], None] = _on_this_loop(lambda action: action())
+
+    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[None]:
+        async def call() -> None:
+            running_recipe.set(recipe)
+            try:
+                await self._coroutine_function(turn)
+            except Exception:
+                logger.exception("the function for %r failed", turn.token.lock)
+
+        def create_task() -> None:
+            self._task = asyncio.create_task(call())
+            self._task.add_done_callback(lambda _: done.set_result(None))
+        done: concurrent.futures.Future[None] = concurrent.futures.Future()
+        self._schedule(create_task)
+        return asyncio.wrap_future(done)
+
+    def cancel(self) -> None:
+        self._schedule(lambda: self._task and not self._task.cancelling() and self._task.cancel())
+
+
+class _Events:
+    """Unlike an asynchronous generator, this iterator survives the cancellation of a wait."""
+
+    def __init__(self, stream: WatchStream) -> None:
+        self._stream = stream
+
+    def __aiter__(self) -> "_Events":
+        return self
+
+    async def __anext__(self) -> Event:
+        while not self._stream.is_closed:
+            if self._stream.events:
+                return self._stream.events.popleft()
+            await run_async(self._stream.wait_for_events())
+        raise StopAsyncIteration
+
+    async def aclose(self) -> None:
+        self._stream.close()
+
+
+class _Leaders:
+    def __init__(self, client: _client.Client, name: str) -> None:
+        self._client, self._name = client, name
+        self._state: list[Leader | None] = []
+
+    def __aiter__(self) -> "_Leaders":
+        return self
+
+    async def __anext__(self) -> Leader | None:
+        self._state = await run_async(self._client._core().observe(self._name, self._state))
+        if not self._state:
+            raise StopAsyncIteration
+        return self._state[0]
 
 
 class Lock:
@@ -60,16 +119,91 @@ class Lock:
         lost: An event that is set when the lock is lost.
     """
 
-    def __init__(self, lock: _lock.Lock, lost: asyncio.Event) -> None:
-        self._lock, self.token, self.lost = lock, lock.token, lost
+    def __init__(self, tickets: Tickets, options: LockOptions, on_change: OnChange) -> None:
+        """For use by Client only."""
+        self.lost, self._on_change = asyncio.Event(), on_change
+        self._ticket = Ticket(tickets, options, _on_this_loop(self._report))
 
     @property
     def state(self) -> LockState:
-        return self._lock.state
+        return self._ticket.state()
 
     @property
     def remaining(self) -> float:
-        return self._lock.remaining
+        return self._ticket.remaining()
+
+    async def _acquire(self, wait: float, retries: bool) -> "Lock":
+        try:
+            await run_async(self._ticket.acquire_with_retries(wait) if retries else self._ticket.acquire(wait))
+        except BaseException:
+            call_soon(self._ticket.abandon)  # A cancellation may arrive together with the grant.
+            raise
+        self.token: Token = self._ticket.token
+        return self
+
+    async def _release(self, block_has_failed: bool) -> None:
+        try:
+            await run_async(end_block(self._ticket, block_has_failed))
+        except asyncio.CancelledError:
+            call_soon(self._ticket.abandon)
+            raise
+
+    def _report(self, state: LockState) -> None:
+        if state is LockState.LOST:
+            self.lost.set()
+        if self._on_change:
+            self._on_change(state)
+
+
+class Mutex(contextlib.AsyncContextDecorator):
+    """Like quorate.Mutex, with tasks in place of threads."""
+
+    def __init__(self, client: _client.Client, options: LockOptions, reentrant: bool) -> None:
+        """For use by Client only."""
+        self._client, self._options, self._reentrant = client, options, reentrant
+        self._holds: dict[asyncio.Task[Any] | None, list[Lock]] = {}
+
+    async def __aenter__(self) -> Lock:
+        await self.acquire()
+        return self.grant
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        grant, task = self.grant, asyncio.current_task()
+        self._holds[task].pop()
+        if not self._holds[task]:
+            del self._holds[task]
+            await grant._release(kind is not None)
+
+    @property
+    def grant(self) -> Lock:
+        if asyncio.current_task() not in self._holds:
+            raise RuntimeError("this task does not hold the lock")
+        return self._holds[asyncio.current_task()][0]
+
+    @property
+    def token(self) -> Token:
+        return self.grant.token
+
+    def acquire(self, timeout: float = math.inf) -> Awaitable[bool]:
+        # The holder is the calling task, although asyncio.wait_for may run the coroutine in another.
+        return self._acquire(asyncio.current_task(), timeout)
+
+    async def release(self) -> None:
+        await self.__aexit__(None)
+
+    async def _acquire(self, task: asyncio.Task[Any] | None, timeout: float) -> bool:
+        if holds := self._holds.get(task):
+            if self._reentrant:
+                holds[0]._ticket.check_not_lost()
+                holds.append(holds[0])
+            elif timeout == math.inf:
+                raise Deadlock(Code.ABORTED, "this task already holds the lock, which is not reentrant")
+            return self._reentrant
+        try:
+            self._holds[task] = [await Lock(self._client._core().tickets, self._options, None)._acquire(timeout, retries=True)]
+        except LockBusy:
+            return False
+        return True
 
 
 class Client:
@@ -78,83 +212,104 @@ class Client:
     def __init__(self, endpoints: str | Sequence[str], *, space: str = "", user: str = "", password: str = "", tls: ssl.SSLContext | None = None,
                  timeout: float = 5.0) -> None:
         self.blocking = _client.Client(endpoints, space=space, user=user, password=password, tls=tls, timeout=timeout)
+        self._core = self.blocking._core
 
     async def __aenter__(self) -> "Client":
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self.close()
+        await self.aclose()
 
     def close(self) -> None:
-        self.blocking.close()
+        """Starts to close the client. aclose() also waits for the recipes and the releases."""
+        run(self._core().close(wait=False))
+
+    async def aclose(self) -> None:
+        await run_async(self._core().close(wait=not self.blocking._is_own_recipe_calling()))
+
+    def mutex(self, name: str, *, ttl: int = 10, owner: str = "", reentrant: bool = False, max_hold: float = math.inf) -> Mutex:
+        return Mutex(self.blocking, LockOptions(name, ttl, owner, max_hold=max_hold), reentrant)
+
+    async def lead(self, name: str, value: str, function: Callable[[Turn], Awaitable[object]], *, ttl: int = 10) -> None:
+        """Runs until it is cancelled or the client is closed. `function` is cancelled when it must stop."""
+        async with _running(Lead(self._core(), LockOptions(name, ttl, value), _TaskJob(function)), None) as recipe:
+            await run_async(recipe._wait(None))
+
+    async def once_per(self, name: str, period: float, function: Callable[[Turn], Awaitable[object]], *, ttl: int = 10) -> None:
+        """Runs and stops like lead()."""
+        async with _running(OncePer(self._core(), LockOptions(name, ttl), _TaskJob(function), period), None) as recipe:
+            await run_async(recipe._wait(None))
+
+    def observe(self, name: str) -> AsyncIterator[Leader | None]:
+        return _Leaders(self.blocking, name)
+
+    def register(self, key: Data, value: Data = b"", *, ttl: int = 10) -> contextlib.AbstractAsyncContextManager[Registration]:
+        return _running(Registration(self._core(), key, value, ttl), math.inf)
+
+    def cache(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None) -> contextlib.AbstractAsyncContextManager[Cache]:
+        return _running(Cache(self._core(), prefix, _on_this_loop(on_change) if on_change else None), math.inf)
+
+    def group(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None) -> contextlib.AbstractAsyncContextManager[Group]:
+        return _running(Group(self._core(), prefix, _on_this_loop(on_change) if on_change else None), math.inf)
 
     @contextlib.asynccontextmanager
     async def lock(self, name: str, *, ttl: int = 10, wait: float | None = None, owner: str = "", shared: bool = False, permits: int | None = None,
-                   on_change: _client.OnChange = None) -> AsyncIterator[Lock]:
+                   on_change: OnChange = None) -> AsyncIterator[Lock]:
         """Holds the lock for the block. `on_change` runs on the event loop. Deadlocks between tasks are not detected."""
-        loop, lost, cancelled = asyncio.get_running_loop(), asyncio.Event(), threading.Event()
-
-        def report(state: LockState) -> None:
-            if state is LockState.LOST:
-                loop.call_soon_threadsafe(lost.set)
-            if on_change is not None:
-                loop.call_soon_threadsafe(on_change, state)
-        request = _client.lock_request(name, wait, owner, shared, permits)
-        lock = await _in_thread(lambda: _lock.Lock(self.blocking._cluster, self.blocking._sessions, request, ttl, report, cancelled),
-                                cancelled, _lock.Lock.release)
+        lock = Lock(self._core().tickets, LockOptions(name, ttl, owner, shared, permits), on_change)
+        await lock._acquire(math.inf if wait is None else wait, retries=False)
         try:
-            yield Lock(lock, lost)
+            yield lock
         except BaseException:
-            with contextlib.suppress(QuorateError):
-                await _in_thread(lock.release)
+            await lock._release(block_has_failed=True)
             raise
-        await _in_thread(lambda: lock.__exit__(None, None, None))
+        await lock._release(block_has_failed=False)
 
     def campaign(self, name: str, value: str, *, ttl: int = 10, wait: float | None = None,
-                 on_change: _client.OnChange = None) -> contextlib.AbstractAsyncContextManager[Lock]:
+                 on_change: OnChange = None) -> contextlib.AbstractAsyncContextManager[Lock]:
         return self.lock(name, ttl=ttl, wait=wait, owner=value, on_change=on_change)
 
     async def leader(self, name: str) -> Leader | None:
-        return await _in_thread(lambda: self.blocking.leader(name))
+        return await run_async(self._core().leader(name))
 
     async def next_leader(self, name: str, after: Leader | None = None) -> Leader:
-        limit = Limit(math.inf, is_long_poll=True)
-        return await _in_thread(lambda: self.blocking._next_leader(name, after, limit), limit.cancelled)
+        return await run_async(self._core().next_leader(name, after, math.inf))
 
     async def guard(self, lock: str, prefix: Data) -> None:
-        await _in_thread(lambda: self.blocking.guard(lock, prefix))
+        await run_async(self._core().guard(lock, prefix))
 
     async def holds(self, token: Token) -> bool:
-        return await _in_thread(lambda: self.blocking.holds(token))
+        return await run_async(self._core().holds(token))
 
     async def get(self, key: Data) -> KeyValue | None:
-        return await _in_thread(lambda: self.blocking.get(key))
+        return await run_async(self._core().get(key))
 
     async def get_prefix(self, prefix: Data) -> Listing:
-        return await _in_thread(lambda: self.blocking.get_prefix(prefix))
+        return decode_listing(await run_async(self._core().cluster.call("kv/range", key_range(prefix, True))))
 
     async def put(self, key: Data, value: Data, *, fence: Fence = None) -> int:
-        return await _in_thread(lambda: self.blocking.put(key, value, fence=fence))
+        return await run_async(self._core().put(key, value, fence_text(fence)))
 
     async def delete(self, key: Data, *, fence: Fence = None) -> bool:
-        return await _in_thread(lambda: self.blocking.delete(key, fence=fence))
+        return await run_async(self._core().delete(key, fence_text(fence)))
 
     async def compare_and_swap(self, key: Data, mod_revision: int, value: Data, *, fence: Fence = None) -> bool:
-        return await _in_thread(lambda: self.blocking.compare_and_swap(key, mod_revision, value, fence=fence))
+        return await run_async(self._core().compare_and_swap(key, mod_revision, value, fence_text(fence)))
 
     @contextlib.asynccontextmanager
     async def watch(self, key: Data, *, prefix: bool = False, from_revision: int = 0) -> AsyncIterator[AsyncIterator[Event]]:
-        """Yields an iterator over the events. Cancelling a wait for an event ends the iteration."""
-        async def events() -> AsyncIterator[Event]:
-            while event := await _in_thread(lambda: next(watch, None)):
-                yield event
-        with await _in_thread(lambda: self.blocking.watch(key, prefix=prefix, from_revision=from_revision), undo=Watch.close) as watch:
-            yield events()
+        """Yields an iterator over the events. Cancelling a wait for an event loses nothing, and the iteration can go on."""
+        with contextlib.closing(WatchStream(self._core().cluster, key_range(key, prefix), from_revision)) as stream:
+            await run_async(stream.open())
+            yield _Events(stream)
 
     async def transact(self, function: Callable[[Draft], T], *, timeout: float = 30.0) -> T:
         """Runs `function`, which is an ordinary function and no coroutine, on another thread."""
-        limit = Limit.after(timeout)
-        return await _in_thread(lambda: transact(self.blocking._cluster, function, limit), limit.cancelled)
+        cancelled = threading.Event()
+        try:
+            return await in_thread(lambda: transact(self._core().cluster, function, timeout, cancelled))
+        finally:
+            cancelled.set()
 
     async def sign_in(self, space: str, user: str, password: str) -> None:
-        await _in_thread(lambda: self.blocking.sign_in(space, user, password))
+        await run_async(self._core().cluster.sign_in(space, user, password))

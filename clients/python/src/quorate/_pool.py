@@ -1,0 +1,139 @@
+"""Finds and keeps connections that work. docs/dev/client-libraries.md has the rules."""
+import asyncio
+import collections
+import itertools
+import time
+from collections.abc import Mapping, Sequence
+
+from ._errors import Code
+from ._http import AttemptFailed, Connection, Endpoint
+from ._loop import Backoff, spawn
+
+IDLE_CONNECTIONS_MAX = 32
+DIAL_SECONDS_MIN, DIAL_SECONDS_MAX = 1.0, 16.0
+
+
+class ConnectionPool:
+    """Each failover starts a new generation. Connections of an earlier one are not reused, and their failures cause no further failover."""
+
+    def __init__(self, endpoints: Sequence[Endpoint], probe_headers: Mapping[str, str]) -> None:
+        self.last_failure = ""
+        self.has_heartbeats = False  # As of the last probe.
+        self.keeps_idle = True
+        self._endpoints, self._probe_headers = endpoints, probe_headers
+        self._generation = 0
+        self._dial_seconds = DIAL_SECONDS_MIN
+        self._dialer: asyncio.Task[None] | None = None
+        self._probing = asyncio.Lock()
+        self._idle: list[Connection] = []
+        self._waiting: list[collections.deque[asyncio.Future[Connection]]] = [collections.deque(), collections.deque()]  # By priority.
+
+    async def take(self, is_long_poll: bool) -> Connection:
+        if connection := self._take_idle():
+            return connection
+        waiter: asyncio.Future[Connection] = asyncio.Future()
+        self._waiting[is_long_poll].append(waiter)
+        if self._dialer is None or self._dialer.done():
+            self._dialer = spawn(self._dial())
+        try:
+            return await waiter
+        except asyncio.CancelledError:
+            if not waiter.cancelled():
+                self.put_back(waiter.result())
+            raise
+
+    async def take_for_renewal(self, attempt: int) -> Connection:
+        """Does not wait for the dialer, which may be busy with a frozen member."""
+        if attempt == 0 and (connection := self._take_idle()):
+            return connection
+        endpoint, generation = self._endpoint(attempt), self._generation
+        endpoint.failures += attempt > 0
+        connection = await endpoint.connect()
+        connection.generation, connection.has_heartbeats = generation, self.has_heartbeats
+        return connection
+
+    def put_back(self, connection: Connection) -> None:
+        if not connection.is_usable() or connection.generation != self._generation:
+            connection.close()
+        elif waiter := self._next_waiter():
+            waiter.set_result(connection)
+        elif self.keeps_idle and len(self._idle) < IDLE_CONNECTIONS_MAX:
+            self._idle.append(connection)
+        else:
+            connection.close()
+
+    def fail_over(self, generation: int) -> None:
+        if generation == self._generation:
+            self._endpoint().failures += 1
+            self._generation += 1
+            self.close_idle()
+
+    def close_idle(self) -> None:
+        while self._idle:
+            self._idle.pop().close()
+
+    async def passes_probe(self, endpoint: Endpoint) -> bool:
+        connection = await self._open_probed(endpoint)
+        if connection:
+            connection.close()
+        return connection is not None
+
+    def _endpoint(self, offset: int = 0) -> Endpoint:
+        return self._endpoints[(self._generation + offset) % len(self._endpoints)]
+
+    def _take_idle(self) -> Connection | None:
+        while self._idle and not self._idle[-1].is_usable():
+            self._idle.pop().close()
+        return self._idle.pop() if self._idle else None
+
+    def _next_waiter(self) -> asyncio.Future[Connection] | None:
+        for queue in self._waiting:
+            while queue and queue[0].done():
+                queue.popleft()
+        return next(itertools.chain(*self._waiting), None)
+
+    async def _dial(self) -> None:
+        backoff, failures = Backoff(), 0
+        while self._next_waiter():
+            generation = self._generation
+            if connection := await self._open_probed(self._endpoint()):
+                backoff = Backoff()
+                connection.generation = self._generation
+                self.put_back(connection)
+                continue
+            self.fail_over(generation)
+            failures += 1
+            if failures % len(self._endpoints) == 0:
+                await backoff.pause()
+
+    async def _open_probed(self, endpoint: Endpoint) -> Connection | None:
+        connection = None
+        try:
+            async with self._probing, asyncio.timeout(self._dial_seconds):
+                started_at = time.monotonic()
+                connection = await endpoint.connect()
+                await self._probe(connection)
+                self.has_heartbeats = connection.has_heartbeats
+                if not connection.is_usable():  # Some proxies allow one request per connection.
+                    connection.close()
+                    connection = await endpoint.connect()
+        except BaseException as error:
+            if connection:
+                connection.close()
+            if isinstance(error, TimeoutError):
+                self._dial_seconds = min(2 * self._dial_seconds, DIAL_SECONDS_MAX)
+            elif not isinstance(error, AttemptFailed):
+                raise
+            self.last_failure = str(error) or f"{endpoint.address} did not answer"
+            return None
+        self.last_failure = ""
+        self._dial_seconds = min(max(4 * (time.monotonic() - started_at), DIAL_SECONDS_MIN), DIAL_SECONDS_MAX)
+        return connection
+
+    async def _probe(self, connection: Connection) -> None:
+        connection.send("auth/status", {}, self._probe_headers)
+        try:
+            await connection.receive(whole=True)
+        except AttemptFailed as failure:
+            if failure.code == Code.UNAVAILABLE:  # Any other refusal shows that the member works.
+                raise
