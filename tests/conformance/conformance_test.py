@@ -2,137 +2,16 @@
 """Runs the C++, Python, Go and Java libraries through the same scenarios, against real members and real databases.
 
 Usage: conformance_test.py [--slow | case...]. QUORATE_LANGUAGES=go,java selects libraries.
-
-Each scenario runs for all libraries at once, in one thread each, on names that start with the language.
 """
-import atexit
-import concurrent.futures
-import contextlib
-import functools
 import itertools
 import signal
-import threading
 import time
 
-from drivers import LANGUAGES, Driver, Refused, command_of
-from faulty_proxy import FaultyProxy
-from harness import databases
+from drivers import LANGUAGES
 from harness.certificates import Ca
-from harness.cluster import PATIENCE_SECONDS, free_ports, run, wait_for
+from harness.cluster import free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-
-HOUR = 3600  # A lock with this TTL is not renewed during a test, and does not expire.
-BALANCE = 100
-ROWS = itertools.count(1)
-RESOURCES = contextlib.ExitStack()
-atexit.register(RESOURCES.close)
-
-
-def create_spaces(cluster):
-    cluster.wait_for_locks()
-    for space in ("eu", "us"):
-        cluster.create(space)
-        for member in cluster.members:
-            wait_for("its feature level", lambda: cluster.call("locks/acquire", {"name": "ready", "mode": "SHARED", "ttl_ms": 1000}, space, member))
-
-
-@functools.cache
-def shared():
-    """Returns a cluster with the spaces eu and us, which recovers the branches in its databases `orders` and `stock`."""
-    cluster = RESOURCES.enter_context(SpacesCluster(3, start=False))
-    cluster.directory.chmod(0o755)
-    for name, kind in (("orders", databases.Postgres), ("stock", databases.MariaDb)):
-        setattr(cluster, name, kind(cluster.directory))
-        RESOURCES.callback(getattr(cluster, name).kill)
-    (cluster.directory / "databases.toml").write_text(cluster.orders.table() + "\n" + cluster.stock.table())
-    # On a busy machine, a needless election would make the outcome of a write unknown. A killed leader is still noticed at once.
-    cluster.flags = ["--election-timeout", "3s", "--databases", str(cluster.directory / "databases.toml")]
-    for member in cluster.members:
-        member.start()
-    cluster.wait_healthy()
-    create_spaces(cluster)
-    return cluster
-
-
-class Library:
-    """One library's run of one scenario."""
-
-    def __init__(self, language, name, cluster, meeting):
-        self.language, self.name, self.cluster, self.meeting = language, name, cluster, meeting
-        self.resources = contextlib.ExitStack()
-
-    def start(self, *endpoints, **settings):
-        driver = Driver(command_of(self.language), ",".join(endpoints) or self.cluster.endpoints, **settings)
-        self.resources.callback(driver.kill)
-        return driver
-
-    def proxy(self, target=None):
-        return self.resources.enter_context(contextlib.closing(FaultyProxy(target or self.cluster.members[0].etcd)))
-
-    def once_for_all(self, action):
-        """Waits until every library has come this far, runs `action` once, and then continues."""
-        if self.meeting.wait() == 0:
-            action()
-        self.meeting.wait()
-
-    def tickets(self, kind):
-        found = wait_for("the lock", lambda: self.cluster.call("locks/list", {"name": self.name}))
-        return [ticket for lock in found.get("locks", ()) for ticket in lock.get(kind, ())]
-
-    def wait_for_waiters(self, count):
-        wait_for(f"{count} waiters", lambda: len(self.tickets("waiters")) == count)
-
-    def value(self, key, space=None):
-        return self.cluster.get(space, key)
-
-    def lock_briefly(self, driver, ttl):
-        """On a busy machine, a short TTL can end before the lock is granted."""
-        def attempt():
-            with contextlib.suppress(Refused):
-                return int(driver("lock", self.name, "exclusive", ttl, -1))
-        return wait_for("the lock", attempt)
-
-    def connect(self, *endpoints, orders=None, stock=None, **settings):
-        driver = self.start(*endpoints, **settings)
-        driver("connect", (orders or self.cluster.orders).port, (stock or self.cluster.stock).port)
-        return driver
-
-    def new_row(self):
-        row = next(ROWS)
-        for database in (self.cluster.orders, self.cluster.stock):
-            database.query(f"INSERT INTO account VALUES ({row}, {BALANCE})")
-        return row
-
-    def moved(self, row):
-        """Returns the amount that has left `orders` and reached `stock`. It waits for the row locks of unfinished branches."""
-        orders, stock = (int(wait_for("the row", lambda: database.query(f"SELECT amount FROM account WHERE id = {row} FOR UPDATE"))[0])
-                         for database in (self.cluster.orders, self.cluster.stock))
-        assert BALANCE - orders == stock - BALANCE, f"the transaction was applied in part: {orders} and {stock}"
-        return stock - BALANCE
-
-
-def for_each_library(scenario, cluster):
-    meeting = threading.Barrier(len(LANGUAGES), timeout=4 * PATIENCE_SECONDS)
-
-    def run_one(language):
-        # The name needs escaping in headers and in JSON.
-        library = Library(language, f'{language}/{scenario.__name__}/ä,="%+', cluster, meeting)
-        try:
-            with library.resources:
-                scenario(library)
-        except BaseException as error:
-            meeting.abort()
-            error.args = (language, *error.args)
-            raise
-    with concurrent.futures.ThreadPoolExecutor(len(LANGUAGES)) as pool:
-        list(pool.map(command_of, LANGUAGES))
-        errors = [error for future in [pool.submit(run_one, language) for language in LANGUAGES] if (error := future.exception())]
-    if errors:
-        raise min(errors, key=lambda error: isinstance(error, threading.BrokenBarrierError))
-
-
-def scenario(function):
-    return functools.wraps(function)(lambda: for_each_library(function, shared()))
+from scenarios import BALANCE, HOUR, create_spaces, enable_auth, for_each_library, scenario
 
 
 @scenario
@@ -397,6 +276,21 @@ def databases_and_keys_change_together_or_not_at_all(library):
     assert library.moved(row) == 3
 
 
+@scenario
+def changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort(library):
+    cluster, key = library.cluster, library.name
+    client = library.connect()
+    client("put", key, "exists", "-")  # Each commit then fails.
+    for end in ("own-commit", "own-commit-rollback", "myisam", "myisam-rollback"):
+        row = library.new_row()
+        assert client.error("sell", "-", row, 1, key, "-", end) == "partial", end
+        if end.startswith("myisam"):
+            assert library.moved(row) == 0 and cluster.stock.query(f"SELECT id FROM notes WHERE id = {row}") == [str(row)]
+        else:
+            assert cluster.orders.query(f"SELECT amount FROM account WHERE id = {row}") == [str(BALANCE - 1)]
+        assert client.error("sell", "-", library.new_row(), 1, key, "-", "commit") == "aborted", f"the transaction after {end}"
+
+
 def kill_during_commit(library, steps):
     """Each step is (who receives a request, its text, whether the request or the reply is lost, whether the transaction must commit)."""
     cluster, sales = library.cluster, []
@@ -447,19 +341,11 @@ def renewals_keep_a_holder_and_a_waiter_and_end_a_doubt(library):
 
 @scenario
 def closed_java_clients_leave_no_threads(library):
-    if library.language == "java":  # Its HTTP client cannot be closed, and ends only when nothing refers to it.
+    if library.language == "java":
         assert library.start()("churn") == ""
 
 
 def tls_users_and_spaces_work_together():
-    def enable_auth(space):
-        permission = {"permType": "READWRITE", "key": b64("ann/"), "range_end": b64("ann0")}
-        for path, body in (("user/add", {"name": "root", "password": "r"}), ("role/add", {"name": "root"}),
-                           ("user/grant", {"user": "root", "role": "root"}), ("user/add", {"name": "ann", "password": "secret"}),
-                           ("role/add", {"name": "ann"}), ("role/grant", {"name": "ann", "perm": permission}),
-                           ("user/grant", {"user": "ann", "role": "ann"}), ("enable", {})):
-            cluster.call("auth/" + path, body, space)
-
     def end_tokens():
         for space in ("default", "eu", "us"):
             root = cluster.call("auth/authenticate", {"name": "root", "password": "r"}, space)["token"]
@@ -480,6 +366,15 @@ def tls_users_and_spaces_work_together():
         in_eu("release", name)
         in_default("transfer", name + "moved", 1, "-")
         assert (in_default("get", name), in_eu("get", name + "moved").split()[0]) == ("-", "-1")
+        if library.language != "cpp":
+            in_eu("join", name + "/group/", "ann", "here", HOUR)
+            wait_for("the member", lambda: in_eu("members") == "ann=here")
+            in_eu("mutex", name + "count", 2, 1)
+            in_eu("lead", name, "ann", HOUR)
+            assert in_eu.event().startswith("leading")
+            in_eu("once-per", name + "job", 1000 * HOUR, HOUR, "quick")
+            assert in_eu.event().startswith("run")
+            assert in_eu.error("cache", "bob/") == "denied"
         silent = library.proxy(address)
         silent.silent = True
         library.start(silent.address, address, user="ann", password="secret", **files)("put", name, "failed-over", "-")
@@ -497,7 +392,7 @@ def tls_users_and_spaces_work_together():
         cluster.wait_healthy()
         create_spaces(cluster)
         for space in ("eu", "us", "default"):
-            enable_auth(space)
+            enable_auth(cluster, space)
         for_each_library(secured, cluster)
 
 
@@ -508,7 +403,7 @@ if __name__ == "__main__":
          an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown,
          transactions_run_again_after_a_conflict_or_a_phantom, databases_and_keys_change_together_or_not_at_all,
          a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt, locks_queues_and_watches_survive_a_killed_leader,
-         tls_users_and_spaces_work_together],
+         changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort, tls_users_and_spaces_work_together],
         slow=[a_holder_that_is_cut_off_is_warned_before_the_next_grant, waiters_and_watches_leave_a_silent_member,
               a_waiter_whose_connection_alone_is_silent_gets_its_lock, renewals_keep_a_holder_and_a_waiter_and_end_a_doubt,
               a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt, closed_java_clients_leave_no_threads])

@@ -15,13 +15,30 @@ lock changes. LOCK names a lock whose token the command presents, and "-" is an 
     transfer KEY TIMES LOCK                           moves 1 from KEY in the space eu to KEY in the space us; LOCK is of the space default
     claim PREFIX KEY                                  creates PREFIX + KEY in eu unless three such keys exist, and returns their number
     connect POSTGRESQL_PORT MARIADB_PORT
-    sell ID ROW AMOUNT KEY LOCK commit|rollback       moves AMOUNT between the databases, and creates KEY, which must not exist
+    sell ID ROW AMOUNT KEY LOCK END                   moves AMOUNT between the databases, and creates KEY, which must not exist
+                                                      END is commit, rollback, own-commit[-rollback] or myisam[-rollback]
     outcome ID
     churn                                             Java only: opens and closes many clients, and waits until their threads are gone
     bench NAME THREADS SECONDS                        the number of acquisitions; each thread has its own lock
+    parallel-get KEY THREADS
+    lock-stuck NAME TTL                               takes a lock whose listener never returns; the event "signalled" reports the loss
 
-The kinds of errors are unknown (the write may have happened), unavailable, fenced, busy, deadlock, lost, compacted, aborted, committed, denied
-and other.
+The C++ driver lacks these commands:
+
+    close
+    lock-many PREFIX COUNT TTL                        the number of the process's threads or goroutines
+    lock-cancel NAME TTL MS                           cancelled or granted
+    mutex NAME THREADS TIMES                          increments the key NAME under one reusable lock
+    mutex-hold NAME TTL HOLD_MS                       waits until the longest hold has ended
+    reenter NAME                                      not in Go: whether the lock is held after the inner and the outer release
+    lead NAME VALUE TTL                               events: "leading TOKEN", "stopped"; during `close`, it first writes NAME/last
+    observe NAME                                      events: "leader VALUE"
+    join PREFIX NAME VALUE TTL, members               members: NAME=VALUE...
+    cache PREFIX, cached                              events: "change KEY VALUE"; cached: current|stale, the revision, KEY=VALUE...
+    once-per NAME PERIOD_MS TTL quick|endless         events: "run PERIOD_START_MS TOKEN"
+
+The kinds of errors are unknown (the write may have happened), unavailable, fenced, busy, deadlock, lost, compacted, aborted, committed, denied,
+partial (a rollback has left changes) and other.
 """
 import functools
 import os
@@ -45,6 +62,10 @@ class Refused(AssertionError):
         self.kind = kind
 
 
+def go_variables():
+    return {**os.environ, "GO111MODULE": "off", "GOPATH": f"{WORK}/gopath:/usr/share/gocode", "GOCACHE": str(ROOT / "build/go-cache")}
+
+
 @functools.cache
 def command_of(language, for_test=True):
     """Builds a driver, and returns its command line. A driver for tests detects data races in Go, and starts sooner in Java."""
@@ -58,7 +79,7 @@ def command_of(language, for_test=True):
         library.parent.mkdir(parents=True, exist_ok=True)
         if not library.is_symlink():
             library.symlink_to(ROOT / "clients/go")
-        variables = {**os.environ, "GO111MODULE": "off", "GOPATH": f"{WORK}/gopath:/usr/share/gocode", "GOCACHE": str(ROOT / "build/go-cache")}
+        variables = go_variables()
         subprocess.run(["go", "vet", "."], cwd=HERE / "go", env=variables, check=True)
         subprocess.run(["go", "build", *(["-race"] if for_test else []), "-o", program, "."], cwd=HERE / "go", env=variables, check=True)
         return ["env", "GORACE=halt_on_error=1", program]

@@ -1,6 +1,7 @@
 """A TCP proxy that loses a chosen request or its reply. It works for any protocol that has the request's text in the clear."""
 import base64
 import contextlib
+import itertools
 import socket
 import threading
 
@@ -8,12 +9,25 @@ from harness.cluster import PATIENCE_SECONDS, Proxy
 
 
 class FaultyProxy(Proxy):
-    def __init__(self, target):
+    def __init__(self, *targets):
+        """With several targets, the proxy balances its connections among them."""
+        self.sent = []  # All data from the clients.
         self.patterns, self.deliver, self.triggered = [], False, threading.Event()
         self.silent = False  # If true, all data is discarded, as by a network that has failed.
         self.muted = set()  # Sockets whose data is discarded.
         self.client = None  # The client's side of the connection that was silenced last.
-        super().__init__(target)
+        super().__init__(targets)
+
+    @property
+    def target(self):
+        return next(self.targets)
+
+    @target.setter
+    def target(self, targets):
+        self.targets = itertools.cycle(targets)
+
+    def count(self, text):
+        return sum(data.count(text.encode()) for data in self.sent)
 
     @property
     def port(self):
@@ -35,6 +49,8 @@ class FaultyProxy(Proxy):
         with contextlib.suppress(OSError):
             from_client = source.getsockname()[1] == self.port
             while data := source.recv(65536):
+                if from_client:
+                    self.sent.append(data)
                 if from_client and any(pattern in data for pattern in self.patterns):
                     self.patterns, self.client = [], source
                     self.muted |= {source, sink}
