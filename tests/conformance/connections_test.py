@@ -74,7 +74,7 @@ def locks_and_watches_survive_a_frozen_member_behind_one_address():
         assert client("next").split()[:2] == [name, "seen"]
         wait_for("the TTL to pass", lambda: held_ms(name) > 1200 * ttl)
         client("parallel-get", name, 16)
-        client("put", name, "still held", name)
+        client("put", name, "held", name)
         client("release", name)
 
     cluster = without_databases()
