@@ -181,7 +181,7 @@ func (p *pool) dial() {
 func (c *Client) probe(endpoint int, limit time.Duration) *Error {
 	ctx, cancel := context.WithTimeout(c.closed, limit)
 	defer cancel()
-	r := c.newRequest(repeatable, "kv/range", object{"key": []byte{0}, "serializable": true})
+	r := c.newRequest(repeatable, "auth/status", object{})
 	r.silenceLimit = maxSilenceLimit
 	if err := c.exchange(ctx, c.newConnection(endpoint), r, &struct{}{}); err != nil && err.Code == CodeUnavailable {
 		return err

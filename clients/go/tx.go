@@ -126,7 +126,12 @@ func (tx *Tx) Expect(key string, modRevision int64) {
 }
 
 // Fence aborts the transaction unless token holds its lock at the commit.
-func (tx *Tx) Fence(token Token) { tx.Expect("\x00quorate/fence/"+token.Lock, token.Number) }
+func (tx *Tx) Fence(token Token) {
+	if token.Number == 0 { // A revision of zero would match a free lock.
+		token.Number = -1
+	}
+	tx.Expect("\x00quorate/fence/"+token.Lock, token.Number)
+}
 
 // Commit commits all databases and keys. Its error matches ErrAborted if nothing has changed, ErrPartialRollback if
 // changes may have survived an abort, and otherwise ErrOutcomeUnknown. After the transaction has ended, Commit returns

@@ -354,6 +354,7 @@ def tls_users_and_spaces_work_together():
     def secured(library):
         name, files = "ann/" + library.name, {"ca": ca.file, "cert": certificate, "key": key}
         in_eu, in_default = (library.start(address, space=space, user="ann", password="secret", **files) for space in ("eu", ""))
+        in_eu("parallel-get", name, 32)
         in_eu("lock", name, "exclusive", HOUR, -1)
         assert in_eu.error("put", "bob/key", "no", "-") == "denied"
         assert in_default.error("transfer", name + "moved", 1, "-") == "other"

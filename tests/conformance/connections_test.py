@@ -105,6 +105,17 @@ def threads_share_one_login(library):
 
 
 @gateway_scenario
+def a_proxy_may_allow_only_one_request_per_connection(library):
+    network = library.proxy()
+    network.closes_connections = True
+    client = library.start(network.address)
+    client("lock", library.name, "exclusive", HOUR, -1)
+    client("put", library.name, "once", library.name)
+    client("release", library.name)
+    assert library.value(library.name) == "once" and not library.tickets("holders")
+
+
+@gateway_scenario
 def many_locks_share_a_session_and_end_separately(library):
     network, name = library.proxy(), library.name
     client = library.start(network.address)
@@ -125,7 +136,11 @@ def an_unconfirmed_release_is_repeated_until_it_is_confirmed(library):
     client = library.start(network.address, timeout_ms=2000)
     library.lock_briefly(client, HOUR)
     network.silent = True
-    assert client.error("release", name) in ("unknown", "unavailable")
+    if library.language == "java":  # FencedLock.close() only logs the failure.
+        client("release", name)
+    else:
+        assert client.error("release", name) in ("unknown", "unavailable")
+    assert library.tickets("holders")
     network.silent = False
     network.cut()
     wait_for("the release", lambda: not library.tickets("holders"))
@@ -150,5 +165,6 @@ def a_cancelled_request_returns_while_its_member_is_silent_and_is_withdrawn_late
 if __name__ == "__main__":
     run([the_gateway_sends_heartbeats_before_a_late_answer_or_error, a_new_client_skips_a_member_without_a_leader, threads_share_one_login,
          many_locks_share_a_session_and_end_separately, an_unconfirmed_release_is_repeated_until_it_is_confirmed,
-         a_cancelled_request_returns_while_its_member_is_silent_and_is_withdrawn_later, a_member_without_a_replica_serves_a_new_client],
+         a_cancelled_request_returns_while_its_member_is_silent_and_is_withdrawn_later, a_member_without_a_replica_serves_a_new_client,
+         a_proxy_may_allow_only_one_request_per_connection],
         slow=[a_holder_learns_of_a_loss_although_its_listener_is_stuck, locks_and_watches_survive_a_frozen_member_behind_one_address])

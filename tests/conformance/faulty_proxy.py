@@ -14,6 +14,7 @@ class FaultyProxy(Proxy):
         self.sent = []  # All data from the clients.
         self.patterns, self.deliver, self.triggered = [], False, threading.Event()
         self.silent = False  # If true, all data is discarded, as by a network that has failed.
+        self.closes_connections = False  # If true, each HTTP/1.1 request asks the server to close its connection.
         self.muted = set()  # Sockets whose data is discarded.
         self.client = None  # The client's side of the connection that was silenced last.
         super().__init__(targets)
@@ -51,6 +52,8 @@ class FaultyProxy(Proxy):
             while data := source.recv(65536):
                 if from_client:
                     self.sent.append(data)
+                if from_client and self.closes_connections:
+                    data = data.replace(b" HTTP/1.1\r\n", b" HTTP/1.1\r\nConnection: close\r\n")
                 if from_client and any(pattern in data for pattern in self.patterns):
                     self.patterns, self.client = [], source
                     self.muted |= {source, sink}

@@ -80,7 +80,7 @@ class Cache(Recipe):
                 else:
                     self._items[event.key] = KeyValue(event.key, event.value, event.revision)
             self._revision = revision
-        if self._on_change and self._is_ready:
+        if self._on_change:
             for event in events:
                 self._on_change(event)
 

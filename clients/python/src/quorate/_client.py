@@ -91,7 +91,7 @@ class Client:
         return Registration(self._core(), key, value, ttl)._start_blocking(timeout)
 
     def cache(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None, timeout: float = math.inf) -> Cache:
-        """Lists the keys with the prefix, and keeps that copy current. `on_change` gets the later changes, on another thread."""
+        """Lists the keys with the prefix, and keeps that copy current. `on_change` gets those keys and each change, on another thread."""
         return Cache(self._core(), prefix, Listener(on_change) if on_change else None)._start_blocking(timeout)
 
     def group(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None, timeout: float = math.inf) -> Group:

@@ -128,33 +128,40 @@ class MariaDB:
     def __init__(self, connection: Any) -> None:
         self._connection = connection
         self._xid = ""
+        self._was_warned = False
 
     def start(self, branch: Branch) -> None:
         self._xid = f"X'{branch.xa_global.encode().hex()}',X'{branch.xa_qualifier.encode().hex()}',{branch.xa_format}"
+        self._was_warned = False
         seconds = math.ceil(branch.limit)
         # Recovery cannot end a prepared branch while its connection is open, so wait_timeout closes the connection of a stopped program.
-        self._run(f"XA START {self._xid}; "
+        self._run(f"XA START {self._xid}; SET @quorate_ended = 0; "
                   "SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, @quorate_row = @@innodb_lock_wait_timeout, "
                   f"SESSION wait_timeout = {seconds}, SESSION lock_wait_timeout = {(seconds + 1) // 2}, "
                   f"SESSION innodb_lock_wait_timeout = {(seconds + 1) // 2}")
 
     def prepare(self) -> None:
-        self._run(f"XA END {self._xid}; XA PREPARE {self._xid}")
+        self._was_warned = self._has_warned()
+        self._run(f"XA END {self._xid}; SET @quorate_ended = 1; XA PREPARE {self._xid}")
 
     def commit(self) -> None:
         self._run(f"{self._RESTORE}; XA COMMIT {self._xid}")
 
     def rollback(self) -> None:
-        warned = self._has_warned()  # A deadlock has already rolled the transaction back.
-        # The handler ignores errors, so that the rollback works in every XA state.
-        self._run(f"DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; {self._RESTORE}; XA END {self._xid}; XA ROLLBACK {self._xid}")
-        if warned or self._has_warned():
-            raise PartialRollback(Code.DATA_LOSS, "tables without transactions were not rolled back")
+        warned = self._was_warned or self._has_warned()
+        # The first handler ignores errors, so that the rollback works in every XA state. The errors 1397 and 1400 mean that the branch is gone.
+        self._run("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; "
+                  f"DECLARE CONTINUE HANDLER FOR {MARIADB_INCOMPLETE_ROLLBACK} SET @quorate_partial = 1; "
+                  "DECLARE CONTINUE HANDLER FOR 1397, 1400 SET @quorate_partial = NOT @quorate_ended; "
+                  f"{self._RESTORE}, @quorate_partial = 0; XA END {self._xid}; XA ROLLBACK {self._xid}")
+        if warned or _execute(self._connection, "SELECT 1 FROM DUAL WHERE @quorate_partial"):
+            raise PartialRollback(Code.DATA_LOSS, "the program has changed a table without transactions, or has ended the transaction itself")
 
     def abandon(self) -> None:
         self._connection.close()
 
     def _has_warned(self) -> bool:
+        """A deadlock rolls the transaction back, and the warning comes with the program's own statement."""
         with contextlib.closing(self._connection.cursor()) as cursor:
             cursor.execute("SHOW WARNINGS")
             return any(row["Code" if isinstance(row, dict) else 1] == MARIADB_INCOMPLETE_ROLLBACK for row in cursor.fetchall())

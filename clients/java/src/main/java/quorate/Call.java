@@ -92,7 +92,7 @@ final class Call {
 
   /** Tests a new connection, which joins the pool if it passes. */
   void probe(HttpConnection connection) {
-    openOn(connection, "kv/range", Json.add(Json.key("\0"), "serializable", true)).receive(true);
+    openOn(connection, "auth/status", new JsonObject()).receive(true);
   }
 
   /** Returns the auth token for a space, after a login if necessary. It may be empty. */

@@ -93,6 +93,17 @@ final class ConnectionPool {
     }
   }
 
+  /** Returns whether the address of a connection answers on a new one. */
+  boolean passesProbe(HttpConnection connection) {
+    Call probe = new Call(cluster, Call.Kind.PROBE, cluster.limit(cluster.timeout));
+    try {
+      probe.probe(new HttpConnection(connection.endpoint, tls, connection.generation));
+      return true;
+    } catch (IOException | QuorateException e) {
+      return false;
+    }
+  }
+
   synchronized void closeIdle() {
     idle.forEach(HttpConnection::close);
     idle.clear();
@@ -120,7 +131,11 @@ final class ConnectionPool {
       long start = System.nanoTime();
       Limit limit = cluster.limit(Duration.ofNanos(dialNanos));
       try {
-        new Call(cluster, Call.Kind.PROBE, limit).probe(create(0));
+        HttpConnection probed = create(0);
+        new Call(cluster, Call.Kind.PROBE, limit).probe(probed);
+        if (!probed.keepAlive) {
+          serveUnprobed();
+        }
         dialNanos = Math.max(4 * (System.nanoTime() - start), MIN_DIAL_NANOS);
         failures = 0;
       } catch (RuntimeException e) {
@@ -132,6 +147,15 @@ final class ConnectionPool {
         }
       }
       dialNanos = Math.min(dialNanos, MAX_DIAL_NANOS);
+    }
+  }
+
+  /** Some proxies allow one request per connection, so the probe has used its connection up. */
+  private synchronized void serveUnprobed() {
+    Deque<CompletableFuture<HttpConnection>> queue = requests.isEmpty() ? longPolls : requests;
+    if (!queue.isEmpty()) {
+      HttpConnection connection = create(0);
+      queue.remove().complete(connection);
     }
   }
 

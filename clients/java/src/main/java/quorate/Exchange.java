@@ -28,6 +28,7 @@ final class Exchange implements AutoCloseable {
   private final BufferedReader lines;
   private final Runnable tick = this::supervise;
   private volatile boolean waiting = true; // A stream that nobody reads does not count as silent.
+  private volatile boolean streaming; // The first message of a watch has arrived.
   private boolean ended;
 
   /** Sends the request. */
@@ -60,6 +61,7 @@ final class Exchange implements AutoCloseable {
       throw broken(e);
     }
     waiting = false;
+    streaming = !isLast;
     try {
       return decode(Objects.toString(line, "without a message"));
     } catch (QuorateException e) {
@@ -108,6 +110,14 @@ final class Exchange implements AutoCloseable {
         fail();
       }
       close();
+    } else if (silence >= allowed && mayBeSilent && streaming) {
+      // A quiet watch stays on a member that works, because its revision may have been compacted.
+      connection.silentMillis.set(0);
+      cluster.workers.execute(() -> {
+        if (!cluster.pool.passesProbe(connection)) {
+          close();
+        }
+      });
     } else if (silence >= allowed && mayBeSilent) {
       cluster.pool.closeIdle(); // The probe of a new connection then tests the member.
       close();

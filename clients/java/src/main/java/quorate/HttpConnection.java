@@ -31,6 +31,7 @@ final class HttpConnection extends InputStream {
   final long generation; // See ConnectionPool.
   final AtomicLong silentMillis = new AtomicLong(); // Exchange counts, and each read resets.
   volatile boolean heartbeats;
+  volatile boolean keepAlive;
   int status;
   private final SSLContext tls;
   private final SocketChannel channel; // Unlike a plain socket, it reacts to interrupts.
@@ -38,7 +39,6 @@ final class HttpConnection extends InputStream {
   private OutputStream out;
   private boolean moreChunks;
   private long unread; // The bytes that are left of the chunk, or of a body without chunks.
-  private boolean keepAlive;
 
   HttpConnection(URI endpoint, SSLContext tls, long generation) throws IOException {
     this.endpoint = endpoint;
@@ -90,11 +90,14 @@ final class HttpConnection extends InputStream {
 
   /** Detects a closed connection before its use would make the outcome of a write unknown. */
   boolean isReusable() {
+    if (!keepAlive) {
+      return false;
+    }
     try {
       channel.configureBlocking(false);
       boolean quiet = channel.read(ByteBuffer.allocate(1)) == 0;
       channel.configureBlocking(true);
-      return quiet && keepAlive && unread == 0 && !moreChunks;
+      return quiet && unread == 0 && !moreChunks;
     } catch (IOException e) {
       return false;
     }

@@ -94,6 +94,9 @@ public final class Transaction implements AutoCloseable {
 
   /** Aborts the commit unless the token then holds its lock. */
   public void fence(Token token) {
+    if (token.number() <= 0) { // A revision of zero would match a free lock.
+      throw new IllegalArgumentException("a token's number is positive");
+    }
     expect("\0quorate/fence/" + token.lock(), token.number());
   }
 
