@@ -150,7 +150,7 @@ func (s *stream) monitor(limit time.Duration, heartbeats bool) {
 	defer s.cancel()
 	c, r := s.client, s.request
 	wait, silenceIsNormal := longer(limit, r.minWait), !heartbeats && r.effect == longPoll
-	if !heartbeats {
+	if silenceIsNormal {
 		wait = longer(wait, oldSilenceLimit)
 	}
 	for c.sleep(s.ctx, monitorInterval) {
@@ -237,11 +237,13 @@ func (s *stream) refusal(line []byte) *Error {
 }
 
 func (s *stream) broken(cause error, sent bool) *Error {
-	if s.ctx.Err() == nil {
+	// A client with short deadlines must also leave a frozen member.
+	timedOutInSilence := errors.Is(s.ctx.Err(), context.DeadlineExceeded) && s.status == 0 && s.request.effect != longPoll
+	if s.ctx.Err() == nil || timedOutInSilence {
 		s.client.pool.failOver(s.conn)
 	}
 	if s.silent.Load() {
-		if s.conn.heartbeats {
+		if s.conn.heartbeats || s.request.effect != longPoll {
 			s.request.silenceLimit = shorter(2*s.request.silenceLimit, maxSilenceLimit)
 		}
 		return &Error{Code: CodeUnavailable, Message: s.url + " does not answer", MayHaveHappened: sent}

@@ -48,15 +48,15 @@ func (m *Mutex) lock(ctx context.Context, signal func(LockState)) (*Lock, *Error
 		if err == nil || err.permanent() || err.kind != nil || o.wait != nil || m.client.closing.Err() != nil {
 			return l, err
 		}
-		if !m.client.sleep(ctx, pauses.next()) {
+		if !m.client.sleep(ctx, pauses.after(ctx, err)) {
 			return nil, m.client.interruption(ctx)
 		}
 	}
 }
 
 // hold runs f under the lock, and cancels its context when the lock reaches the state stopAt or a later one.
-func (m *Mutex) hold(ctx context.Context, stopAt LockState, f func(context.Context, *Lock) *Error) *Error {
-	ctx, cancel := context.WithCancel(ctx)
+func (m *Mutex) hold(outer context.Context, stopAt LockState, f func(context.Context, *Lock) *Error) *Error {
+	ctx, cancel := context.WithCancel(outer)
 	defer cancel()
 	l, err := m.lock(ctx, func(state LockState) {
 		if state >= stopAt {
@@ -66,6 +66,6 @@ func (m *Mutex) hold(ctx context.Context, stopAt LockState, f func(context.Conte
 	if err != nil {
 		return err
 	}
-	defer l.ReleaseContext(m.client.closing) // Close waits for all confirmations together.
+	defer l.ReleaseContext(outer) // If that context is done, the release continues, and Close waits for it.
 	return f(ctx, l)
 }

@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	quietRounds                = 7 // About three seconds of refusals, so that an election is not logged.
 	maxIdleConnections         = 32
 	minDialLimit, maxDialLimit = time.Second, 16 * time.Second
 )
@@ -152,7 +153,7 @@ func (p *pool) closeIdleLocked() {
 // dial adds connections while requests wait.
 func (p *pool) dial() {
 	c := p.client
-	pauses := backoff{round: len(c.endpoints)}
+	pauses, failures := backoff{round: len(c.endpoints)}, 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.ordinary.Len()+p.longPolls.Len() > 0 && c.closed.Err() == nil {
@@ -163,7 +164,12 @@ func (p *pool) dial() {
 		if err == nil {
 			p.dialLimit = longer(minDialLimit, shorter(4*time.Since(start), maxDialLimit))
 			pauses.reset()
+			failures = 0
 		} else {
+			failures++
+			if failures == quietRounds*len(c.endpoints) {
+				logFailure("no member serves this client", err)
+			}
 			if time.Since(start) >= p.dialLimit {
 				p.dialLimit = shorter(2*p.dialLimit, maxDialLimit)
 			}

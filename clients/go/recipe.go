@@ -21,7 +21,7 @@ func (c *Client) repeat(ctx context.Context, step func(context.Context) *Error) 
 		case err.permanent():
 			return err
 		default:
-			c.sleep(ctx, pauses.next())
+			c.sleep(ctx, pauses.after(ctx, err))
 		}
 	}
 	return c.interruption(ctx)
@@ -39,14 +39,15 @@ func (c *Client) maintain(ctx context.Context, step func(ctx context.Context, re
 		var pauses backoff
 		for running.Err() == nil {
 			start := time.Now()
-			if err := step(running, ready); err != nil && err.permanent() && started.Err() == nil {
+			err := step(running, ready)
+			if err != nil && (err.permanent() || err.reason == reasonFenced) && started.Err() == nil {
 				refused <- err
 				break
 			}
 			if time.Since(start) > maxBackoff {
 				pauses.reset()
 			}
-			c.sleep(running, pauses.next())
+			c.sleep(running, pauses.after(running, err))
 		}
 		return struct{}{}, cleanUp()
 	})
@@ -69,6 +70,14 @@ func (c *Client) maintain(ctx context.Context, step func(ctx context.Context, re
 	}
 	cancel()
 	return nil, err
+}
+
+// after is like next, and logs the first failure of a series.
+func (b *backoff) after(ctx context.Context, err *Error) time.Duration {
+	if b.pause == 0 && ctx.Err() == nil {
+		logFailure("a recipe will try again", err.orNil())
+	}
+	return b.next()
 }
 
 // logFailure reports an error that no caller can receive.

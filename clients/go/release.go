@@ -15,6 +15,9 @@ func (l *Lock) ReleaseContext(ctx context.Context) error {
 	s := l.session
 	s.mu.Lock()
 	if l.stateLocked() == Lost {
+		if l.release == nil && s.loss == nil { // The longest hold may have passed, and the holder has now stopped.
+			l.release = l.startRelease()
+		}
 		s.mu.Unlock()
 		return l.Err()
 	}

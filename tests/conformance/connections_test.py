@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Tests how the libraries choose connections and share sessions. It takes the arguments of conformance_test.py."""
+import contextlib
 import itertools
 import json
 import signal
 import urllib.request
 
+from drivers import Refused
 from harness.cluster import PATIENCE_SECONDS, run, wait_for
 from harness.spaces import SpacesCluster, b64
 from scenarios import HOUR, for_each_library, gateway_scenario, without_databases
@@ -116,6 +118,21 @@ def a_proxy_may_allow_only_one_request_per_connection(library):
 
 
 @gateway_scenario
+def one_timeout_discards_all_connections_to_a_silent_member(library):
+    network = library.proxy()
+    client = library.start(network.address, timeout_ms=1000)
+
+    def has_several_connections():
+        with contextlib.suppress(Refused):  # The timeout is short for a busy machine.
+            client("parallel-get", library.name, 16)
+            return len(network.open) // 2 > 1
+    wait_for("several connections", has_several_connections)
+    network.silent, earlier = True, set(network.open)
+    assert client.error("get", library.name) == "unavailable"
+    wait_for("their end", lambda: not network.open & earlier)
+
+
+@gateway_scenario
 def many_locks_share_a_session_and_end_separately(library):
     network, name = library.proxy(), library.name
     client = library.start(network.address)
@@ -166,5 +183,5 @@ if __name__ == "__main__":
     run([the_gateway_sends_heartbeats_before_a_late_answer_or_error, a_new_client_skips_a_member_without_a_leader, threads_share_one_login,
          many_locks_share_a_session_and_end_separately, an_unconfirmed_release_is_repeated_until_it_is_confirmed,
          a_cancelled_request_returns_while_its_member_is_silent_and_is_withdrawn_later, a_member_without_a_replica_serves_a_new_client,
-         a_proxy_may_allow_only_one_request_per_connection],
+         a_proxy_may_allow_only_one_request_per_connection, one_timeout_discards_all_connections_to_a_silent_member],
         slow=[a_holder_learns_of_a_loss_although_its_listener_is_stuck, locks_and_watches_survive_a_frozen_member_behind_one_address])

@@ -2,10 +2,12 @@
 """Tests what only the Python library has, such as its client for asyncio, and that the libraries carry the project's version."""
 import asyncio
 import concurrent.futures
+import contextlib
 import itertools
 import multiprocessing
 import pickle
 import re
+import subprocess
 import sys
 import threading
 
@@ -118,9 +120,28 @@ def no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold():
         raises(TypeError, lambda: mutex(asyncio.sleep))
 
 
+def a_block_may_end_on_another_thread_or_at_exit():
+    def hold(mutex):
+        with mutex as lock:
+            yield lock.token
+
+    with SpacesCluster(1) as cluster, quorate.Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as client:
+        cluster.wait_for_locks()
+        for run_elsewhere in (lambda close: threading.Thread(target=close).start(), quorate._loop.call_soon):  # As the garbage collector may.
+            block = hold(client.mutex("gate", ttl=3600))
+            token = next(block)
+            run_elsewhere(block.close)
+            wait_for("the release", lambda: not client.holds(token))
+        program = f"import quorate\ndef hold():\n with quorate.Client({cluster.endpoints!r}) as client: yield\nblock = hold()\nnext(block)"
+        subprocess.run([sys.executable, "-Bc", program], cwd=ROOT / "clients/python/src", check=True, timeout=PATIENCE_SECONDS)
+
+
 def recipes_run_as_tasks_with_asyncio():
     async def scenario(client):
         async def work(turn):
+            asyncio.current_task().cancel()  # A cancellation that the function has handled must not hide the next one.
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(0)
             try:
                 await turns.put(turn.token)
                 await asyncio.Event().wait()
@@ -133,7 +154,7 @@ def recipes_run_as_tasks_with_asyncio():
         assert await asyncio.wait_for(mutex.acquire(), PATIENCE_SECONDS)
         async with mutex as lock:
             assert not await client.mutex("gate").acquire(timeout=0)
-        await mutex.release()
+        await asyncio.shield(mutex.release())
         assert not await client.holds(lock.token)
 
         job = asyncio.create_task(client.once_per("job", 3600, work, ttl=3600))
@@ -166,4 +187,4 @@ def the_libraries_and_the_chart_carry_the_version_of_the_project():
 if __name__ == "__main__":
     run([asyncio_tasks_lock_watch_and_withdraw_when_cancelled, any_bytes_are_keys_and_misuse_is_refused,
          no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold, recipes_run_as_tasks_with_asyncio,
-         the_libraries_and_the_chart_carry_the_version_of_the_project])
+         a_block_may_end_on_another_thread_or_at_exit, the_libraries_and_the_chart_carry_the_version_of_the_project])

@@ -14,7 +14,7 @@ from ._databases import Database
 from ._draft import Draft, transact
 from ._http import Endpoint
 from ._lock import Lock, Mutex, OnChange, thread_number
-from ._loop import Listener, call_soon, run
+from ._loop import Listener, call_soon, clean_up, run
 from ._recipes import Job, Lead, OncePer, Recipe, Registration, Turn, running_recipe
 from ._tickets import LockOptions
 from ._transaction import Outcome, Transaction, outcome_of
@@ -64,7 +64,7 @@ class Client:
 
         Other locks that are still held are lost, and end with their TTL, because their holders may still be running.
         """
-        run(self._core().close(wait=not self._is_own_recipe_calling()))
+        clean_up(self._core().close(wait=not self._is_own_recipe_calling()))
 
     # Recipes
 

@@ -42,6 +42,7 @@ class Request:
     # The progress of the request.
     connection: Connection | None = None  # Set while an attempt is in flight.
     uncertain: bool = False
+    was_repeated: bool = False
     last_failure: str = ""
     silence_seconds: float = SILENCE_SECONDS
 
@@ -120,6 +121,7 @@ class Cluster:
                 return await self._attempt(request, tokens)
             except AttemptFailed as caught:
                 failure = caught
+            request.was_repeated = bool(request.last_failure)
             request.connection, request.last_failure = None, failure.message
             request.uncertain = request.uncertain or failure.uncertain
             if failure.reason == "STALE_LOGIN" and not logged_in_again and self._credentials:
@@ -167,7 +169,8 @@ class Cluster:
             request.silence_seconds = min(2 * request.silence_seconds, SILENCE_SECONDS_MAX)
             return request.effect is Effect.WRITE and time.monotonic() < sent_at + SILENCE_SECONDS_OF_WRITE
         sent_at = time.monotonic()
-        connection.silence_seconds = request.silence_seconds if connection.has_heartbeats else SILENCE_SECONDS_WITHOUT_HEARTBEATS
+        may_be_silent = not connection.has_heartbeats and (request.is_long_poll or request.on_stream is not None)
+        connection.silence_seconds = SILENCE_SECONDS_WITHOUT_HEARTBEATS if may_be_silent else request.silence_seconds
         connection.tolerates_silence = tolerates_silence
 
     # Login

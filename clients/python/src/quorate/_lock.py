@@ -10,11 +10,12 @@ from types import TracebackType
 from typing import Any, TypeVar
 
 from ._errors import Code, Deadlock, LockBusy, LockLost, QuorateError
-from ._loop import Listener, call_soon, run, warn
+from ._loop import Listener, call_soon, clean_up, run, warn
 from ._session import LockState
 from ._tickets import LockOptions, Ticket, Tickets
 from ._values import Token
 
+T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 OnChange = Callable[[LockState], object] | None
 _this_thread = threading.local()
@@ -35,6 +36,19 @@ async def end_block(ticket: Ticket, block_has_failed: bool) -> None:
             raise
     except QuorateError as failure:  # Raising would suggest that the block's writes have failed.
         warn(f"the release of the lock {ticket.token.lock!r} is unconfirmed, and is being repeated: {failure}")
+
+
+def pop_hold(holds: dict[Any, list[T]], holder: object) -> T | None:
+    """Ends one entry into a mutex, and returns the grant if that was the last one."""
+    if holder not in holds:  # A generator's block can end in another thread or task. All holds but the newest are lost.
+        holder = next(iter(holds.copy()), None)
+    if holder not in holds:
+        raise RuntimeError("the lock is not held")
+    grant = holds[holder].pop()
+    if holds[holder]:
+        return None
+    del holds[holder]
+    return grant
 
 
 class Lock:
@@ -65,7 +79,7 @@ class Lock:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
-        run(end_block(self._ticket, error is not None))
+        clean_up(end_block(self._ticket, error is not None))
 
     def __repr__(self) -> str:
         return f"<quorate.Lock {self.token.lock!r}, token {self.token.number}, {self.state.value}>"
@@ -85,7 +99,7 @@ class Lock:
 
     def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before. After any other error, the release is repeated in the background."""
-        run(self._ticket.release())
+        clean_up(self._ticket.release())
 
     def _report(self, state: LockState) -> None:
         if state is LockState.LOST:
@@ -107,12 +121,7 @@ class Mutex(contextlib.ContextDecorator):
         return self.grant
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
-        if error is not None and thread_number() not in self._holds:  # A forked child is leaving its parent's block.
-            return
-        grant, holds = self.grant, self._holds[thread_number()]
-        holds.pop()
-        if not holds:
-            del self._holds[thread_number()]
+        if grant := pop_hold(self._holds, thread_number()):
             grant.__exit__(kind, error, traceback)
 
     def __call__(self, function: F) -> F:
@@ -149,4 +158,6 @@ class Mutex(contextlib.ContextDecorator):
 
     def release(self) -> None:
         """Raises LockLost if the lock was lost before."""
+        if thread_number() not in self._holds:
+            raise RuntimeError("this thread does not hold the lock")
         self.__exit__(None, None, None)

@@ -3,6 +3,7 @@
 The loop has a thread of its own and never runs the application's code, so a busy application cannot delay a renewal. Unless they say
 otherwise, the library's internal classes are used only on this loop.
 """
+import _thread
 import asyncio
 import collections
 import concurrent.futures
@@ -11,11 +12,12 @@ import logging
 import os
 import random
 import selectors
+import sys
 import threading
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, TypeVar
 
-from ._errors import QuorateError
+from ._errors import Code, QuorateError
 
 T = TypeVar("T")
 logger = logging.getLogger("quorate")
@@ -37,11 +39,30 @@ def _current_loop() -> asyncio.AbstractEventLoop:
 
 def call_soon(function: Callable[[], object]) -> None:
     """Schedules a call on the loop, from any thread."""
-    _current_loop().call_soon_threadsafe(function)
+    if not sys.is_finalizing():
+        _current_loop().call_soon_threadsafe(function)
+
+
+def _can_wait() -> bool:
+    """The garbage collector may run the application's finalizers on the loop's thread, or after that thread has stopped."""
+    return not sys.is_finalizing() and asyncio._get_running_loop() is not _current_loop()
+
+
+def clean_up(coroutine: Coroutine[Any, Any, None]) -> None:
+    """Like run(), but a finalizer only starts the work."""
+    if _can_wait():
+        run(coroutine)
+    elif sys.is_finalizing():
+        coroutine.close()
+    else:
+        asyncio.run_coroutine_threadsafe(coroutine, _current_loop())
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine on the loop, and blocks the calling thread. KeyboardInterrupt cancels it."""
+    if not _can_wait():
+        coroutine.close()
+        raise QuorateError(Code.FAILED_PRECONDITION, "this finalizer cannot wait for a request")
     future = asyncio.run_coroutine_threadsafe(coroutine, _current_loop())
     try:
         return future.result()
@@ -73,9 +94,15 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
             future.set_result(function())
         except BaseException as error:
             future.set_exception(error)
+
+    def start() -> None:
+        try:
+            threading.Thread(target=call, name="quorate worker", daemon=True).start()
+        except RuntimeError as error:
+            future.set_exception(error)
     future: concurrent.futures.Future[T] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
-    threading.Thread(target=call, name="quorate worker", daemon=True).start()
+    _thread.start_new_thread(start, ())  # Thread.start() waits for the new thread, where a finalizer may wait for the loop.
     return asyncio.wrap_future(future)
 
 

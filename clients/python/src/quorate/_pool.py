@@ -7,9 +7,10 @@ from collections.abc import Mapping, Sequence
 
 from ._errors import Code
 from ._http import AttemptFailed, Connection, Endpoint
-from ._loop import Backoff, spawn
+from ._loop import Backoff, spawn, warn
 
 IDLE_CONNECTIONS_MAX = 32
+QUIET_ROUNDS = 7  # About three seconds of refusals, so that an election is not logged.
 DIAL_SECONDS_MIN, DIAL_SECONDS_MAX = 1.0, 16.0
 
 
@@ -97,12 +98,14 @@ class ConnectionPool:
         while self._next_waiter():
             generation = self._generation
             if connection := await self._open_probed(self._endpoint()):
-                backoff = Backoff()
+                backoff, failures = Backoff(), 0
                 connection.generation = self._generation
                 self.put_back(connection)
                 continue
             self.fail_over(generation)
             failures += 1
+            if failures == QUIET_ROUNDS * len(self._endpoints):
+                warn("no member serves this client: " + self.last_failure)
             if failures % len(self._endpoints) == 0:
                 await backoff.pause()
 

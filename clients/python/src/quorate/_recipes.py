@@ -13,7 +13,7 @@ from typing import Self
 
 from ._core import Core
 from ._errors import Code, Compacted, OutcomeUnknown, QuorateError, Unavailable, client_closed, is_permanent
-from ._loop import Backoff, call_soon, in_thread, logger, run, spawn, warn
+from ._loop import Backoff, call_soon, clean_up, in_thread, logger, run, spawn, warn
 from ._session import LockState, Session, checked_ttl
 from ._tickets import LockOptions, Ticket
 from ._values import Data, Token, encode, key_range, revision_of
@@ -39,6 +39,7 @@ class Recipe:
         self._core, self._name = core, name
         self._task: asyncio.Task[None] | None = None
         self._is_ready = False  # From then on, no error ends the recipe.
+        self._last_error = "no member answered"
         self._ready_or_ended = asyncio.Event()
         self._backoff = Backoff()
 
@@ -51,7 +52,7 @@ class Recipe:
     def close(self) -> None:
         """Stops the recipe, waits for its function, and releases what it holds."""
         if not self._core.cluster.is_inherited:
-            run(self._close(wait=running_recipe.get() is not self))
+            clean_up(self._close(wait=running_recipe.get() is not self))
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the recipe has ended, and returns whether it has. Raises the refusal that ended it, if any."""
@@ -80,7 +81,7 @@ class Recipe:
             async with asyncio.timeout(timeout):
                 await self._ready_or_ended.wait()
         except TimeoutError:
-            raise Unavailable(Code.DEADLINE_EXCEEDED, "timed out: " + (self._core.cluster.pool.last_failure or "no member answered")) from None
+            raise Unavailable(Code.DEADLINE_EXCEEDED, "timed out: " + (self._core.cluster.pool.last_failure or self._last_error)) from None
         if not self._is_ready:
             await self._wait(None)
             raise client_closed()
@@ -112,6 +113,7 @@ class Recipe:
                 await self._run_once()
                 self._backoff = Backoff()
             except QuorateError as error:
+                self._last_error = error.message
                 ends = is_permanent(error) and not self._is_ready
                 warn(f"the recipe for {self._name!r} {'has ended' if ends else 'will try again'}: {error}")
                 if ends:

@@ -46,7 +46,6 @@ class Session:
         self.cluster, self.lease, self.ttl = cluster, lease, ttl
         self.calls = 0
         self.is_retired = False  # If true, the session takes no new locks, so that it can expire.
-        self.has_refused_release = False
         self._users: set[Callable[[], None]] = set()
         self._timer: asyncio.Task[None] | None = None
         self._attempts, self._renew_at = 0, granted_at + RENEW_AFTER * ttl
@@ -100,7 +99,7 @@ class Session:
             except QuorateError as failure:
                 error = None if failure.code == Code.NOT_FOUND else failure
                 if failure.code not in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
-                    self.is_retired = self.has_refused_release = True
+                    self.is_retired = True
             if not first_answer.done():
                 first_answer.set_result(error)
             if error is None or self.loss():

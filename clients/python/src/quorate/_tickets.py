@@ -29,6 +29,8 @@ class LockOptions:
 
     def __post_init__(self) -> None:
         checked_ttl(self.ttl)
+        if isinstance(self.name, bytes) or isinstance(self.owner, bytes):
+            raise TypeError("the name, owner and value of a lock are text")
         if self.shared and self.permits is not None:
             raise ValueError("a lock is either shared or a semaphore")
         if not self.max_hold > 0:
@@ -43,6 +45,11 @@ class LockOptions:
         return body
 
 
+def is_refusal(answer: asyncio.Future[QuorateError | None]) -> bool:
+    error = answer.result() if answer.done() and not answer.cancelled() else None
+    return error is not None and is_permanent(error)
+
+
 class Tickets:
     """The sessions and the open requests for locks of one client."""
 
@@ -53,7 +60,7 @@ class Tickets:
         self._sessions: dict[int, Session] = {}  # By TTL.
         self._grants: dict[int, asyncio.Task[Session]] = {}
         self._held: dict[Session, dict[int, Ticket]] = {}
-        self._unconfirmed: dict[asyncio.Task[None], tuple[str, Session]] = {}  # Each release, with the name of its lock.
+        self._unconfirmed: dict[asyncio.Task[None], tuple[str, asyncio.Future[QuorateError | None]]] = {}  # With the lock and the first answer.
 
     @property
     def was_used(self) -> bool:
@@ -69,15 +76,15 @@ class Tickets:
     def start_release(self, session: Session, path: str, body: Json) -> asyncio.Future[QuorateError | None]:
         first_answer: asyncio.Future[QuorateError | None] = asyncio.Future()
         task = spawn(session.send_until_confirmed(path, body, first_answer))
-        self._unconfirmed[task] = (body.get("name", ""), session)
+        self._unconfirmed[task] = (body.get("name", ""), first_answer)
         task.add_done_callback(self._unconfirmed.pop)
         return first_answer
 
     async def wait_for_releases(self, name: str | None = None) -> bool:
         """Waits at most the client's timeout, and returns whether that was enough. It does not wait for releases that were refused."""
         deadline = time.monotonic() + self.cluster.timeout
-        pending = {task: session for task, (lock, session) in self._unconfirmed.items() if name in (None, lock)}
-        while tasks := [task for task, session in pending.items() if not task.done() and not session.has_refused_release]:
+        pending = {task: answer for task, (lock, answer) in self._unconfirmed.items() if name in (None, lock)}
+        while tasks := [task for task, answer in pending.items() if not task.done() and not is_refusal(answer)]:
             if time.monotonic() >= deadline:
                 return False
             await asyncio.wait(tasks, timeout=CLOCK_POLL_SECONDS)
@@ -249,14 +256,15 @@ class Ticket:
         self.id, self._call, self._hold_until = 0, session.calls, math.inf
         session.add_user(self._on_session_change)
         body = {**self._options.body(wait), "thread": self._thread, "session": session.lease, "call": self._call}
+        # The server enforces the wait, but only while it has a majority. All acquires share a queue, which keeps their call numbers in order.
+        request = Request("locks/acquire", body, deadline=time.monotonic() + cluster.timeout + max(wait, 0), is_long_poll=True)
         try:
-            # The server enforces the wait, but only while it has a majority.
-            deadline = time.monotonic() + cluster.timeout + max(wait, 0)
-            granted = (await cluster.send(Request("locks/acquire", body, deadline=deadline, is_long_poll=wait > 0)))["ticket"]
+            granted = (await cluster.send(request))["ticket"]
         except QuorateError as error:
-            if error.code == Code.ALREADY_EXISTS:
+            if error.code == Code.ALREADY_EXISTS or (is_permanent(error) and not request.uncertain and not request.was_repeated):
                 self._leave_session()
                 self._call = 0
+            if error.code == Code.ALREADY_EXISTS:
                 raise LockBusy(error.code, error.message) from None
             if error.code == Code.ABORTED:
                 raise Deadlock(error.code, error.message) from None

@@ -18,8 +18,8 @@ from . import _client
 from ._cache import Cache, Group
 from ._draft import Draft, transact
 from ._errors import Code, Deadlock, LockBusy
-from ._lock import OnChange, end_block
-from ._loop import call_soon, in_thread, logger, run, run_async
+from ._lock import OnChange, end_block, pop_hold
+from ._loop import call_soon, clean_up, in_thread, logger, run_async
 from ._recipes import Job, Lead, OncePer, Recipe, Registration, Turn, running_recipe
 from ._session import LockState
 from ._tickets import LockOptions, Ticket, Tickets
@@ -35,6 +35,8 @@ def _on_this_loop(function: Callable[[T], object]) -> Callable[[T], None]:
     def schedule(value: T) -> None:
         with contextlib.suppress(RuntimeError):  # The loop is closed.
             loop.call_soon_threadsafe(function, value)
+    if asyncio.iscoroutinefunction(function):
+        raise TypeError("on_change must be an ordinary function, which may start a task")
     loop = asyncio.get_running_loop()
     return schedule
 
@@ -73,7 +75,7 @@ class _TaskJob(Job):
         return asyncio.wrap_future(done)
 
     def cancel(self) -> None:
-        self._schedule(lambda: self._task and not self._task.cancelling() and self._task.cancel())
+        self._schedule(lambda: self._task and self._task.cancel())
 
 
 class _Events:
@@ -168,11 +170,7 @@ class Mutex(contextlib.AsyncContextDecorator):
         return self.grant
 
     async def __aexit__(self, kind: object, *_: object) -> None:
-        grant, task = self.grant, asyncio.current_task()
-        self._holds[task].pop()
-        if not self._holds[task]:
-            del self._holds[task]
-            await grant._release(kind is not None)
+        await self._release(asyncio.current_task(), kind is not None)
 
     @property
     def grant(self) -> Lock:
@@ -188,8 +186,14 @@ class Mutex(contextlib.AsyncContextDecorator):
         # The holder is the calling task, although asyncio.wait_for may run the coroutine in another.
         return self._acquire(asyncio.current_task(), timeout)
 
-    async def release(self) -> None:
-        await self.__aexit__(None)
+    def release(self) -> Awaitable[None]:
+        if asyncio.current_task() not in self._holds:
+            raise RuntimeError("this task does not hold the lock")
+        return self._release(asyncio.current_task(), block_has_failed=False)
+
+    async def _release(self, task: asyncio.Task[Any] | None, block_has_failed: bool) -> None:
+        if grant := pop_hold(self._holds, task):
+            await grant._release(block_has_failed)
 
     async def _acquire(self, task: asyncio.Task[Any] | None, timeout: float) -> bool:
         if holds := self._holds.get(task):
@@ -222,7 +226,7 @@ class Client:
 
     def close(self) -> None:
         """Starts to close the client. aclose() also waits for the recipes and the releases."""
-        run(self._core().close(wait=False))
+        clean_up(self._core().close(wait=False))
 
     async def aclose(self) -> None:
         await run_async(self._core().close(wait=not self.blocking._is_own_recipe_calling()))

@@ -19,6 +19,7 @@ import javax.net.ssl.SSLContext;
  */
 final class ConnectionPool {
   private static final int MAX_IDLE = 32;
+  private static final int QUIET_ROUNDS = 7; // About three seconds, so an election is not logged.
   private static final long MIN_DIAL_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_DIAL_NANOS = TimeUnit.SECONDS.toNanos(16);
 
@@ -142,6 +143,9 @@ final class ConnectionPool {
         cluster.lastFailure = e.getMessage();
         dialNanos *= limit.hasEnded() ? 2 : 1;
         failures++;
+        if (failures == QUIET_ROUNDS * endpoints.size()) {
+          Workers.warn("no member serves this client: " + e.getMessage(), null);
+        }
         if (failures % endpoints.size() == 0) {
           cluster.lifetime.backOff(failures / endpoints.size() - 1);
         }

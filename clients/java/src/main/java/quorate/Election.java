@@ -33,6 +33,9 @@ record Election(Cluster cluster, String name) {
       }
       if (holder.isEmpty()) {
         limit.sleep(VACANCY_POLL_NANOS);
+        if (limit.hasEnded()) {
+          throw limit.failure("nobody leads " + name);
+        }
       } else {
         JsonObject body = Json.object("name", name, "ticket", holder.get().get("ticket"));
         cluster.call("locks/await-end", body, Call.Kind.LONG_POLL, limit);

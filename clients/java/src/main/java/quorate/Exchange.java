@@ -99,13 +99,14 @@ final class Exchange implements AutoCloseable {
   /** Counts silence in ticks, so that a pause of this JVM is not blamed on the member. */
   private synchronized void supervise() {
     long silence = waiting && !ended ? connection.silentMillis.addAndGet(Workers.TICK_MILLIS) : 0;
-    long allowed = connection.heartbeats
-        ? SILENCE_MILLIS << Math.min(call.silentAttempts, MAX_DOUBLINGS)
-        : SILENCE_WITHOUT_HEARTBEATS_MILLIS;
     boolean mayBeSilent = call.kind == Call.Kind.LONG_POLL && !connection.heartbeats;
+    long allowed = mayBeSilent
+        ? SILENCE_WITHOUT_HEARTBEATS_MILLIS
+        : SILENCE_MILLIS << Math.min(call.silentAttempts, MAX_DOUBLINGS);
     if (call.limit.hasEnded()) {
       // A client with a short timeout must also leave a silent member.
-      boolean suspect = silence >= MISSED_HEARTBEAT_MILLIS && !mayBeSilent;
+      boolean timedOut = call.limit.remainingNanos() <= 0 && call.kind != Call.Kind.LONG_POLL;
+      boolean suspect = timedOut || (silence >= MISSED_HEARTBEAT_MILLIS && !mayBeSilent);
       if (!ended && (suspect || call.kind == Call.Kind.PROBE)) {
         fail();
       }

@@ -107,6 +107,9 @@ public final class Mutex implements Lock {
         if (!passing && !Thread.currentThread().isInterrupted()) {
           throw e;
         }
+        if (failures == 0 && passing && !(e instanceof LockBusyException)) {
+          Workers.warn("the request for " + name + " failed: " + e.getMessage(), null);
+        }
         limit.backOff(failures);
       }
     }

@@ -124,6 +124,10 @@ public abstract class Recipe implements AutoCloseable {
         if (e.isRefusal() && !established.isDone()) {
           throw e;
         }
+        cluster.lastFailure = e.getMessage();
+        if (failures == 0 && !lifetime.isCancelled()) {
+          Workers.warn("a recipe will try again: " + e.getMessage(), null);
+        }
         lifetime.backOff(failures);
         failures++;
       }
