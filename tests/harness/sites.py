@@ -28,7 +28,7 @@ class ZoneRelay(Proxy):
     def relay(self, near, far):
         nodes = list(self.cluster.members)
         try:
-            index = caller(near.getpeername()[1], [node.process for node in nodes])
+            index = caller(near.getpeername()[1], near.getsockname()[1], [node.process for node in nodes])
         except OSError:
             index = None
         if index is None:  # Its process has ended, or has just been started. The node will dial again.

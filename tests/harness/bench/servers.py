@@ -129,7 +129,7 @@ class Wire:
             threading.Thread(target=self.connect, args=(near, address[1], target, cluster), daemon=True).start()
 
     def connect(self, near, port, target, cluster):
-        ends = {cluster.peers.index(target), caller(port, cluster.processes)}
+        ends = {cluster.peers.index(target), caller(port, near.getsockname()[1], cluster.processes)}
         self.wait_until_whole(ends)
         host, far_port = target.split(":")
         try:
@@ -166,15 +166,18 @@ class Wire:
             self.changed.notify_all()
 
 
-def caller(port, processes):
-    """Returns the index of the process whose connection comes from `port`, or None.
+def caller(port, listening_port, processes):
+    """Returns the index of the process whose connection goes from `port` to `listening_port`, or None.
+
+    Both ports are needed, because Linux may use one source port for connections to different destinations.
 
     Other programs do the searching. In Python, each of its thousand system calls would wait for the interpreter lock, and a busy relay
     would take longer than a peer's handshake may.
     """
     def output(*command):
         return subprocess.run(command, capture_output=True, text=True).stdout.strip()
-    inode = output("awk", f'$2 == "0100007F:{port:04X}" && $4 == "01" {{ print $10; exit }}', "/proc/net/tcp")  # 01 means established.
+    ends = f'$2 == "0100007F:{port:04X}" && $3 == "0100007F:{listening_port:04X}"'
+    inode = output("awk", f'{ends} && $4 == "01" {{ print $10; exit }}', "/proc/net/tcp")  # 01 means established.
     folders = {f"/proc/{process.pid}/fd": index for index, process in enumerate(processes) if process}
     return folders.get(output("find", *folders, "-lname", f"socket:?{inode}?", "-printf", "%h", "-quit")) if folders else None
 
