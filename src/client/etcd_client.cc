@@ -73,6 +73,22 @@ bool KeepsItsText(const net::CallEnd& end) {
   return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 
+// Sets the revision at which a watch resumes. A response in fragments counts only with its last fragment.
+void AdvanceStartRevision(const etcdserverpb::WatchResponse& response, etcdserverpb::WatchCreateRequest* create) {
+  std::int64_t seen = 0;
+  if (response.events_size() > 0) {
+    seen = response.events(response.events_size() - 1).kv().mod_revision();
+  } else if (create->start_revision() == 0 && response.created()) {
+    seen = response.header().revision();
+  }
+  if (seen != 0 && !response.fragment()) create->set_start_revision(seen + 1);
+}
+
+Status CancellationOf(const etcdserverpb::WatchResponse& response) {
+  return response.compact_revision() != 0 ? Status::OutOfRange("etcdserver: mvcc: required revision has been compacted")
+                                          : Status(StatusCode::kCancelled, response.cancel_reason());
+}
+
 // Returns false for the requests that a member may be able to serve alone, such as those of `status` and `doctor`.
 bool NeedsLeader(std::string_view method, const google::protobuf::MessageLite& request, EtcdClient::Effect effect) {
   if (const auto* range = dynamic_cast<const etcdserverpb::RangeRequest*>(&request)) return !range->serializable();
@@ -478,8 +494,6 @@ Status EtcdClient::Watch(const etcdserverpb::WatchCreateRequest& create,
   *request.mutable_create_request() = create;
   std::optional<Status> verdict;
   std::uint64_t limit = Reactor::NowNs() + impl_->options().timeout_ns;
-  // The revision to go on from: one that a reply in several fragments is not finished with is asked for again only
-  // after its last fragment.
   auto on_message = [&](std::string_view message) {
     if (verdict) return;
     etcdserverpb::WatchResponse response;
@@ -488,19 +502,11 @@ Status EtcdClient::Watch(const etcdserverpb::WatchCreateRequest& create,
       return;
     }
     limit = Reactor::NowNs() + impl_->options().timeout_ns;
-    std::int64_t seen = 0;
-    if (response.events_size() > 0) {
-      seen = response.events(response.events_size() - 1).kv().mod_revision();
-    } else if (request.create_request().start_revision() == 0 && response.created()) {
-      seen = response.header().revision();
-    }
-    if (seen != 0 && !response.fragment()) request.mutable_create_request()->set_start_revision(seen + 1);
+    AdvanceStartRevision(response, request.mutable_create_request());
     if (!on_response(response)) {
       verdict = Status::Ok();
     } else if (response.canceled()) {
-      verdict = response.compact_revision() != 0
-                    ? Status::OutOfRange("etcdserver: mvcc: required revision has been compacted")
-                    : Status(StatusCode::kCancelled, response.cancel_reason());
+      verdict = CancellationOf(response);
     }
   };
   const auto restart_timeout = [&] {

@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/operations.h"
+#include "coord/origin.h"
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/random.h"
