@@ -14,7 +14,8 @@ namespace {
 constexpr std::size_t kNumberDigits = 12;
 constexpr std::uint64_t kFilesMin = 8;  // Rotation then removes at most an eighth of the size or the age.
 constexpr std::uint64_t kFileBytesMax = 2 << 20;
-constexpr std::uint64_t kReadBytesMax = 16 << 20;  // For one file, and about that for one page.
+constexpr std::uint64_t kReadBytesMax = 16 << 20;        // For one file.
+constexpr std::uint64_t kPageReadBytes = kFileBytesMax;  // Even a busy member must read a page before the timeout.
 
 // Leaves out a last line that has no newline, because its write was interrupted.
 std::vector<std::string_view> SplitLines(std::string_view text) {
@@ -105,7 +106,7 @@ Page Journal::Read(const Query& query) {
     if (position == file.positions.end() || position->second.index < query.after) continue;
     // A line without new entries can still say how long a revision lasted.
     if (position->second.index == query.after && query.revision_at_ms == 0) continue;
-    if (page.has_advanced() && (page.full() || read_bytes >= kReadBytesMax))
+    if (page.has_advanced() && (page.full() || read_bytes >= kPageReadBytes))
       return std::move(page).Finish(/*more=*/true);
     const std::string text = ReadFile(file.path);
     read_bytes += text.size();
