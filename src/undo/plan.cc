@@ -63,7 +63,7 @@ Status Plan::Add(std::optional<Item> then, const std::optional<Item>& now) {
   RETURN_IF_ERROR(CheckNotInterrupted());
   const bool is_unchanged = then && now && then->value == now->value && then->attributes == now->attributes;
   if (is_unchanged || (!then && !now)) return Status::Ok();
-  // What was written between the backup and the target is wanted, and may exist nowhere else.
+  // Writes between the backup and the target must stay, because they may exist nowhere else.
   if (now && target_ != 0) {
     if (now->mod_revision <= target_) return Status::Ok();
     if (!then && now->create_revision <= target_) {

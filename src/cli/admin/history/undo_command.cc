@@ -195,7 +195,7 @@ class UndoRun {
       if (count != 0) Say(Keys(count) + " " + kDecisionTexts.at(i).summary);
     }
     if (plan.writes() == 0) {
-      Say("There is nothing to do. What was created after that point is never restored.");
+      Say("There is nothing to do. Undo never restores data created after that point.");
       if (!arguments_.options.prefix) Say("Without --prefix, this concerns only one key.");
       if (is_etcd()) Say("These are etcd's keys. Znodes need --zookeeper, and Consul's keys --consul.");
     } else if (!arguments_.yes) {
