@@ -11,7 +11,7 @@ help:
 	@echo "make package-arm64  cross-build the packages and the images for arm64, in build/packages/arm64"
 	@echo "make package-clients  the packages of the Python, Go and Java libraries, in build/packages/clients"
 	@echo "make test           unit tests, the simulator and real processes (docs/dev/testing.md)"
-	@echo "make test-ci        the seeded bugs, and lint of what changed since the last release; CI runs it after make test"
+	@echo "make test-ci        the seeded bugs, and lint of all new code; CI runs it after make test"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
 	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes the tables in docs/reference"
