@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/crc32c.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "env/posix/posix_disk.h"
 #include "frontend/consul/input.h"
@@ -11,8 +13,24 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr char kStateFile[] = "agent.json", kTempStateFile[] = "agent.json.part", kJournalFile[] = "agent.journal";
-constexpr int kStateFormat = 2;
+constexpr int kStateFormat = 3;
 constexpr std::uint64_t kJournalBytesMin = 64 << 10;
+
+// Returns the end of a line, given all that precedes it.
+std::string ChecksumSuffix(std::string_view fields) {
+  return R"(,"crc32c":")" + Hex(Crc32c(fields), 8) + "\"}\n";
+}
+
+bool HasValidChecksum(std::string_view line) {
+  const std::size_t suffix_bytes = std::min(ChecksumSuffix("").size(), line.size());
+  return line.ends_with(ChecksumSuffix(line.substr(0, line.size() - suffix_bytes)));
+}
+
+// A crash can cut the last line short, or leave zeros in it. Any other defect is damage to an acknowledged change.
+bool IsTornLine(std::string_view line) {
+  if (line.front() == '\0' || line.back() == '\0' || line.find(std::string(2, '\0')) != line.npos) return true;
+  return line.back() != '\n' && !HasValidChecksum(std::string(line.substr(0, line.size() - 1)) + "\n");
+}
 
 EntryToken ReadEntryToken(frontend::consul::Value json) {
   return json ? EntryToken(json.Base64()) : std::nullopt;
@@ -50,9 +68,9 @@ Status AgentState::Open(const std::string& directory, env::Executor& executor) {
   RETURN_IF_ERROR(disk_->Lock("agent.lock"));
   is_new_ = !disk_->Exists(kStateFile);
   if (const Status loaded = is_new_ ? Status::Ok() : Load(); !loaded.ok()) {
-    return Status::DataLoss(
-        directory + "/" + kStateFile + ": " + loaded.message() +
-        ". If you delete this file, services and checks that are not in a config file must be registered again");
+    return Status::DataLoss(directory + "/" + loaded.message() + ". To start without the stored state, delete " +
+                            directory + "/" + kStateFile +
+                            ". Then register again the services and checks that are not in a config file");
   }
   auto journal = disk_->Exists(kJournalFile) ? disk_->Open(kJournalFile) : disk_->Create(kJournalFile);
   RETURN_IF_ERROR(journal.status());
@@ -72,16 +90,17 @@ Result<std::string> AgentState::ReadFile(const char* name) {
 
 Status AgentState::Load() {
   const Result<std::string> snapshot = ReadFile(kStateFile), journal = ReadFile(kJournalFile);
-  RETURN_IF_ERROR(snapshot.ok() ? journal.status() : snapshot.status());
-  RETURN_IF_ERROR(LoadObject(*snapshot));
-  for (std::size_t at = 0, end = 0; has_journal_ && (end = journal->find('\n', at)) != std::string::npos;
-       at = end + 1) {
-    const std::string_view line = std::string_view(*journal).substr(at, end - at);
-    // A crash may have torn the last line, whose change was never acknowledged.
-    if (end + 1 == journal->size() && !frontend::consul::Input(line).status().ok()) break;
-    const Status status = LoadObject(line);
-    if (!status.ok()) return Status::DataLoss(std::string(kJournalFile) + ": " + status.message());
-    journal_bytes_ = end + 1;
+  const auto in_file = [](const std::string& name, const Status& status) {
+    return status.ok() ? status : Status::DataLoss(name + ": " + status.message());
+  };
+  RETURN_IF_ERROR(in_file(kStateFile, snapshot.ok() ? LoadObject(*snapshot) : snapshot.status()));
+  RETURN_IF_ERROR(in_file(kJournalFile, journal.status()));
+  for (std::string_view rest = *journal; has_journal_ && !rest.empty();) {
+    const std::string_view line = rest.substr(0, std::min(rest.find('\n'), rest.size()) + 1);
+    rest.remove_prefix(line.size());
+    if (rest.empty() && IsTornLine(line)) break;
+    RETURN_IF_ERROR(in_file(kJournalFile, LoadObject(line)));
+    journal_bytes_ += line.size();
   }
   snapshot_bytes_ = snapshot->size();
   unsaved_.clear();
@@ -91,8 +110,11 @@ Status AgentState::Load() {
 
 Status AgentState::LoadObject(std::string_view text) {
   frontend::consul::Input input(text);
-  if (input["format"].Number() == 1) return LoadFormat1(input, this);
-  if (input["format"].Number() != kStateFormat) input.root().Fail("its format is unknown");
+  const std::int64_t format = input["format"].Number();
+  const bool predates_checksums = (format == 1 || format == 2) && !input["crc32c"];
+  if (!predates_checksums && !HasValidChecksum(text)) return Status::DataLoss("the file is damaged (wrong checksum)");
+  if (format == 1) return LoadFormat1(input, this);
+  if (format > kStateFormat) return Status::DataLoss("format " + std::to_string(format) + " needs a newer version");
   has_journal_ = true;
   header = {input["node"].Text(), input["NodeID"].Text(), input["address"].Text(), input["adopting"].Bool(),
             input["ACLsDisabled"].Bool()};
@@ -105,6 +127,10 @@ Status AgentState::LoadObject(std::string_view text) {
                      .foreign = stored["foreign"].Bool(),
                      .removed = stored["removed"].Bool(),
                      .removal_token = ReadEntryToken(stored["RemovalToken"])};
+    if (const frontend::consul::Value report = stored["report"]) {
+      entry.report = {report["status"].Text(), report["output"].Base64(), report["ExpiresNs"].Number(),
+                      ReadEntryToken(report["token"])};
+    }
     RETURN_IF_ERROR(key.is_check ? ReadStoredRecord(stored, &entry.check) : ReadStoredRecord(stored, &entry.service));
     Put(key, std::move(entry));
   }
@@ -121,11 +147,18 @@ std::string AgentState::Encode(const std::set<EntryKey>& keys) const {
     if (entry->token) item.Add("token", Base64(*entry->token));
     item.Add("from_file", entry->from_file).Add("foreign", entry->foreign).Add("removed", entry->removed);
     if (entry->removal_token) item.Add("removal_token", Base64(*entry->removal_token));
+    if (!entry->report) continue;
+    JsonObject report;
+    report.Add("status", entry->report->status).Add("output", Base64(entry->report->output));
+    if (entry->report->client) report.Add("token", Base64(*entry->report->client));
+    item.Add("report", report.Add("expires_ns", entry->report->expires_ns));
   }
   JsonObject object;
   object.Add("format", kStateFormat).Add("node", header.node).Add("node_id", header.node_id);
   object.Add("address", header.address).Add("adopting", header.adopting).Add("acls_disabled", header.acls_disabled);
-  return object.Add("entries", items).Line() + "\n";
+  std::string fields = object.Add("entries", items).Line();
+  fields.pop_back();  // The suffix closes the object.
+  return fields + ChecksumSuffix(fields);
 }
 
 Status AgentState::Save() {
@@ -196,6 +229,11 @@ void AgentState::Put(const EntryKey& key, LocalEntry entry) {
   Erase(key);
   if (!entry.check.service_id.empty()) checks_by_service_.emplace(EntryKey::OfService(entry.check.service_id), key);
   entries_.emplace(key, std::move(entry));
+  unsaved_.insert(key);
+}
+
+void AgentState::SetReport(const EntryKey& key, std::optional<TtlReport> report) {
+  entries_.at(key).report = std::move(report);
   unsaved_.insert(key);
 }
 

@@ -34,6 +34,13 @@ struct EntryKey {
 // An ACL token to send to the servers. nullopt selects the agent's own token, and an empty string is anonymous.
 using EntryToken = std::optional<std::string>;
 
+// The last update of a TTL check.
+struct TtlReport {
+  std::string status, output;
+  std::int64_t expires_ns = 0;  // Wall-clock time.
+  EntryToken client = {};       // Set until the servers have accepted the update.
+};
+
 struct LocalEntry {
   coord::consul::Service service = {};  // The entry's key tells which of the two records is set.
   coord::consul::Check check = {};
@@ -43,6 +50,7 @@ struct LocalEntry {
   bool removed = false;  // The entry was deregistered here, but is still in the catalog.
   EntryToken removal_token = {};
   std::string file = {};  // For error messages. Not stored.
+  std::optional<TtlReport> report = {};
 };
 
 class AgentState {
@@ -69,6 +77,7 @@ class AgentState {
   std::vector<EntryKey> ChecksOf(const EntryKey& service) const;
   void Put(const EntryKey& key, LocalEntry entry);
   void Erase(const EntryKey& key);
+  void SetReport(const EntryKey& key, std::optional<TtlReport> report);  // REQUIRES: the entry exists.
 
   Header header;
 
