@@ -13,6 +13,7 @@
 #include "node/config/secrets.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
+#include "node/config/zookeeper/settings.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
 
@@ -202,7 +203,10 @@ Result<std::string> CheckSettings(const Settings& settings) {
     *out += LineWithOrigin(TomlAssignment(spec, is_key_value_list ? server::zookeeper::RedactSecrets(value) : value),
                            origin.empty() ? "default" : origin);
   }
-  return flags.zoo_cfg.empty() ? *out : *out + DescribeZooCfg(flags.zoo_cfg, properties);
+  if (!flags.zoo_cfg.empty()) *out += DescribeZooCfg(flags.zoo_cfg, properties);
+  if (!config.zookeeper) return out;
+  for (const std::string& warning : config.zookeeper->warnings) *out += TomlComment("Warning: " + Printable(warning));
+  return out;
 }
 
 }  // namespace quorate::cli

@@ -53,8 +53,7 @@ class PortImpl final : public Port {
   void RecordJoinRequest(const env::HostPort& peer) override { reconfig_.RecordJoinRequest(peer); }
 
   Status Start() {
-    const std::string& ignored_keys = settings_.ensemble.ignored_keys;
-    if (!ignored_keys.empty()) LogInfo("these settings have no effect in Quorate and are ignored: " + ignored_keys);
+    if (!context_.space_quota_bytes) LogUnusedSettings();  // The ports of spaces would repeat the messages.
     RETURN_IF_ERROR(http_.Open(binder_));
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     if (const auto& secure = settings_.auth.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
@@ -62,6 +61,15 @@ class PortImpl final : public Port {
   }
 
  private:
+  void LogUnusedSettings() const {
+    const std::string& ignored_keys = settings_.ensemble.ignored_keys;
+    if (!ignored_keys.empty()) LogInfo("these settings have no effect in Quorate and are ignored: " + ignored_keys);
+    for (const std::string& warning : settings_.warnings) LogWarn(warning);
+    if (settings_.service.connections_max <= context_.descriptors) return;
+    LogWarn("maxCnxns is " + std::to_string(settings_.service.connections_max) + ", but Quorate uses " +
+            std::to_string(context_.descriptors) + ", because of the limit on open files (ulimit -n)");
+  }
+
   frontend::zookeeper::Options ServiceOptions() const {
     frontend::zookeeper::Options options = settings_.service;
     options.server_id = ensemble_.OwnId();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "env/posix/host_port.h"
@@ -28,6 +29,7 @@ struct Settings {
 
   AdminSettings admin;
   EnsembleSettings ensemble;
+  std::vector<std::string> warnings;  // One for each setting that does not take effect as it was given.
 };
 
 // Returns INVALID_ARGUMENT with the key, its origin and the reason if a key is invalid or unknown.
