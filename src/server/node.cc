@@ -115,7 +115,7 @@ class Node {
     });
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
-    if (directory_->server_list()) zookeeper::ListenAtEditedAddress(*directory_->server_list(), &config_);
+    if (directory_->server_list()) zookeeper::ChoosePeerListenAddress(*directory_->server_list(), &config_);
     manager_.NotifyStatus("reading the log");
     early_port_->SetStatus("reading the log");
     RETURN_IF_ERROR(OpenLog());
@@ -165,6 +165,7 @@ class Node {
   bool restarts() const { return restarts_; }
   bool signalled() const { return signalled_; }  // SIGTERM or SIGINT has arrived, which cancels any restart.
   bool dismissed() const { return returns_ || leaving_; }
+  auto zookeeper_settings() const { return server_list_ ? server_list_->CurrentSettings() : config_.zookeeper; }
 
  private:
   void DrainAndStop() {
@@ -266,7 +267,7 @@ class Node {
     options.position = [this] { return log_->position(); };
     options.on_set_back = [this] {
       Return("was set back: " + config_.data_dir + " is older than what this member had promised the others",
-             /*rolled_back=*/true);
+             kRolledBackMarker);
     };
     options.feature_level = config_.feature_level_max;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
@@ -345,7 +346,7 @@ class Node {
   void Leave() {
     if (std::exchange(leaving_, true)) return;
     if (config_.uses_etcd_flags) LogWarn(kEtcdRemoved);
-    executor_.After(kLeaveAfterNs, [this, rejoins = server_list_ && server_list_->WantsToRejoin()] {
+    executor_.After(kLeaveAfterNs, [this, rejoins = server_list_ && server_list_->OnRemoved()] {
       if (parts_.on_dismissed) return executor_.Stop();
       if (rejoins) return Return("was removed from the cluster, and its zoo.cfg still lists it");
       Fail(Status::FailedPrecondition("member " + config_.name + " was removed from the cluster. Its data directory " +
@@ -355,12 +356,12 @@ class Node {
   }
 
   // It must not promise anything again under its id.
-  void Return(const std::string& why, bool rolled_back = false) {
+  void Return(const std::string& why, const char* marker = nullptr) {
     if (std::exchange(returns_, true)) return;
     const Result<std::string> folder = directory_->Disown();
-    if (folder.ok() && rolled_back) {
-      const Status marked = WriteWhole(*disk_, *folder + "/" + kRolledBackMarker, "");
-      if (!marked.ok()) LogWarn("cannot mark " + *folder + " as rolled back: " + marked.message());
+    if (folder.ok() && marker != nullptr) {
+      const Status marked = WriteWhole(*disk_, *folder + "/" + marker, "");
+      if (!marked.ok()) LogWarn("cannot mark " + *folder + ": " + marked.message());
     }
     Fail(Status::FailedPrecondition(
         "member " + config_.name + " " + why + ". It does not go on under its id" +
@@ -605,6 +606,8 @@ class Node {
   void FollowServerList() {
     server_list_->Tick();
     if (server_list_->planner().ShouldAbandonCluster()) Return("has no data yet, and a server in its zoo.cfg has");
+    if (server_list_->ShouldFoundAgain())
+      Return("has no data yet, and the servers' addresses have changed", kUnusedMarker);
   }
 
   // Returns null if clients may be served. Without the converted data, a member would deny that etcd's keys exist.
@@ -739,6 +742,7 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
       return ended;
     }
     if (node.signalled() || !(node.returns() || (node.restarts() && ended.ok()))) return ended;
+    next_config.zookeeper = node.zookeeper_settings();
     next_config.force_new_cluster = false;  // Only an operator's start may abandon the other members.
   }
 }

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """Edits the server.N lines of zoo.cfg files and restarts the servers, as operators of ZooKeeper do."""
 import json
+import os
+import pathlib
 import re
+import shutil
 import signal
 import socket
 import ssl
@@ -322,6 +325,70 @@ def the_last_survivor_prints_the_recover_command_and_does_not_serve_alone():
         servers.members[2].await_members(servers.members)
 
 
+def the_commands_in_the_messages_restore_an_ensemble_from_a_copied_data_dir():
+    def shell(host, command):
+        """Runs a command as if on the server's own machine, where each server has the same dataDir."""
+        path = f"{pathlib.Path(cluster.QUORATE).parent}:{cluster.ROOT}/packaging/zookeeper:{os.environ['PATH']}"
+        variables = {**os.environ, "PATH": path, "ZOOCFGDIR": str(host.data_dir), "QUORATE_PROTOCOL": servers.protocol}
+        return subprocess.run(command, shell=True, cwd=host.data_dir, env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+    def copy_to(host):
+        shutil.rmtree(host.data_dir / "quorate")
+        cluster.copy_data_dir(servers.directory / "backup", host.data_dir / "quorate")
+        config = host.data_dir / "zoo.cfg"
+        config.write_text(config.read_text().replace(str(host.data_dir), "."))
+
+    def move_copy_away(host):
+        refused = shell(host, "zkServer.sh start-foreground")
+        assert refused.returncode != 0 and "holds the data of server.1" in refused.stderr and "--name" not in refused.stderr, refused
+        move, recover = re.findall("`(.*?)`", refused.stderr)[-2:]
+        shell(host, move).check_returncode()
+        return recover
+
+    with Hosts(4) as servers:
+        first, second, third, observer = servers.members
+        observer.role = "observer"
+        found(servers.members)
+        first.kill()
+        cluster.copy_data_dir(first.data_dir / "quorate", servers.directory / "backup")
+        first.start().put("/after-the-backup")
+        third.kill()
+        copy_to(third)
+        move_copy_away(third)
+        assert third.edit(servers.members).start().has("/after-the-backup")
+
+        for host in servers.members:
+            host.kill()
+            copy_to(host)
+        recover, = {move_copy_away(host) for host in (second, third, observer)}
+        recovered = shell(first, recover)
+        recovered.check_returncode()
+        start, = re.findall("^  (.*)", recovered.stdout.partition("Start this server first")[2], re.MULTILINE)
+        try:
+            for host in servers.members:
+                shell(host, start).check_returncode()
+            for host in servers.members[::-1]:
+                wait_for(f"{host.name} to serve", lambda: shell(host, "zkServer.sh status").returncode == 0)
+        finally:
+            for host in servers.members:
+                shell(host, "zkServer.sh stop")
+        roll_out(servers.members)
+        observer.await_members(servers.members)
+        assert all(host.has("/data") and not host.has("/after-the-backup") for host in servers.members)
+
+
+def after_a_recovery_the_listed_servers_return_with_their_old_directories():
+    with Hosts(3) as servers:
+        found(servers.members)
+        for host in servers.members:
+            host.kill()
+        servers.members[0].administer("recover")
+        servers.members[0].start().put("/recovered")
+        for host in servers.members[1:]:
+            assert host.start().has("/recovered")
+        host.await_members(servers.members)
+
+
 def a_directory_without_a_record_changes_nothing_but_still_yields_to_a_second_cluster():
     """Apart from the file zoo-servers, a directory is like one of version 0.6.1."""
     with Hosts(3) as servers:
@@ -411,5 +478,7 @@ if __name__ == "__main__":
          five_shrink_to_three_and_the_removed_servers_return_with_their_old_directories,
          an_edited_address_gets_a_new_member_if_its_host_is_empty_and_keeps_the_member_otherwise,
          observers_are_added_promoted_demoted_and_removed, the_last_survivor_prints_the_recover_command_and_does_not_serve_alone,
+         the_commands_in_the_messages_restore_an_ensemble_from_a_copied_data_dir,
+         after_a_recovery_the_listed_servers_return_with_their_old_directories,
          a_directory_without_a_record_changes_nothing_but_still_yields_to_a_second_cluster,
          a_single_server_with_a_wildcard_grows_with_tls_users_and_a_space])

@@ -76,6 +76,10 @@ class ZooCfgServer(Server):
             return lines == [member.line for member in members] and int(version.removeprefix("version="), 16)
         return wait_for(f"{[member.line for member in members]} in /zookeeper/config", attempt)
 
+    def await_removal(self):
+        wait_for(f"{self.name} to wait", lambda: "waits to be added" in self.log_text().partition("was removed")[2])
+        assert "not currently serving" in zk.word(self.address, "srvr")
+
     def change(self, request, members):
         wait_for(f"{request} to be done", lambda: self.call(request).error == Error.OK)
         return self.await_config(members)
@@ -136,6 +140,22 @@ def zoo_cfg_variants_are_parsed_and_mistakes_are_reported():
                           ("dynamicConfigFile=DIR", "cannot read DIR")]:
             expect(member.check(plain + more), 2, why)
         expect(member.check(plain, "--zookeeper", "tikTime=1"), 2, "tikTime: no such setting")
+
+
+def each_clamped_setting_is_reported_at_the_start():
+    clamped = [("jute.maxbuffer", 50_000_000, "is 50000000 bytes per request, but Quorate uses its maximum of 16777216"),
+               ("syncLimit", 2000, "is 6000000 ms, but Quorate uses its maximum of 3600000"),
+               ("minSessionTimeout", 10, "is 10 ms, but Quorate uses its minimum of 100"),
+               ("maxSessionTimeout", 2**31 - 1, "is 2147483647 ms, but Quorate uses its maximum of 86400000"),
+               ("ssl.enabledProtocols", "TLSv1.2", "is TLSv1.2, but Quorate uses TLSv1.2 and TLSv1.3")]
+    with ZooCfgEnsemble(1, {**SETTINGS, **{key: value for key, value, _ in clamped}, "maxCnxns": 2**31 - 1}, start=False) as servers:
+        member, plain = servers.members[0], "dataDir=DIR\nclientPort=2181\n"
+        assert "Warning" not in member.check(plain + "jute.maxbuffer=16777216\nsyncLimit=5")[1]
+        for key, value, warning in [*clamped, ("server.1", "127.0.0.1:1:2|127.0.0.2:1:2", "has several addresses")]:
+            expect(member.check(f"{plain}{key}={value}"), 0, f"Warning: {key} {warning}")
+        with member.start().connect() as client:
+            client.ok(zk.create("/large", bytes((16 << 20) - 100)))
+        expect((0, member.log_text()), 0, "maxCnxns is 2147483647, but", *(f"{key} {warning}" for key, _, warning in clamped))
 
 
 def existing_zookeeper_data_is_reported_and_left_unchanged():
@@ -206,7 +226,7 @@ def reconfig_changes_the_members():
         third.kill()
         fourth.change(zk.reconfig(None, None, f"{fourth.line},{fifth.line}"), [fourth, fifth])
         for gone in (first, second):
-            gone.process.wait(PATIENCE_SECONDS)
+            gone.await_removal()
         fourth.kill()
         fourth.start().await_config([fourth, fifth])  # The node restarts from an outdated zoo.cfg.
         same(fifth.call(zk.get_data("/kept")).value[0], b"all along")
@@ -223,7 +243,7 @@ def single_node_grows_to_three_by_reconfig_and_then_leaves():
         with first.connect() as client:
             data, stat = client.ok(zk.reconfig(None, "1", None, version))
         same((data.decode(), stat.version), (f"{second.line}\n{third.line}\nversion={stat.mzxid:x}", -1))
-        first.process.wait(PATIENCE_SECONDS)
+        first.await_removal()
         third.await_config([second, third])
 
 
@@ -248,5 +268,5 @@ def one_of_three_concurrent_reconfigs_wins_and_kazoo_can_reconfigure():
 
 if __name__ == "__main__":
     run([zoo_cfg_variants_are_parsed_and_mistakes_are_reported, existing_zookeeper_data_is_reported_and_left_unchanged,
-         config_znode_follows_membership_changes, reconfig_changes_the_members],
+         each_clamped_setting_is_reported_at_the_start, config_znode_follows_membership_changes, reconfig_changes_the_members],
         [single_node_grows_to_three_by_reconfig_and_then_leaves, one_of_three_concurrent_reconfigs_wins_and_kazoo_can_reconfigure])

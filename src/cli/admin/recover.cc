@@ -3,8 +3,10 @@
 #include "backup/restore/recover.h"
 
 #include <CLI/CLI.hpp>
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <system_error>
 
 #include "backup/restore/restore_spaces.h"
 #include "base/quantities.h"
@@ -87,6 +89,13 @@ void PrintRecoveryNextSteps(const server::RecoverReport& report, const std::stri
   PrintLine("It is now the only member of the new cluster " + Hex(report.restored->cluster.value) + ", at revision " +
             std::to_string(report.restored->revision) + ".");
   PrintLine("What its directory held is in " + QuoteForShell(report.old_data_path) + ".");
+  if (std::error_code error; std::filesystem::exists(report.old_data_path + "/zoo-servers", error)) {
+    PrintLine("Start this server first, and then the other servers of its zoo.cfg, each as usual or with:");
+    PrintLine("  zkServer.sh start");
+    PrintLine("They are added automatically. A server that still has its old data sets that data aside.");
+    PrintLine("Remove the server.N lines of those that will not return.");
+    return;
+  }
   PrintLine("Start it before any other member, with its usual command or with:");
   PrintLine("  " + StartCommand(report.self, data_dir, report.protocol));
   if (report.peers.empty()) return;

@@ -27,6 +27,8 @@ bool HasArchive(const env::Disk& disk);
 bool IsArchiveFolder(const std::string& name);
 // An empty file in the archive of a node that was rolled back. It tells a recovery that the data is incomplete.
 inline constexpr char kRolledBackMarker[] = "cluster.rolled-back";
+// An empty file in the archive of a founder that never had a log entry. The node may found a cluster again.
+inline constexpr char kUnusedMarker[] = "cluster.unused";
 
 // `quorate recover` builds a complete data directory. The recovery is committed once that directory has the name
 // kRecoveredDirectory.

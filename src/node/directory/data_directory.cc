@@ -7,6 +7,7 @@
 
 #include "base/codec.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "node/config/zookeeper/settings.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/lineage.h"
@@ -39,6 +40,19 @@ bool HoldsFiles(const env::Disk& disk, const std::string& path) {
 std::optional<zookeeper::ServerList> ServerListFrom(const ServeConfig& config) {
   if (!config.zookeeper || !config.zookeeper->ensemble.defines_members) return std::nullopt;
   return zookeeper::ServerListOf(config.zookeeper->ensemble);
+}
+
+Status CopiedDirectoryError(const std::string& path, zookeeper::ServerId owner_id) {
+  const std::string owner = "server." + std::to_string(owner_id);
+  return Status::FailedPrecondition(
+      path + " holds the data of " + owner +
+      ", but myid names another server. If myid is wrong, correct it. A copy of "
+      "another server's dataDir cannot be used: move it away with `mv " +
+      ShellQuote(path) + " " + ShellQuote(path + ".copy") +
+      "`. If a majority still has its own data, then start this server, and it fetches the data. To restore the whole "
+      "ensemble from " +
+      owner + " instead, stop all servers, and run `quorate recover --data-dir " + ShellQuote(path) + "` on " + owner +
+      " only, with the path that it uses");
 }
 
 const Member* Find(const std::vector<Member>& members, ReplicaId id) {
@@ -183,7 +197,8 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   }
   const Result<std::optional<std::string>> set_back = FinishArchive(disk, kClusterName);
   if (!set_back.ok()) return set_back.status();
-  if (*set_back) RETURN_IF_ERROR(directory.PrepareReturn(**set_back, config));
+  if (*set_back && !disk.Exists(**set_back + "/" + kUnusedMarker))
+    RETURN_IF_ERROR(directory.PrepareReturn(**set_back, config));
   RETURN_IF_ERROR(directory.CheckNew());
   if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
   if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
@@ -232,8 +247,9 @@ Status DataDirectory::Load(ServeConfig* config) {
     return Status::FailedPrecondition("the data directory " + path_ + " belongs to a cluster without a member called " +
                                       config->name + ": check --name and --data-dir");
   }
-  if (self->name != config->name) RETURN_IF_ERROR(CheckRenamed(self->name, *config));
-  if (const std::optional<zookeeper::ServerList> list = ServerListFrom(*config)) RETURN_IF_ERROR(LoadServerList(*list));
+  if (self->name != config->name) RETURN_IF_ERROR(CheckRenamed(*self, *config));
+  if (const std::optional<zookeeper::ServerList> list = ServerListFrom(*config))
+    RETURN_IF_ERROR(LoadServerList(*list, config->zookeeper->ensemble.myid.value_or(1)));
   // A lone server without --initial-cluster names nobody.
   const bool named = config->members.size() > 1 || (config->members.size() == 1 && config->members[0].peer.port != 0);
   if (!config->join && !server_list_ && named &&
@@ -263,12 +279,17 @@ Status DataDirectory::Load(ServeConfig* config) {
 
 // A host may get another name: the member table follows it. But a directory that --initial-cluster gives to somebody
 // else was mixed up.
-Status DataDirectory::CheckRenamed(const std::string& before, const ServeConfig& config) const {
+Status DataDirectory::CheckRenamed(const Member& self, const ServeConfig& config) const {
+  const std::string& before = self.name;
+  const std::optional<zookeeper::ServerList> list = ServerListFrom(config);
+  for (const auto& [id, line] : list.value_or(zookeeper::ServerList())) {
+    // A standalone ZooKeeper server has no id, so it may get any id when server lines are added.
+    const bool was_standalone = cluster_.members.size() == 1 && self.peer != line.peer;
+    if (zookeeper::MemberNameOf(id) == before && !was_standalone) return CopiedDirectoryError(path_, id);
+  }
   const bool another = std::any_of(config.members.begin(), config.members.end(),
                                    [&](const Member& member) { return member.name == before; });
-  // A standalone ZooKeeper server has no id, so it may get any id when server lines are added.
-  const bool was_standalone = ServerListFrom(config) && cluster_.members.size() == 1;
-  if (another && config.self && !was_standalone) {
+  if (another && config.self && !list) {
     return Status::FailedPrecondition("the data directory " + path_ + " belongs to member " + before + ", not to " +
                                       config.name + ": check --name and --data-dir");
   }
@@ -294,8 +315,10 @@ Status DataDirectory::LoadPeers() {
   return Status::Ok();
 }
 
-Status DataDirectory::LoadServerList(const zookeeper::ServerList& list) {
+Status DataDirectory::LoadServerList(const zookeeper::ServerList& list, zookeeper::ServerId own_id) {
   if (!disk_->Exists(kServerListName)) {
+    const bool recovered = cluster_.members.size() == 1 && !SupersededClusters(cluster_.token).empty();
+    if (recovered && !list.empty()) return SetServerList(zookeeper::ServerListRecord::OfRecovered(list, own_id));
     if (!list.empty()) LogInfo("the server lines of zoo.cfg are recorded now: only later edits change the members");
     return SetServerList(zookeeper::ServerListRecord::OfUnrecorded(list));
   }

@@ -89,10 +89,10 @@ class DataDirectory {
   Status CheckNew() const;
   Status Create(const ServeConfig& config, env::Random& random);
   Status Load(ServeConfig* config);
-  Status CheckRenamed(const std::string& before, const ServeConfig& config) const;
+  Status CheckRenamed(const Member& self, const ServeConfig& config) const;
   Status LoadPeers();
   Status MarkIfAlone(ServeConfig* config);
-  Status LoadServerList(const zookeeper::ServerList& list);
+  Status LoadServerList(const zookeeper::ServerList& list, zookeeper::ServerId own_id);
   Status PrepareReturn(const std::string& folder, ServeConfig* config) const;
 
   env::Disk* disk_;

@@ -160,6 +160,8 @@ void Accept(JoinAnswer answer, ServeConfig* config) {
   }
 }
 
+}  // namespace
+
 // Who cannot listen where the member did is on another machine, or beside its process: it must not push it out.
 bool CanListen(const HostPort& address) {
   using boost::asio::ip::tcp;
@@ -175,6 +177,8 @@ bool CanListen(const HostPort& address) {
   }
   return false;
 }
+
+namespace {
 
 class Newcomer {
  public:

@@ -89,5 +89,6 @@ Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const st
 
 // Whether a member's process answers at this peer address, with TLS or without. Blocks.
 bool AnswersAt(const HostPort& peer);
+bool CanListen(const HostPort& address);  // Blocks.
 
 }  // namespace quorate::server

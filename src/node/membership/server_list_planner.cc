@@ -29,6 +29,23 @@ ServerListRecord Resolved(ServerListRecord record, const ServerReports& reports)
   return record;
 }
 
+// Like SameList(), but ignores the addresses of the servers for which `ignored` returns true.
+template <class Predicate>
+bool SameListExcept(ServerList a, const ServerList& b, Predicate ignored) {
+  for (auto& [id, server] : a) {
+    if (b.contains(id) && ignored(id)) server.peer = b.at(id).peer;
+  }
+  return SameList(a, b);
+}
+
+// Two members may spell the address of a line differently, if neither has edited that address.
+bool HaveSameEdit(const ServerListRecord& a, const ServerListRecord& b) {
+  const auto kept = [](const ServerListRecord& record, ServerId id) {
+    return record.applied.contains(id) && record.applied.at(id).peer == record.latest.at(id).peer;
+  };
+  return SameListExcept(a.latest, b.latest, [&](ServerId id) { return kept(a, id) && kept(b, id); });
+}
+
 }  // namespace
 
 ServerList ResolveWildcards(ServerList list, const ServerReports& reports) {
@@ -82,9 +99,18 @@ void ServerListPlanner::OnReport(const env::HostPort& peer, std::optional<Server
   if (same_cluster) joined_.insert(address);
   if (same_cluster && same_list && report->record.confirmed) record_.confirmed = true;
   rivals_.erase(address);
-  if (!same_cluster && same_list && report->has_log && !self_.superseded.contains(report->cluster))
+  const bool same_servers = SameListExcept(record_.latest, report->record.latest,
+                                           [&](ServerId id) { return id == self_.id || id == report->id; });
+  if (!same_cluster && same_servers && report->has_log && !self_.superseded.contains(report->cluster))
     rivals_.insert(address);
   reports_.emplace(address, *std::move(report));
+}
+
+void ServerListPlanner::OnFileRewritten(const ServerList& list) {
+  const bool confirmed = record_.confirmed;
+  record_ = record_.RestartedWith(list);
+  record_.applied = list;
+  record_.confirmed = confirmed;
 }
 
 std::vector<env::HostPort> ServerListPlanner::AddressesToAsk(bool edit_announced) {
@@ -234,19 +260,20 @@ void ServerListPlanner::MarkLinesInEffect(ServerListRecord* record, const Server
 }
 
 // A voter that joined with this very list cannot tell which lines are edits, so it is not counted at all.
-ServerListPlanner::Support ServerListPlanner::SupportFor(ServerId id, const ServerList& list,
+ServerListPlanner::Support ServerListPlanner::SupportFor(ServerId id, const ServerListRecord& edit,
                                                          const ServerReports& reports) const {
   Support support;
   for (const TableRow& member : state_.members) {
     if (member.learner) continue;
     const ServerReport* const report = ReportOf(member, reports);
-    const bool same_list = report != nullptr && SameList(report->record.latest, list);
-    if (same_list && report->record.joined) continue;
+    const bool same_edit = report != nullptr && HaveSameEdit(report->record, edit);
+    if (same_edit && report->record.joined) continue;
     ++support.electorate;
-    if (!same_list || !report->caught_up) continue;
+    if (!same_edit || !report->caught_up) continue;
     // A server with a wildcard in its own line does not notice when its address is edited in the other files.
     const auto line = report->record.latest.find(id);
-    const bool wildcard = line != report->record.latest.end() && IsAnyHost(line->second.peer.host);
+    const bool wildcard = line != report->record.latest.end() && IsAnyHost(line->second.peer.host) &&
+                          SameList(report->record.latest, edit.latest);
     if (wildcard || report->record.Edited().contains(id)) ++support.supporters;
   }
   return support;
@@ -277,8 +304,7 @@ std::optional<ServerListPlanner::Change> ServerListPlanner::ChangeFor(ServerId i
   if (current->learner && !line.observer && !current->name.empty()) return Change{Kind::kPromote, id, current->id, {}};
   // The member table cannot demote a voter. The server is removed, and returns as an observer if its own file says so.
   const bool demotes = !current->learner && line.observer;
-  if (demotes && (waits_to_join || (report != nullptr && SameList(report->record.latest, edit.latest))))
-    return remove(*current);
+  if (demotes && (waits_to_join || (report != nullptr && HaveSameEdit(report->record, edit)))) return remove(*current);
   return std::nullopt;
 }
 
@@ -292,7 +318,7 @@ std::vector<ServerListPlanner::Change> ServerListPlanner::NextChanges() const {
     if (!IsOwnCluster(report) || report.record.latest.empty()) continue;
     const ServerListRecord edit = Resolved(report.record, reports);
     for (const ServerId id : report.record.Edited()) {
-      if (decided.contains(id) || !SupportFor(id, edit.latest, reports).is_majority()) continue;
+      if (decided.contains(id) || !SupportFor(id, edit, reports).is_majority()) continue;
       decided.insert(id);
       if (const std::optional<Change> change = ChangeFor(id, edit, reports)) changes.push_back(*change);
     }
@@ -367,7 +393,7 @@ std::string ServerListPlanner::Problem(const std::string& data_dir) const {
     return "these servers wait to be added, but their lines in zoo.cfg were not edited: " + DescribeServers(waiting) +
            ". Add each with: quorate member add NAME --peer HOST:PORT --data-dir " + data_dir;
   }
-  const Support support = SupportFor(*edited.begin(), record_.latest, AllReports());
+  const Support support = SupportFor(*edited.begin(), record_, AllReports());
   const std::string subject = "the edited lines in zoo.cfg (" + DescribeServers(edited) + ") ";
   if (support.is_majority() && !record_.latest.empty())
     return subject + "take effect once their servers are running, with the same lines";

@@ -67,6 +67,9 @@ class ServerListPlanner {
   // `edit_announced` says that another server has recently asked with ReportRequest::has_edit.
   std::vector<env::HostPort> AddressesToAsk(bool edit_announced);
 
+  // Records that the file was rewritten to match the member table, so that the next start sees no edit in it.
+  void OnFileRewritten(const ServerList& list);
+
   const ServerListRecord& record() const { return record_; }
   ServerReport OwnReport() const;
 
@@ -104,7 +107,7 @@ class ServerListPlanner {
   LineMembers MembersOf(ServerId id, const ServerListRecord& edit) const;
   bool IsInEffect(ServerId id, const ServerListRecord& edit) const;
   void MarkLinesInEffect(ServerListRecord* record, const ServerReports& reports) const;
-  Support SupportFor(ServerId id, const ServerList& list, const ServerReports& reports) const;
+  Support SupportFor(ServerId id, const ServerListRecord& edit, const ServerReports& reports) const;
   std::optional<Change> ChangeFor(ServerId id, const ServerListRecord& edit, const ServerReports& reports) const;
 
   ServerList NeverJoined() const;

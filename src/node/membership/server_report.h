@@ -15,12 +15,12 @@ namespace quorate::server::zookeeper {
 
 struct ServerReport {
   ServerId id = 0;
-  ClusterId cluster;  // Zero if the server is empty and has yet to choose a cluster.
-  ReplicaId member;
+  ClusterId cluster;     // Zero if the server is empty and has yet to choose a cluster.
+  ReplicaId member;      // An empty server reports the id that it would have as a founder.
   bool has_log = false;  // The log of the system group has entries.
   bool caught_up = false;
   ServerListRecord record;
-  std::uint64_t mark = 0;  // Of the cluster's token (node/directory/lineage.h).
+  std::uint64_t mark = 0;  // Of the cluster's token (node/directory/lineage.h). Random for an empty server.
   bool unused = false;     // The server is the only member of its cluster, and has no data of any client.
   friend bool operator==(const ServerReport&, const ServerReport&) = default;
 };

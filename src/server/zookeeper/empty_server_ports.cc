@@ -60,6 +60,7 @@ void EmptyServerPorts::OpenPeerPort(const ServeConfig& config) {
   if (!tls.ok()) return;
   ServerReport report;
   report.id = settings_->ensemble.myid.value_or(1);
+  report.mark = mark_;
   report.record.applied = report.record.latest = ServerListOf(settings_->ensemble);
   env::TcpTransportOptions options;
   options.only_join = true;
@@ -67,8 +68,9 @@ void EmptyServerPorts::OpenPeerPort(const ServeConfig& config) {
   options.self = ReplicaId(1);
   options.incarnation = Incarnation(1);
   options.tls = *std::move(tls);
-  options.on_join = [token = config.token, answer = EncodeServerReport(report)](std::string_view request, bool) {
-    return DecodeReportRequest(request, token) ? answer : std::string();
+  options.on_join = [this, token = config.token, report](std::string_view request, bool) mutable {
+    report.member = member_;
+    return DecodeReportRequest(request, token) ? EncodeServerReport(report) : std::string();
   };
   Result<std::unique_ptr<env::TcpTransport>> transport =
       env::TcpTransport::Open(executor_, random_, std::move(options));

@@ -5,6 +5,8 @@
 // It runs a thread of its own. Destroying it releases the ports.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <thread>
 #include <vector>
@@ -24,6 +26,9 @@ class EmptyServerPorts : private env::TransportListener {
   explicit EmptyServerPorts(const ServeConfig& config);
   ~EmptyServerPorts() override;
 
+  std::uint64_t mark() const { return mark_; }  // Random, so that the server can recognize its own report.
+  void ReportMember(ReplicaId member) { member_ = member; }
+
  private:
   void OpenPeerPort(const ServeConfig& config);
   void ListenToPeers(const std::string& address, bool logged);
@@ -37,6 +42,8 @@ class EmptyServerPorts : private env::TransportListener {
 
   const std::shared_ptr<const Settings> settings_;
   env::OsRandom random_;
+  const std::uint64_t mark_ = random_.Next();
+  std::atomic<ReplicaId> member_;
   env::AsioExecutor executor_;
   std::unique_ptr<env::TcpTransport> transport_;
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;

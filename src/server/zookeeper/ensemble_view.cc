@@ -86,8 +86,8 @@ EnsembleView::Servers EnsembleView::CurrentServers(const ServerLines& preferred)
   return servers;
 }
 
-EnsembleView::PublishedConfig EnsembleView::ReadPublished() const {
-  const std::optional<coord::Znode> node = context_.host.machine().znodes().tree().Find(coord::kConfigZnode);
+EnsembleView::PublishedConfig EnsembleView::ReadPublished(coord::Machine& machine) {
+  const std::optional<coord::Znode> node = machine.znodes().tree().Find(coord::kConfigZnode);
   if (!node) return {};
   Properties properties;
   ParseJavaProperties(node->data, "", &properties);

@@ -46,7 +46,8 @@ class EnsembleView {
   // Returns a server line for each current member. The details come from a matching line in `preferred`, or else in the
   // znode, or else in zoo.cfg.
   Servers CurrentServers(const ServerLines& preferred = {}) const;
-  PublishedConfig ReadPublished() const;
+  static PublishedConfig ReadPublished(coord::Machine& machine);
+  PublishedConfig ReadPublished() const { return ReadPublished(context_.host.machine()); }
   ServerId OwnId() const;
   bool IsStandalone() const;
   std::uint64_t LeaderUptimeNs() const;

@@ -8,12 +8,13 @@
 
 namespace quorate::server::zookeeper {
 
-// Sets config->join if the node must join an existing cluster, and then blocks until the node has been added. If the
-// node's own line has a wildcard, also learns the node's address from the others. Call this right before AskToJoin().
+// Sets config->join if the node must join an existing cluster, and then blocks until the node has been added. Also
+// agrees with the others on the spelling of the addresses. Call this right before AskToJoin().
 // REQUIRES: config->zookeeper is set.
 Status DetectExistingEnsemble(ServeConfig* config);
 
 // If this member's own line was edited, makes it listen at the new address. The leader then updates the member table.
-void ListenAtEditedAddress(const ServerListRecord& record, ServeConfig* config);
+// The line's address is also used if this host cannot listen at the one in the table, as behind a NAT.
+void ChoosePeerListenAddress(const ServerListRecord& record, ServeConfig* config);
 
 }  // namespace quorate::server::zookeeper

@@ -55,9 +55,8 @@ std::string_view FindUnsupportedChange(const ServerLines& from, const ServerLine
   if (to.size() - CountVoters(to) > kObserversMax) return "a cluster has at most 32 observers";
   for (const auto& [id, line] : to) {
     for (const auto& [old_id, old] : from) {
-      if ((id == old_id) != (line.quorum == old.quorum) || (id == old_id && line.observer && !old.observer)) {
-        return "a server cannot change its id or quorum address, or become an observer: remove it, then add it again";
-      }
+      if ((id == old_id) != (line.quorum == old.quorum))
+        return "a server cannot change its id or quorum address: remove it, then add it again";
       if (id == old_id && old.client.port != 0 && line.client.port != 0 && line.client.port != old.client.port) {
         return "changing a server's client port requires a restart";
       }
@@ -125,6 +124,11 @@ ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
     LogWarn(std::string("reconfig is refused: ").append(problem));
     return Code::kBadArguments;
   }
+  for (const auto& [id, line] : old_servers_.lines) {
+    if (!IsDemoted(id) || !IsReachable(id, line)) continue;
+    LogWarn("reconfig is refused: a running voter cannot become an observer: remove it, then add it again");
+    return Code::kBadArguments;
+  }
   if (CanGrow()) return Code::kOk;
   LogWarn(
       "reconfig is refused: a server can be added only while all other voters are running, and promoted only while it "
@@ -132,9 +136,18 @@ ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
   return Code::kNewConfigNoQuorum;
 }
 
+// The member table cannot demote a voter, so a new member takes its place.
+bool ReconfigHandler::IsDemoted(ServerId id) const {
+  return old_servers_.lines.contains(id) && !old_servers_.lines.at(id).observer && new_servers_.contains(id) &&
+         new_servers_.at(id).observer;
+}
+
 bool ReconfigHandler::IsReachable(ServerId id, const ServerLine& line) const {
   if (const auto member = old_servers_.members.find(id); member != old_servers_.members.end()) {
-    return member->second == context_.config.self || context_.connected_peers().contains(member->second);
+    if (member->second == context_.config.self || context_.connected_peers().contains(member->second)) return true;
+    for (const coord::MemberInfo& info : context_.host.backend().members()) {
+      if (info.id == member->second && !info.name.empty()) return false;  // Without a name, it is still joining.
+    }
   }
   const auto joiner = joiners_.find(settings_.PeerAddress(line).ToString());
   return joiner != joiners_.end() && joiner->second >= context_.clock.MonotonicNs();
@@ -146,7 +159,7 @@ bool ReconfigHandler::CanGrow() const {
   std::size_t added = 0, unreachable_new = 0, unreachable_old = 0;
   for (const auto& [id, line] : new_servers_) {
     const bool is_new = !old_servers_.lines.contains(id);
-    if (is_new) ++added;
+    if (is_new || IsDemoted(id)) ++added;
     if (line.observer || IsReachable(id, line)) continue;
     if (!is_new && old_servers_.lines.at(id).observer) return false;
     ++(is_new ? unreachable_new : unreachable_old);
@@ -158,7 +171,9 @@ void ReconfigHandler::PlanSteps() {
   steps_.clear();
   for (const auto& [id, line] : old_servers_.lines) {
     const ReplicaId member = old_servers_.members.at(id);
-    if (!new_servers_.contains(id)) {
+    if (!new_servers_.contains(id) || IsDemoted(id)) {
+      // A removed server keeps running, and may be added again before it has asked to join.
+      if (IsReachable(id, line)) RecordJoinRequest(settings_.PeerAddress(line));
       const Phase phase = line.observer || !IsReachable(id, line) ? Phase::kRemoveInactive : Phase::kRemoveVoter;
       steps_.push_back(
           {member == context_.config.self ? Phase::kRemoveSelf : phase, member, coord::RemoveMember{member}});
@@ -167,7 +182,7 @@ void ReconfigHandler::PlanSteps() {
     }
   }
   for (const auto& [id, line] : new_servers_) {
-    if (old_servers_.lines.contains(id)) continue;
+    if (old_servers_.lines.contains(id) && !IsDemoted(id)) continue;
     const ReplicaId member = UnusedMemberId(id, line.quorum, context_.config, context_.host.machine(), context_.random);
     steps_.push_back(
         {line.observer || IsReachable(id, line) ? Phase::kAdd : Phase::kAddUnreachable, member,

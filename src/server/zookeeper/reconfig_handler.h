@@ -46,6 +46,7 @@ class ReconfigHandler {
   void Begin(const Request& request, const Done& done);
   Code Validate(const Request& request, const EnsembleView::PublishedConfig& published);
   bool IsReachable(ServerId id, const ServerLine& line) const;
+  bool IsDemoted(ServerId id) const;
   bool CanGrow() const;
   void PlanSteps();
   bool IsApplied(const Step& step) const;

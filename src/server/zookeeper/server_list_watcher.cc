@@ -1,6 +1,7 @@
 #include "server/zookeeper/server_list_watcher.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/log.h"
@@ -18,6 +19,8 @@ using ChangeKind = ServerListPlanner::Change::Kind;
 
 constexpr std::uint64_t kReportRoundNs = 250 * kMillisecond;
 constexpr std::uint64_t kEditAnnouncementNs = 5 * kSecond;
+constexpr std::uint64_t kRewriteDelayNs = kSecond;      // Members that have an edit announce it within this time.
+constexpr std::uint64_t kFoundAgainDelayNs = kSecond;   // Shorter than the time that empty servers wait for this one.
 constexpr std::uint64_t kProblemDelayNs = 2 * kSecond;  // Most problems last only until the next election or restart.
 
 ServerListPlanner::Identity IdentityOf(const ServeConfig& config) {
@@ -47,19 +50,27 @@ std::string DescribeChange(const ServerListPlanner::Change& change) {
 ServerListWatcher::ServerListWatcher(Dependencies deps)
     : deps_(std::move(deps)),
       planner_(IdentityOf(deps_.config), *deps_.directory.server_list()),
-      collector_(deps_.config) {
+      collector_(deps_.config),
+      founders_(deps_.config, deps_.config.cluster, MarkOf(deps_.config.token)),
+      dynamic_file_(deps_.config.zookeeper->ensemble),
+      next_rewrite_ns_(deps_.clock.MonotonicNs() + kRewriteDelayNs) {
   UpdatePlanner();
 }
 
 void ServerListWatcher::Tick() {
-  for (ReportCollector::Answer& answer : collector_.TakeAnswers())
+  for (ReportCollector::Answer& answer : collector_.TakeAnswers()) {
+    founders_.OnReport(answer.peer, answer.report);
     planner_.OnReport(answer.peer, std::move(answer.report));
+  }
   UpdatePlanner();
   const std::uint64_t now_ns = deps_.clock.MonotonicNs();
+  if (!HasOutdatedIds()) found_again_ns_ = now_ns + kFoundAgainDelayNs;
   if (now_ns < next_round_ns_) return;
   next_round_ns_ = now_ns + kReportRoundNs;
   collector_.Ask(planner_.AddressesToAsk(now_ns < edit_announced_until_ns_), !planner_.record().Edited().empty());
+  if (IsFounderWithoutLog()) collector_.Ask(founders_.AddressesToAsk(), false);
   ProposeNextChange();
+  UpdateDynamicFile(now_ns);
   LogProblem(now_ns);
 }
 
@@ -71,8 +82,65 @@ std::optional<std::string> ServerListWatcher::HandleRequest(std::string_view req
   return EncodeServerReport(planner_.OwnReport());
 }
 
-bool ServerListWatcher::WantsToRejoin() const {
+bool ServerListWatcher::IsFounderWithoutLog() const {
+  return !deps_.has_log() && deps_.config.members.size() > 1 && IdentityOf(deps_.config).founder;
+}
+
+bool ServerListWatcher::HasOutdatedIds() const {
+  if (!IsFounderWithoutLog() || !founders_.HasTriedOwnAddresses() || founders_.OwnAddresses().empty()) return false;
+  std::size_t agreeing = 1;
+  std::size_t disagreeing = 0;
+  for (const Member& member : deps_.config.members) {
+    const std::optional<ServerId> id = member.name.empty() ? std::nullopt : ParseServerId(member.name.substr(1));
+    const ServerReport* const report = id ? founders_.ReportOf(*id) : nullptr;
+    // A silent peer that has met this member may have entries, and counts this member as part of its cluster.
+    if (report != nullptr ? report->has_log : deps_.directory.peers().contains(member.id)) return false;
+    if (report != nullptr) ++(report->cluster == deps_.config.cluster ? agreeing : disagreeing);
+  }
+  if (2 * agreeing > deps_.config.members.size()) return false;  // They are about to elect a leader.
+  const bool edited = VotersOf(planner_.record().latest) != planner_.record().applied;
+  return (edited || disagreeing != 0) &&
+         MakeClusterId(founders_.Founders(), deps_.config.token) != deps_.config.cluster;
+}
+
+void ServerListWatcher::UpdateDynamicFile(std::uint64_t now_ns) {
+  const EnsembleSettings& settings = dynamic_file_.settings();
+  if (!deps_.host.catch_up_state().caught_up()) next_rewrite_ns_ = now_ns + kRewriteDelayNs;
+  if (settings.dynamic_file.empty() || removed_ || now_ns < next_rewrite_ns_) return;
+  // An edit needs its supporters, and the servers that it has added, to keep their lists until it is complete.
+  if (!planner_.record().Edited().empty() || (planner_.record().joined && now_ns < edit_announced_until_ns_)) return;
+  ServerLines lines = EnsembleView::ReadPublished(deps_.host.machine()).lines;
+  // The znode differs from the member table during a reconfig and after an import.
+  std::map<std::string, bool> listed, members;
+  for (const auto& [id, line] : lines) listed[settings.PeerAddress(line).ToString()] = line.observer;
+  for (const coord::MemberInfo& info : deps_.host.machine().members()) {
+    for (const Member& member : AddressesOf({info})) members[member.peer.ToString()] = info.learner;
+  }
+  if (listed != members) return;
+  const Status written = dynamic_file_.Write(std::move(lines));
+  LogDynamicFileError(written);
+  if (!written.ok()) next_rewrite_ns_ = now_ns + kRewriteDelayNs;
+  planner_.OnFileRewritten(ServerListOf(settings));
+  UpdatePlanner();
+}
+
+void ServerListWatcher::LogDynamicFileError(const Status& status) {
+  if (!status.ok() && logged_refusals_.insert(status.message()).second)
+    LogWarn("cannot write the members into " + dynamic_file_.settings().dynamic_file + ": " + status.message());
+}
+
+std::shared_ptr<const Settings> ServerListWatcher::CurrentSettings() const {
+  auto settings = std::make_shared<Settings>(*deps_.config.zookeeper);
+  settings->ensemble = dynamic_file_.settings();
+  return settings;
+}
+
+bool ServerListWatcher::OnRemoved() {
+  removed_ = true;
   const ServerListRecord& record = planner_.record();
+  const EnsembleSettings& settings = dynamic_file_.settings();
+  if (!settings.dynamic_file.empty() && record.Edited().empty()) LogDynamicFileError(dynamic_file_.MarkRemoved());
+  if (settings.reconfig_enabled) return true;
   const ServerId own_id = planner_.OwnReport().id;
   if (record.latest.size() < 2) return false;
   const bool demoted = record.Edited().contains(own_id) && record.latest.at(own_id).observer;

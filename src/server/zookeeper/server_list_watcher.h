@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -12,7 +13,9 @@
 #include "base/lifetime_guard.h"
 #include "host/group_host.h"
 #include "node/directory/data_directory.h"
+#include "node/membership/founder_addresses.h"
 #include "node/membership/server_list_planner.h"
+#include "server/zookeeper/dynamic_config_file.h"
 #include "server/zookeeper/report_collector.h"
 
 namespace quorate::server::zookeeper {
@@ -38,12 +41,20 @@ class ServerListWatcher {
   // The planner's decisions are those of the last Tick().
   const ServerListPlanner& planner() const { return planner_; }
   const std::string& problem() const { return logged_problem_; }  // Empty if there is none.
-  // Returns true if this member was removed, but its file asks for a new membership. That is so if the file made it an
-  // observer, or if it was started again after its removal.
-  bool WantsToRejoin() const;
+  // Call when this member was removed. Returns true if the server should wait to be added again. That is so if reconfig
+  // is enabled, if its file made it an observer, or if it was started again after its removal.
+  bool OnRemoved();
+  // Returns true if this founder has no log entry, and its ids derive from other addresses than they would now.
+  bool ShouldFoundAgain() const { return deps_.clock.MonotonicNs() >= found_again_ns_ && HasOutdatedIds(); }
+  // Returns the settings for a restart within this process. They have the lines of the rewritten dynamicConfigFile.
+  std::shared_ptr<const Settings> CurrentSettings() const;
 
  private:
   void UpdatePlanner();
+  bool IsFounderWithoutLog() const;
+  bool HasOutdatedIds() const;
+  void UpdateDynamicFile(std::uint64_t now_ns);
+  void LogDynamicFileError(const Status& status);
   void ProposeNextChange();
   coord::CommandBody CommandFor(const ServerListPlanner::Change& change) const;
   void LogProblem(std::uint64_t now_ns);
@@ -51,6 +62,11 @@ class ServerListWatcher {
   const Dependencies deps_;
   ServerListPlanner planner_;
   ReportCollector collector_;
+  FounderAddresses founders_;
+  DynamicConfigFile dynamic_file_;
+  std::uint64_t next_rewrite_ns_ = 0;
+  std::uint64_t found_again_ns_ = 0;
+  bool removed_ = false;
   std::uint64_t next_round_ns_ = 0;
   std::uint64_t edit_announced_until_ns_ = 0;
   bool proposing_ = false;

@@ -44,6 +44,17 @@ const SecurityKey* FindSecurityKey(std::string_view key) {
   return nullptr;
 }
 
+// Returns the dynamicConfigFile if it has all server lines and no other setting, so that rewriting it loses nothing.
+std::string FindRewritableFile(const Properties& properties) {
+  const auto file = properties.all().find("dynamicConfigFile");
+  if (file == properties.all().end()) return {};
+  for (const auto& [key, value] : properties.all()) {
+    const bool is_line = key.starts_with("server.") || key.starts_with("group.") || key.starts_with("weight.");
+    if (key != "version" && is_line != value.origin.starts_with(file->second.text + ":")) return {};
+  }
+  return file->second.text;
+}
+
 }  // namespace
 
 env::HostPort EnsembleSettings::PeerAddress(const ServerLine& line) const {
@@ -54,6 +65,7 @@ env::HostPort EnsembleSettings::PeerAddress(const ServerLine& line) const {
 EnsembleSettings ReadEnsemble(Properties& properties) {
   EnsembleSettings settings;
   properties.TakeBool("reconfigEnabled", &settings.reconfig_enabled);
+  if (settings.reconfig_enabled) settings.dynamic_file = FindRewritableFile(properties);
   properties.TakeBool("standaloneEnabled", &settings.standalone_enabled);
   properties.TakeNumber("peerPortOffset", 0, UINT16_MAX, &settings.peer_port_offset);
   if (const std::optional<std::string> myid = properties.Take("myid")) {

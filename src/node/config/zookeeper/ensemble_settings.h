@@ -19,6 +19,7 @@ struct EnsembleSettings {
   bool defines_members = false;  // True if there is a zoo.cfg, and --initial-cluster does not override its lines.
   bool reconfig_enabled = false;
   bool standalone_enabled = true;
+  std::string dynamic_file;  // Set if the server keeps its dynamicConfigFile up to date.
   std::string ignored_keys;  // Comma-separated, for the log.
 
   // Returns the server's quorum address plus `peer_port_offset`. The port is 0 if the sum exceeds 65535.

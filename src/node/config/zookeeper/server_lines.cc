@@ -157,14 +157,17 @@ ServerLines TakeServerLines(Properties& properties) {
   return lines;
 }
 
+std::string FormatServerLine(ServerId id, const ServerLine& line, bool with_role) {
+  std::string text = "server." + std::to_string(id) + "=" + line.quorum.ToString();
+  text.append(":").append(std::to_string(line.election_port));
+  if (with_role) text.append(":").append(line.role());
+  if (line.client.port != 0) text.append(";").append(line.client.ToString());
+  return text;
+}
+
 std::string FormatServerLines(const ServerLines& lines) {
   std::string text;
-  for (const auto& [id, line] : lines) {
-    text.append("server.").append(std::to_string(id)).append("=").append(line.quorum.ToString());
-    text.append(":").append(std::to_string(line.election_port)).append(":").append(line.role());
-    if (line.client.port != 0) text.append(";").append(line.client.ToString());
-    text += '\n';
-  }
+  for (const auto& [id, line] : lines) text.append(FormatServerLine(id, line)).append("\n");
   return text;
 }
 

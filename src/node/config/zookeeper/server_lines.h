@@ -33,6 +33,7 @@ using ServerLines = std::map<ServerId, ServerLine>;
 // Consumes the keys server.N, group.N and weight.N. A server with weight 0 becomes an observer. Groups and weights are
 // rejected unless they are equivalent to a simple majority.
 ServerLines TakeServerLines(Properties& properties);
+std::string FormatServerLine(ServerId id, const ServerLine& line, bool with_role = true);
 std::string FormatServerLines(const ServerLines& lines);
 std::size_t CountVoters(const ServerLines& lines);
 

@@ -35,8 +35,12 @@ struct ServerListRecord {
   // The founders' observers are not members yet, so they count as an edit.
   static ServerListRecord OfFounder(const ServerList& list) { return {list, VotersOf(list), false, true}; }
   static ServerListRecord OfJoiner(const ServerList& list) { return {list, list, true, false}; }
-  // For a directory that has data but no record, such as one from version 0.6.1 or from `quorate recover`.
+  // For a directory that has data but no record, such as one from version 0.6.1 or from a restore.
   static ServerListRecord OfUnrecorded(const ServerList& list) { return {list, list, false, true}; }
+  // After `quorate recover`, the other servers count as an edit, so that each is added when it runs again.
+  static ServerListRecord OfRecovered(const ServerList& list, ServerId own_id) {
+    return {list, {{own_id, list.at(own_id)}}, false, true};
+  }
 
   // Returns the record after a restart with `list`.
   ServerListRecord RestartedWith(const ServerList& list) const;
