@@ -80,6 +80,7 @@ class Pods(Quorate):
     def grow(self, size):
         first, *others = pods = self.members[:size]
         same(first.create(first.line()).call(zk.create("/data")).error, zk.Error.OK)
+        wait_for("the first configuration", lambda: first.call(zk.get_data("/zookeeper/config")).value[0])  # Its write conflicts with a reconfig.
         for pod in others:
             pod.scale_up(first)
         for pod in pods:
