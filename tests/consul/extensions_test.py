@@ -21,6 +21,8 @@ def every_write_to_a_guarded_consul_key_needs_the_fencing_token():
         session = member.session(Behavior="delete")
         assert member.put(f"kv/billing/total?acquire={session}", "1").good
         assert "consul:billing/total" in locks(member, "ls")
+        with Connection(member.etcd) as gateway:
+            same([holder.get("state") for holder in gateway.call("POST", "/v3/locks/list", {}).good["locks"][0]["holders"]], ["HELD"])
         locks(member, "guard", "billing", "billing/", "--consul")
         former = locks(member, "acquire", "billing", "--ttl", "1h").split()[0]
         locks(member, "break", "billing", "--who", "olga", "--why", "it hangs")

@@ -83,6 +83,7 @@ void ToWire(const coord::LockList& list, v1::ListLocksResponse* wire) {
     out->set_holder_count(lock.holder_count);
     out->set_waiter_count(lock.waiter_count);
     for (const coord::TicketInfo& holder : lock.holders) ToWire(holder, out->add_holders());
+    for (v1::Ticket& holder : *out->mutable_holders()) holder.set_state(v1::Ticket::HELD);  // Consul's have no token.
     for (const coord::TicketInfo& waiter : lock.waiters) ToWire(waiter, out->add_waiters());
     for (const std::string& prefix : lock.guards) out->add_guards(prefix);
   }
