@@ -15,7 +15,7 @@ import time
 from harness.certificates import Ca
 from harness.cluster import free_ports, wait_for
 from harness.consul.api import Connection
-from harness.consul.jwt import Signer, add_method, add_rule, base64url, login, method_body
+from harness.consul.jwt import Signer, add_method, add_rule, base64url, login, method_body, openssl
 from harness.consul.servers import Quorate, datacenter, needs_consul, quorate_only, run, same
 from discovery import Agent, quorate, token_file
 
@@ -117,6 +117,55 @@ def tokens_with_a_wrong_signature_time_issuer_or_audience_are_refused():
         same(member.get("acl/tokens").index, before)
         for change in ({}, {"aud": ["vault.io", "consul.io"]}, {"exp": None, "iat": int(time.time())}):
             login(member, signer.sign(**good | change)).good
+
+
+@quorate_only
+def tokens_that_break_the_rfcs_are_refused():
+    with Quorate(acl="deny") as servers:
+        member, signer = servers.members[0], Signer(servers.directory, "k", "RS256")
+        add_method(member, JWTValidationPubKeys=[signer.pem])
+        header, claims = b'{"alg":"RS256"', b'{"aud":"consul.io","service":"web","iat":%d' % time.time()
+
+        def code(*parts):
+            return login(member, signer.sign_parts(*parts)).code
+        same(code(header + b"}\n", claims + b',"a":{"x":1},"b":{"x":1},"Service":"db"}'), 200)
+        for end in (b',"alg":"none"}', b',"crit":["b64"],"b64":false}', b',"crit":[]}', b',"kid":1}', b',"enc":"A128GCM"}', b"}{}"):
+            same((end, code(header + end, claims + b"}")), (end, 403))
+        for end in (b',"service":"db"}', b',"s\\u0065rvice":"db"}', b',"a":[{"x":1,"x":2}]}', b"}x", b',"a":"\xff"}', b',"exp":0}', b',"exp":0.5}',
+                    b',"iss":1}', b',"sub":{}}', b',"jti":true}'):
+            same((end, code(header + b"}", claims + end)), (end, 403))
+        same([code({"alg": "PS256"}, claims + b"}", "-pkeyopt", "rsa_padding_mode:pss", "-pkeyopt", f"rsa_pss_saltlen:{salt}")
+              for salt in (32, 0, 64)], [200, 403, 403])
+        good = signer.sign(service="web")
+        for jwt in (signer.sign(service="web", aud=["consul.io", 1]), good + "==", ".    ".join(good.rsplit(".", 1)), good + ".a.b"):
+            same((jwt, login(member, jwt).code), (jwt, 403))
+
+
+@quorate_only
+def keys_that_are_weak_or_not_for_signatures_verify_nothing():
+    with Quorate(acl="deny") as servers, KeyServer() as keys:
+        member, curve = servers.members[0], Signer(servers.directory, "curve")
+        tiny, short = (Signer(servers.directory, f"r{bits}", "RS256", "-pkeyopt", f"rsa_keygen_bits:{bits}") for bits in (512, 2040))
+        point = openssl("pkey", "-in", curve.file, "-pubout", "-outform", "DER")[-64:]
+        unfit = [(tiny, {}), (short, {}), *((curve, change) for change in (
+            {"use": "enc"}, {"use": ["enc"]}, {"key_ops": ["encrypt"]}, {"key_ops": []}, {"key_ops": "verify"}, {"key_ops": ["verify"] * 2},
+            {"alg": "ECDH-ES"}, {"alg": "ES384"}, {"alg": 1}, {"crv": "P-384"}, {"crv": "prime256v1"}, {"kty": "OKP"}, {"d": "AA"},
+            {"x": base64url(point[:31]), "y": base64url(point[31:])}))]
+        # A fit key with the same id saves each login the wait for another fetch.
+        other = Signer(servers.directory, "other")
+        keys.pages["/keys"] = {"keys": [curve.jwk | {"key_ops": ["sign", "verify"], "alg": "ES256"}] + [
+            jwk | {"kid": str(i)} for i, (signer, change) in enumerate(unfit) for jwk in (signer.jwk | change, other.jwk)]}
+        add_method(member, JWKSURL=f"{keys.url}/keys")
+        login(member, curve.sign(service="web")).good
+        for i, (signer, change) in enumerate(unfit):
+            same((change, login(member, signer.sign({"kid": str(i)}, service="web")).code), (change, 403))
+
+        def certificate(usage):
+            return openssl("req", "-x509", "-key", curve.file, "-subj", "/CN=k", "-addext", f"keyUsage={usage}").decode()
+        for pem, why in ((tiny.pem, "2048 bits"), (short.pem, "2048 bits"), (certificate("keyAgreement"), "only for encryption")):
+            refusal(member.put("acl/auth-method", method_body("static", JWTValidationPubKeys=[curve.pem, pem])), why)
+        add_method(member, "static", JWTValidationPubKeys=[certificate("digitalSignature")])
+        login(member, curve.sign(service="web"), "static").good
 
 
 @quorate_only
@@ -384,7 +433,8 @@ def consuls_command_line_logs_in_and_out():
 
 
 if __name__ == "__main__":
-    run([login_issues_a_token_with_the_bound_rights_until_logout, tokens_with_a_wrong_signature_time_issuer_or_audience_are_refused,
+    run([tokens_that_break_the_rfcs_are_refused, keys_that_are_weak_or_not_for_signatures_verify_nothing,
+         login_issues_a_token_with_the_bound_rights_until_logout, tokens_with_a_wrong_signature_time_issuer_or_audience_are_refused,
          claims_cannot_add_rules_or_select_other_names, invalid_methods_and_rules_are_refused,
          key_sets_are_cached_and_fetched_again_for_an_unknown_key, key_sets_are_fetched_over_tls_and_by_discovery_within_limits,
          bootstrap_secret_and_builtin_policies_are_honoured, new_records_are_refused_until_the_upgrade_is_complete,

@@ -18,13 +18,14 @@ def base64url(data):
 class Signer:
     """A key pair. `pem` and `jwk` are its public key."""
 
-    def __init__(self, directory, name, algorithm="ES256"):
+    def __init__(self, directory, name, algorithm="ES256", *options):
         self.name, self.algorithm, self.file = name, algorithm, directory / f"{name}.key"
-        openssl("genpkey", "-algorithm", *KEY_OPTIONS[algorithm], "-out", self.file)
+        openssl("genpkey", "-algorithm", *KEY_OPTIONS[algorithm], *options, "-out", self.file)
         self.pem = openssl("pkey", "-in", self.file, "-pubout").decode()
         der = openssl("pkey", "-in", self.file, "-pubout", "-outform", "DER")
         if algorithm == "RS256":
-            self.jwk = {"kty": "RSA", "n": base64url(der[-261:-5]), "e": "AQAB"}
+            modulus = openssl("rsa", "-in", self.file, "-noout", "-modulus").decode().partition("=")[2]
+            self.jwk = {"kty": "RSA", "n": base64url(bytes.fromhex(modulus)), "e": "AQAB"}
         elif algorithm == "ES256":
             self.jwk = {"kty": "EC", "crv": "P-256", "x": base64url(der[-64:-32]), "y": base64url(der[-32:])}
         else:
@@ -34,11 +35,14 @@ class Signer:
     def sign(self, header=None, **claims):
         """Returns a token that is valid for an hour, for the audience consul.io. A claim that is None is left out."""
         claims = {"aud": "consul.io", "iat": int(time.time()), "exp": int(time.time()) + 3600} | claims
-        text = ".".join(map(base64url, ({"alg": self.algorithm, "kid": self.name} | (header or {}),
-                                        {name: value for name, value in claims.items() if value is not None})))
+        return self.sign_parts({"alg": self.algorithm, "kid": self.name} | (header or {}),
+                               {name: value for name, value in claims.items() if value is not None})
+
+    def sign_parts(self, header, claims, *options):
+        text = f"{base64url(header)}.{base64url(claims)}"
         message = self.file.with_suffix(".message")
         message.write_text(text)
-        signature = openssl("pkeyutl", "-sign", "-rawin", "-inkey", self.file, "-in", message,
+        signature = openssl("pkeyutl", "-sign", "-rawin", "-inkey", self.file, "-in", message, *options,
                             *([] if self.algorithm == "EdDSA" else ["-digest", "sha256"]))
         if self.algorithm == "ES256":  # DER has each of the two numbers after a tag and a length.
             numbers = signature[4:4 + signature[3]], signature[6 + signature[3]:]

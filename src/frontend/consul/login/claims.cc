@@ -69,20 +69,30 @@ Strings ListOfClaim(Value claim) {
 }
 
 void CheckClaimedTimes(const JwtConfig& config, Value claims, std::int64_t now_seconds) {
-  const auto seconds_of = [claims](const char* name) -> std::int64_t {
+  const auto seconds_of = [claims](const char* name) {
     const std::optional<Value> claim = ClaimOf(claims, name);
-    return claim ? WholeNumberOf(*claim) : 0;
+    return claim ? std::optional(WholeNumberOf(*claim)) : std::nullopt;
   };
-  const std::int64_t issued = seconds_of("iat");
-  std::int64_t starts = seconds_of("nbf"), expires = seconds_of("exp");
-  if (expires == 0 && !config.keys.discovery_url.empty()) claims.Fail("the token has no expiration time (exp)");
-  if (issued == 0 && starts == 0 && expires == 0)
-    claims.Fail("no issue time, notbefore, or expiration time encoded in token");
-  if (expires == 0) expires = std::max(issued, starts) + config.expiration_leeway_seconds;
-  if (starts == 0) starts = issued != 0 ? issued : expires - config.not_before_leeway_seconds;
-  if (now_seconds - config.clock_skew_seconds > expires) claims.Fail("the token is expired (exp)");
-  if (now_seconds + config.clock_skew_seconds < std::max(starts, issued))
+  const auto issued = seconds_of("iat"), not_before = seconds_of("nbf"), expires = seconds_of("exp");
+  if (!expires && !config.keys.discovery_url.empty()) claims.Fail("the token has no expiration time (exp)");
+  const std::optional<std::int64_t> starts = std::max(issued, not_before);
+  if (!starts && !expires) claims.Fail("no issue time, notbefore, or expiration time encoded in token");
+  const std::int64_t end = expires.value_or(starts.value_or(0) + config.expiration_leeway_seconds);
+  if (now_seconds - config.clock_skew_seconds >= end) claims.Fail("the token is expired (exp)");
+  if (now_seconds + config.clock_skew_seconds < starts.value_or(end - config.not_before_leeway_seconds))
     claims.Fail("the token is not valid yet (nbf)");
+}
+
+// RFC 7519, section 4.1.
+void CheckClaimTypes(Value claims) {
+  for (const std::string_view name : {"iss", "sub", "aud", "jti"}) {
+    const std::optional<Value> claim = ClaimOf(claims, name);
+    if (!claim) continue;
+    const bool is_list = name == "aud" && claim->kind() == json::Kind::kArray;
+    for (const Value& item : is_list ? claim->Items() : std::vector{*claim}) {
+      if (item.kind() != json::Kind::kString) claims.Fail("the claim " + std::string(name) + " is not a string");
+    }
+  }
 }
 
 void CheckIssuerAndAudience(const JwtConfig& config, Value claims) {
@@ -105,6 +115,7 @@ Result<LoginIdentity> IdentityOfClaims(const JwtConfig& config, std::string_view
                                        std::int64_t now_seconds) {
   Input in(claims_json);
   const Value claims = in.root();
+  CheckClaimTypes(claims);
   CheckClaimedTimes(config, claims, now_seconds);
   CheckIssuerAndAudience(config, claims);
   std::size_t bytes = 0;

@@ -39,7 +39,9 @@ class JwtKeys {
   std::uint64_t ttl_seconds() const { return ttl_seconds_; }
   bool can_sign() const { return can_sign_; }
   std::string Sign(std::string_view text) const;  // REQUIRES can_sign()
-  bool Verify(std::string_view text, std::string_view signature) const;
+  const Key& key() const { return key_; }
+  // RFC 7518 fixes the length of a PSS salt, but etcd accepts any.
+  bool Verify(std::string_view text, std::string_view signature, bool any_salt = true) const;
 
  private:
   std::optional<std::string> TrySign(std::string_view text) const;

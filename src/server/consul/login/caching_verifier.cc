@@ -122,7 +122,8 @@ void CachingVerifier::StartDueLoad() {
         } else if (now_ns - cached->loaded_ns >= kKeyLifetimeNs) {
           cached->keys = nullptr;
         }
-        for (const LoadDone& done : std::exchange(cached->waiters, {})) done(keys.status());
+        for (const LoadDone& done : std::exchange(cached->waiters, {}))
+          done(keys.ok() ? keys->unfit_key() : keys.status());
       });
 }
 

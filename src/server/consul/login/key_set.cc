@@ -1,17 +1,22 @@
 #include "server/consul/login/key_set.h"
 
+#include <openssl/bn.h>
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/params.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <bit>
 #include <memory>
+#include <set>
 
+#include "base/utf8.h"
 #include "env/posix/pem_file.h"
 #include "frontend/consul/login/jwt_config.h"
 #include "frontend/consul/rights.h"
+#include "frontend/json/scanner.h"
 
 namespace quorate::server::consul {
 namespace {
@@ -59,7 +64,8 @@ env::KeyPtr KeyOfJwk(Value jwk) {
   if (type == "RSA") return RsaKeyOfJwk(jwk);
   std::string curve = StringMember(jwk, "crv");
   const bool edwards = type == "OKP" && curve == "Ed25519";
-  if (type != "EC" && !edwards) return nullptr;
+  if (!edwards && (type != "EC" || !curve.starts_with("P-"))) return nullptr;
+  if (!edwards && BytesMember(jwk, "x").size() != BytesMember(jwk, "y").size()) return nullptr;
   std::string point = edwards ? BytesMember(jwk, "x") : '\4' + BytesMember(jwk, "x") + BytesMember(jwk, "y");
   OSSL_PARAM parameters[] = {OSSL_PARAM_construct_octet_string(OSSL_PKEY_PARAM_PUB_KEY, point.data(), point.size()),
                              OSSL_PARAM_construct_utf8_string(OSSL_PKEY_PARAM_GROUP_NAME, curve.data(), curve.size()),
@@ -80,24 +86,79 @@ bool AllowsAlgorithm(const std::vector<std::string>& algorithms, std::string_vie
   return algorithms.empty() || std::ranges::count(algorithms, algorithm) != 0;
 }
 
+// Returns true for exactly one JSON object in UTF-8 in which no object repeats a name. Parsers disagree on any other
+// text, so its issuer may have meant something else (RFC 7515, 7517 and 7519, section 4).
+bool IsUnambiguousObject(std::string_view text) {
+  namespace json = frontend::json;
+  json::Document document{text, {}};
+  std::string error, utf8;
+  AppendValidUtf8(text, &utf8);
+  if (utf8 != text || !ScanWhole(&document, &error) || document.nodes[0].kind != json::Kind::kObject) return false;
+  for (std::size_t at = 0; at < document.nodes.size(); ++at) {
+    if (document.nodes[at].kind != json::Kind::kObject) continue;
+    std::set<std::string> names;
+    for (std::size_t name = at + 1; name < document.nodes[at].next; name = document.nodes[name + 1].next) {
+      if (!names.insert(json::Unescape(document.TextOf(document.nodes[name]))).second) return false;
+    }
+  }
+  return true;
+}
+
+bool IsAbsentOrString(Value object, std::string_view name) {
+  const std::optional<Value> member = object.Member(name);
+  return !member || member->kind() == frontend::json::Kind::kString;
+}
+
+// RFC 7517, sections 4.2 to 4.5. Anybody can sign with a key whose private part "d" is published.
+bool IsJwkForVerifying(Value jwk) {
+  if (jwk.Member("d") || !IsAbsentOrString(jwk, "alg") || !IsAbsentOrString(jwk, "kid")) return false;
+  if (jwk.Member("use") && StringMember(jwk, "use") != "sig") return false;
+  const std::optional<Value> operations = jwk.Member("key_ops");
+  return !operations || std::ranges::count(operations->List(), "verify") == 1;
+}
+
+// RFC 7518, section 3.3, and RFC 8017, section 3.1.
+bool IsWeakRsaKey(const EVP_PKEY* key) {
+  if (EVP_PKEY_get_base_id(key) != EVP_PKEY_RSA) return false;
+  BIGNUM* exponent = nullptr;
+  const bool has_valid_exponent = EVP_PKEY_get_bn_param(key, OSSL_PKEY_PARAM_RSA_E, &exponent) == 1 &&
+                                  BN_is_odd(exponent) == 1 && BN_is_one(exponent) == 0;
+  BN_free(exponent);
+  return !has_valid_exponent || EVP_PKEY_get_bits(key) < 2'048;
+}
+
+bool IsCertificateOnlyForEncryption(const std::string& text) {
+  constexpr unsigned kEncryption =
+      KU_KEY_ENCIPHERMENT | KU_DATA_ENCIPHERMENT | KU_KEY_AGREEMENT | KU_ENCIPHER_ONLY | KU_DECIPHER_ONLY;
+  const Result<std::string> pem = env::NormalizePem(text);
+  const auto chain = env::ParseCertificates(pem.ok() ? *pem : "");
+  return chain.ok() && !chain->empty() && (X509_get_key_usage(chain->front().get()) & ~kEncryption) == 0;
+}
+
 }  // namespace
 
-bool KeySet::Add(const std::string& id, const std::string& pem, const std::vector<std::string>& algorithms) {
-  bool is_key = false;
+Status KeySet::Add(const std::string& id, const std::string& pem, const std::vector<std::string>& algorithms) {
+  Status status = Status::InvalidArgument("it is not an RSA, ECDSA or Ed25519 public key in PEM");
   for (const std::string_view algorithm : frontend::consul::kSigningAlgorithms) {
     Result<frontend::etcd::JwtKeys> verifier = frontend::etcd::JwtKeys::Make(algorithm, pem, "", 0);
-    is_key = is_key || verifier.ok();
-    if (verifier.ok() && AllowsAlgorithm(algorithms, algorithm)) keys_.push_back({id, *std::move(verifier)});
+    if (!verifier.ok()) continue;
+    status = {};
+    if (IsWeakRsaKey(verifier->key().get()))
+      status = Status::FailedPrecondition("an RSA key needs at least 2048 bits, and an odd exponent above 1");
+    if (IsCertificateOnlyForEncryption(pem))
+      status = Status::FailedPrecondition("the certificate is only for encryption");
+    if (status.ok() && AllowsAlgorithm(algorithms, algorithm)) keys_.push_back({id, *std::move(verifier)});
   }
   ERR_clear_error();
-  return is_key;
+  return status;
 }
 
 Result<KeySet> KeySet::FromPem(const std::vector<std::string>& pems, const std::vector<std::string>& algorithms) {
   KeySet set;
   for (const std::string& pem : pems) {
-    if (!set.Add("", pem, algorithms))
-      return Status::InvalidArgument("it is not an RSA, ECDSA or Ed25519 public key in PEM");
+    Status added = set.Add("", pem, algorithms);
+    if (added.code() == StatusCode::kInvalidArgument) return added;
+    if (!added.ok()) set.unfit_key_ = Status::Unavailable("error checking JWTValidationPubKeys: " + added.message());
   }
   return set;
 }
@@ -105,35 +166,39 @@ Result<KeySet> KeySet::FromPem(const std::vector<std::string>& pems, const std::
 Result<KeySet> KeySet::FromJwks(std::string_view json, const std::vector<std::string>& algorithms) {
   Input in(json);
   const std::optional<Value> list = in.root().Member("keys");
-  if (!list || list->kind() != frontend::json::Kind::kArray)
+  if (!list || list->kind() != frontend::json::Kind::kArray || !IsUnambiguousObject(json))
     return Status::InvalidArgument("the response is not a key set");
   const std::vector<Value> jwks = list->Items();
   if (jwks.size() > kJwksKeysMax) return Status::InvalidArgument("the key set has more than 64 keys");
   KeySet set;
   for (const Value& jwk : jwks) {
-    const std::string use = StringMember(jwk, "use"), only = StringMember(jwk, "alg");
-    if ((!use.empty() && use != "sig") || (!only.empty() && !AllowsAlgorithm(algorithms, only))) continue;
-    set.Add(StringMember(jwk, "kid"), PemOfJwk(jwk), only.empty() ? algorithms : std::vector{only});
+    const std::string only = StringMember(jwk, "alg");
+    if (!IsJwkForVerifying(jwk) || (!only.empty() && !AllowsAlgorithm(algorithms, only))) continue;
+    static_cast<void>(set.Add(StringMember(jwk, "kid"), PemOfJwk(jwk), only.empty() ? algorithms : std::vector{only}));
   }
   return set;
 }
 
 Result<std::string> KeySet::Verify(std::string_view jwt) const {
   const std::size_t first = jwt.find('.'), last = jwt.rfind('.');
-  if (first == last) return frontend::consul::Denied("the bearer token is not a JWT");
+  const auto is_blank = [](unsigned char byte) { return byte <= ' '; };  // The base64 decoder would skip some.
+  if (first == last || std::ranges::any_of(jwt, is_blank))
+    return frontend::consul::Denied("the bearer token is not a JWT");
   const std::string header_json = FromBase64Url(jwt.substr(0, first)).value_or("");
   std::optional<std::string> claims = FromBase64Url(jwt.substr(first + 1, last - first - 1));
   const std::optional<std::string> signature = FromBase64Url(jwt.substr(last + 1));
   Input header(header_json);
   const std::string algorithm = StringMember(header.root(), "alg"), id = StringMember(header.root(), "kid");
-  if (!claims || !signature || header.root().Member("crit") ||
+  const bool is_well_formed = claims && signature && IsUnambiguousObject(header_json) && IsUnambiguousObject(*claims) &&
+                              IsAbsentOrString(header.root(), "kid");
+  if (!is_well_formed || header.root().Member("crit") || header.root().Member("enc") ||
       std::ranges::count(frontend::consul::kSigningAlgorithms, algorithm) == 0)
     return frontend::consul::Denied("the bearer token is not a JWT that a public key can verify");
   bool id_known = false;
   for (const Key& key : keys_) {
     if (!id.empty() && !key.id.empty() && key.id != id) continue;
     id_known = id_known || (!id.empty() && key.id == id);
-    if (key.verifier.method() == algorithm && key.verifier.Verify(jwt.substr(0, last), *signature))
+    if (key.verifier.method() == algorithm && key.verifier.Verify(jwt.substr(0, last), *signature, /*any_salt=*/false))
       return *std::move(claims);
   }
   ERR_clear_error();

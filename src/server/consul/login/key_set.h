@@ -21,6 +21,10 @@ class KeySet {
   // Parses a JSON Web Key Set (RFC 7517). Skips the keys that cannot verify signatures.
   static Result<KeySet> FromJwks(std::string_view json, const std::vector<std::string>& algorithms);
 
+  // Returns an error if a static key is left out because it is weak or not meant for signatures. A new auth method with
+  // such a key is refused. A stored method keeps working with its other keys.
+  const Status& unfit_key() const { return unfit_key_; }
+
   // Returns the token's claims as JSON. Fails with NOT_FOUND if a key that is not in the set may have signed the token,
   // and otherwise with PERMISSION_DENIED.
   Result<std::string> Verify(std::string_view jwt) const;
@@ -31,9 +35,11 @@ class KeySet {
     frontend::etcd::JwtKeys verifier;  // For one algorithm.
   };
 
-  bool Add(const std::string& id, const std::string& pem, const std::vector<std::string>& algorithms);
+  // Fails with FAILED_PRECONDITION for an unfit key, and with INVALID_ARGUMENT if `pem` is no key at all.
+  Status Add(const std::string& id, const std::string& pem, const std::vector<std::string>& algorithms);
 
   std::vector<Key> keys_;
+  Status unfit_key_;
 };
 
 }  // namespace quorate::server::consul
