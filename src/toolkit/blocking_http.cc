@@ -16,7 +16,7 @@ Result<std::shared_ptr<env::TlsContext>> TlsForHttp1(const std::shared_ptr<env::
 }
 
 Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds,
-                                std::size_t body_bytes_max) {
+                                std::size_t body_bytes_max, net::HttpStreams streams) {
   const auto tls = TlsForHttp1(endpoint.tls);
   RETURN_IF_ERROR(tls.status());
   if (endpoint.host.starts_with(env::kSocketFileScheme)) request.headers.emplace_back("host", "localhost");
@@ -27,8 +27,9 @@ Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpReque
   net::HttpClient http(reactor, executor, {endpoint.host, endpoint.port}, *tls);
   const std::uint64_t timeout_ns = SecondsToNs(timeout_seconds);
   std::optional<Result<net::HttpReply>> reply;
-  const auto call = http.Send(request, {timeout_ns, timeout_ns, body_bytes_max},
-                              [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
+  const auto call = http.Send(
+      request, {timeout_ns, timeout_ns, body_bytes_max},
+      [&reply](Result<net::HttpReply> result) { reply = std::move(result); }, std::move(streams));
   while (!reply) executor.RunUntil([&reply] { return reply.has_value(); }, kSecond);
   if (reply->ok()) return *std::move(reply);
 

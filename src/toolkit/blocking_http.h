@@ -20,7 +20,7 @@ Result<std::shared_ptr<env::TlsContext>> TlsForHttp1(const std::shared_ptr<env::
 // - UNAUTHENTICATED if TLS fails.
 // - UNAVAILABLE if the server cannot be reached, or sends nothing in time.
 Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpRequest request, double timeout_seconds = 5,
-                                std::size_t body_bytes_max = 16 << 20);
+                                std::size_t body_bytes_max = 16 << 20, net::HttpStreams streams = {});
 
 // Returns the body of the reply to a GET of `path`, or nullopt if SendHttp fails.
 std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 #include "net/http/header_fields.h"
 
@@ -37,6 +38,11 @@ Status H1ResponseParser::Parse(std::string_view input) {
   }
   if (!input.empty()) keep_alive_ = false;
   return Status::Ok();
+}
+
+std::string H1ResponseParser::TakeBody() {
+  line_bytes_ = 0;
+  return std::exchange(reply_.body, {});
 }
 
 void H1ResponseParser::OnEof() {

@@ -27,6 +27,7 @@ class H1ResponseParser {
   bool done() const { return state_ == State::kDone; }
   bool reusable() const { return reply_.complete && keep_alive_; }  // The connection can carry another request.
   HttpReply& reply() { return reply_; }
+  std::string TakeBody();  // Removes the body received so far. The limits then apply to the rest.
 
  private:
   enum class State : std::uint8_t {

@@ -4,6 +4,7 @@
 #include <boost/asio/local/stream_protocol.hpp>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/time_units.h"
 #include "env/posix/tcp_dial.h"
 #include "env/scoped_timer.h"
@@ -22,7 +23,7 @@ bool IsOneWord(std::string_view text) {
   return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });
 }
 
-Result<std::string> SerializeRequest(const HttpRequest& request, const env::HostPort& server) {
+Result<std::string> SerializeRequest(const HttpRequest& request, const env::HostPort& server, bool chunked) {
   if (!IsOneWord(request.method) || !IsOneWord(request.target)) return Status::InvalidArgument("invalid method or URL");
   std::string bytes = request.method + " " + request.target + " HTTP/1.1\r\n";
   if (FindHeader(request.headers, "host") == nullptr) bytes += "host: " + server.ToString() + "\r\n";
@@ -34,6 +35,7 @@ Result<std::string> SerializeRequest(const HttpRequest& request, const env::Host
     if (name == "content-length" || name == "transfer-encoding") continue;
     bytes.append(name).append(": ").append(value).append("\r\n");
   }
+  if (chunked) return bytes + "transfer-encoding: chunked\r\n\r\n";
   if (!request.body.empty() || (request.method != "GET" && request.method != "HEAD")) {
     bytes += "content-length: " + std::to_string(request.body.size()) + "\r\n";
   }
@@ -72,11 +74,14 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   Exchange(std::shared_ptr<Pool> pool, H1ResponseParser parser, Done done)
       : pool_(std::move(pool)), parser_(std::move(parser)), done_(std::move(done)), deadline_(pool_->executor) {}
 
-  void Start(const HttpRequest& request, const Limits& limits) {
-    Result<std::string> bytes = SerializeRequest(request, pool_->server);
+  void Start(const HttpRequest& request, const Limits& limits, HttpStreams streams) {
+    streams_ = std::move(streams);
+    timeout_ns_ = limits.timeout_ns;
+    body_goes_on_ = streams_.source != nullptr;
+    Result<std::string> bytes = SerializeRequest(request, pool_->server, body_goes_on_);
     if (!bytes.ok()) return deadline_.Set(0, [this, status = bytes.status()] { Finish(status); });
     output_ = *std::move(bytes);
-    deadline_.Set(limits.timeout_ns, [this] { Fail(kHttpTimeoutMessage); });
+    RestartTimeout();
     stream_ = pool_->TakeIdle();
     if (stream_ != nullptr) return StartIo();
     const std::string socket_path = env::SocketPathOf(pool_->server.host);
@@ -99,6 +104,10 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   }
 
  private:
+  void RestartTimeout() {
+    deadline_.Set(timeout_ns_, [this] { Fail(kHttpTimeoutMessage); });
+  }
+
   void ConnectToUnixSocket(const std::string& path) {
     const auto socket = std::make_shared<boost::asio::local::stream_protocol::socket>(pool_->reactor.context());
     socket->async_connect(path, [self = shared_from_this(), socket](const boost::system::error_code& error) {
@@ -123,8 +132,20 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
     if (!done_) return;
     const IoResult result = stream_->Write(std::string_view(output_).substr(sent_));
     sent_ += result.bytes;
+    has_sent_ = has_sent_ || sent_ > 0;
     // If the connection is closed, OnReadable reports the cause.
     if (result.state != IoResult::State::kClosed && sent_ < output_.size()) stream_->WaitWritable(shared_from_this());
+    if (sent_ == output_.size() && body_goes_on_)
+      streams_.source([self = shared_from_this()](const std::string& piece) { self->SendChunk(piece); });
+  }
+
+  void SendChunk(const std::string& piece) {
+    if (!done_) return;
+    RestartTimeout();
+    body_goes_on_ = !piece.empty();
+    output_ = Hex(piece.size()) + "\r\n" + piece + "\r\n";
+    sent_ = 0;
+    stream_->WaitWritable(shared_from_this());
   }
 
   void OnReadable() override {
@@ -137,8 +158,18 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
     }
     if (first_bytes_.empty()) first_bytes_.assign(buffer.data(), std::min(result.bytes, kFirstBytesMax));
     if (const Status parsed = parser_.Parse({buffer.data(), result.bytes}); !parsed.ok()) return Fail(parsed.message());
+    if (streams_.sink && parser_.reply().status == 200 && !parser_.reply().body.empty()) {
+      RestartTimeout();
+      streams_.sink(parser_.reply(), parser_.TakeBody(), [self = shared_from_this()] { self->ReadOn(); });
+    } else {
+      ReadOn();
+    }
+  }
+
+  void ReadOn() {
+    if (!done_) return;
     if (!parser_.done()) return stream_->WaitReadable(shared_from_this());
-    if (parser_.reusable() && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
+    if (parser_.reusable() && !body_goes_on_ && sent_ == output_.size() && pool_->idle.size() < kIdleConnectionsMax) {
       pool_->idle.push_back({std::move(stream_), Reactor::NowNs()});
     }
     Finish(std::move(parser_.reply()));
@@ -146,7 +177,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
 
   void Fail(const std::string& reason) {
     if (parser_.has_head()) return Finish(std::move(parser_.reply()));
-    Finish(sent_ == 0 ? Status::FailedPrecondition(reason) : Status::Unavailable(reason));
+    Finish(has_sent_ ? Status::Unavailable(reason) : Status::FailedPrecondition(reason));
   }
 
   void Finish(Result<HttpReply> reply) {
@@ -164,7 +195,9 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
   std::unique_ptr<Stream> stream_;
   std::string output_;
   std::size_t sent_ = 0;
-  bool connected_ = false;
+  HttpStreams streams_;
+  std::uint64_t timeout_ns_ = 0;
+  bool connected_ = false, has_sent_ = false, body_goes_on_ = false;
   std::string first_bytes_;
 };
 
@@ -172,7 +205,8 @@ HttpClient::HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort 
                        std::shared_ptr<env::TlsContext> tls)
     : pool_(new Pool{reactor, executor, std::move(server), std::move(tls)}) {}
 
-std::unique_ptr<HttpClient::Call> HttpClient::Send(const HttpRequest& request, const Limits& limits, Done done) {
+std::unique_ptr<HttpClient::Call> HttpClient::Send(const HttpRequest& request, const Limits& limits, Done done,
+                                                   HttpStreams streams) {
   struct Handle final : Call {
     ~Handle() override { exchange->Cancel(); }
     bool connected() const override { return exchange->connected(); }
@@ -182,7 +216,7 @@ std::unique_ptr<HttpClient::Call> HttpClient::Send(const HttpRequest& request, c
   auto call = std::make_unique<Handle>();
   call->exchange =
       std::make_shared<Exchange>(pool_, H1ResponseParser(request.method == "HEAD", limits.body_bytes), std::move(done));
-  call->exchange->Start(request, limits);
+  call->exchange->Start(request, limits, std::move(streams));
   return call;
 }
 

@@ -36,6 +36,14 @@ struct HttpReply {
   bool complete = false;     // False if the body exceeded the limit or was cut off.
 };
 
+// Transfers bodies of any size in pieces. If either function is set, the timeout restarts with each piece. Each
+// function must call its callback, at once or later, for the transfer to continue.
+struct HttpStreams {
+  std::function<void(BodyCallback)> source = nullptr;  // Supplies the next piece of the request's body.
+  // Takes the next piece of a response with status 200. The final reply then has no body.
+  std::function<void(const HttpReply& head, std::string piece, std::function<void()> resume)> sink = nullptr;
+};
+
 inline constexpr char kHttpTimeoutMessage[] = "no answer in time";
 
 class HttpClient {
@@ -60,8 +68,9 @@ class HttpClient {
   // `server` is a TCP address, or a Unix socket in the form "unix://PATH" with port 0.
   HttpClient(Reactor& reactor, env::Executor& executor, env::HostPort server, std::shared_ptr<env::TlsContext> tls);
 
-  // Sends `request`. Sets the Content-Length header, and adds a Host header if there is none.
-  [[nodiscard]] std::unique_ptr<Call> Send(const HttpRequest& request, const Limits& limits, Done done);
+  // Sends `request`. Sets the header that frames the body, and adds a Host header if there is none.
+  [[nodiscard]] std::unique_ptr<Call> Send(const HttpRequest& request, const Limits& limits, Done done,
+                                           HttpStreams streams = {});
   void CloseIdle();  // Call after a failure, because idle connections may lead to a dead host.
   const env::HostPort& server() const;
 

@@ -40,7 +40,7 @@ struct HttpRequest {
   std::string target;  // path and query
   std::string body;
   HttpHeaders headers = {};  // names in lower case
-  bool goes_on = false;      // more of the body comes by HttpHandler::OnBody
+  bool goes_on = false;      // more of the body comes by HttpHandler::OnBody, or by HttpExchange::ReadBody
   // The common name of the client's verified certificate. Empty if there is none, or if a page of another origin made
   // the request: a browser presents its user's certificate on behalf of any page.
   std::string certificate_name = {};
@@ -60,6 +60,8 @@ struct HttpResponse {
   HttpHeaders headers = {};  // besides those of the message's type and length
 };
 
+using BodyCallback = std::function<void(std::string piece)>;  // An empty piece ends the body.
+
 class HttpExchange {
  public:
   virtual ~HttpExchange() = default;
@@ -70,6 +72,9 @@ class HttpExchange {
   virtual void End() = 0;
   // Like End, but lets the client know that the body is incomplete, if the transport can.
   virtual void Abort() { End(); }
+  // Requests the next piece of a body that goes on (HttpService::StreamsBody). `then` runs once, possibly before this
+  // returns. It does not run if the body is cut off or the request has been answered.
+  virtual void ReadBody(BodyCallback&& /*then*/) {}
   // The rest as of ServerCall (grpc_server.h).
   virtual std::size_t queued_bytes() const = 0;
   virtual bool HasRoom(AnswerSize size) const = 0;
@@ -104,6 +109,9 @@ class HttpService {
     static_cast<void>(exchange);
     return nullptr;
   }
+  // Returns true if the request is to be opened as soon as its head has arrived. Its body then has no size limit, and
+  // is received only as fast as the handler reads it.
+  virtual bool StreamsBody(const HttpRequest& /*head*/) const { return false; }
   // Whether a request for a websocket gets one: then OpenHttp sees a POST whose body are the client's messages, and
   // each piece of the answer is a message. The headers are added to those of the handshake. Nothing: a request like any
   // other.

@@ -107,6 +107,10 @@ void H1Exchange::Abort() {
   End();
 }
 
+void H1Exchange::ReadBody(BodyCallback&& then) {
+  session_.ReadBody(std::move(then));
+}
+
 bool H1Exchange::HasRoom(AnswerSize size) const {
   return session_.HasRoom(size);
 }

@@ -42,6 +42,7 @@ class H1Exchange : public HttpExchange {
   void Write(std::string piece) override;
   void End() override;
   void Abort() override;
+  void ReadBody(BodyCallback&& then) override;
   std::size_t queued_bytes() const override { return output_.size(); }
   bool HasRoom(AnswerSize size) const override;
   void WhenRoom(AnswerSize size, std::function<void()> start) override;

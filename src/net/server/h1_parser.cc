@@ -206,6 +206,7 @@ void H1Parser::EndHead() {
   const HttpHeaders& headers = request_.headers;
   const bool close = HasElement(headers, "connection", "close");
   keep_alive_ = !close && (!http10_ || HasElement(headers, "connection", "keep-alive"));
+  request_.goes_on = service_ != nullptr && service_->StreamsBody(request_);
   FrameBody();
   if (state_ == State::kFields) state_ = State::kComplete;
   // RFC 9110, section 10.1.1. Only an HTTP/1.1 client with a body to send waits for "100 Continue".
@@ -229,7 +230,8 @@ void H1Parser::CheckHost() {
 }
 
 void H1Parser::ExpectBody(std::uint64_t body_bytes, State next_state) {
-  if (body_bytes > body_bytes_max_ - request_.body.size()) return Refuse(413, "the body is too long");
+  if (!request_.goes_on && body_bytes > body_bytes_max_ - request_.body.size())
+    return Refuse(413, "the body is too long");
   body_bytes_left_ = body_bytes;
   if (body_bytes > 0) state_ = next_state;
 }

@@ -5,7 +5,8 @@
 // 1. It consumes no input beyond the end of the request. The rest belongs to the next request.
 // 2. After a refusal it consumes nothing more, and the caller must close the connection. The start of the next request
 //    is then unknown, and body bytes could be mistaken for a request.
-// 3. The head and trailers together hold at most `header_bytes`, and the body at most `body_bytes`.
+// 3. The head and trailers together hold at most `header_bytes`, and the body at most `body_bytes`. If `service`
+//    streams the body, the caller bounds it by taking it from request().
 #pragma once
 
 #include <cstddef>
@@ -25,8 +26,8 @@ class H1Parser {
     std::string_view reason;
   };
 
-  H1Parser(std::size_t header_bytes, std::size_t body_bytes)
-      : header_bytes_left_(header_bytes), body_bytes_max_(body_bytes) {}
+  H1Parser(std::size_t header_bytes, std::size_t body_bytes, const HttpService* service = nullptr)
+      : header_bytes_left_(header_bytes), body_bytes_max_(body_bytes), service_(service) {}
 
   // Parses a prefix of `input` and returns its length. An incomplete line is not consumed.
   std::size_t Parse(std::string_view input);
@@ -64,6 +65,7 @@ class H1Parser {
 
   std::size_t header_bytes_left_;
   const std::size_t body_bytes_max_;
+  const HttpService* const service_;
   State state_ = State::kRequestLine;
   bool http10_ = false;
   bool keep_alive_ = true;

@@ -59,10 +59,12 @@ void H1ServerSession::OnReadable() {
 
 void H1ServerSession::Parse() {
   if (websocket_ != nullptr) return ReadWebSocket();
+  if (on_body_) return DeliverBody();
   if (flags_.closed || exchange_ != nullptr || input_.empty()) return;
   const bool begins = parser_ == nullptr;
   if (begins) {
-    parser_ = std::make_unique<H1Parser>(context_.limits.http1_header_bytes, context_.limits.http1_body_bytes);
+    parser_ =
+        std::make_unique<H1Parser>(context_.limits.http1_header_bytes, context_.limits.http1_body_bytes, context_.http);
     flags_.continued = false;
   }
   input_.erase(0, parser_->Parse(input_));
@@ -70,7 +72,8 @@ void H1ServerSession::Parse() {
   if (!HoldBody(goes_on ? parser_->request().body.size() : 0))
     return Refuse({503, "too many large bodies are arriving"}, parser_->request().method == "HEAD");
   if (parser_->refusal().has_value()) return Refuse(*parser_->refusal(), parser_->request().method == "HEAD");
-  if (parser_->complete()) return Dispatch();
+  if (parser_->request().goes_on) return Dispatch(*parser_);
+  if (parser_->complete()) return Dispatch(*std::exchange(parser_, nullptr));
   if (parser_->has_head()) {
     Continue();
     // A slow body gets the idle timeout: it is bounded, and each piece is progress.
@@ -99,13 +102,37 @@ void H1ServerSession::Continue() {
   context_.metrics.bytes.sent += put.bytes;
 }
 
-void H1ServerSession::Dispatch() {
+void H1ServerSession::ReadBody(BodyCallback then) {
+  on_body_ = std::move(then);
+  Touch();
+}
+
+void H1ServerSession::DeliverBody() {
+  if (exchange_->ended()) return;
+  Continue();
+  if (flags_.closed) return;
+  input_.erase(0, parser_->Parse(input_));
+  std::string piece = std::exchange(parser_->request().body, {});
+  if (const auto& refusal = parser_->refusal()) {
+    CountFault();
+    exchange_->Respond({.status = refusal->status, .body = std::string(refusal->reason)});
+  } else if (piece.empty() && !parser_->complete()) {
+    Expect(context_.limits.http1_idle_timeout_ns);
+  } else {
+    Disarm();
+    exchange_->request()->AddInput(piece.size());
+    std::exchange(on_body_, nullptr)(std::move(piece));
+  }
+  ArmRead();
+}
+
+void H1ServerSession::Dispatch(H1Parser& parser) {
   Disarm();
   ++context_.metrics.http1_requests;
-  const std::unique_ptr<H1Parser> parser = std::move(parser_);
-  flags_.keep_alive = flags_.keep_alive && parser->keep_alive() && !flags_.draining;
-  HttpRequest& request = parser->request();
-  exchange_ = std::make_unique<H1Exchange>(*this, parser->http10(), request.method == "HEAD");
+  HttpRequest request = std::move(parser.request());
+  if (request.goes_on) parser.request() = {"", "", std::exchange(request.body, {}), {}, /*goes_on=*/true};
+  flags_.keep_alive = flags_.keep_alive && parser.keep_alive() && !flags_.draining && !request.goes_on;
+  exchange_ = std::make_unique<H1Exchange>(*this, parser.http10(), request.method == "HEAD");
   DescribeHttpRequest(request, exchange_->request());
   if (request.target == "*") return exchange_->Respond({.content_type = ""});  // OPTIONS: of the server as such
   if (context_.http == nullptr) return exchange_->Respond({.status = 404, .body = "404 page not found\n"});
@@ -116,7 +143,7 @@ void H1ServerSession::Dispatch() {
     exchange_->EditHeadersWith(std::move(result.edit_headers));
     if (result.refusal) return exchange_->Respond(*std::move(result.refusal));
   }
-  const bool websocket = !parser->http10() && AsksForWebSocket(request);
+  const bool websocket = !parser.http10() && AsksForWebSocket(request);
   if (!websocket || !OpenWebSocket(request)) exchange_->Run(*context_.http, std::move(request));
 }
 
@@ -228,6 +255,7 @@ void H1ServerSession::WriteOn() {
     if (flags_.closed) return;
     if (exchange_->queued_bytes() > 0) continue;
     if (exchange_->ended()) return Answered();
+    if (on_body_) return DeliverBody();
     if (websocket_ == nullptr) return;
     ReadWebSocket();  // it may have waited for this
     return ArmRead();
@@ -288,9 +316,10 @@ void H1ServerSession::Answered() {
 
 // Closed at once, what the client is still saying would cost it the answer.
 void H1ServerSession::Leave() {
-  const bool may_say_more = flags_.unread || !input_.empty();
+  const bool may_say_more = flags_.unread || !input_.empty() || (parser_ != nullptr && !parser_->complete());
   if (!may_say_more || !stream_->EndWrites()) return Close();
   flags_.unread = flags_.lingering = true;
+  input_.clear();
   ExpectIdle(context_.limits.header_timeout_ns);
   ArmRead();
 }
@@ -351,6 +380,7 @@ void H1ServerSession::Close() {
   if (exchange_ != nullptr) exchange_->Done();
   exchange_ = nullptr;
   websocket_ = nullptr;
+  on_body_ = nullptr;
   context_.forget(this);
 }
 

@@ -8,6 +8,7 @@
 //  3. A connection that became a websocket has one exchange until it closes, which reads input_.
 //  4. Each request gets one answer. One that is refused is the connection's last; what its client still sends is read
 //  and dropped until it has the answer, which a reset would take from it.
+//  5. A request with a streamed body is the connection's last. Only then do parser_ and exchange_ exist together.
 #pragma once
 
 #include <cstddef>
@@ -55,6 +56,7 @@ class H1ServerSession final : public StreamEvents,
   void TakeOutput(std::size_t bytes);
   bool HasRoom(AnswerSize size) const;
   void Starve() { context_.starve(shared_from_this()); }
+  void ReadBody(BodyCallback then);
   void CountFault() { ++context_.metrics.protocol_errors; }
   std::string peer() const { return stream_->peer(); }
   const ConnectionOrigin* entrance() const override { return stream_->entrance.get(); }
@@ -64,7 +66,8 @@ class H1ServerSession final : public StreamEvents,
   void OnTimer() override;
   void Parse();
   bool HoldBody(std::size_t bytes);  // false: there is no room for it
-  void Dispatch();
+  void Dispatch(H1Parser& parser);
+  void DeliverBody();
   // False: it is a request like any other.
   bool OpenWebSocket(HttpRequest& request);
   void ReadWebSocket();
@@ -87,6 +90,7 @@ class H1ServerSession final : public StreamEvents,
   std::unique_ptr<H1Parser> parser_;        // of the request being received; none while idle
   std::unique_ptr<H1Exchange> exchange_;    // while an answer is owed
   WebSocketExchange* websocket_ = nullptr;  // the same, if it is one
+  BodyCallback on_body_;
   std::string input_;
   std::string output_;  // taken from the exchange, not by the socket
   std::size_t output_sent_ = 0;

@@ -46,6 +46,10 @@ void H2Exchange::Abort() {
   if (!std::exchange(ended_, true)) call_.Abort(StatusCode::kInternal);
 }
 
+void H2Exchange::ReadBody(BodyCallback&& then) {
+  call_.ReadBody(std::move(then));
+}
+
 std::size_t H2Exchange::queued_bytes() const {
   return call_.queued_bytes();
 }

@@ -29,6 +29,7 @@ class H2Exchange final : public HttpExchange, public CallHandler {
   void Write(std::string piece) override;
   void End() override;
   void Abort() override;
+  void ReadBody(BodyCallback&& then) override;
   std::size_t queued_bytes() const override;
   bool HasRoom(AnswerSize size) const override;
   void WhenRoom(AnswerSize size, std::function<void()> start) override;

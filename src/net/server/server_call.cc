@@ -196,8 +196,27 @@ void ServerCallImpl::OpenPlain(RequestHead& head) {
     if (!head.authority.empty()) request.headers.emplace(request.headers.begin(), "host", head.authority);
     filtered = filter(request, session_.encrypted());
   }
+  request.goes_on = session_.context_.http->StreamsBody(request);
+  state_.streamed = request.goes_on;
   handler_ = std::make_unique<H2Exchange>(*this, *session_.context_.http, std::move(request), std::move(filtered));
   if (session_.over_output_cap()) Wait();
+  if (state_.streamed) handler_->OnHalfClose();  // The head is all that the service needs to start.
+}
+
+void ServerCallImpl::ReadBody(BodyCallback then) {
+  on_body_ = std::move(then);
+  DeliverBody();
+}
+
+void ServerCallImpl::DeliverBody() {
+  const bool has_ended = state_.remote_ended && waiting_ == nullptr;
+  if (!on_body_ || state_.finished || session_.closed() || (reader_.buffered() == 0 && !has_ended)) return;
+  session_.AddUnfinished(reader_.buffered(), 0);
+  std::string piece = reader_.Take();
+  request_.AddInput(piece.size());
+  if (!has_ended) UpdateWindow();
+  session_.Touch();
+  std::exchange(on_body_, nullptr)(std::move(piece));
 }
 
 void ServerCallImpl::OpenHandler(std::string_view path) {
@@ -280,6 +299,7 @@ void ServerCallImpl::Consume(std::size_t bytes) {
 
 void ServerCallImpl::UpdateWindow() {
   const bool has_partial_body = state_.plain && reader_.buffered() > 0;  // Its size is not announced.
+  if (has_partial_body && state_.streamed) return;  // The client must wait until the handler has read it.
   session_.pacer_.Update(session_.session(), id_,
                          has_partial_body ? session_.context_.limits.http1_body_bytes : reader_.announced());
 }
@@ -320,11 +340,13 @@ void ServerCallImpl::Dispatch(std::string_view data) {
     CountRefusal(Limit::kPendingRequests, peer());
     End(http_status, Status::ResourceExhausted("too many bytes in unfinished messages of this connection"));
   }
+  if (state_.streamed) DeliverBody();
 }
 
 void ServerCallImpl::OnRemoteEnd() {
   state_.remote_ended = true;
   if (state_.finished || waiting_ != nullptr) return;
+  if (state_.streamed) return DeliverBody();
   if (state_.plain) {
     session_.AddUnfinished(reader_.buffered(), 0);
     session_.pacer_.Forget(session_.session(), id_);
@@ -487,7 +509,7 @@ void ServerCallImpl::End(int http_status, const Status& status) {
   Release();
   session_.AddUnfinished(reader_.buffered(), 0);
   reader_.Clear();
-  if (session_.pacer_.throttled()) UpdateWindow();
+  if (session_.pacer_.throttled() || state_.streamed) UpdateWindow();
   if (!state_.responded) {
     SubmitTrailersOnly(http_status);
   } else if (state_.deferred) {

@@ -22,6 +22,7 @@
 #include "net/byte_queue.h"
 #include "net/http/grpc.h"
 #include "net/http/grpc_server.h"
+#include "net/http/http_server.h"
 #include "net/timer_wheel.h"
 #include "requests/request.h"
 
@@ -71,6 +72,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   // For H2Exchange, before Finish: the answer's head, and bytes of its body.
   void BeginPlain(const HttpResponse& head);
   void SendPlain(std::string bytes);
+  void ReadBody(BodyCallback then);
   void Abort(StatusCode counted_as);  // Discards the output, and resets the stream.
 
   void OnHeadersEnd(RequestHead& head);
@@ -93,6 +95,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void OpenHandler(std::string_view path);
   void OpenPlain(RequestHead& head);
   void Dispatch(std::string_view data);
+  void DeliverBody();
   void End(int http_status, const Status& status);  // the first only counts while nothing was answered
   void Reset(std::uint32_t http2_error, StatusCode counted_as);
   void SubmitTrailersOnly(int http_status);
@@ -127,11 +130,13 @@ class ServerCallImpl final : public ServerCall, private Timer {
   std::unique_ptr<Waiting> waiting_;  // set while the connection's output is over its cap
   std::function<void()> start_;       // of WhenRoom, while it waits
   std::function<void()> end_wait_;
+  BodyCallback on_body_;
   AnswerSize start_size_ = AnswerSize::kSmall;
   std::uint16_t preferred_ = 0;
   std::size_t reserved_ = 0;
   struct {
     bool plain : 1 = false;       // no gRPC: an H2Exchange handles it
+    bool streamed : 1 = false;    // The handler gets the body through ReadBody.
     bool responded : 1 = false;   // response headers are submitted
     bool deferred : 1 = false;    // nghttp2 waits for nghttp2_session_resume_data
     bool in_message : 1 = false;  // SendPart has yet to get the last part.
