@@ -19,7 +19,7 @@ Status CheckGuards(const Operations& operations, const Execution& execution) {
   };
   for (const auto& [verb, record] : operations) {
     if (IsReadOnly(verb)) continue;
-    if (verb == Verb::kClear) add("", true);
+    if (verb == Verb::kClear || verb == Verb::kRestore) add("", true);
     if (const auto entry = Unpack<Entry>(record)) add(entry->key, verb == Verb::kDeleteTree);
     if (const auto session = Unpack<Session>(record); session && verb == Verb::kDelete) {
       for (const Entry& locked : execution.state.consul->Lookup<Entry>(By::kSession, KeyOf(*session)))

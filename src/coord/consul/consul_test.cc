@@ -36,6 +36,17 @@ void ExpectRow(const Record& record, int kind, std::string_view hex) {
             hex);
 }
 
+TEST(ConsulStateTest, PartsOfAnAbandonedRestoreExpire) {
+  Harness harness;
+  const std::string part = EncodeOperations({Op(Verb::kImport, Entry{"a"})}).operations;
+  ASSERT_TRUE(harness.TryApply({Op(Verb::kStage, Note{"id", part})}));
+  harness.ExpireAt(harness.time_ns + 60 * kSecond);
+  EXPECT_NE(harness.store().Find<Note>("restore/id/0000000000000000"), nullptr);
+  harness.ExpireAt(harness.time_ns + 3'600 * kSecond);
+  EXPECT_EQ(harness.store().bytes(), 0U);
+  EXPECT_FALSE(harness.TryApply({Op(Verb::kRestore, Note{"id", "", 1})}));
+}
+
 TEST(ConsulStateTest, RowAndOperationEncodingsAreStable) {
   ExpectRow(TopicMark{"a", 1}, 1, "01016101");
   ExpectRow(Tombstone{"a", 1}, 2, "01016101");

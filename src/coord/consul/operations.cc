@@ -22,7 +22,8 @@ namespace consul {
 ChangeConsul EncodeOperations(const Operations& operations) {
   ChangeConsul command{EncodeFieldsRow(operations)};
   for (const auto& [verb, record] : operations) {
-    const bool adds = verb <= Verb::kAdd || verb == Verb::kImport || verb == Verb::kLock || verb == Verb::kRedefine;
+    const bool adds = verb <= Verb::kAdd || verb == Verb::kImport || verb == Verb::kLock || verb == Verb::kRedefine ||
+                      verb == Verb::kStage;
     if (adds) command.adds_bytes += record.bytes.size();
   }
   return command;

@@ -42,6 +42,10 @@ enum class Verb : std::uint8_t {
   // These take a TopicMark.
   kRaiseIndex = 15,  // Raises the group's revision and all indexes, except those of entries, to at least `index`.
   kClear = 16,       // Deletes all client records.
+  // These take a Note whose id names a restore (transaction_restore.cc). Its create_index counts the earlier parts.
+  kStage = 24,    // Stores the note's text, which encodes import operations, as the next part.
+  kRestore = 25,  // Like kClear, and then imports all parts.
+  kDiscard = 26,  // Deletes all parts.
   // These only read. kGet applies to entries, nodes, services and checks; the others apply only to entries.
   kGet = 32,
   kGetOrEmpty = 33,

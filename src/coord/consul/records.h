@@ -23,6 +23,7 @@ inline constexpr char kCritical[] = "critical";
 inline constexpr char kSerfHealth[] = "serfHealth";  // The id of the check that reports whether a node is alive.
 // A node's coordinate is a Note whose id is this prefix followed by the node's name. It is deleted with the node.
 inline constexpr char kCoordinateNotePrefix[] = "coordinate/";
+inline constexpr char kStagedNotePrefix[] = "restore/";  // See transaction_restore.cc.
 
 // The first byte of a row's key. These values are stored on disk, and must never be reused.
 enum class RecordKind : std::uint8_t {
@@ -47,6 +48,7 @@ enum class RecordKind : std::uint8_t {
 
 // The feature level that adds auth methods, binding rules, templated policies, and the name and method of a token.
 inline constexpr std::uint32_t kLoginLevel = 11;
+inline constexpr std::uint32_t kStagedRestoreLevel = 12;
 
 struct Pair {
   std::string name = {}, value = {};
@@ -281,7 +283,14 @@ std::string KeyOf(const Record& record);
 std::string Lower(std::string_view text);  // Converts only ASCII letters.
 std::string NodeScopedKey(std::string_view node, std::string_view id);
 
-enum class TimerKind : char { kSession = 's', kCheck = 'c', kCriticalService = 'r', kLockDelay = 'l', kToken = 't' };
+enum class TimerKind : char {
+  kSession = 's',
+  kCheck = 'c',
+  kCriticalService = 'r',
+  kLockDelay = 'l',
+  kToken = 't',
+  kStagedRestore = 'p'
+};
 inline std::string TimerName(TimerKind kind, std::string_view key) {
   return std::string(1, static_cast<char>(kind)).append(key);
 }

@@ -228,6 +228,8 @@ Status Transaction::Run(Verb verb, const Timer& timer) {
     case TimerKind::kCriticalService:
       if (const Check* check = store_.Find<Check>(key)) ExpireCheck(kind, *check);
       break;
+    case TimerKind::kStagedRestore:
+      return Run(Verb::kDiscard, Note{key});
     case TimerKind::kLockDelay:
       break;
   }

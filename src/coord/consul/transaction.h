@@ -43,6 +43,7 @@ class Transaction {
   Status RunSpecificVerb(Verb verb, Entry entry);
   Status RunSpecificVerb(Verb verb, const Session& session);
   Status RunSpecificVerb(Verb verb, Check check);
+  Status RunSpecificVerb(Verb verb, Note note);
 
   Status Set(Entry entry);
   Status Set(Session session);
