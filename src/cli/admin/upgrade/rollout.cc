@@ -151,6 +151,9 @@ Result<Rollout> FetchRollout(const ConnectionArguments& connection) {
                                                        : CheckMemberHealth(listed, connection, &member, &rollout);
     member.problem = Printable(healthy.message());
   }
+  // If no member has a client port, only the admin socket reports the cluster's level. The members are checked above.
+  Rollout::Member local;
+  if (rollout.feature_level == 0) static_cast<void>(FetchBuildInfo(client->current(), &local, &rollout));
   std::sort(rollout.members.begin(), rollout.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.is_leader, a.name) < std::tie(b.is_leader, b.name); });
   return rollout;

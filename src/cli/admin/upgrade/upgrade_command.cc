@@ -198,6 +198,7 @@ void AddUpgrade(CLI::App& app, Action* action, const std::vector<std::string>* t
         ->check(CLI::Range(0.0, 86400.0))
         ->capture_default_str();
     AddConnectionOptions(*command, arguments.get());
+    AddDataDirOption(*command, arguments.get());
     command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
     return command;
   };
