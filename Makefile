@@ -96,6 +96,7 @@ bench: build packages-newest-peers packages-failures
 	@tests/conformance/lock_rates.py
 	@bench/zookeeper.py
 	@bench/consul.py
+	@bench/agents.py
 	@bench/dns.py
 	@bench/spaces.py
 	@bench/cross_space.py

@@ -6,10 +6,12 @@
 #include <csignal>
 #include <utility>
 
+#include "agent/address_exchange.h"
 #include "agent/dns_forwarder.h"
 #include "agent/local_node.h"
 #include "agent/node_heartbeat.h"
 #include "agent/proxy.h"
+#include "agent/watch_runner.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "frontend/consul/options.h"
@@ -30,13 +32,17 @@ struct AgentConfig {
   coord::consul::Node node;
   std::vector<net::IpNetwork> networks;
   AgentTokens tokens;
-  std::vector<AgentDefinition> file_definitions, inherited_checks;
+  AgentFiles files;
+  std::vector<AgentDefinition> inherited_checks;
 };
 
-Result<std::vector<AgentDefinition>> LoadFileDefinitions(const AgentArguments& arguments) {
-  auto files = arguments.load_definitions ? arguments.load_definitions() : ReadDefinitions(arguments.definitions);
-  if (!files.ok() || arguments.enable_local_script_checks) return files;
-  for (const AgentDefinition& definition : *files) {
+Result<AgentFiles> LoadAgentFiles(const AgentArguments& arguments) {
+  AgentFiles files = arguments.files.value_or(AgentFiles());
+  if (!arguments.files) {
+    ASSIGN_OR_RETURN(files.definitions, ReadDefinitions(arguments.definitions, &files.watches));
+  }
+  if (arguments.enable_local_script_checks) return files;
+  for (const AgentDefinition& definition : files.definitions) {
     const auto script = std::ranges::find(definition.checks, "script", &coord::consul::Check::type);
     if (script == definition.checks.end()) continue;
     return Status::InvalidArgument(definition.file + ": the check " + script->id +
@@ -51,7 +57,7 @@ Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   const auto node = DescribeLocalNode(arguments);
   const auto networks = net::ParseNetworks(arguments.check_networks);
   const auto tokens = AgentTokens::Load(arguments);
-  const auto files = LoadFileDefinitions(arguments);
+  const auto files = LoadAgentFiles(arguments);
   const auto inherited =
       arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
   for (const Status& status : {inherited.status(), node.status(), networks.status(), tokens.status(), files.status()}) {
@@ -94,9 +100,10 @@ class Agent {
         proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.tokens,
                 [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
                 [this](const EntryToken& token) { return Leave(token); },
-                [this](const std::string& kind, const std::string& token) { return SetToken(kind, token); },
-                arguments.describe_alone}),
+                [this](const std::string& kind, const std::string& token) { return SetToken(kind, token); }, arguments_,
+                executor}),
         dns_(executor, reactor_, link_, state, config_.tokens),
+        watches_(reactor_, executor, config_.networks, servers_, checks_.scripts(), config_.tokens),
         listener_(reactor_, AgentServerLimits(arguments), nullptr, &proxy_) {}
 
   // `service_manager` is null for an embedded agent.
@@ -104,6 +111,7 @@ class Agent {
     RETURN_IF_ERROR(Start());
     Status status = Reconcile();  // Register the node first, because a client's session requires it.
     listener_.Accept();
+    watches_.Set(config_.files.watches);
     LogInfo("serving Consul's API on " + arguments_.listen +
             (arguments_.listen_https.empty() ? "" : ", and with TLS on " + arguments_.listen_https));
     if (arguments_.embedding && arguments_.embedding->ready) arguments_.embedding->ready();
@@ -134,6 +142,14 @@ class Agent {
     if (arguments_.acls_disabled && state_.is_new()) state_.header.acls_disabled = true;
     RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
     servers_.set_token(config_.tokens.for_agent());
+    ASSIGN_OR_RETURN(const std::string secret, arguments_.node_secret.empty()
+                                                   ? LoadNodeSecret(arguments_.data_dir, executor_)
+                                                   : arguments_.node_secret);
+    link_.set_secret(secret);
+    if (arguments_.lan) {
+      address_exchange_.emplace(executor_, *arguments_.lan, servers_);
+      proxy_.join = [this](const std::string& address) { return address_exchange_->Join(address); };
+    }
     RETURN_IF_ERROR(Bind(arguments_.listen, nullptr));
     if (!arguments_.listen_https.empty()) {
       env::TlsOptions options = arguments_.https;
@@ -142,13 +158,14 @@ class Agent {
       const Result<std::shared_ptr<env::TlsContext>> tls = env::TlsContext::Open(options);
       RETURN_IF_ERROR(tls.ok() ? Bind(arguments_.listen_https, *tls) : tls.status());
     }
+    for (const std::string& warning : config_.tokens.warnings()) LogWarn(warning);
     RETURN_IF_ERROR(dns_.Listen(arguments_));
     if (!arguments_.embedding) {
       signals_.add(SIGINT);
       signals_.add(SIGTERM);
     }
     AwaitSignal();
-    return registry_.SetFiles(config_.file_definitions, config_.tokens.for_files());
+    return registry_.SetFiles(config_.files.definitions, config_.tokens.for_files());
   }
 
   Status Bind(const std::string& addresses, const std::shared_ptr<env::TlsContext>& tls) {
@@ -202,31 +219,62 @@ class Agent {
     return status;
   }
 
+  // Returns the notices for the operator. If it fails, nothing has changed.
+  Result<std::vector<std::string>> ReplaceConfig() {
+    AgentArguments arguments = arguments_;
+    arguments.from_dir.clear();
+    ASSIGN_OR_RETURN(PreparedReload reload,
+                     arguments_.prepare_reload ? arguments_.prepare_reload(&arguments) : PreparedReload());
+    ASSIGN_OR_RETURN(AgentConfig config, LoadAgentConfig(arguments));
+    RETURN_IF_ERROR(dns_.Configure(arguments));  // This is the first change, and the last step that can fail.
+    if (reload.commit) reload.commit();
+    config_.files = std::move(config.files);
+    config_.tokens = std::move(config.tokens);
+    for (const std::string& warning : config_.tokens.warnings()) reload.notices.push_back(warning);
+    UseAgentToken();
+    heartbeat_.set_meta(config.node.meta);
+    watches_.Set(config_.files.watches);
+    const Status saved = registry_.SetFiles(config_.files.definitions, config_.tokens.for_files());
+    if (!saved.ok()) reload.notices.push_back("the definitions are in use, but are not saved: " + saved.message());
+    return reload.notices;
+  }
+
   Status Reload() {
     const std::vector<Proxy::ResponseCallback> callbacks = std::exchange(pending_reloads_, {});
-    const Result<std::vector<AgentDefinition>> files = LoadFileDefinitions(arguments_);
-    Status status = files.ok() ? registry_.SetFiles(*files, config_.tokens.for_files())
-                               : Status::InvalidArgument("nothing is reloaded: " + Printable(files.status().message()));
-    if (files.ok()) config_.file_definitions = *files;
-    if (!status.ok()) LogWarn(status.message());
+    Result<std::vector<std::string>> notices = ReplaceConfig();
     anti_entropy_.RetryRejected();
-    if (status.ok()) status = Reconcile();
-    if (status.code() == StatusCode::kUnavailable) status = Status::Ok();  // The definitions are sent later.
-    if (status.ok()) LogInfo("reloaded the config files");
-    for (const Proxy::ResponseCallback& respond : callbacks)
-      respond({.status = status.ok() ? 200 : 500, .body = status.message()});
-    return status;
+    Status synced = Reconcile();
+    net::HttpResponse response{.status = notices.ok() ? 200 : 500};
+    if (notices.ok()) {
+      // After an outage, the definitions are sent automatically.
+      if (!synced.ok() && synced.code() != StatusCode::kUnavailable)
+        notices->push_back("the catalog is not up to date: " + synced.message());
+      for (const std::string& notice : *notices) {
+        LogWarn(Printable(notice));
+        response.body.append(response.body.empty() ? "" : "\n").append(Printable(notice));
+      }
+      LogInfo("reloaded the config files");
+    } else {
+      response.body = "nothing is reloaded: " + Printable(notices.status().message());
+      LogError(response.body);
+    }
+    for (const Proxy::ResponseCallback& respond : callbacks) respond(response);
+    return synced;
   }
 
   // What the previous token was denied is tried again.
-  Status SetToken(const std::string& kind, const std::string& token) {
-    const std::string former_for_files = config_.tokens.for_files();
-    RETURN_IF_ERROR(config_.tokens.Set(kind, token, executor_));
+  void UseAgentToken() {
     servers_.set_token(config_.tokens.for_agent());
     next_join_ns_ = 0;
     anti_entropy_.RequestComparison();
+  }
+
+  Status SetToken(const std::string& kind, const std::string& token) {
+    const std::string former_for_files = config_.tokens.for_files();
+    RETURN_IF_ERROR(config_.tokens.Set(kind, token, executor_));
+    UseAgentToken();
     if (config_.tokens.for_files() == former_for_files) return Status::Ok();
-    return registry_.SetFiles(config_.file_definitions, config_.tokens.for_files());
+    return registry_.SetFiles(config_.files.definitions, config_.tokens.for_files());
   }
 
   // The local entries stay, so the next start registers them again.
@@ -234,9 +282,12 @@ class Agent {
     Status status;
     if (arguments_.embedding) {
       status = token ? frontend::consul::Denied() : arguments_.embedding->leave();
+    } else if (heartbeat_.name_is_taken()) {
+      if (token) status = frontend::consul::Denied();
     } else {
       const std::string body = JsonObject().Add("Node", config_.node.name).Line();
-      status = StatusOfReply(link_.Call(link_.MakePut("catalog/deregister", body, token)));
+      const ServerRequest request = link_.MakePut("catalog/deregister", body, token);
+      status = StatusOfReply(link_.Call(token ? request : link_.AsAgent(request)));
       if (status.code() == StatusCode::kUnavailable && !token) {
         LogWarn("the node stays in the catalog until it is reaped: " + std::exchange(status, Status::Ok()).message());
       }
@@ -272,8 +323,10 @@ class Agent {
   LocalChecks checks_;
   Registry registry_;
   AntiEntropy anti_entropy_;
+  std::optional<AddressExchange> address_exchange_;
   Proxy proxy_;
   DnsForwarder dns_;
+  WatchRunner watches_;
   net::Listener listener_;
 };
 
@@ -288,11 +341,12 @@ Status ServeAsAgent(const AgentArguments& arguments) {
 }
 
 Status ListDefinitions(const AgentArguments& arguments) {
-  ASSIGN_OR_RETURN(const std::vector<AgentDefinition> files, LoadFileDefinitions(arguments));
-  for (const AgentDefinition& definition : files) {
+  ASSIGN_OR_RETURN(const AgentFiles files, LoadAgentFiles(arguments));
+  for (const AgentDefinition& definition : files.definitions) {
     if (definition.kind == "service") PrintLine("service " + Printable(definition.id));
     for (const coord::consul::Check& check : definition.checks) PrintLine(check.type + " check " + Printable(check.id));
   }
+  for (const WatchDefinition& watch : files.watches) PrintLine(watch.type + " watch " + Printable(watch.place));
   return Status::Ok();
 }
 

@@ -1,6 +1,6 @@
 // Implements `quorate agent` (docs/guide/discovery.md). The agent serves Consul's API and DNS on a host, owns the
 // host's services and checks, runs those checks, and sends the host's heartbeat. It forwards other requests to the
-// servers and does not cache their state. It runs on the calling thread.
+// servers. It runs on the calling thread.
 //
 // By default, the agent deregisters nothing when it exits, so no session is lost if it restarts within its TTL.
 #pragma once
@@ -16,6 +16,17 @@
 #include "toolkit/consul/server_pool.h"
 
 namespace quorate::cli::consul {
+
+struct AgentFiles {
+  std::vector<AgentDefinition> definitions;
+  std::vector<WatchDefinition> watches;
+};
+
+// A reload that has been validated, but has changed nothing yet.
+struct PreparedReload {
+  std::vector<std::string> notices;  // For the operator, such as the settings that need a restart.
+  std::function<void()> commit;
+};
 
 struct AgentArguments {
   ServerPoolArguments servers;
@@ -47,10 +58,24 @@ struct AgentArguments {
   bool enable_local_script_checks = false;
   bool leave_on_terminate = false, leave_on_interrupt = false;
 
-  // If set, it may return the JSON for a GET of `path` while no server answers. It must need no ACL rights.
-  std::function<std::optional<std::string>(const std::string& path)> describe_alone;
-  // If set, replaces `definitions`. It is called at the start and for each reload.
-  std::function<Result<std::vector<AgentDefinition>>()> load_definitions;
+  // If set, it may return the JSON for a GET of `path` while no server answers.
+  std::function<std::optional<std::string>(const std::string& path, bool may_read_agent)> describe_alone;
+  std::optional<AgentFiles> files;  // If set, replaces `definitions`.
+  // If set, each reload calls it to update a copy of these arguments.
+  std::function<Result<PreparedReload>(AgentArguments*)> prepare_reload;
+  // Where `consul agent` exchanges the servers' addresses with other agents (address_exchange.h).
+  struct Lan {
+    env::HostPort bind;
+    std::vector<env::HostPort> seeds;
+    std::string proof;
+    // A server sets these three. They are called on the agent's thread.
+    std::function<bool()> needs_servers = nullptr;
+    std::function<std::vector<env::HostPort>()> servers = nullptr;
+    std::function<void(const env::HostPort&)> add_server = nullptr;
+  };
+  std::optional<Lan> lan;
+  std::string node_secret;  // If empty, the agent keeps a generated secret in its data directory.
+
   // The agent runs on a thread of the member named `node`, which registers the node and its serfHealth check itself.
   // The agent then neither handles SIGTERM and SIGINT nor notifies the service manager.
   struct Embedding {

@@ -13,6 +13,7 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr char kStateFile[] = "agent.json", kTempStateFile[] = "agent.json.part", kJournalFile[] = "agent.journal";
+constexpr char kReportsFile[] = "agent.reports";
 constexpr int kStateFormat = 3;
 constexpr std::uint64_t kJournalBytesMin = 64 << 10;
 
@@ -34,6 +35,12 @@ bool IsTornLine(std::string_view line) {
 
 EntryToken ReadEntryToken(frontend::consul::Value json) {
   return json ? EntryToken(json.Base64()) : std::nullopt;
+}
+
+std::optional<TtlReport> ReadTtlReport(frontend::consul::Value json) {
+  if (!json) return std::nullopt;
+  return TtlReport{json["status"].Text(), json["output"].Base64(), json["ExpiresNs"].Number(),
+                   ReadEntryToken(json["token"])};
 }
 
 template <class Record>
@@ -75,6 +82,7 @@ Status AgentState::Open(const std::string& directory, env::Executor& executor) {
   auto journal = disk_->Exists(kJournalFile) ? disk_->Open(kJournalFile) : disk_->Create(kJournalFile);
   RETURN_IF_ERROR(journal.status());
   journal_ = *std::move(journal);
+  OpenReports();
   if (has_journal_) return CompactJournal();
   RETURN_IF_ERROR(journal_->Truncate(0));  // Its contents belong to a snapshot that was deleted.
   RETURN_IF_ERROR(journal_->Sync());
@@ -127,10 +135,7 @@ Status AgentState::LoadObject(std::string_view text) {
                      .foreign = stored["foreign"].Bool(),
                      .removed = stored["removed"].Bool(),
                      .removal_token = ReadEntryToken(stored["RemovalToken"])};
-    if (const frontend::consul::Value report = stored["report"]) {
-      entry.report = {report["status"].Text(), report["output"].Base64(), report["ExpiresNs"].Number(),
-                      ReadEntryToken(report["token"])};
-    }
+    entry.report = ReadTtlReport(stored["report"]);
     RETURN_IF_ERROR(key.is_check ? ReadStoredRecord(stored, &entry.check) : ReadStoredRecord(stored, &entry.service));
     Put(key, std::move(entry));
   }
@@ -161,7 +166,40 @@ std::string AgentState::Encode(const std::set<EntryKey>& keys) const {
   return fields + ChecksumSuffix(fields);
 }
 
+void AgentState::OpenReports() {
+  unsaved_reports_.clear();
+  const Result<std::string> text = is_new_ ? std::string() : ReadFile(kReportsFile);
+  for (std::string_view rest = text.ok() ? *text : std::string_view(); !rest.empty();) {
+    const std::string_view line = rest.substr(0, rest.find('\n') + 1);
+    if (!HasValidChecksum(line)) break;
+    frontend::consul::Input input(line);
+    for (const frontend::consul::Value& stored : input["entries"].Items()) {
+      const EntryKey key = EntryKey::OfCheck(stored["id"].Base64());
+      if (Find(key) != nullptr) entries_.at(key).report = ReadTtlReport(stored["report"]);
+    }
+    rest.remove_prefix(line.size());
+    reports_bytes_ += line.size();
+  }
+  auto file = disk_->Exists(kReportsFile) ? disk_->Open(kReportsFile) : disk_->Create(kReportsFile);
+  if (file.ok() && (*file)->Truncate(reports_bytes_).ok()) reports_ = *std::move(file);
+}
+
+void AgentState::SaveReports() {
+  if (unsaved_reports_.empty() || reports_ == nullptr) return;
+  if (reports_bytes_ > 4 * std::max(snapshot_bytes_, kJournalBytesMin) && reports_->Truncate(0).ok()) {
+    reports_bytes_ = 0;
+    for (const auto& [key, entry] : entries_) {
+      if (entry.check.definition.ttl_ns != 0) unsaved_reports_.insert(key);
+    }
+  }
+  const std::string line = Encode(unsaved_reports_);
+  if (!reports_->Write(reports_bytes_, line).ok()) return;  // The next call tries again.
+  reports_bytes_ += line.size();
+  unsaved_reports_.clear();
+}
+
 Status AgentState::Save() {
+  SaveReports();
   if (unsaved_.empty() && header == saved_header_) return Status::Ok();
   const std::string line = Encode(unsaved_);
   RETURN_IF_ERROR(journal_->Truncate(journal_bytes_));  // Drops what a failed attempt has left.
@@ -234,12 +272,13 @@ void AgentState::Put(const EntryKey& key, LocalEntry entry) {
 
 void AgentState::SetReport(const EntryKey& key, std::optional<TtlReport> report) {
   entries_.at(key).report = std::move(report);
-  unsaved_.insert(key);
+  unsaved_reports_.insert(key);
 }
 
 void AgentState::Erase(const EntryKey& key) {
   const auto old = entries_.extract(key);
   if (!old) return;
+  if (old.mapped().report) unsaved_reports_.insert(key);
   checks_by_service_.erase({EntryKey::OfService(old.mapped().check.service_id), key});
   unsaved_.insert(key);
 }

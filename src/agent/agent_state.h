@@ -3,6 +3,9 @@
 // DIR/agent.json holds a snapshot, and DIR/agent.journal the changes since then (docs/reference/disk-format.md). Only
 // their owner may read them. A change is appended to the journal before a snapshot includes it, so replaying the whole
 // journal over a newer snapshot changes nothing.
+//
+// The updates of TTL checks go to DIR/agent.reports, which is never synced. A slow disk would otherwise delay the
+// agent's heartbeats, and fail the host.
 #pragma once
 
 #include <cstdint>
@@ -78,11 +81,13 @@ class AgentState {
   void Put(const EntryKey& key, LocalEntry entry);
   void Erase(const EntryKey& key);
   void SetReport(const EntryKey& key, std::optional<TtlReport> report);  // REQUIRES: the entry exists.
+  void SaveReports();  // Lets the reports survive a crash of the process, unless the disk is full. Save calls it too.
 
   Header header;
 
  private:
   Status Load();
+  void OpenReports();
   Status LoadObject(std::string_view text);
   Result<std::string> ReadFile(const char* name);
   std::string Encode(const std::set<EntryKey>& keys) const;
@@ -90,14 +95,14 @@ class AgentState {
   Status CompactJournal();  // REQUIRES: the snapshot and the journal hold all changes.
 
   std::unique_ptr<env::Disk> disk_;
-  std::unique_ptr<env::File> journal_;
-  std::uint64_t journal_bytes_ = 0, snapshot_bytes_ = 0;
+  std::unique_ptr<env::File> journal_, reports_;
+  std::uint64_t journal_bytes_ = 0, snapshot_bytes_ = 0, reports_bytes_ = 0;
   bool is_new_ = false;
   bool has_journal_ = false;  // True if the loaded snapshot is of a format that has a journal.
   Header saved_header_;
   std::map<EntryKey, LocalEntry> entries_;
   std::set<std::pair<EntryKey, EntryKey>> checks_by_service_;
-  std::set<EntryKey> unsaved_;
+  std::set<EntryKey> unsaved_, unsaved_reports_;
 };
 
 }  // namespace quorate::cli::consul

@@ -36,7 +36,10 @@ Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
   ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
   frontend::consul::Input input(text);
   for (const auto& [kind, token] : input.root().Map()) {
-    if (!token.empty()) tokens.tokens_[kind] = tokens.persisted_[kind] = token;
+    if (token.empty()) continue;
+    if (!tokens.tokens_[kind].empty() && tokens.tokens_[kind] != token)
+      tokens.warnings_.push_back(("acl.tokens." + kind).append(" has no effect: it is overridden by ").append(path));
+    tokens.tokens_[kind] = tokens.persisted_[kind] = token;
   }
   RETURN_IF_ERROR(input.status((path + ": ").c_str()));
   return tokens;

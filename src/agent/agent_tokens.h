@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "agent/agent.h"
 #include "base/result.h"
@@ -21,6 +22,9 @@ class AgentTokens {
   const std::string& for_dns() const { return Find("dns", true); }
   const std::string& for_files() const { return Find("config_file_service_registration", default_is_fallback_); }
 
+  // Names each configured token that a persisted one overrides.
+  const std::vector<std::string>& warnings() const { return warnings_; }
+
   // `kind` is the end of the request's path. Blocks until a persisted token is durable.
   Status Set(std::string kind, const std::string& token, env::Executor& executor);
 
@@ -30,6 +34,7 @@ class AgentTokens {
   std::string directory_;  // Empty if tokens are not persisted.
   bool default_is_fallback_ = false;
   std::map<std::string, std::string> tokens_, persisted_;  // By kind.
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace quorate::cli::consul

@@ -6,7 +6,9 @@
 #include "agent/catalog_requests.h"
 #include "base/log.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
+#include "server/consul/checks/alias.h"
 #include "server/consul/checks/target.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -25,6 +27,17 @@ Record UnpackFromReply(frontend::consul::Value json) {
   std::optional<Record> record = coord::consul::Unpack<Record>({Record::kKind, json.Base64()});
   if (!record) json.Fail("it has a record that this version cannot read");
   return record ? *std::move(record) : Record();
+}
+
+bool NeedsNoProbe(const Check& check) {
+  return check.run_by_agent && (check.type == "ttl" || server::consul::IsAlias(check.definition));
+}
+
+// Returns true if nobody runs a check from the catalog, unless the agent has its definition.
+bool LacksRunner(const Check& check) {
+  if (check.run_by_agent) return !NeedsNoProbe(check);
+  const bool run_by_members = server::consul::HasTarget(check.definition) || check.definition.interval_ns != 0;
+  return !run_by_members && frontend::consul::NeedsDefinition(check);
 }
 
 }  // namespace
@@ -71,7 +84,7 @@ Status AntiEntropy::Run() {
 }
 
 Status AntiEntropy::Compare() {
-  const Result<net::HttpReply> reply = link_.Call(link_.servers().MakeGet("internal/agent/records"));
+  const Result<net::HttpReply> reply = link_.Call(link_.AsAgent(link_.servers().MakeGet("internal/agent/records")));
   if (const Status status = StatusOfReply(reply); !status.ok()) {
     for (const auto& [key, entry] : state_.entries()) {
       if (!link_.offline() && (!sent_all_ || rejected_.contains(key))) registry_.pending().insert(key);
@@ -98,6 +111,15 @@ Status AntiEntropy::Compare() {
     return Status::Ok();
   }
   CompareWith(catalog);
+  // The token of an adopted check may be unknown, so the agent also reports such a failure in its own name.
+  for (const auto& [key, in_catalog] : catalog) {
+    const LocalEntry* entry = state_.FindLive(key);
+    const Check& check = in_catalog.check;
+    if (entry == nullptr || !entry->foreign || !LacksRunner(check) || check.status == coord::consul::kCritical)
+      continue;
+    const std::string path = "internal/agent/undefined/" + frontend::consul::EscapeUrl(check.id);
+    if (IsOutage(link_.Call(link_.AsAgent(link_.servers().MakePut(path, ""))))) break;
+  }
   return Status::Ok();
 }
 
@@ -136,18 +158,12 @@ void AntiEntropy::AdoptCheck(const EntryKey& key, LocalEntry entry) {
   const LocalEntry* service = state_.Find(EntryKey::OfService(check.service_id));
   if (service != nullptr && service->removed) return;
   if (service != nullptr) entry.token = service->token;
-  entry.foreign =
-      check.type != kMaintenanceType && !(check.run_by_agent && (check.type == "ttl" || check.type == "alias"));
+  entry.foreign = check.type != kMaintenanceType && (!NeedsNoProbe(check) || inherited_checks_.contains(key));
   entry.check.service_tags = {};
   registry_.Put(key, std::move(entry), Sync::kInCatalog);
-  const bool run_by_members =
-      !check.run_by_agent && (server::consul::HasTarget(check.definition) || check.definition.interval_ns != 0);
-  const bool needs_agent = check.type == "http" || check.type == "tcp" || check.type == "grpc" ||
-                           check.type == "script" || check.type == "docker";
-  if (run_by_members || !needs_agent || inherited_checks_.contains(key)) return;
-  const std::string reason = "The agent has no definition of this check: register it again";
-  LogWarn("check " + Printable(check.id) + ": " + reason);
-  checks_.SetResult(key, {coord::consul::kCritical, reason}, /*accepted=*/false);
+  if (!LacksRunner(check) || inherited_checks_.contains(key)) return;
+  LogWarn("check " + Printable(check.id) + ": " + frontend::consul::kNoDefinitionOutput);
+  checks_.SetResult(key, {coord::consul::kCritical, frontend::consul::kNoDefinitionOutput}, /*accepted=*/false);
 }
 
 void AntiEntropy::InheritDefinitions() {
@@ -231,7 +247,7 @@ Status AntiEntropy::SendRemoval(const EntryKey& key) {
   const std::string body = JsonObject().Add("Node", options_.node).Add(kind + "id", key.id).Line();
   Status status = StatusOfReply(link_.Call(
       token ? link_.MakePut("agent/" + kind + "/deregister/" + frontend::consul::EscapeUrl(key.id), "", token)
-            : link_.MakePut("catalog/deregister", body, token)));
+            : link_.AsAgent(link_.MakePut("catalog/deregister", body, token))));
   if (state_.Find(key) == nullptr || registry_.pending().contains(key)) return status;
   if (status.ok()) state_.Erase(key);
   if (token && status.code() == StatusCode::kPermissionDenied) registry_.UndoRemoval(key);

@@ -33,13 +33,19 @@ DnsForwarder::DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, S
       recursors_(executor),
       pacer_(executor, clock_) {}
 
-Status DnsForwarder::Listen(const AgentArguments& arguments) {
+Status DnsForwarder::Configure(const AgentArguments& arguments) {
   if (arguments.listen_dns.empty()) return Status::Ok();
   Result<frontend::dns::Settings> settings = frontend::dns::ParseSettings(arguments.dns);
   if (!settings.ok()) return Status::InvalidArgument("--dns: " + settings.status().message());
+  RETURN_IF_ERROR(recursors_.Open(arguments.recursors));
   settings_ = *std::move(settings);
   settings_text_ = arguments.dns;
-  RETURN_IF_ERROR(recursors_.Open(arguments.recursors));
+  return Status::Ok();
+}
+
+Status DnsForwarder::Listen(const AgentArguments& arguments) {
+  if (arguments.listen_dns.empty()) return Status::Ok();
+  RETURN_IF_ERROR(Configure(arguments));
   const auto handler = [this](bool over_tcp) {
     return [this, over_tcp](std::string_view query, const net::IpAddress& from, const Reply& reply) {
       Answer(std::string(query), from, over_tcp, reply);

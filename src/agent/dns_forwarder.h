@@ -25,7 +25,8 @@ class DnsForwarder {
   DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, ServerLink& link, const AgentState& state,
                const AgentTokens& tokens);
 
-  Status Listen(const AgentArguments& arguments);  // Call once.
+  Status Listen(const AgentArguments& arguments);     // Call once.
+  Status Configure(const AgentArguments& arguments);  // Replaces the settings and the recursors, unless it fails.
 
  private:
   using Reply = server::consul::DnsUdpServer::Reply;

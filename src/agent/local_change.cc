@@ -5,6 +5,7 @@
 
 #include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/agent_responses.h"
 #include "frontend/json/scanner.h"
 
 namespace quorate::cli::consul {
@@ -15,12 +16,7 @@ using frontend::consul::Resource;
 std::optional<LocalChange> ParseMaintenance(const std::string& service, const frontend::consul::Request& request) {
   const Result<bool> enable = ParseBoolValue(request["enable"]);
   if (!enable.ok()) return std::nullopt;
-  const coord::consul::Check check{.id = service.empty() ? "_node_maintenance" : "_service_maintenance:" + service,
-                                   .name = service.empty() ? "Node Maintenance Mode" : "Service Maintenance Mode",
-                                   .status = coord::consul::kCritical,
-                                   .notes = request["reason"],
-                                   .service_id = service,
-                                   .type = kMaintenanceType};
+  const coord::consul::Check check = frontend::consul::MaintenanceCheck("", service, request["reason"]);
   return *enable ? LocalChange{.checks = {check}} : LocalChange{.removed = EntryKey::OfCheck(check.id)};
 }
 

@@ -5,8 +5,8 @@
 // 1. It runs only checks that were registered on this host, so a server cannot make the agent connect to an address.
 //    It runs a script only if a file has defined it since the agent started.
 // 2. A changed result is sent until a server answers. An unchanged result is not sent.
-// 3. The servers expire TTL checks. LocalChecks tracks their expiry only to answer during an outage, and to restore
-//    them with a true status.
+// 3. The servers expire TTL checks in the catalog. LocalChecks tracks their expiry for the agent's own answers.
+// 4. The last update of a TTL check survives a restart, and expires at its original time.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ class LocalChecks {
  public:
   // Calls `on_unknown` if the servers do not know a check, or if the agent no longer knows the check's result.
   LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks, ServerLink& link,
-              const AgentState& state, std::function<void()> on_unknown);
+              AgentState& state, std::function<void()> on_unknown);
 
   // Call these when a check becomes live in AgentState or changes, and when it stops being live. The other methods
   // require a tracked check.
@@ -53,23 +53,27 @@ class LocalChecks {
   void Resend(const EntryKey& key);
   void SendPending();  // Sends the reports that an outage has delayed.
 
+  ScriptRunner& scripts() { return scripts_; }  // A second runner could reap the children of this one.
+
  private:
   struct Tracked {
     CheckResult result, sent;
     bool authoritative = false;  // The result came from a probe or a client, rather than a definition or the catalog.
     EntryToken client;           // Of a result that the servers have yet to accept.
-    std::uint64_t updated_ns = 0, critical_since_ns = 0;
+    std::uint64_t expires_ns = UINT64_MAX, critical_since_ns = 0;
     ServerPool::Id in_flight = 0;
     std::string last_logged_error;
   };
 
   static void Update(Tracked& tracked, CheckResult result);
-  std::uint64_t ExpiryOf(const EntryKey& key) const;
+  void RestartTtl(const EntryKey& key);
+  void StoreReport(const EntryKey& key);
+  void RestoreReport(const EntryKey& key, const TtlReport& report);
   void Report(const EntryKey& key);
   void OnReported(const EntryKey& key, const CheckResult& result, const Status& status);
 
   ServerLink& link_;
-  const AgentState& state_;
+  AgentState& state_;
   const std::function<void()> on_unknown_;
   ScriptRunner scripts_;
   server::consul::ProbeScheduler schedule_;

@@ -6,9 +6,13 @@
 #include <boost/asio/ip/udp.hpp>
 #include <ranges>
 
+#include "base/log.h"
+#include "env/posix/os_random.h"
+#include "env/posix/posix_disk.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
+#include "node/directory/sealed_file.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli::consul {
@@ -80,6 +84,22 @@ Status AddAddresses(const ConnectionArguments& servers, coord::consul::Node* nod
       AddPairIfMissing({std::string(network).append("_").append(family), tagged}, &node->tagged_addresses);
   }
   return Status::Ok();
+}
+
+Result<std::string> LoadNodeSecret(const std::string& directory, env::Executor& executor) {
+  constexpr char kSecretFile[] = "node-secret";
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(directory, executor));
+  if (disk->Exists(kSecretFile)) {
+    ASSIGN_OR_RETURN(const std::string stored, server::ReadWhole(*disk, kSecretFile));
+    if (frontend::consul::IsUuid(Trim(stored))) return std::string(Trim(stored));
+    LogWarn(directory + "/" + kSecretFile + " is damaged, so this agent joins like a reinstalled host");
+  }
+  env::OsRandom random;
+  std::string secret = frontend::consul::NewUuid(random);
+  const Status written = server::WriteWhole(*disk, kSecretFile, secret);
+  if (written.code() != StatusCode::kResourceExhausted) RETURN_IF_ERROR(written);
+  if (!written.ok()) LogWarn("the node will fail once if this agent restarts: " + written.message());
+  return secret;
 }
 
 }  // namespace quorate::cli::consul

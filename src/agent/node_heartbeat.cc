@@ -21,10 +21,19 @@ constexpr std::uint64_t kHeartbeatsPerTtl = 5;
 // Heartbeats also detect an unresponsive server for the proxied requests, so they stay frequent even with a long TTL.
 constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kSecond;
 
+void WriteNodeFields(frontend::consul::Output& out, const coord::consul::Node& node, const std::string& id) {
+  out.Object().Text("ID", id).Text("Node", node.name).Text("Address", node.address);
+  out.Map("TaggedAddresses", node.tagged_addresses).Map("NodeMeta", node.meta);
+}
+
 std::string NodeRegistration(const coord::consul::Node& node, const std::string& id) {
   frontend::consul::Output out;
-  out.Object().Text("ID", id).Text("Node", node.name).Text("Address", node.address);
-  return out.Map("TaggedAddresses", node.tagged_addresses).Map("NodeMeta", node.meta).Take();
+  WriteNodeFields(out, node, id);
+  return out.Take();
+}
+
+bool HasHttpStatus(const Result<net::HttpReply>& reply, int status) {
+  return reply.ok() && reply->status == status;
 }
 
 }  // namespace
@@ -40,6 +49,7 @@ Result<std::string> NodeHeartbeat::Read(const std::string& path) {
   ServerRequest request = link_.servers().MakeGet(path + frontend::consul::EscapeUrl(options_.node.name));
   request.timeout_ns = interval_ns_;  // After a restart, the previous TTL is still running.
   Result<net::HttpReply> reply = link_.Call(std::move(request));
+  if (HasHttpStatus(reply, 403)) return std::string("null");  // An invalid token sees nothing, but the agent may join.
   RETURN_IF_ERROR(StatusOfReply(reply));
   return std::move(reply->body);
 }
@@ -62,9 +72,12 @@ Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_i
   if (coord::consul::Lower(stored.node) != coord::consul::Lower(node->name)) stored.node_id = stored.address = "";
   if (of_agent && serf.status == coord::consul::kPassing && !existing.id.empty() && existing.address != node->address &&
       existing.address != stored.address) {
+    name_is_taken_ = true;
     return Status::Unavailable("a live agent at " + Printable(existing.address) + " has the name " + node->name);
   }
-  if (stored.node_id.empty() && !existing.name.empty() && !of_agent) stored.adopting = true;
+  // ACLs may hide an imported node, which an agent with its id can still claim.
+  const bool may_exist = !existing.name.empty() || !node->id.empty();
+  if (stored.node_id.empty() && may_exist && !of_agent) stored.adopting = true;
   env::OsRandom random;
   for (const std::string& id :
        {of_agent ? "" : existing.id, stored.node_id, existing.id, frontend::consul::NewUuid(random)}) {
@@ -81,27 +94,60 @@ Status NodeHeartbeat::Join() {
   bool replaces_id = false;
   RETURN_IF_ERROR(AddAddresses(options_.servers, &node));
   RETURN_IF_ERROR(ChooseIdentity(&node, &replaces_id));
+  RETURN_IF_ERROR(Register(node, replaces_id));
+  state_.header.address = node.address;
+  RETURN_IF_ERROR(state_.SaveUnlessDiskIsFull());
+  LogInfo("registered as the node " + node.name + " at " + node.address);
+  registered_ = std::move(node);
+  Stop();
+  joined_ = last_heartbeat_ok_ = true;
+  SendHeartbeat();
+  return Status::Ok();
+}
+
+Status NodeHeartbeat::Register(const coord::consul::Node& node, bool replaces_id) {
+  frontend::consul::Output body;
+  WriteNodeFields(body, node, node.id);
+  body.Text("FormerAddress", state_.header.address).Number("TTL", options_.ttl_ns);
+  const auto reply = link_.Call(link_.AsAgent(link_.servers().MakePut("internal/agent/join", body.Take())));
+  if (IsOutage(reply)) return StatusOfReply(reply);
+  uses_ttl_check_ = HasHttpStatus(reply, 404);
+  name_is_taken_ = HasHttpStatus(reply, 409);
+  if (uses_ttl_check_) {
+    Status status = RegisterWithTtlCheck(node, replaces_id);
+    if (status.code() != StatusCode::kPermissionDenied) return status;
+    return {status.code(), status.message() + ". Until `quorate upgrade finish`, the agent's token needs node:write"};
+  }
+  if (name_is_taken_) return Status::Unavailable(Printable(reply->body));
+  RETURN_IF_ERROR(StatusOfReply(reply));
+  const bool could_write_node = std::exchange(may_write_node_, reply->body == "true");
+  if (could_write_node && !may_write_node_)
+    LogWarn("the node's metadata and tagged addresses are not updated, because the agent's token lacks node:write");
+  return Status::Ok();
+}
+
+Status NodeHeartbeat::RegisterWithTtlCheck(const coord::consul::Node& node, bool replaces_id) {
   const auto put = [this](const char* path, std::string body) {
     return StatusOfReply(link_.Call(link_.servers().MakePut(path, std::move(body))));
   };
   // The servers let a healthy node change its id only by way of an empty one.
   if (replaces_id) RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, "")));
   RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, node.id)));
-  state_.header.address = node.address;
-  RETURN_IF_ERROR(state_.SaveUnlessDiskIsFull());
   JsonObject check;
   check.Add("ID", coord::consul::kSerfHealth).Add("Name", "Serf Health Status").Add("Status", coord::consul::kPassing);
   RETURN_IF_ERROR(put("agent/check/register", check.Add("TTL", std::to_string(options_.ttl_ns) + "ns").Line()));
-  RETURN_IF_ERROR(StatusOfReply(link_.Call(MakeHeartbeat())));
-  LogInfo("registered as the node " + node.name + " at " + node.address);
-  registered_ = std::move(node);
-  joined_ = last_heartbeat_ok_ = true;
-  ScheduleHeartbeat();
-  return Status::Ok();
+  return StatusOfReply(link_.Call(MakeTtlUpdate()));
 }
 
 bool NodeHeartbeat::Verify(const coord::consul::Node& in_catalog) {
-  if (NodeRegistration(in_catalog, in_catalog.id) != NodeRegistration(registered_, registered_.id)) Stop();
+  if (NodeRegistration(in_catalog, in_catalog.id) == NodeRegistration(registered_, registered_.id)) return joined_;
+  // Older servers do not protect the name, so Join must first see whether another agent has taken it.
+  if (uses_ttl_check_ || in_catalog.name.empty()) {
+    Stop();
+  } else if (const Status repaired = Register(registered_, /*replaces_id=*/false); !repaired.ok()) {
+    LogWarn("the node cannot be updated: " + repaired.message());
+    if (in_catalog.id != registered_.id || in_catalog.address != registered_.address) Stop();
+  }
   return joined_;
 }
 
@@ -111,7 +157,7 @@ void NodeHeartbeat::Stop() {
   link_.servers().Cancel(in_flight_);
 }
 
-ServerRequest NodeHeartbeat::MakeHeartbeat() const {
+ServerRequest NodeHeartbeat::MakeTtlUpdate() const {
   ServerRequest request =
       MakeCheckUpdate(link_, coord::consul::kSerfHealth, {coord::consul::kPassing, "Agent alive and reachable"});
   request.timeout_ns = interval_ns_;
@@ -119,20 +165,33 @@ ServerRequest NodeHeartbeat::MakeHeartbeat() const {
 }
 
 void NodeHeartbeat::ScheduleHeartbeat() {
-  timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl, [this] {
-    in_flight_ =
-        link_.servers().Send(MakeHeartbeat(), [this](const auto& reply) { OnHeartbeatReply(StatusOfReply(reply)); });
+  timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl, [this] { SendHeartbeat(); });
+}
+
+void NodeHeartbeat::SendHeartbeat() {
+  ServerRequest request = link_.AsAgent(link_.servers().MakePut("internal/agent/heartbeat", registered_.address));
+  request.timeout_ns = interval_ns_;
+  in_flight_ = link_.servers().Send(std::move(request), [this](const Result<net::HttpReply>& reply) {
+    if (HasHttpStatus(reply, 404)) {
+      in_flight_ = link_.servers().Send(MakeTtlUpdate(), [this](const auto& renewed) { OnHeartbeatReply(renewed); });
+    } else {
+      OnHeartbeatReply(reply);
+    }
   });
 }
 
-void NodeHeartbeat::OnHeartbeatReply(const Status& status) {
+void NodeHeartbeat::OnHeartbeatReply(const Result<net::HttpReply>& reply) {
+  const Status status = StatusOfReply(reply);
   if (std::exchange(last_heartbeat_ok_, status.ok()) != status.ok()) {
-    last_heartbeat_ok_ ? LogInfo("the servers accept this agent's heartbeats again")
-                       : LogWarn("no server accepts the heartbeat: " + status.message());
-    if (last_heartbeat_ok_) options_.on_recovery();
+    if (last_heartbeat_ok_) {
+      LogInfo("the servers accept this agent's heartbeats again");
+      options_.on_recovery();
+    } else {
+      LogWarn("no server accepts the heartbeat: " + status.message());
+    }
   }
   if (status.code() == StatusCode::kUnavailable) link_.SetOffline();
-  joined_ = !IsUnknownCheckError(status.message());
+  joined_ = !HasHttpStatus(reply, 409) && !IsUnknownCheckError(status.message());
   if (joined_) ScheduleHeartbeat();
 }
 

@@ -1,8 +1,11 @@
 // NodeHeartbeat registers the agent's node in the catalog and keeps it healthy. It runs on the agent's thread.
 //
-// The node's serfHealth check is a TTL check. If the heartbeats stop, the servers mark it critical, which makes the
-// host's services unhealthy and ends its sessions. A heartbeat never waits for other requests. It times out on an
-// unresponsive server early enough to try three more servers within the TTL.
+// If the heartbeats stop, the servers mark the node's serfHealth check critical, which makes the host's services
+// unhealthy and ends its sessions. A heartbeat never waits for other requests. It times out on an unresponsive server
+// early enough to try three more servers within the TTL.
+//
+// The agent identifies itself with its secret (frontend/consul/agent_identity.h). Until the servers' upgrade is
+// complete, they answer such requests with 404. The agent then registers and renews a TTL check with its token.
 //
 // The node's id is the first of these that exists: the configured id, the id of an imported node, the stored id, the id
 // in the catalog, and a random id. A reinstalled host therefore keeps its id.
@@ -29,27 +32,38 @@ class NodeHeartbeat {
 
   NodeHeartbeat(env::Executor& executor, ServerLink& link, AgentState& state, Options options);
 
-  bool joined() const { return joined_; }  // Becomes false again if the servers no longer know the node.
+  bool joined() const { return joined_; }                // Becomes false again if the servers no longer know the node.
+  bool name_is_taken() const { return name_is_taken_; }  // By another live agent.
   // Registers the node and starts the heartbeats. Blocks until the servers respond. Returns ALREADY_EXISTS if a cluster
-  // member has the node's name, and UNAVAILABLE while a live agent at another address has it.
+  // member has the node's name, and UNAVAILABLE while another live agent has it.
   Status Join();
-  // If the catalog's record differs from the registered node, stops the heartbeats and returns false.
+  // Repairs the metadata of the catalog's record, which may block. If the record is not that of this agent's node,
+  // stops the heartbeats and returns false.
   bool Verify(const coord::consul::Node& in_catalog);
   void Stop();
+  // The next Join or Verify sends the metadata to the servers.
+  void set_meta(const coord::consul::Pairs& meta) {
+    options_.node.meta = meta;
+    registered_.meta = meta;
+  }
 
  private:
   Result<std::string> Read(const std::string& path);
   Status ChooseIdentity(coord::consul::Node* node, bool* replaces_id);
-  ServerRequest MakeHeartbeat() const;
+  Status Register(const coord::consul::Node& node, bool replaces_id);
+  Status RegisterWithTtlCheck(const coord::consul::Node& node, bool replaces_id);
+  ServerRequest MakeTtlUpdate() const;
+  void SendHeartbeat();
   void ScheduleHeartbeat();
-  void OnHeartbeatReply(const Status& status);
+  void OnHeartbeatReply(const Result<net::HttpReply>& reply);
 
   ServerLink& link_;
   AgentState& state_;
-  const Options options_;
+  Options options_;
   const std::uint64_t interval_ns_;
   coord::consul::Node registered_;
-  bool joined_ = false, last_heartbeat_ok_ = true;
+  bool joined_ = false, last_heartbeat_ok_ = true, may_write_node_ = true, uses_ttl_check_ = false,
+       name_is_taken_ = false;
   ServerPool::Id in_flight_ = 0;
   env::ScopedTimer timer_;
 };

@@ -2,9 +2,14 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
+#include "agent/snapshot_relay.h"
+#include "base/quantities.h"
 #include "base/time_units.h"
+#include "env/scoped_timer.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/agent_responses.h"
 #include "net/http/grpc.h"
 
 namespace quorate::cli::consul {
@@ -14,8 +19,11 @@ constexpr std::uint64_t kForwardTimeoutNs = 60 * kSecond;
 constexpr std::uint64_t kFallbackTimeoutNs = 4 * kSecond;         // For requests that the agent can answer itself.
 constexpr std::uint64_t kBlockingQueryTimeoutNs = 660 * kSecond;  // The longest blocking query, plus its jitter.
 constexpr std::size_t kTtlOutputBytesMax = 4'096;
-constexpr char kSelfPath[] = "/v1/agent/self";
-constexpr std::string_view kTokenPath = "/v1/agent/token/";
+// A frozen server must not delay what the agent can answer itself. These are the times that it waits for a server.
+constexpr std::uint64_t kSlowReadNs = 500 * kMillisecond, kOfflineReadNs = 50 * kMillisecond, kSlowUpdateNs = kSecond;
+constexpr int kCacheRefreshesMax = 16;
+constexpr char kSelfPath[] = "/v1/agent/self", kAgentMetricsPath[] = "/v1/agent/metrics";
+constexpr std::string_view kTokenPath = "/v1/agent/token/", kJoinPath = "/v1/agent/join/";
 constexpr std::string_view kHopByHopHeaders[] = {
     "connection", "content-length",    "expect",  "host",          "keep-alive",
     "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
@@ -56,17 +64,26 @@ bool IsCatalogBehind(const Result<net::HttpReply>& reply) {
          reply->body.starts_with("No service registered") || IsUnknownCheckError(reply->body);
 }
 
-class ForwardedRead final : public net::HttpHandler {
- public:
-  ForwardedRead(ServerPool& servers, ServerPool::Id id) : servers_(servers), id_(id) {}
-  void OnDone() override { servers_.Cancel(id_); }
-
- private:
-  ServerPool& servers_;
-  const ServerPool::Id id_;
-};
+// Adds the agent's ports to the DebugConfig of a response to /v1/agent/self. A server does not know them.
+std::string WithAgentPorts(std::string self, const AgentArguments& arguments) {
+  frontend::consul::Input input(self);
+  if (!input["DebugConfig"]) return self;
+  const std::vector<std::string_view> dns = SplitList(arguments.listen_dns);
+  frontend::consul::Output out;
+  frontend::consul::WritePorts(out.Object(), coord::consul::Strings(dns.begin(), dns.end()));
+  std::string ports = out.Take();
+  ports.back() = ',';
+  return self.replace(input["DebugConfig"].raw().data() - self.data(), 1, ports);
+}
 
 }  // namespace
+
+Proxy::Proxy(Context context) : context_(std::move(context)), reads_(context_.state, context_.checks, context_.node) {
+  context_.link.servers().on_attempt = [this](bool failed) {
+    telemetry_.Count("consul.client.rpc");
+    telemetry_.Count("consul.client.rpc.failed", failed ? 1 : 0);
+  };
+}
 
 Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback done) const {
   auto request = std::make_shared<ClientRequest>(ClientRequest{.upstream = {http}, .done = std::move(done)});
@@ -91,47 +108,135 @@ Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback 
 
 // ---- Reads
 
+// ForwardedRead waits for a server's answer to a read, for as long as the client does.
+class Proxy::ForwardedRead final : public net::HttpHandler {
+ public:
+  ForwardedRead(Proxy& proxy, const RequestPtr& request)
+      : servers_(proxy.context_.link.servers()), request_(request), timer_(proxy.context_.executor) {
+    if (request->answered) return;
+    id_ = servers_.Send(std::move(request->upstream), [&proxy, request](Result<net::HttpReply> reply) {
+      proxy.OnReadReply(*request, std::move(reply));
+    });
+    if (proxy.context_.arguments.embedding) return;  // Its server is in the same process, and cannot freeze alone.
+    timer_.Set(proxy.context_.link.offline() ? kOfflineReadNs : kSlowReadNs,
+               [&proxy, request] { proxy.OnSlowRead(*request); });
+  }
+  void OnDone() override {
+    timer_.Cancel();
+    if (!request_->refreshes_cache) servers_.Cancel(id_);
+  }
+
+ private:
+  ServerPool& servers_;
+  const RequestPtr request_;
+  ServerPool::Id id_ = 0;
+  env::ScopedTimer timer_;
+};
+
 std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::HttpExchange& exchange) {
   // The first header of a name counts. A write reaches Handle with this header too.
   http.headers.emplace(http.headers.begin(), frontend::consul::kClientAddressHeader, exchange.peer());
+  if (http.goes_on || frontend::consul::IsSnapshotRequest(http, "GET")) {
+    ServerRequest upstream = Prepare(http, nullptr)->upstream;
+    if (http.goes_on) upstream.timeout_ns = kBlockingQueryTimeoutNs;  // Replacing a large state takes a while.
+    return std::make_unique<SnapshotRelay>(context_.link.servers(), std::move(upstream), exchange, ToClientResponse);
+  }
   if (http.method != "GET") return nullptr;
-  ServerPool& servers = context_.link.servers();
   const RequestPtr request =
       Prepare(http, [&exchange](net::HttpResponse response) { exchange.Respond(std::move(response)); });
-  if (LocalReads::Serves(request->path) && !request->parsed.Has("hash")) {
-    const bool catalog_is_behind =
-        context_.link.offline() || !context_.registry.pending().empty() || context_.anti_entropy.has_rejected();
-    if (auto response = catalog_is_behind ? ReadLocally(*request) : std::nullopt) {
-      exchange.Respond(*std::move(response));
-      return std::make_unique<ForwardedRead>(servers, 0);
-    }
-    if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
+  const frontend::consul::Rights* rights = context_.rights.Find(request->parsed.token);
+  const auto query = ResponseCache::QueryOf(request->path, request->parsed, http.headers);
+  const bool catalog_is_behind =
+      context_.link.offline() || !context_.registry.pending().empty() || context_.anti_entropy.has_rejected();
+  std::optional<net::HttpResponse> response;
+  if (!query.ok()) {
+    response = ResponseFor(query.status());
+  } else if (OwnsAnswer(*request) && !context_.link.offline()) {
+    if (context_.rights.IsFresh(request->parsed.token)) response = ReadLocally(*request, rights);
+    if (response && response->status == 403) response.reset();  // The token may just have gained the right.
+  } else if (LocalReads::Serves(request->path) && catalog_is_behind) {
+    response = ReadLocally(*request, rights);
+  } else {
+    request->cache_query = *query;
   }
-  const auto on_reply = [this, request](Result<net::HttpReply> reply) { OnReadReply(*request, std::move(reply)); };
-  return std::make_unique<ForwardedRead>(servers, servers.Send(std::move(request->upstream), on_reply));
+  request->answered = response.has_value();
+  if (response) exchange.Respond(*std::move(response));
+  return std::make_unique<ForwardedRead>(*this, request);
 }
 
-std::optional<net::HttpResponse> Proxy::ReadLocally(const ClientRequest& request) const {
-  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+// Returns true if a server is needed at most to authorize the read.
+bool Proxy::OwnsAnswer(const ClientRequest& request) const {
+  if (request.path == kAgentMetricsPath) return !context_.arguments.embedding;
+  return LocalReads::IsHealthPath(request.path) && !reads_.DependsOnServers();
+}
+
+std::optional<net::HttpResponse> Proxy::ReadLocally(const ClientRequest& request,
+                                                    const frontend::consul::Rights* rights) {
   if (rights == nullptr) return std::nullopt;
-  if (request.path == kSelfPath)
-    return rights->CanRead(frontend::consul::Resource::kAgent, context_.node) ? last_self_ : std::nullopt;
-  if (!LocalReads::Serves(request.path) || request.parsed.Has("hash") || context_.state.header.adopting)
-    return std::nullopt;
-  Result<std::string> json = reads_.Read(request.path, request.parsed, *rights);
-  return json.ok() ? net::HttpResponse{200, "application/json", *std::move(json)} : ResponseFor(json.status());
+  if (request.path == kSelfPath || request.path == kAgentMetricsPath) {
+    if (!rights->CanRead(frontend::consul::Resource::kAgent, context_.node))
+      return ResponseFor(frontend::consul::Denied());
+    return request.path == kSelfPath ? last_self_ : telemetry_.Respond(request.parsed);
+  }
+  if (!LocalReads::Serves(request.path)) return cache_.Find(request.cache_query);
+  if (context_.state.header.adopting) return std::nullopt;
+  Result<net::HttpResponse> response = reads_.Read(request.path, request.parsed, *rights);
+  if (!response.ok()) return ResponseFor(response.status());
+  const std::string* hash = net::FindHeader(response->headers, "X-Consul-ContentHash");
+  if (hash != nullptr && *hash == request.parsed["hash"]) return std::nullopt;  // Only a server can block.
+  return *std::move(response);
 }
 
-void Proxy::OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply) {
+std::optional<net::HttpResponse> Proxy::ReadWithoutServers(const ClientRequest& request, bool outage) {
+  const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
+  if (auto response = ReadLocally(request, rights)) return response;
+  if (request.path == "/") return net::HttpResponse{.body = "Consul Agent"};
+  if (request.path == "/v1/agent/version")
+    return net::HttpResponse{200, "application/json", frontend::consul::VersionJson()};
+  // The description of a lone agent is incomplete, so it must not replace the answer of a server that is only slow.
+  if (!context_.arguments.describe_alone || !outage) return std::nullopt;
+  const bool may_read_agent = rights != nullptr && rights->CanRead(frontend::consul::Resource::kAgent, context_.node);
+  const std::optional<std::string> json = context_.arguments.describe_alone(request.path, may_read_agent);
+  if (!json) return std::nullopt;
+  return net::HttpResponse{200, "application/json", WithAgentPorts(*json, context_.arguments)};
+}
+
+void Proxy::OnSlowRead(ClientRequest& request) {
+  std::optional<net::HttpResponse> response =
+      request.answered ? std::nullopt : ReadWithoutServers(request, context_.link.offline());
+  if (!response) return;
+  request.answered = true;
+  // If the read were always cancelled, the response to a slow query would never be renewed.
+  request.refreshes_cache = !request.cache_query.key.empty() && cache_refreshes_ < kCacheRefreshesMax;
+  if (request.refreshes_cache) ++cache_refreshes_;
+  request.done(*std::move(response));
+}
+
+void Proxy::OnReadReply(ClientRequest& request, Result<net::HttpReply> reply) {
+  if (request.refreshes_cache) --cache_refreshes_;
   context_.rights.OnReply(request.parsed.token, reply);
-  if (auto response = IsOutage(reply) ? ReadLocally(request) : std::nullopt) return request.done(*std::move(response));
-  if (auto json = IsOutage(reply) && context_.describe_alone ? context_.describe_alone(request.path) : std::nullopt)
-    return request.done({200, "application/json", *std::move(json)});
-  net::HttpResponse response = ToClientResponse(std::move(reply));
-  if (response.status == 200 && request.path == "/v1/agent/checks")
-    response.body = reads_.WithLatestProbes(response.body);
-  if (response.status == 200 && request.path == kSelfPath) last_self_ = response;
-  request.done(std::move(response));
+  const bool outage = IsOutage(reply);
+  std::optional<net::HttpResponse> response;
+  if (outage) {
+    response = ReadWithoutServers(request, /*outage=*/true);
+  } else if (reply.ok() && OwnsAnswer(request) && (reply->status == 200 || IsHealthReport(*reply))) {
+    // The server has authorized the read, but it may not know the service that has the requested id here.
+    const frontend::consul::Rights all_rights(true);
+    response = ReadLocally(
+        request, request.path == kAgentMetricsPath ? &all_rights : context_.rights.Find(request.parsed.token));
+    if (response && response->status == 403) response.reset();
+  }
+  if (!response) {
+    response = ToClientResponse(std::move(reply));
+    if (!outage) cache_.Update(request.cache_query, &*response);
+    if (response->status == 200 && request.path == "/v1/agent/checks")
+      response->body = reads_.WithLatestProbes(response->body);
+    if (response->status == 200 && request.path == kSelfPath) {
+      response->body = WithAgentPorts(std::move(response->body), context_.arguments);
+      last_self_ = response;
+    }
+  }
+  if (!std::exchange(request.answered, true)) request.done(*std::move(response));
 }
 
 // ---- Writes
@@ -141,6 +246,7 @@ void Proxy::Handle(const net::HttpRequest& http, ResponseCallback done) {
   const std::string path = http.method == "PUT" ? request->path : "";
   if (path.starts_with(kTokenPath)) return context_.link.Enqueue([this, request] { SetToken(*request); });
   if (path == "/v1/agent/reload") return Reload(request);
+  if (path.starts_with(kJoinPath) && join) return context_.link.Enqueue([this, request] { Join(*request); });
   if (path == "/v1/agent/leave") return context_.link.Enqueue([this, request] { Leave(*request); });
   const Result<std::optional<LocalChange>> change = ParseChange(path, request->parsed);
   if (!change.ok()) return request->done(ResponseFor(change.status()));
@@ -217,18 +323,20 @@ void Proxy::UpdateCheck(const RequestPtr& request, const EntryKey& key, const Ch
   const auto update_locally = [=, this] {
     const frontend::consul::Rights* rights = context_.rights.Find(request->parsed.token);
     if (rights == nullptr || ttl_check() == nullptr || request->parsed.Has("fence")) return false;
-    const Status allowed = AuthorizeCheck(*ttl_check(), *rights, context_.state, context_.node);
-    if (allowed.ok()) {
+    const Status status = AuthorizeCheck(*ttl_check(), *rights, context_.state, context_.node);
+    if (status.ok()) {
       context_.checks.SetResult(key, result, /*accepted=*/false, request->parsed.token);
       context_.checks.Resend(key);  // Even an unchanged result must restart the servers' TTL.
     }
-    request->done(ResponseFor(allowed));
+    request->done(ResponseFor(status));
     return true;
   };
   if (context_.link.offline() && update_locally()) return;
   request->upstream.idempotent = true;  // Losing an update can expire the check.
   if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
-  context_.link.servers().Send(std::move(request->upstream), [=, this](Result<net::HttpReply> reply) {
+  const auto timer = std::make_shared<env::ScopedTimer>(context_.executor);
+  const auto id = context_.link.servers().Send(std::move(request->upstream), [=, this](Result<net::HttpReply> reply) {
+    timer->Cancel();
     context_.rights.OnReply(request->parsed.token, reply);
     if (IsOutage(reply)) context_.link.SetOffline();
     if ((IsOutage(reply) || IsCatalogBehind(reply)) && update_locally()) return;
@@ -236,11 +344,17 @@ void Proxy::UpdateCheck(const RequestPtr& request, const EntryKey& key, const Ch
       context_.checks.SetResult(key, result, /*accepted=*/true);
     request->done(ToClientResponse(std::move(reply)));
   });
+  timer->Set(kSlowUpdateNs, [this, id, update_locally] {
+    if (!update_locally()) return;
+    context_.link.SetOffline();
+    context_.link.servers().Cancel(id);
+  });
 }
 
 // A server only authorizes the request.
 void Proxy::Reload(const RequestPtr& request) {
   request->upstream.idempotent = true;
+  if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
   context_.link.servers().Send(std::move(request->upstream), [this, request](Result<net::HttpReply> reply) {
     const frontend::consul::Rights* rights = IsOutage(reply) ? context_.rights.Find(request->parsed.token) : nullptr;
     const bool allowed = rights != nullptr ? rights->CanWrite(frontend::consul::Resource::kAgent, context_.node)
@@ -254,22 +368,40 @@ void Proxy::SetToken(const ClientRequest& request) {
   ServerRequest upstream = request.upstream;
   upstream.idempotent = true;
   Result<net::HttpReply> reply = context_.link.Call(std::move(upstream));
-  if (!reply.ok() || reply->status != 200) return request.done(ToClientResponse(std::move(reply)));
-  const std::string token = frontend::consul::Input(request.parsed.body)["Token"].Text();
-  const Status status = context_.set_token(request.path.substr(kTokenPath.size()), token);
+  frontend::consul::Input input(request.parsed.body);
+  const std::string kind = request.path.substr(kTokenPath.size()), token = input["Token"].Text();
+  const frontend::consul::Rights* rights = IsOutage(reply) ? context_.rights.Find(request.parsed.token) : nullptr;
+  const bool valid =
+      !context_.rights.acls_disabled() && input.status().ok() && frontend::consul::IsAgentTokenKind(kind);
+  const bool allowed = rights != nullptr ? valid && rights->CanWrite(frontend::consul::Resource::kAgent, context_.node)
+                                         : reply.ok() && reply->status == 200;
+  if (!allowed) return request.done(ToClientResponse(std::move(reply)));
+  const Status status = context_.set_token(kind, token);
   request.done(ResponseFor(status.ok() ? status : Status::Internal(status.message())));
 }
 
 // A reload needs the right to write the agent, and has no effect on a server.
-void Proxy::Leave(const ClientRequest& request) {
+Status Proxy::AuthorizeAgentWrite(const ClientRequest& request) {
   const Status authorized =
       StatusOfReply(context_.link.Call(context_.link.MakePut("agent/reload", "", request.parsed.token)));
-  const bool denied = authorized.code() == StatusCode::kPermissionDenied;
+  if (authorized.code() == StatusCode::kPermissionDenied) return frontend::consul::Denied();
   const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
   const bool allowed_locally = authorized.code() == StatusCode::kUnavailable && rights != nullptr &&
                                rights->CanWrite(frontend::consul::Resource::kAgent, context_.node);
-  if (!authorized.ok() && !denied && !allowed_locally)
-    return request.done(ResponseFor(Status::Internal(authorized.message())));
+  return authorized.ok() || allowed_locally ? Status::Ok() : Status::Internal(authorized.message());
+}
+
+void Proxy::Join(const ClientRequest& request) {
+  Status status = AuthorizeAgentWrite(request);
+  if (status.ok() && !request.parsed["wan"].empty()) status = Status::Internal("quorate: there is only one datacenter");
+  if (status.ok()) status = join(request.path.substr(kJoinPath.size()));
+  request.done(ResponseFor(status));
+}
+
+void Proxy::Leave(const ClientRequest& request) {
+  const Status authorized = AuthorizeAgentWrite(request);
+  const bool denied = authorized.code() == StatusCode::kPermissionDenied;
+  if (!authorized.ok() && !denied) return request.done(ResponseFor(authorized));
   const Status status = context_.leave(denied ? EntryToken(request.parsed.token) : std::nullopt);
   const bool refused = status.code() == StatusCode::kPermissionDenied;
   request.done(ResponseFor(status.ok() ? status

@@ -5,6 +5,9 @@
 // registrations and TTL updates for AntiEntropy to send later, and lists the local entries, if TokenRights knows the
 // caller's token. A change is always authorized against the local entries too, because the catalog may lack some.
 //
+// The health of the local services and the metrics of a client are answered without a server, unless the token is due
+// for verification. Other reads fall back to LocalReads or ResponseCache if no server answers within half a second.
+//
 // The agent's own token is never attached to a client's request.
 #pragma once
 
@@ -16,7 +19,10 @@
 #include "agent/agent_tokens.h"
 #include "agent/anti_entropy.h"
 #include "agent/local_reads.h"
+#include "agent/response_cache.h"
 #include "agent/token_rights.h"
+#include "env/posix/posix_clock.h"
+#include "frontend/consul/telemetry.h"
 #include "net/http/http_server.h"
 
 namespace quorate::cli::consul {
@@ -38,16 +44,21 @@ class Proxy final : public net::HttpService {
     // caller may write the agent.
     std::function<Status(const EntryToken&)> leave;
     std::function<Status(const std::string& kind, const std::string& token)> set_token;  // Runs in the main loop.
-    decltype(AgentArguments::describe_alone) describe_alone;
+    const AgentArguments& arguments;
+    env::Executor& executor;
   };
 
-  explicit Proxy(Context context)
-      : context_(std::move(context)), reads_(context_.state, context_.checks, context_.node) {}
+  explicit Proxy(Context context);
 
   // OpenHttp forwards reads, and cancels them if the client disconnects. Handle forwards writes, and always completes
   // them, so that the agent misses no registration.
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
+  bool StreamsBody(const net::HttpRequest& head) const override {
+    return frontend::consul::IsSnapshotRequest(head, "PUT");
+  }
   void Handle(const net::HttpRequest& request, ResponseCallback done) override;
+
+  std::function<Status(const std::string& address)> join;  // Runs in the main loop. If null, a server answers instead.
 
  private:
   struct ClientRequest {
@@ -55,22 +66,35 @@ class Proxy final : public net::HttpService {
     frontend::consul::Request parsed = {};  // Has a body only below /v1/agent/.
     ServerRequest upstream;
     ResponseCallback done;
+    ResponseCache::Query cache_query = {};
+    bool answered = false;
+    bool refreshes_cache = false;  // The read stays in flight after its client has got a cached response.
   };
   using RequestPtr = std::shared_ptr<ClientRequest>;
+  class ForwardedRead;
 
   RequestPtr Prepare(const net::HttpRequest& http, ResponseCallback done) const;
-  std::optional<net::HttpResponse> ReadLocally(const ClientRequest& request) const;
-  void OnReadReply(const ClientRequest& request, Result<net::HttpReply> reply);
+  bool OwnsAnswer(const ClientRequest& request) const;
+  std::optional<net::HttpResponse> ReadLocally(const ClientRequest& request, const frontend::consul::Rights* rights);
+  std::optional<net::HttpResponse> ReadWithoutServers(const ClientRequest& request, bool outage);
+  void OnSlowRead(ClientRequest& request);
+  void OnReadReply(ClientRequest& request, Result<net::HttpReply> reply);
   void StartChange(const RequestPtr& request, const LocalChange& change);
   void ForwardChange(const ClientRequest& request, const LocalChange& change);
   std::optional<net::HttpResponse> ChangeLocally(const ClientRequest& request, const LocalChange& change);
   void UpdateCheck(const RequestPtr& request, const EntryKey& key, const CheckResult& result);
   void Reload(const RequestPtr& request);
+  Status AuthorizeAgentWrite(const ClientRequest& request);
+  void Join(const ClientRequest& request);
   void Leave(const ClientRequest& request);
   void SetToken(const ClientRequest& request);
 
   const Context context_;
   const LocalReads reads_;
+  ResponseCache cache_;
+  int cache_refreshes_ = 0;
+  env::PosixClock clock_;
+  frontend::consul::Telemetry telemetry_{clock_};
   std::optional<net::HttpResponse> last_self_;  // The last response to /v1/agent/self.
 };
 

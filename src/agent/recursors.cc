@@ -90,6 +90,7 @@ class Recursors::Attempt : public std::enable_shared_from_this<Attempt> {
 };
 
 Status Recursors::Open(const std::vector<std::string>& addresses) {
+  std::vector<env::HostPort> servers;
   for (const std::string& text : addresses) {
     const bool is_address = net::IpAddress::Parse(text).has_value();
     const bool has_port = !is_address && !text.ends_with(']') && text.find(':') != std::string::npos;
@@ -99,13 +100,14 @@ Status Recursors::Open(const std::vector<std::string>& addresses) {
     boost::system::error_code error;
     const auto found = boost::asio::ip::udp::resolver(executor_.context()).resolve(server->host, "53", error);
     if (error) return Status::InvalidArgument("recursor " + text + ": " + error.message());
-    servers_.push_back({found.begin()->endpoint().address().to_string(), server->port});
+    servers.push_back({found.begin()->endpoint().address().to_string(), server->port});
   }
+  servers_ = std::move(servers);
   return Status::Ok();
 }
 
 void Recursors::Resolve(const std::string& query, bool over_tcp, Done done, std::size_t first_server) {
-  if (first_server == servers_.size()) return done("");
+  if (first_server >= servers_.size()) return done("");
   const auto on_response = [this, query, over_tcp, first_server, done = std::move(done)](std::string response) {
     IsFinalResponseTo(query, response) ? done(std::move(response)) : Resolve(query, over_tcp, done, first_server + 1);
   };

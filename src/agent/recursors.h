@@ -21,7 +21,8 @@ class Recursors {
   using Done = std::function<void(std::string response)>;
 
   explicit Recursors(env::AsioExecutor& executor) : executor_(executor) {}
-  // Each address is HOST or HOST:PORT. A host name is resolved now, which may block.
+  // Each address is HOST or HOST:PORT. A host name is resolved now, which may block. Replaces the previous addresses,
+  // unless it fails.
   Status Open(const std::vector<std::string>& addresses);
   bool empty() const { return servers_.empty(); }
 

@@ -42,7 +42,7 @@ Registry::Registry(AgentState& state, LocalChecks& checks) : state_(state), chec
     if (entry.removed || !key.is_check) continue;
     checks_.Track(key);
     // A stored status is the initial one. It must not make a check pass that has failed or expired since.
-    if (!entry.from_file) checks_.Reconcile(key, {.status = coord::consul::kCritical});
+    if (!entry.from_file && !entry.report) checks_.Reconcile(key, {.status = coord::consul::kCritical});
   }
 }
 
@@ -98,6 +98,11 @@ void Registry::PutFromFile(const EntryKey& key, LocalEntry entry) {
                          Pack(old->check).bytes == Pack(entry.check).bytes;
   replaced_.erase(key);
   if (unchanged && old->token == entry.token && old->file == entry.file) return;
+  if (unchanged && old->report) {  // Tracking the check again would restart its TTL.
+    entry.report = old->report;
+    state_.Put(key, std::move(entry));
+    return;
+  }
   Put(key, std::move(entry), unchanged ? Sync::kInCatalog : Sync::kPending);
 }
 

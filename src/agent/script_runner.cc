@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,15 +27,30 @@ constexpr std::size_t kScriptOutputBytesMax = 4'000;
 constexpr int kReadsPerPollMax = 64;
 
 // Returns an errno value, or zero on success.
-int SpawnInOwnGroup(coord::consul::Strings command, int output, pid_t* pid) {
+int SpawnInOwnGroup(ScriptRunner::Command command, int output, pid_t* pid) {
+  // Unlike a pipe, a file in memory takes input of any size without waiting for the command.
+  const int input = ::memfd_create("input", MFD_CLOEXEC);
+  if (input < 0) return errno;
+  if (!command.input.empty() &&
+      ::pwrite(input, command.input.data(), command.input.size(), 0) != std::ssize(command.input)) {
+    ::close(input);
+    return ENOMEM;
+  }
+  std::vector<char*> variables;
+  const std::string replaced = command.variable.substr(0, command.variable.find('=') + 1);
+  for (char** variable = environ; *variable != nullptr; ++variable) {
+    if (replaced.empty() || !std::string_view(*variable).starts_with(replaced)) variables.push_back(*variable);
+  }
+  if (!replaced.empty()) variables.push_back(command.variable.data());
+  variables.push_back(nullptr);
   std::vector<char*> arguments;
-  for (std::string& word : command) arguments.push_back(word.data());
+  for (std::string& word : command.words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   posix_spawn_file_actions_t files;
   ::posix_spawn_file_actions_init(&files);
   ::posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
-  ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  ::posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
   ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
   sigset_t none, all;
   ::sigemptyset(&none);
@@ -44,7 +60,8 @@ int SpawnInOwnGroup(coord::consul::Strings command, int output, pid_t* pid) {
   ::posix_spawnattr_setsigmask(&attributes, &none);
   ::posix_spawnattr_setsigdefault(&attributes, &all);
   ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-  const int error = ::posix_spawnp(pid, arguments[0], &files, &attributes, arguments.data(), environ);
+  const int error = ::posix_spawnp(pid, arguments[0], &files, &attributes, arguments.data(), variables.data());
+  ::close(input);
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&files);
   return error;
@@ -63,8 +80,8 @@ class ScriptRunner::Script final : public server::consul::Prober::Probe {
     runner_.children_[pid_] = nullptr;
   }
 
-  void Start(const coord::consul::Strings& command, const coord::consul::CheckDefinition& definition) {
-    if (definition.output_max > 0) bytes_max_ = std::min<std::size_t>(bytes_max_, definition.output_max);
+  void Start(const Command& command) {
+    if (command.output_max > 0) bytes_max_ = std::min<std::size_t>(bytes_max_, command.output_max);
     int ends[2];
     int error = ::pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
     if (error == 0) {
@@ -75,11 +92,11 @@ class ScriptRunner::Script final : public server::consul::Prober::Probe {
     }
     if (error != 0) {
       pid_ = 0;
-      return Finish(coord::consul::kCritical, command[0] + ": " + std::generic_category().message(error));
+      return Finish(coord::consul::kCritical, command.words[0] + ": " + std::generic_category().message(error));
     }
     runner_.children_[pid_] = this;
-    const std::uint64_t timeout_ns = definition.timeout_ns == 0 ? kScriptTimeoutNs : definition.timeout_ns;
-    timer_.Set(timeout_ns, [this, timeout_ns] {
+    if (command.timeout_ns == 0) return;
+    timer_.Set(command.timeout_ns, [this, timeout_ns = command.timeout_ns] {
       const std::string output = tail_.empty() ? "" : "\n\n" + CapturedOutput();
       std::exchange(done_, nullptr)(
           {coord::consul::kCritical, "Timed out (" + FormatGoDuration(timeout_ns) + ") running check" + output});
@@ -130,10 +147,16 @@ std::unique_ptr<server::consul::Prober::Probe> ScriptRunner::Start(const coord::
                                                                    const server::consul::Prober::Done& done) {
   const coord::consul::Strings command = frontend::consul::ScriptOf(definition);
   if (command.empty()) return nullptr;
+  const std::uint64_t timeout_ns = definition.timeout_ns == 0 ? kScriptTimeoutNs : definition.timeout_ns;
+  return Run({.words = command, .timeout_ns = timeout_ns, .output_max = definition.output_max}, done);
+}
+
+std::unique_ptr<server::consul::Prober::Probe> ScriptRunner::Run(const Command& command,
+                                                                 const server::consul::Prober::Done& done) {
   std::signal(SIGCHLD, SIG_DFL);  // While the signal is ignored, the kernel discards exit statuses.
   if (children_.empty()) timer_.Set(kScriptPollNs, [this] { Poll(); });
   auto script = std::make_unique<Script>(*this, done);
-  script->Start(command, definition);
+  script->Start(command);
   return script;
 }
 

@@ -4,6 +4,8 @@
 #include <optional>
 #include <utility>
 
+#include "frontend/consul/request.h"
+
 namespace quorate::cli::consul {
 namespace {
 
@@ -11,8 +13,13 @@ constexpr std::uint64_t kCallTimeoutNs = 4 * kSecond;
 
 }  // namespace
 
+bool IsHealthReport(const net::HttpReply& reply) {
+  return net::FindHeader(reply.headers, "x-consul-reason") != nullptr;
+}
+
 bool IsOutage(const Result<net::HttpReply>& reply) {
   if (!reply.ok()) return reply.status().code() != StatusCode::kInvalidArgument;
+  if (IsHealthReport(*reply)) return false;
   return reply->status == 503 || (reply->status == 500 && (reply->body.starts_with("No cluster leader") ||
                                                            reply->body.starts_with("leadership lost")));
 }
@@ -28,6 +35,15 @@ ServerRequest ServerLink::MakePut(const std::string& path, std::string body, con
   for (auto& [name, value] : request.http.headers) {
     if (token && name == "x-consul-token") value = *token;
   }
+  return request;
+}
+
+// The token moves to another header, because the servers ignore the secret of a request that looks forwarded.
+ServerRequest ServerLink::AsAgent(ServerRequest request) const {
+  for (auto& header : request.http.headers) {
+    if (header.first == "x-consul-token") header = {"authorization", "Bearer " + header.second};
+  }
+  request.http.headers.emplace_back(frontend::consul::kNodeSecretHeader, secret_);
   return request;
 }
 

@@ -14,6 +14,8 @@
 
 namespace quorate::cli::consul {
 
+// Returns true if the status code describes the health of a service, rather than the success of the request.
+bool IsHealthReport(const net::HttpReply& reply);
 // Returns true if no server was reached, or if the server has no quorum.
 bool IsOutage(const Result<net::HttpReply>& reply);
 // Like BodyOf, but every outage is UNAVAILABLE.
@@ -26,6 +28,9 @@ class ServerLink {
 
   ServerPool& servers() { return servers_; }
   ServerRequest MakePut(const std::string& path, std::string body, const EntryToken& token) const;
+  // Adds the node's secret (frontend/consul/agent_identity.h). Never use it for a request that a client has made.
+  ServerRequest AsAgent(ServerRequest request) const;
+  void set_secret(std::string secret) { secret_ = std::move(secret); }
   // Runs the event loop until the reply arrives or the agent stops, and updates offline(). Only for the main loop.
   Result<net::HttpReply> Call(ServerRequest request);
 
@@ -41,6 +46,7 @@ class ServerLink {
   env::AsioExecutor& executor_;
   ServerPool& servers_;
   const std::function<bool()> stopping_;
+  std::string secret_;
   bool offline_ = false;
   std::deque<std::function<void()>> queue_;
 };

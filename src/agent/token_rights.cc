@@ -23,6 +23,12 @@ const frontend::consul::Rights* TokenRights::Find(const std::string& token) cons
   return expires_ns != 0 && expires_ns <= env::PosixClock().WallNs() ? nullptr : &found->second.rights;
 }
 
+bool TokenRights::IsFresh(const std::string& token) const {
+  const auto found = tokens_.find(token);
+  return acls_disabled() ||
+         (found != tokens_.end() && net::Reactor::NowNs() - found->second.verified_ns <= kUsedTokenAgeMaxNs);
+}
+
 void TokenRights::Verify(const std::string& token, net::HttpClient::Done done) {
   ServerRequest request = link_.MakePut("internal/agent/rights", "", token);
   request.http.method = "GET";
@@ -62,11 +68,9 @@ void TokenRights::OnReply(const std::string& token, const Result<net::HttpReply>
   if (!reply.ok()) return;
   if (reply->status == 403) state_.header.acls_disabled = false;
   if (reply->status == 403 && reply->body.starts_with("ACL not found")) tokens_.erase(token);
-  if (reply->status != 200 || acls_disabled() || !supported_) return;
-  const std::uint64_t now_ns = net::Reactor::NowNs();
-  const auto found = tokens_.find(token);
-  if (found != tokens_.end()) found->second.used_ns = now_ns;
-  if (found == tokens_.end() || now_ns - found->second.verified_ns > kUsedTokenAgeMaxNs) VerifyInBackground(token);
+  if ((reply->status != 200 && !IsHealthReport(*reply)) || !supported_) return;
+  if (const auto found = tokens_.find(token); found != tokens_.end()) found->second.used_ns = net::Reactor::NowNs();
+  if (!IsFresh(token)) VerifyInBackground(token);
 }
 
 void TokenRights::VerifyOld() {

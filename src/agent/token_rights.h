@@ -28,6 +28,7 @@ class TokenRights {
   bool acls_disabled() const { return state_.header.acls_disabled; }
   // Returns null if the token is not verified. The result is valid until the event loop runs.
   const frontend::consul::Rights* Find(const std::string& token) const;
+  bool IsFresh(const std::string& token) const;  // Returns true if the token needs no new verification yet.
   // Asks a server for the token's rights, and then calls `done` with the server's reply.
   void Verify(const std::string& token, net::HttpClient::Done done);
   // Learns from the reply to a client's request. It may start a verification.

@@ -113,6 +113,10 @@ void AddImport(CLI::App& parent, Action* action) {
       ->allow_extra_args(false);
   command->add_flag("--once", arguments->once, "copy once and exit, without following changes");
   command->add_flag("--replace", arguments->replace, "discard the destination's existing keys, sessions and catalog");
+  command
+      ->add_option("--grace", arguments->grace_seconds, "fail a host that has no new agent this long after the import")
+      ->check(CLI::Range(10.0, 31536000.0))
+      ->capture_default_str();
   command->add_flag("--drop-unsupported", arguments->drop_unsupported,
                     "import even if Consul has fields or records that cannot be kept");
   command->add_flag("--json", arguments->json, "print one JSON object per line");

@@ -104,7 +104,7 @@ def agent_validates_hand_written_config_files():
         for text, status, message in (
                 (b'\xef\xbb\xbf{\r\n"Service": {"Name": "a", "token": "t"},\r\n"service": [{"name": "b"}]}\r\n', 0, "service a\nservice b\n"),
                 (b'{"datacenter": "dc1", "checks": null}', 0, '"datacenter" is ignored'),
-                ('{"service": {}}'.encode("utf-16"), 2, "UTF-16"), (b"", 2, "a.json:1: no JSON"), (b"[]", 2, "write it like"),
+                ('{"service": {}}'.encode("utf-16"), 2, "UTF-16"), (b"", 0, ""), (b"[]", 2, "write it like"),
                 (b'{"service": {\n"name": "a"\n"port": 1}}', 2, "a.json:2: no JSON"),
                 (b'{"services": [{"name": "a"},\n{"name": "a"}]}', 2, "a.json:2: "), (b'{"service": {"name": "a", "prot": 1}}', 2, "prot"),
                 (b'{"service": {"name": "a", "checks": [1], "check": {"id": 5}}}', 2, "a.json:1: "),

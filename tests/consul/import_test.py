@@ -9,6 +9,7 @@ import signal
 from harness import cluster
 from harness.cluster import wait_for
 from harness.consul.jwt import Signer, add_method, login
+from harness.consul.hosts import Hosts
 from harness.consul.servers import Consul, Quorate, needs_consul, run, same
 from discovery import LOOPBACK, Agent, CheckTarget, addresses, make_token, quorate, register, running, token_file, wait_for_check
 
@@ -252,7 +253,35 @@ def checks_of_consul_agents_keep_running_after_the_import():
                     wait_for("the TTL check", lambda: local.put("agent/check/pass/service:web:2").code == 200)
 
 
+@needs_consul
+def imported_checks_run_on_a_consul_server_or_fail():
+    with Consul() as old, CheckTarget() as web:
+        source = old.members[0]
+        source.put("agent/service/register", {"Name": "web", "Checks": [{"HTTP": web.url, "Interval": "1s"},
+                                                                        {"TTL": "10m", "Status": "passing"}]}).good
+        for name, has_definitions in (("n1", True), ("n1", False), ("other", False)):
+            web.answers["/"] = 200
+            wait_for_check(source, "n1", "service:web:1", "passing")
+            with Quorate(settings={"member_timeout": "1s"}, start=False) as new, Hosts() as hosts:
+                target = new.members[0]
+                target.name = name
+                wait_for("its start", target.start().healthy)
+                done = quorate(*import_command(old, new, "--once", "--grace", "10s", *(("--from-dir", source.data_dir) if has_definitions else ())))
+                assert done.returncode == 0, done
+                if name == "other":
+                    wait_for_check(target, "n1", "serfHealth", "critical", "TTL expired")
+                    continue
+                wait_for_check(target, "n1", "service:web:1", "critical", "--check-networks" if has_definitions else "no definition")
+                target.kill()
+                server = hosts.server("n1", data_dir=str(target.data_dir)).start()
+                if not has_definitions:
+                    wait_for_check(server, "n1", "service:web:2", "critical", "TTL expired")
+                    continue
+                for web.answers["/"], status in ((200, "passing"), (429, "warning")):
+                    wait_for_check(server, "n1", "service:web:1", status)
+
+
 if __name__ == "__main__":
     run([live_consul_is_imported_while_its_clients_keep_running, logins_and_the_fields_of_a_newer_consul_are_kept_or_listed],
         slow=[import_switches_when_only_the_consul_leader_is_left, switch_needs_an_idle_reachable_consul_and_ttls_start_after_it,
-              checks_of_consul_agents_keep_running_after_the_import])
+              checks_of_consul_agents_keep_running_after_the_import, imported_checks_run_on_a_consul_server_or_fail])

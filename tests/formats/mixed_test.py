@@ -8,11 +8,13 @@ import os
 import pathlib
 import signal
 import subprocess
+import time
 import types
 
 from harness import degraded
 from harness.catch_up import FLAGS, leave_behind
 from harness.cluster import QUORATE, Cluster, CommandFailed, run, wait_for
+from harness.consul.hosts import Hosts
 from harness.formats import consul_rows, spaces, znodes
 from harness.formats.etcd_state import TABLE_LOCAL, TABLE_TIME, case, feature_level, fill, fill_locks, read_state, requests, rows
 
@@ -255,6 +257,33 @@ def an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it(
         assert old.metric("quorate_peer_messages_dropped_total") == 0
 
 
+def consul_agents_keep_their_sessions_while_the_servers_are_upgraded(commit, _protocol):
+    def check_sessions():
+        time.sleep(12)  # Longer than the agents' timeout.
+        assert {session["ID"] for session in old.retry("GET", "session/list").good} == sessions
+    with Hosts() as hosts:
+        servers = [hosts.server(name, bootstrap_expect=3) for name in "abc"]
+        old, new = hosts.client("old"), hosts.client("new")
+        for host in (*servers, old):
+            host.binary = binary_of(commit)
+        for host in hosts.members:
+            host.join(*servers).start()
+        hosts.wait_healthy()
+        sessions = {old.session(), new.session()}
+        for server in servers:
+            server.stop()
+            server.binary = new.binary
+            server.start().wait_for_servers(*servers)
+            check_sessions()
+        wait_for("the upgrade", lambda: subprocess.run([new.binary, "upgrade", "finish", "--data-dir", servers[0].data_dir]).returncode == 0)
+        check_sessions()
+        assert new.log_text().count("registered as") == 2
+        old.kill()
+        old.binary = new.binary
+        old.start()
+        check_sessions()
+
+
 def tests_for(commit):
     yield from (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member)
     if commit in RELEASED:
@@ -263,6 +292,7 @@ def tests_for(commit):
         yield both_builds_store_the_same_locks_znodes_consul_state_and_spaces
     if commit == LAST_WITHOUT_DEGRADED_STATE:
         yield an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it
+        yield consul_agents_keep_their_sessions_while_the_servers_are_upgraded
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ struct Exchange final : net::HttpExchange {
   }
   void Begin(const net::HttpResponse&) override {}
   void Write(std::string) override {}
-  void End() override {}
+  void End() override { Respond({}); }
   std::size_t queued_bytes() const override { return 0; }
   bool HasRoom(net::AnswerSize) const override { return true; }
   void WhenRoom(net::AnswerSize, std::function<void()> start) override { start(); }

@@ -10,7 +10,7 @@
 #include "base/quantities.h"
 #include "client/library/lock_wire.h"
 #include "client/library/wire.h"
-#include "frontend/consul/routes/archive.h"
+#include "frontend/consul/routes/archive_testing.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
 #include "import/zookeeper/formats.h"

@@ -130,7 +130,7 @@ Status AddFileSources(const std::string& path, ConfigFormat forced_format, std::
   const Result<std::vector<std::string>> files = is_directory ? ListConfigDirectory(path) : std::vector{path};
   RETURN_IF_ERROR(files.status());
   for (const std::string& file : *files) {
-    if (std::filesystem::is_directory(file, ignored)) continue;
+    if (std::filesystem::is_directory(file, ignored) || std::filesystem::file_size(file, ignored) == 0) continue;
     ConfigFormat format = forced_format == ConfigFormat::kUnknown ? FormatOfFileName(file) : forced_format;
     // Consul goes by the name of a link's target.
     if (format == ConfigFormat::kUnknown) format = FormatOfFileName(std::filesystem::canonical(file, ignored).string());
@@ -140,8 +140,8 @@ Status AddFileSources(const std::string& path, ConfigFormat forced_format, std::
       warnings->push_back("skipping file " + reason);
       continue;
     }
-    if (std::filesystem::file_size(file, ignored) == 0) continue;  // Consul accepts an empty file, even as JSON.
     ASSIGN_OR_RETURN(ConfigSource source, ReadConfigFile(file, format));
+    if (format == ConfigFormat::kJson) KeepLastOfEqualKeys(source, &source.root, warnings);
     sources->push_back(std::move(source));
   }
   return Status::Ok();

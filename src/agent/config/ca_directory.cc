@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <map>
+#include <mutex>
 
 #include "env/posix/text_file.h"
 #include "toolkit/consul/config_tree.h"
@@ -21,10 +23,17 @@ Result<std::string> BundleCaDirectory(const std::string& directory) {
     if (text.find("-----BEGIN CERTIFICATE-----") != std::string::npos) bundle.append(text) += '\n';
   }
   if (bundle.empty()) return Status::InvalidArgument(directory + " contains no certificate");
+  // Without this cache, each reload would use up a descriptor.
+  static std::mutex mutex;
+  static std::map<std::string, std::string> paths_by_content;
+  const std::lock_guard lock(mutex);
+  std::string& path = paths_by_content[bundle];
+  if (!path.empty()) return path;
   const int descriptor = memfd_create("ca_path", MFD_CLOEXEC);
   if (descriptor < 0 || write(descriptor, bundle.data(), bundle.size()) != std::ssize(bundle))
     return Status::Internal("the certificates in " + directory + " cannot be copied: " + std::strerror(errno));
-  return "/proc/self/fd/" + std::to_string(descriptor);
+  path = "/proc/self/fd/" + std::to_string(descriptor);
+  return path;
 }
 
 }  // namespace quorate::cli::consul

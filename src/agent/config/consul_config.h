@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "agent/agent.h"
+#include "agent/config/go_flags.h"
+#include "agent/config/merged_settings.h"
 #include "base/log_setup.h"
 #include "base/time_units.h"
 #include "node/config/consul_settings.h"
@@ -20,6 +22,8 @@ struct InternalTls {
   bool auto_encrypt = false;  // `auto_encrypt.allow_tls` on a server, and `auto_encrypt.tls` on a client.
   bool only_tls13 = false;
   std::string ciphers;  // As in env::TlsOptions.
+
+  bool enabled() const { return verify_incoming || verify_outgoing || auto_encrypt; }
 };
 
 struct ConsulConfig {
@@ -46,6 +50,10 @@ struct ConsulConfig {
   AgentArguments agent;
 
   std::vector<std::string> warnings;  // To be logged once. They name the settings that have no effect.
+
+  // A reload reads the files of `arguments` again, and compares them with `settings`.
+  GoArguments arguments;
+  MergedSettings settings;
 };
 
 }  // namespace quorate::cli::consul

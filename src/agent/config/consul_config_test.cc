@@ -150,6 +150,29 @@ TEST(ConsulConfigTest, LaterSourcesReplaceValuesAndExtendListsAndMaps) {
   EXPECT_THAT(config.agent.tagged_addresses, testing::Contains(coord::consul::Pair{"wan_ipv4", "1.2.3.4"}));
 }
 
+TEST(ConsulConfigTest, RepeatedListInHclBlocksAllOfItsEndpoints) {
+  for (const char* hcl : {R"(http_config { block_endpoints = ["/a"] block_endpoints = ["/b"] block_endpoints = [] })",
+                          R"(http_config { block_endpoints = ["/a"] } http_config { block_endpoints = ["/b"] })"}) {
+    const ConsulConfig config = *LoadFlags({"-hcl", hcl});
+    for (const std::string path : {"/a", "/b", "/c"})
+      EXPECT_EQ(config.agent.http_filter({"GET", path, ""}, false).refusal.has_value(), path != "/c") << hcl;
+  }
+}
+
+TEST(ConsulConfigTest, AdjustedOrIgnoredValueGetsItsOwnWarning) {
+  for (const auto& [hcl, warning] :
+       TextPairs{{R"(session_ttl_min = "1ms")", "session_ttl_min is raised"},
+                 {R"(reconnect_timeout = "1ms")", "reconnect_timeout is raised"},
+                 {"limits { kv_max_value_size = 99000000 }", "kv_max_value_size is lowered"},
+                 {R"(tls_min_version = "tls10")", "tls_min_version is raised"},
+                 {R"(log_file = "a" log_rotate_max_files = -1)", "log_rotate_max_files is raised"},
+                 {R"(advertise_addr_wan = "10.0.0.2")", "advertise_addr_wan has no effect: "},
+                 {R"(acl_agent_master_token = "a")", "acl_agent_master_token has no effect: "},
+                 {"limits { rpc_rate = 1 }", "limits.rpc_rate has no effect: "}}) {
+    EXPECT_THAT(LoadFlags({"-server", "-hcl", hcl})->warnings, ElementsAre(HasSubstr(warning)));
+  }
+}
+
 TEST(ConsulConfigTest, FormerAndCurrentNamesHaveTheSameEffect) {
   for (const char* hcl :
        {R"(acl_datacenter = "dc1" acl_default_policy = "deny" acl_master_token = "m" acl_token = "d" ca_file = "ca"
@@ -173,16 +196,27 @@ TEST(ConsulConfigTest, FormerAndCurrentNamesHaveTheSameEffect) {
 }
 
 TEST(ConsulConfigTest, SettingsWithoutEffectAreNamedOnce) {
-  const ConsulConfig config =
-      *LoadFlags({"-ui", "-ui", "-enable-script-checks", "-hcl", "connect { enabled = true } ports { grpc = 8502 }"});
+  const ConsulConfig config = *LoadFlags({"-ui", "-ui", "-raft-protocol=3", "-disable-keyring-file",
+                                          "-enable-script-checks", "-hcl", "connect { enabled = true }"});
   EXPECT_TRUE(config.agent.enable_local_script_checks);
-  EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("acts as enable_local_script_checks"),
-                                           "these settings have no effect: connect.enabled, ports.grpc, ui"));
+  EXPECT_THAT(config.warnings,
+              ElementsAre(HasSubstr("acts as enable_local_script_checks"),
+                          "connect.enabled has no effect: there is no service mesh", HasSubstr("ui has no effect: "),
+                          "these settings have no effect: disable_keyring_file, raft_protocol"));
 }
 
 TEST(ConsulConfigTest, InvalidAndUnenforceableSettingsStopTheStart) {
   for (const auto& [hcl, error] : TextPairs{
            {"\nverify_incomming = true", "-hcl:2: invalid config key verify_incomming; did you mean verify_incoming?"},
+           {R"(dns_config { node_ttl = "1" })", "-hcl:1: dns_config.node_ttl is invalid"},
+           {"watches = [1]", "-hcl:1: invalid watch"},
+           {R"(watches { type = "connect_roots" handler = "a" })", "the type must be"},
+           {R"(watches { type = "key" handler = "a" })", "needs `key`"},
+           {R"(watches { type = "nodes" })", "exactly one of"},
+           {R"(watches { type = "nodes" handler = "a" args = ["a"] })", "exactly one of"},
+           {R"(watches { type = "nodes" handler_type = "http" })", "needs `path`"},
+           {R"(watches { type = "nodes" handler = "a" key = "a" })", "unknown field"},
+           {R"(watches { type = "checks" handler = "a" service = "a" state = "any" })", "mutually exclusive"},
            {"acl.enabled = true", "write it as a block"},
            {R"(acl { enabled = "true" })", "acl.enabled: expected true or false, but found a string"},
            {R"(acl { enabled = true default_policy = "Deny" })", "must be allow or deny"},

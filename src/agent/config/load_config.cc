@@ -11,6 +11,7 @@
 #include "agent/config/address_settings.h"
 #include "agent/config/agent_flags.h"
 #include "agent/config/http_settings.h"
+#include "agent/config/ignored_settings.h"
 #include "agent/config/security_settings.h"
 #include "base/quantities.h"
 #include "frontend/consul/parse.h"
@@ -18,6 +19,11 @@
 
 namespace quorate::cli::consul {
 namespace {
+
+// Prefixes of the settings that Consul reloads and that have an effect here, apart from TLS.
+constexpr std::string_view kReloadedSettings =
+    "acl.enable_token_persistence, acl.tokens.agent, acl.tokens.config_file, acl.tokens.default, acl.tokens.dns,"
+    "dns_config., log_level, node_meta, recursors";
 
 std::uint32_t ReadCount(MergedSettings& settings, std::string_view path) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(settings.Integer(path), 0, INT32_MAX));
@@ -98,10 +104,19 @@ void ReadServerSettings(MergedSettings& settings, ConsulConfig* config) {
   config->raft_multiplier = static_cast<std::uint32_t>(multiplier);
   frontend::consul::Options& api = config->member.api;
   api.end_sessions_of_dead_members = true;
-  // Zero selects the default.
-  if (const std::uint64_t timeout_ns = settings.Duration("reconnect_timeout"); timeout_ns != 0)
-    api.reconnect_timeout_ns = std::max(timeout_ns, kSecond);
-  api.session_ttl_min_ns = std::max(settings.Duration("session_ttl_min", api.session_ttl_min_ns), kSecond);
+  api.stopped_member_timeout_ns = api.member_timeout_ns;  // Nobody runs the checks of a stopped server.
+  const auto read_duration = [&](const std::string& path, std::uint64_t* ns) {
+    const std::uint64_t given = settings.Duration(path);  // Zero selects the default.
+    if (given > 0 && given < kSecond) config->warnings.push_back(path + " is raised to 1s");
+    if (given > 0) *ns = std::max(given, kSecond);
+  };
+  read_duration("reconnect_timeout", &api.reconnect_timeout_ns);
+  read_duration("session_ttl_min", &api.session_ttl_min_ns);
+  for (const std::string path : {"node_id", "tagged_addresses", "advertise_addr_wan", "advertise_addr_ipv4",
+                                 "advertise_addr_ipv6", "advertise_addr_wan_ipv4", "advertise_addr_wan_ipv6"}) {
+    if (settings.Has(path))
+      config->warnings.push_back(path + " has no effect: a server derives it from its name or address");
+  }
   const auto read_size = [&](const std::string& path, std::uint64_t* bytes) {
     const std::uint64_t given = ReadCount(settings, path);
     if (given > frontend::consul::kBodyBytesMax) config->warnings.push_back(path + " is lowered to 16 MiB");
@@ -127,19 +142,13 @@ void ReadLogSettings(MergedSettings& settings, ConsulConfig* config) {
   log.outputs.push_back(file.ends_with('/') ? file + "consul.log" : file);
   log.rotation.bytes_max = std::max<std::int64_t>(settings.Integer("log_rotate_bytes"), 0);
   log.rotation.files_max = ReadCount(settings, "log_rotate_max_files");
+  if (settings.Integer("log_rotate_max_files") >= 0) return;
+  log.rotation.files_max = 1;
+  config->warnings.emplace_back("log_rotate_max_files is raised to 1");
 }
 
-Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, LoadPurpose purpose,
-                                       std::vector<AgentDefinition>* definitions) {
-  if (!arguments.positional.empty())
-    return Status::InvalidArgument("Unknown extra arguments: [" + arguments.positional.front() + "]");
+Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, MergedSettings settings, LoadPurpose purpose) {
   ConsulConfig config;
-  ASSIGN_OR_RETURN(const std::vector<ConfigSource> sources, ReadConfigSources(arguments, &config.warnings));
-  MergedSettings settings;
-  for (const ConfigSource& source : sources) {
-    RETURN_IF_ERROR(settings.Merge(source));
-    RETURN_IF_ERROR(AddDefinitions(source, &config.warnings, definitions));
-  }
   ReadModeSettings(settings, arguments.IsOn("dev"), &config);
   ReadNodeSettings(settings, &config);
   ReadAddressSettings(settings, ListInterfaceAddresses(), &config);
@@ -149,25 +158,52 @@ Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, LoadPurpose
   if (config.server) ReadServerSettings(settings, &config);
   ReadLogSettings(settings, &config);
   RETURN_IF_ERROR(settings.status());
-  std::string unread;
-  for (const std::string& name : settings.UnreadNames()) unread.append(unread.empty() ? "" : ", ").append(name);
-  if (!unread.empty()) config.warnings.push_back("these settings have no effect: " + unread);
+  WarnOfIgnoredSettings(settings, &config.warnings);
+  config.arguments = arguments;
+  config.settings = std::move(settings);
   return config;
 }
 
 }  // namespace
 
 Result<ConsulConfig> LoadConsulConfig(const GoArguments& arguments, LoadPurpose purpose) {
-  std::vector<AgentDefinition> unused;
-  Result<ConsulConfig> config = BuildConsulConfig(arguments, purpose, &unused);
-  RETURN_IF_ERROR(config.status());
-  // A reload validates all settings, so that a mistake is reported before the next start depends on it.
-  config->agent.load_definitions = [arguments]() -> Result<std::vector<AgentDefinition>> {
-    std::vector<AgentDefinition> definitions;
-    RETURN_IF_ERROR(BuildConsulConfig(arguments, LoadPurpose::kValidate, &definitions).status());
-    return definitions;
-  };
+  if (!arguments.positional.empty())
+    return Status::InvalidArgument("Unknown extra arguments: [" + arguments.positional.front() + "]");
+  std::vector<std::string> warnings;
+  ASSIGN_OR_RETURN(const std::vector<ConfigSource> sources, ReadConfigSources(arguments, &warnings));
+  MergedSettings settings;
+  AgentFiles files;
+  for (const ConfigSource& source : sources) {
+    RETURN_IF_ERROR(settings.Merge(source, &warnings));
+    RETURN_IF_ERROR(AddDefinitions(source, &warnings, &files.definitions));
+    RETURN_IF_ERROR(AddWatches(source, &files.watches));
+  }
+  RETURN_IF_ERROR(settings.ValidateDurations());
+  ASSIGN_OR_RETURN(ConsulConfig config, BuildConsulConfig(arguments, std::move(settings), purpose));
+  config.agent.files = std::move(files);
+  config.warnings.insert(config.warnings.begin(), warnings.begin(), warnings.end());
   return config;
+}
+
+Result<ConsulConfig> ReloadConsulConfig(const ConsulConfig& running, std::vector<std::string>* notices) {
+  // All settings are validated, so that a mistake is reported before the next start depends on it.
+  ASSIGN_OR_RETURN(ConsulConfig wanted, LoadConsulConfig(running.arguments, LoadPurpose::kValidate));
+  // As in Consul, a reload cannot turn TLS on or off.
+  const bool reloads_tls = wanted.tls.enabled() == running.tls.enabled() &&
+                           wanted.tls.auto_encrypt == running.tls.auto_encrypt &&
+                           wanted.agent.https.enabled() == running.agent.https.enabled();
+  const auto reloadable = [reloads_tls](std::string_view path) {
+    return path.starts_with("tls.") ? reloads_tls : PathStartsWithAny(path, kReloadedSettings);
+  };
+  for (const std::string& name : wanted.settings.Revert(running.settings, reloadable))
+    notices->push_back(name + " has changed, and needs a restart");
+  for (const std::string& warning : wanted.warnings) {
+    if (std::ranges::count(running.warnings, warning) == 0) notices->push_back(warning);
+  }
+  ASSIGN_OR_RETURN(ConsulConfig next, BuildConsulConfig(running.arguments, wanted.settings, LoadPurpose::kStart));
+  next.agent.files = std::move(wanted.agent.files);
+  next.warnings = std::move(wanted.warnings);
+  return next;
 }
 
 }  // namespace quorate::cli::consul

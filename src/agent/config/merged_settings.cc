@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <span>
 #include <utility>
 
 #include "base/check.h"
@@ -23,11 +22,6 @@ Status UnknownKeyError(const ConfigSource& source, std::size_t line, const std::
   return source.ErrorAt(line, "invalid config key " + path + (nearest.empty() ? "" : hint));
 }
 
-// A block or a map may be written as a list of objects, which is how tools that convert HCL to JSON write it.
-std::span<const ConfigValue> PartsOf(const ConfigValue& value) {
-  return value.kind == ValueKind::kList ? std::span(value.children) : std::span(&value, 1);
-}
-
 Status ExpectValueKind(const ConfigValue& value, ValueKind kind) {
   constexpr const char* kNames[] = {"null", "true or false", "a number", "a string", "a list", "a block"};
   if (value.kind == kind) return Status::Ok();
@@ -41,7 +35,6 @@ Status MergedSettings::Store(SettingType type, const ConfigValue& value, Setting
   if (type == SettingType::kOpaque) return Status::Ok();
   if (type == SettingType::kList) {
     RETURN_IF_ERROR(ExpectValueKind(value, ValueKind::kList));
-    setting->list.clear();
     for (const ConfigValue& item : value.children) {
       if (item.kind == ValueKind::kNull) continue;
       RETURN_IF_ERROR(ExpectValueKind(item.Single(), ValueKind::kString));
@@ -50,7 +43,7 @@ Status MergedSettings::Store(SettingType type, const ConfigValue& value, Setting
     return Status::Ok();
   }
   if (type == SettingType::kMap) {
-    for (const ConfigValue& part : PartsOf(value)) {
+    for (const ConfigValue& part : value.Parts()) {
       RETURN_IF_ERROR(ExpectValueKind(part, ValueKind::kObject));
       for (const ConfigValue& entry : part.children) {
         if (entry.kind != ValueKind::kNull) RETURN_IF_ERROR(ExpectValueKind(entry.Single(), ValueKind::kString));
@@ -62,8 +55,7 @@ Status MergedSettings::Store(SettingType type, const ConfigValue& value, Setting
   setting->text = value.Single().text;
   if (type == SettingType::kBool) return ExpectValueKind(value.Single(), ValueKind::kBool);
   const bool is_number = type == SettingType::kInteger || type == SettingType::kFloat;
-  RETURN_IF_ERROR(ExpectValueKind(value.Single(), is_number ? ValueKind::kNumber : ValueKind::kString));
-  return type == SettingType::kDuration ? frontend::consul::ParseGoDuration(setting->text).status() : Status::Ok();
+  return ExpectValueKind(value.Single(), is_number ? ValueKind::kNumber : ValueKind::kString);
 }
 
 Status MergedSettings::Collect(const ConfigSource& source, const std::string& block, const ConfigValue& member,
@@ -81,7 +73,10 @@ Status MergedSettings::Collect(const ConfigSource& source, const std::string& bl
     const Status status = Store(known->second, member, &setting);
     return status.ok() ? status : source.ErrorAt(member.line, path + ": " + status.message());
   }
-  for (const ConfigValue& part : PartsOf(member)) {
+  // Consul replaces this one block as a whole, so it resets the value of an earlier source.
+  if (const std::string ttl = "dns_config.soa.min_ttl"; path == "dns_config.soa")
+    settings->try_emplace(ttl, Setting{ttl, source.Place(member.line), "0"});
+  for (const ConfigValue& part : member.Parts()) {
     const Status status = ExpectValueKind(part, ValueKind::kObject);
     if (!status.ok()) return source.ErrorAt(part.line, path + ": " + status.message());
     for (const ConfigValue& child : part.children) RETURN_IF_ERROR(Collect(source, path + ".", child, settings));
@@ -89,11 +84,12 @@ Status MergedSettings::Collect(const ConfigSource& source, const std::string& bl
   return Status::Ok();
 }
 
-Status MergedSettings::Merge(const ConfigSource& source) {
+Status MergedSettings::Merge(const ConfigSource& source, std::vector<std::string>* warnings) {
   SettingsByPath added;
   for (const ConfigValue& member : source.root.children) {
     if (DefinitionKindOf(member.key).empty()) RETURN_IF_ERROR(Collect(source, "", member, &added));
   }
+  added.erase("watches");
   // Before Consul had `acl.enabled`, naming the authoritative datacenter enabled ACLs.
   if (const auto legacy = added.find("acl_datacenter"); legacy != added.end())
     added["acl.enabled"] = {legacy->first, legacy->second.place, "true"};
@@ -105,11 +101,38 @@ Status MergedSettings::Merge(const ConfigSource& source) {
   }
   for (auto& [path, setting] : added) {
     Setting& merged = settings_[path];
+    // Consul's versions disagree on which of two names wins.
+    if (!merged.name.empty() && merged.name != setting.name && merged.text != setting.text)
+      warnings->push_back(setting.place + ": " + setting.name + " overrides " + merged.name + " of " + merged.place);
     setting.list.insert(setting.list.begin(), merged.list.begin(), merged.list.end());
     setting.map.merge(merged.map);
     merged = std::move(setting);
   }
   return Status::Ok();
+}
+
+Status MergedSettings::ValidateDurations() {
+  for (const auto& [path, setting] : settings_) {
+    if (ConsulSettingTypes().at(path) != SettingType::kDuration) continue;
+    const Status parsed = frontend::consul::ParseGoDuration(setting.text).status();
+    if (!parsed.ok()) Fail(path, "is invalid: " + parsed.message());
+  }
+  return status_;
+}
+
+std::vector<std::string> MergedSettings::Revert(const MergedSettings& running,
+                                                const std::function<bool(std::string_view)>& reloadable) {
+  std::vector<std::string> names;
+  for (const auto& [path, type] : ConsulSettingTypes()) {
+    if (reloadable(path)) continue;
+    const Setting before = running.Has(path) ? running.settings_.at(path) : Setting();
+    const Setting after = Has(path) ? settings_.at(path) : Setting();
+    const bool differs = before.text != after.text || before.list != after.list || before.map != after.map;
+    if (differs && (before.read || after.read)) names.push_back(Has(path) ? after.name : before.name);
+    settings_.erase(path);
+    if (running.Has(path)) settings_[path] = before;
+  }
+  return names;
 }
 
 bool MergedSettings::Has(std::string_view path) const {
@@ -167,10 +190,10 @@ void MergedSettings::Fail(std::string_view path, const std::string& reason) {
   status_ = Status::InvalidArgument(name + " " + reason);
 }
 
-std::vector<std::string> MergedSettings::UnreadNames() const {
-  std::vector<std::string> names;
+MergedSettings::StringMap MergedSettings::UnreadNames() const {
+  StringMap names;
   for (const auto& [path, setting] : settings_) {
-    if (!setting.read) names.push_back(setting.name);
+    if (!setting.read) names[path] = setting.name;
   }
   return names;
 }

@@ -22,8 +22,14 @@ class MergedSettings {
  public:
   using StringMap = std::map<std::string, std::string>;
 
-  // Skips the definitions of services and checks. Fails on an unknown key, and on a value of the wrong type.
-  Status Merge(const ConfigSource& source);
+  // Skips the definitions of services, checks and watches. Fails on an unknown key, and on a value of the wrong type.
+  Status Merge(const ConfigSource& source, std::vector<std::string>* warnings);
+  // Call after the last Merge. Like Consul, it does not validate a duration that a later one has replaced.
+  Status ValidateDurations();
+  // Gives each setting that is not `reloadable` the value that it has in `running`. Returns the names of the settings
+  // that differed and that either side has read.
+  std::vector<std::string> Revert(const MergedSettings& running,
+                                  const std::function<bool(std::string_view)>& reloadable);
 
   // `path` must be a current name in schema.h. All but Has mark the setting as read.
   bool Has(std::string_view path) const;
@@ -37,7 +43,7 @@ class MergedSettings {
   // Keeps the first error. The message starts with the place and name of the setting as the user wrote it.
   void Fail(std::string_view path, const std::string& reason);
   const Status& status() const { return status_; }
-  std::vector<std::string> UnreadNames() const;
+  StringMap UnreadNames() const;  // By path.
 
  private:
   struct Setting {

@@ -1,5 +1,7 @@
 #include "agent/config/schema.h"
 
+#include <algorithm>
+
 #include "base/quantities.h"
 
 namespace quorate::cli::consul {
@@ -171,6 +173,11 @@ const SettingTypes& ConsulSettingTypes() {
 
 std::span<const RenamedSetting> RenamedConsulSettings() {
   return kRenamedSettings;
+}
+
+bool PathStartsWithAny(std::string_view path, std::string_view comma_separated_prefixes) {
+  return std::ranges::any_of(SplitList(comma_separated_prefixes),
+                             [path](auto prefix) { return path.starts_with(prefix); });
 }
 
 }  // namespace quorate::cli::consul

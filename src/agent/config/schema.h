@@ -23,4 +23,6 @@ struct RenamedSetting {
 };
 std::span<const RenamedSetting> RenamedConsulSettings();
 
+bool PathStartsWithAny(std::string_view path, std::string_view comma_separated_prefixes);
+
 }  // namespace quorate::cli::consul

@@ -19,7 +19,7 @@ class TlsBlockReader {
   std::string Text(const char* key) { return settings_.Text(PathOf(key)); }
   void Fail(const char* key, const std::string& reason) { settings_.Fail(PathOf(key), reason); }
 
-  env::TlsOptions ReadOptions(bool open_files) {
+  env::TlsOptions ReadOptions(bool open_files, std::vector<std::string>* warnings) {
     env::TlsOptions options;
     options.certificate_file = Text("cert_file");
     options.key_file = Text("key_file");
@@ -33,6 +33,8 @@ class TlsBlockReader {
     }
     options.client_cert_auth = Bool("verify_incoming");
     options.only_tls13 = RequiresTls13();
+    if (const std::string version = Text("tls_min_version"); version.ends_with('0') || version.ends_with('1'))
+      warnings->push_back("tls_min_version is raised to TLS 1.2 for " + protocol_);
     const Result<std::string> ciphers = env::ParseCipherSuites(Text("tls_cipher_suites"));
     if (!ciphers.ok()) Fail("tls_cipher_suites", "is invalid: " + ciphers.status().message());
     options.ciphers = ciphers.ok() ? *ciphers : "";
@@ -60,7 +62,7 @@ class TlsBlockReader {
 
 void ReadInternalTls(MergedSettings& settings, bool open_files, ConsulConfig* config) {
   TlsBlockReader block(settings, "internal_rpc");
-  const env::TlsOptions options = block.ReadOptions(open_files);
+  const env::TlsOptions options = block.ReadOptions(open_files, &config->warnings);
   InternalTls& tls = config->tls;
   tls.ca_file = options.ca_file;
   tls.cert_file = options.certificate_file;
@@ -84,7 +86,7 @@ void ReadHttpsTls(MergedSettings& settings, bool open_files, ConsulConfig* confi
   AgentArguments& agent = config->agent;
   if (agent.listen_https.empty()) return;
   TlsBlockReader block(settings, "https");
-  agent.https = block.ReadOptions(open_files);
+  agent.https = block.ReadOptions(open_files, &config->warnings);
   agent.https.http = true;
   if (!agent.https.client_cert_auth) agent.https.ca_file.clear();  // A CA would make the port require certificates.
   if (open_files && agent.https.client_cert_auth && agent.https.ca_file.empty())

@@ -31,6 +31,7 @@ namespace {
 
 constexpr auto kDiscoveryPause = std::chrono::milliseconds(200);
 constexpr int kRoundsBeforeLogging = 5;  // A server normally passes through several short waits.
+constexpr int kRoundsBeforePromise = 6;  // Enough for two polls of AddressExchange.
 constexpr char kClusterFileName[] = "cluster";
 
 Result<std::shared_ptr<env::TlsContext>> OpenIfSet(const std::optional<env::TlsOptions>& options) {
@@ -139,9 +140,15 @@ class ConsulServer {
     });
   }
 
-  AgentArguments MakeAgentArguments() const {
+  AgentArguments MakeAgentArguments() {
     AgentArguments arguments = config_.agent;
     arguments.adopts_entries = context_.disk.Exists(kClusterFileName);  // `quorate serve` may have used the directory.
+    arguments.lan->needs_servers = [this] {
+      const ServerStatus self = finder_.self();
+      return self.state != ServerStatus::State::kMember || self.servers.size() < self.peers.size();
+    };
+    arguments.lan->servers = [this] { return finder_.self().servers; };
+    arguments.lan->add_server = [this](const env::HostPort& address) { finder_.AddAddress(address); };
     const std::string& bound = config_.lan_address;
     const std::string host = !server::IsWildcard(bound) ? bound : bound == "0.0.0.0" ? "127.0.0.1" : "::1";
     arguments.servers.connection.endpoints = env::HostPort{host, config_.lan_port}.ToString();
@@ -156,8 +163,8 @@ class ConsulServer {
     settings.api.acl.default_token.clear();  // It belongs to this host's clients, and not to those of other agents.
     const AgentArguments& agent = config_.agent;
     AppendTcpAddresses(agent.listen, &settings.agent_http);
-    AppendTcpAddresses(agent.listen_https,
-                       agent.https.client_cert_auth ? &settings.agent_https_with_certificate : &settings.agent_http);
+    AppendTcpAddresses(agent.listen_https, &settings.agent_https);
+    settings.agent_tls = agent.https;
     AppendTcpAddresses(agent.listen_dns, &settings.agent_dns);
     settings.filter = lan_port_.filter();
     settings.before_listen = [this] { lan_port_.Release(); };
@@ -177,10 +184,15 @@ class ConsulServer {
       stopping_ = stopping_ || agent.leave_requested() || agent.exited();
       return stopping_;
     };
-    for (int repeats = 0; !stopped(); ++repeats) {
+    for (int repeats = 0, rounds = 0; !stopped(); ++repeats, ++rounds) {
       const std::optional<ServerFinder::Round> round = finder_.WaitForRound(stopped);
       if (!round) break;
       FoundingStep step = PlanFounding(finder_.self(), round->servers);
+      // An address that does not answer as a server may be a client, which can lead to a cluster with data.
+      if (step.kind == FoundingStep::Kind::kPromise && !round->failures.empty() && rounds < kRoundsBeforePromise) {
+        waiter.run_for(kDiscoveryPause);
+        continue;
+      }
       if (step.kind == FoundingStep::Kind::kPromise) {
         RETURN_IF_ERROR(context_.file.SetPromise(step.founders));
         finder_.EditSelf([&step](ServerStatus& self) { self.promise = step.founders; });

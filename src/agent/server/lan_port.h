@@ -36,6 +36,7 @@ class LanPort final : private net::HttpService {
   void Release();
 
  private:
+  bool StreamsBody(const net::HttpRequest& head) const override { return head.target.starts_with("/v1/snapshot"); }
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   Status RunAndWait(const std::function<Status()>& task);
 

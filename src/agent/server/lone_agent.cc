@@ -18,7 +18,7 @@ JsonObject SerfMemberOf(const ConsulConfig& config, const std::string& name, con
 }  // namespace
 
 std::optional<std::string> DescribeWithoutCluster(const ConsulConfig& config, const std::string& path,
-                                                  const std::vector<ServerStatus>& other_servers) {
+                                                  const std::vector<ServerStatus>& other_servers, bool may_read_agent) {
   if (config.server && path == "/v1/status/leader") return "\"\"";
   if (config.server && path == "/v1/status/peers") return "[]";
   const frontend::consul::AclOptions& acl = config.member.api.acl;
@@ -31,13 +31,15 @@ std::optional<std::string> DescribeWithoutCluster(const ConsulConfig& config, co
       list += "," + SerfMemberOf(config, other.self.name, other.lan, true).Line();
     return list + "]";
   }
-  if (path != "/v1/agent/self" || (acl.enabled && !acl.default_allow)) return std::nullopt;
-  JsonObject settings, stats;
+  if (path != "/v1/agent/self" || (acl.enabled && !acl.default_allow && !may_read_agent)) return std::nullopt;
+  JsonObject settings, debug, stats;
   settings.Add("Datacenter", config.datacenter).Add("NodeName", config.agent.node).Add("Server", config.server);
-  settings.Add("Version", frontend::consul::kConsulVersion);
+  settings.Add("Version", frontend::consul::kConsulVersion).Add("Revision", "quorate");
+  debug.Add("AdvertiseAddrLAN", config.agent.advertise).Add("ConnectEnabled", false);
   stats.Add("leader", "false").Add("leader_addr", "").Add("server", config.server ? "true" : "false");
   return JsonObject()
       .Add("Config", settings)
+      .Add("DebugConfig", debug)
       .Add("Member", self)
       .Add("Stats", JsonObject().Add("consul", stats))
       .Line();

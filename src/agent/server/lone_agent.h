@@ -12,8 +12,9 @@
 namespace quorate::cli::consul {
 
 // Returns the JSON for a GET of `path`, or nullopt if only a cluster can answer. No token can be verified, so with ACLs
-// the answer shows what Consul shows to a caller without rights.
+// the answer shows what Consul shows to a caller without rights, unless the caller is known to have agent:read.
 std::optional<std::string> DescribeWithoutCluster(const ConsulConfig& config, const std::string& path,
-                                                  const std::vector<ServerStatus>& other_servers);
+                                                  const std::vector<ServerStatus>& other_servers,
+                                                  bool may_read_agent = false);
 
 }  // namespace quorate::cli::consul

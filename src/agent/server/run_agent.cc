@@ -11,12 +11,14 @@
 #include <vector>
 
 #include "agent/server/agent_security.h"
+#include "agent/server/config_reloader.h"
 #include "agent/server/consul_server.h"
 #include "agent/server/discovery_file.h"
 #include "agent/server/lone_agent.h"
 #include "base/log.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "frontend/consul/text_util.h"
 #include "node/process/init_process.h"
 
 namespace quorate::cli::consul {
@@ -79,14 +81,16 @@ Status WritePidFile(const std::string& path) {
 Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
   std::vector<env::HostPort> servers = config.join;
   if (servers.empty()) {
-    LogWarn("this client looks for a server only on its own host: name a server in retry_join");
+    LogWarn("this client looks for a server only on its own host: set retry_join, or run `consul join`");
     servers.push_back({config.agent.advertise, config.lan_port});
   }
   AgentArguments arguments = config.agent;
   std::string& endpoints = arguments.servers.connection.endpoints;
   endpoints.clear();
   for (const env::HostPort& address : servers) endpoints += (endpoints.empty() ? "" : ",") + address.ToString();
-  arguments.describe_alone = [&config](const std::string& path) { return DescribeWithoutCluster(config, path, {}); };
+  arguments.describe_alone = [&config](const std::string& path, bool may_read_agent) {
+    return DescribeWithoutCluster(config, path, {}, may_read_agent);
+  };
   arguments.servers.last_server_list = file.contents().servers;
   arguments.servers.on_server_list = [&file](const std::vector<env::HostPort>& list) { file.RememberServers(list); };
   return RunAgent(arguments) == kExitGood ? Status::Ok() : Status::Unavailable("the agent has failed");
@@ -112,10 +116,19 @@ Status RunConsulAgent(const ConsulConfig& given) {
   }
   DiscoveryFile file(disk);
   RETURN_IF_ERROR(file.Open(env::OsRandom().Next(), config.join));
-  ASSIGN_OR_RETURN(const AgentSecurity security, SetUpAgentSecurity(config, disk, config.data_dir));
+  ASSIGN_OR_RETURN(AgentSecurity security, SetUpAgentSecurity(config, disk, config.data_dir));
+  ConfigReloader reloader(disk);
+  RETURN_IF_ERROR(reloader.Attach(&config, &security));
   config.agent.data_dir = config.data_dir + "/agent";
   config.agent.servers.tls = security.lan_dial;
   config.agent.servers.headers = {{kAgentProofHeader, security.proof}};
+  config.agent.lan = {{config.lan_address, config.lan_port}, config.join, security.proof};
+  if (config.server) {
+    env::OsRandom random;
+    config.agent.node_secret = frontend::consul::NewUuid(random);
+    config.member.api.own_agent_secret = config.agent.node_secret;
+    ASSIGN_OR_RETURN(config.member.inherited_check_networks, net::ParseNetworks(config.agent.check_networks));
+  }
   // A Consul client has used this directory before. Its node id and checks are taken over at the first start.
   if (disk.Exists("node-id") && !disk.Exists("agent/agent.json")) config.agent.from_dir = config.data_dir;
   return config.server ? RunConsulServer(config, security, disk, file) : RunClient(config, file);

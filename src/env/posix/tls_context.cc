@@ -201,6 +201,7 @@ class FileContext final : public TlsContext {
       : options_(std::move(options)), server_name_(std::move(server_name)), ca_pem_(std::move(ca_pem)) {}
 
   Status Open() {
+    if (options_.current_context) return Status::Ok();
     tried_ = Stamps();
     Result<ContextPtr> loaded = Load(options_, ca_pem_);
     if (!loaded.ok()) return loaded.status();
@@ -213,6 +214,7 @@ class FileContext final : public TlsContext {
   const TlsOptions& options() const override { return options_; }
 
   std::unique_ptr<TlsSession> Accept(TlsWire& wire) override {
+    if (options_.current_context) return options_.current_context()->Accept(wire);
     SSL* const ssl = NewSsl();
     const bool wants =
         (options_.client_cert_auth || !options_.ca_file.empty()) && options_.asks != TlsOptions::Asks::kNever;
@@ -222,6 +224,7 @@ class FileContext final : public TlsContext {
   }
 
   std::unique_ptr<TlsSession> Dial(TlsWire& wire, const std::string& dialled) override {
+    if (options_.current_context) return options_.current_context()->Dial(wire, dialled);
     if (dialler_ != nullptr) return dialler_->Dial(wire, dialled);
     const std::string& host = server_name_.empty() ? dialled : server_name_;
     SSL* const ssl = NewSsl();
@@ -279,6 +282,10 @@ Result<std::shared_ptr<TlsContext>> OpenContext(std::shared_ptr<FileContext> con
 }
 
 }  // namespace
+
+TlsOptions TlsOptions::Current() const {
+  return current_context ? current_context()->options() : *this;
+}
 
 TlsOptions TlsOptions::ForDialling() const {
   TlsOptions dialling = *this;

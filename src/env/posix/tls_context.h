@@ -8,6 +8,7 @@
 //  2. TLS 1.2 at least; no renegotiation, no session tickets or resumption: every connection shows its certificate.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,6 +18,8 @@
 #include "env/posix/tls_session.h"
 
 namespace quorate::env {
+
+class TlsContext;
 
 struct TlsOptions {
   std::string certificate_file;  // PEM, followed by the chain; what this end shows; empty: nothing
@@ -49,6 +52,10 @@ struct TlsOptions {
   std::string dial_certificate_file;
   std::string dial_key_file;
   bool only_tls12 = false;
+
+  // Set if a reload can replace these options. Returns the context that then serves each new connection. Any thread.
+  std::function<std::shared_ptr<TlsContext>()> current_context = {};
+  TlsOptions Current() const;  // Returns the options that are in force.
 
   // Returns the options with which this end dials.
   TlsOptions ForDialling() const;

@@ -22,9 +22,9 @@ const std::map<std::string_view, Routes>& RoutesByPath() {
   static const auto table = [] {
     std::map<std::string_view, Routes> by_path;
     for (const Routes& routes :
-         {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
-          EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(), TemplatedPolicyRoutes(),
-          LegacyAclRoutes(), SnapshotRoutes()}) {
+         {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), LivenessRoutes(), ClusterRoutes(),
+          CoordinateRoutes(), EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(),
+          TemplatedPolicyRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
       for (const Route& route : routes) by_path[route.path].push_back(route);
     }
     return by_path;
@@ -78,6 +78,7 @@ net::HttpResponse ResponseWithoutRoute(const net::HttpRequest& request) {
 class CallHandler final : public net::HttpHandler {
  public:
   explicit CallHandler(std::shared_ptr<Call> call) : call_(std::move(call)) {}
+  void OnWritable() override { call_->OnWritable(); }
   void OnDone() override { call_.reset(); }
 
  private:
@@ -133,11 +134,13 @@ std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::Http
   Request& parsed = call->request;
   parsed.name = path->substr(route->path.size());
   if (request.method != "GET") parsed.body = std::move(request.body);
+  parsed.body_is_streamed = request.goes_on;
   const std::string_view query = QueryOf(request.target);
   const Status parse_status = parsed.Parse(query.substr(query.empty() ? 0 : 1), request.headers);
   // An agent forwards the requests of others, so its certificate does not identify the caller.
   parsed.from_administrator =
       parsed.node.empty() && coord::IsAdministrator(request.certificate_name, options_.acl.space);
+  if (!parsed.node_secret.empty()) parsed.certificate_name = request.certificate_name;
   parsed.console = console;
   parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
   if (requests::Request* description = exchange.request(); description != nullptr && !parsed.node.empty()) {

@@ -18,6 +18,7 @@
 #include "frontend/consul/renewal_batcher.h"
 #include "frontend/consul/request.h"
 #include "frontend/consul/rights.h"
+#include "frontend/consul/telemetry.h"
 #include "net/http/http_server.h"
 
 namespace quorate::frontend::consul {
@@ -38,6 +39,7 @@ class Api final : public net::HttpService {
   }
   std::unique_ptr<net::HttpHandler> Open(net::HttpRequest& request, net::HttpExchange& exchange,
                                          const std::optional<ConsoleCaller>& console);
+  bool StreamsBody(const net::HttpRequest& head) const override { return IsSnapshotRequest(head, "PUT"); }
   // Answers a request that matches no route, for example with a redirect, 404 or 405.
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
 
@@ -50,6 +52,7 @@ class Api final : public net::HttpService {
   LongReads& long_reads() { return long_reads_; }
   // Small requests have their own pacer, so that they never queue behind lists and large bodies.
   env::Pacer& pacer(bool small) { return small ? small_pacer_ : large_pacer_; }
+  Telemetry& telemetry() { return telemetry_; }
   Counts& counts() { return counts_; }
   const Counts& counts() const { return counts_; }
   std::size_t blocked_count() const { return blocking_queries_.size(); }
@@ -61,6 +64,9 @@ class Api final : public net::HttpService {
 
   // Returns the response to a DNS query that an agent has forwarded. Null if the owner serves no DNS.
   std::function<Result<std::string>(const Call&)> answer_dns;
+  Strings dns_addresses;  // The owner's DNS listeners, which the API only reports.
+  // Passes the heartbeat of a node's agent to the leader, and tells `done` whether it arrived. May be null.
+  std::function<void(const std::string& node_key, std::function<void(bool)> done)> deliver_heartbeat;
 
  private:
   void Tick();
@@ -75,6 +81,7 @@ class Api final : public net::HttpService {
   LongReads long_reads_{group_};
   env::Pacer small_pacer_{group_.executor, group_.clock}, large_pacer_{group_.executor, group_.clock};
   Counts counts_;
+  Telemetry telemetry_{group_.clock};
   std::uint64_t leader_seen_ns_;
   bool isolation_notified_ = false;
   std::set<std::size_t> cached_paths_;  // Hashes of the paths that were requested with ?cached.

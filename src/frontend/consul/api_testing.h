@@ -22,10 +22,10 @@ struct TestExchange final : net::HttpExchange {
     result = std::move(response);
     if (description) description->Respond(StatusCode::kOk);
   }
-  void Begin(const net::HttpResponse&) override {}
-  void Write(std::string) override {}
-  void End() override {}
-  std::size_t queued_bytes() const override { return 0; }
+  void Begin(const net::HttpResponse& head) override { streamed = head; }
+  void Write(std::string piece) override { streamed.body += piece; }
+  void End() override { Respond(std::move(streamed)); }
+  std::size_t queued_bytes() const override { return has_capacity ? 0 : streamed.body.size(); }
   bool HasRoom(net::AnswerSize size) const override {
     return has_capacity || (small_responses_always_fit && size == net::AnswerSize::kSmall);
   }
@@ -41,6 +41,7 @@ struct TestExchange final : net::HttpExchange {
   bool has_capacity = true, small_responses_always_fit = false, draining = false;
   std::size_t reserved = 0;
   std::function<void()> on_capacity, on_drain;
+  net::HttpResponse streamed;
   std::optional<net::HttpResponse> result;
   std::optional<requests::Request> description;
   std::unique_ptr<net::HttpHandler> handler;

@@ -14,6 +14,7 @@ constexpr char kMemberCheck[] = "service:consul";
 
 Node LocalNode(const Options& options) {
   Node node{options.node, NodeIdOf(options.node), options.address, options.datacenter, {}, options.node_meta};
+  if (options.current_node_meta) node.meta = options.current_node_meta();
   const std::string family = IpFamilyOf(options.address);
   for (const char* network : {"lan", "wan"}) {
     node.tagged_addresses.push_back({network, options.address});

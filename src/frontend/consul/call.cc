@@ -7,7 +7,9 @@
 #include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/consul/check_tags.h"
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/description.h"
+#include "net/http/grpc_server.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -44,6 +46,13 @@ int HttpStatusOf(StatusCode code) {
     default:
       return 500;
   }
+}
+
+void RecordWriteTime(Api& api, const Route& route, std::uint64_t start_ns) {
+  const std::uint64_t ns = api.group().clock.MonotonicNs() - start_ns;
+  api.telemetry().AddDuration("consul.raft.commitTime", ns);
+  if (route.path == "/v1/kv/") api.telemetry().AddDuration("consul.kvs.apply", ns);
+  if (route.path == "/v1/txn") api.telemetry().AddDuration("consul.txn.apply", ns);
 }
 
 }  // namespace
@@ -199,6 +208,11 @@ Status Call::RunHandler() {
   if (const Status admitted = CheckRequiredCredentials(); !admitted.ok()) return refuse(admitted);
   if (IsFromRoot()) {
     rights_ = api.acl_resolver().full_rights();
+  } else if (route_.Is(Route::kOwnNode) && !options().acl.required &&
+             HoldsNode(store(), options(), request.node, request.node_secret)) {
+    const auto own_node = std::make_shared<Rights>(/*default_allow=*/false);
+    own_node->Add({Resource::kNode, request.node, /*prefix=*/false, AccessLevel::kWrite});
+    rights_ = own_node;
   } else if (!route_.Is(Route::kNoToken)) {
     auto found = api.acl_resolver().RightsOf(store(), request.token);
     if (!found.ok()) return refuse(found.status());
@@ -305,11 +319,13 @@ Status Call::Propose(const Operations& operations, OutcomeHandler then) {
   if (description() != nullptr) DescribeWrite(operations, description());
   const bool is_put = route_.path == "/v1/kv/" && route_.method == "PUT";
   const bool needs_origin = !is_put || description() == nullptr || description()->journals_all_writes();
+  const std::uint64_t start_ns = api.group().clock.MonotonicNs();
   api.group().Write(
       std::move(change), fences, retries,
-      [weak = weak_from_this(), then = std::move(then)](const Result<Outcome>& outcome) {
+      [weak = weak_from_this(), then = std::move(then), start_ns](const Result<Outcome>& outcome) {
         const auto call = weak.lock();
         if (call == nullptr) return;
+        RecordWriteTime(call->api, call->route_, start_ns);
         if (outcome.ok() && call->description() != nullptr) call->description()->AddWork(outcome->times);
         call->Finish(outcome.ok() ? then(*call, *outcome) : outcome.status());
       },
@@ -321,6 +337,53 @@ Status Call::Write(const Operations& operations, OutcomeHandler then) {
   return Propose(operations, [then = std::move(then)](Call& call, const Outcome& outcome) {
     return outcome.failures.empty() ? then(call, outcome) : Error(outcome.failures[0].message);
   });
+}
+
+// ---- Transfers
+
+Status Call::StartTransfer(std::unique_ptr<Transfer> transfer) {
+  transfer_ = std::move(transfer);
+  return ContinueTransfer();
+}
+
+Status Call::ContinueTransfer() {
+  const auto step = BindCallback([](Call& call) { return call.transfer_->Step(call); });
+  api.group().After(0, [&pacer = api.pacer(/*small=*/false), step] { pacer.Run([step] { step({}); }); });
+  return {};
+}
+
+Status Call::ReadPiece(net::BodyCallback take) {
+  net::BodyCallback then = [weak = weak_from_this(), take = std::move(take)](std::string piece) {
+    const auto call = weak.lock();
+    if (call == nullptr) return;
+    take(std::move(piece));
+    call->Finish(call->ContinueTransfer());
+  };
+  if (request.body_is_streamed) {
+    exchange_.ReadBody(std::move(then));
+  } else {
+    then(std::exchange(request.body, {}));
+  }
+  return {};
+}
+
+void Call::BeginResponse(const char* type) {
+  exchange_.Begin({200, type, "", std::exchange(headers_, {})});
+}
+
+Status Call::SendPiece(std::string piece, bool is_last) {
+  exchange_.Write(std::move(piece));
+  if (is_last) {
+    SetOutcome(StatusCode::kOk);
+    exchange_.End();
+    return {};
+  }
+  awaits_writable_ = exchange_.queued_bytes() > net::kCallQueueCapBytes;
+  return awaits_writable_ ? Status() : ContinueTransfer();
+}
+
+void Call::OnWritable() {
+  if (std::exchange(awaits_writable_, false)) Finish(ContinueTransfer());
 }
 
 // ---- Responses
@@ -345,6 +408,8 @@ void Call::AddIndexHeaders(Index index) {
   AddHeader("X-Consul-Index", std::to_string(index));
   AddLeaderHeaders();
   if (request.cached) AddHeader("X-Cache", cache_hit_ ? "HIT" : "MISS");
+  // An agent's cache would exceed the bound.
+  if (request.cached && StalenessBoundNs() != 0) AddHeader("Cache-Control", "no-store");
   if (cache_hit_) AddHeader("Age", std::to_string(api.leaderless_ns() / kSecond));
 }
 
@@ -437,6 +502,10 @@ void Call::SetOutcome(StatusCode code) const {
 
 void Call::Finish(const Status& status) {
   if (status.ok()) return;
+  if (transfer_ != nullptr && transfer_->ShouldRetry(status)) {
+    api.group().After(kSecond, [retry = BindCallback(&Call::ContinueTransfer)] { retry({}); });
+    return;
+  }
   const int code = HttpStatusOf(status.code());
   SetOutcome(code == 404 ? StatusCode::kOk : status.code());
   if (code == 413) CountRefusal(Limit::kRequestSize, exchange_.peer());

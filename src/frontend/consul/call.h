@@ -103,6 +103,20 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
     });
   }
 
+  // A Transfer sends or receives a body of any size, in steps that are short enough for the event loop. A step that
+  // does not end the call must arrange for the next one, through ContinueTransfer, ReadPiece or SendPiece.
+  struct Transfer {
+    virtual ~Transfer() = default;
+    virtual Status Step(Call& call) = 0;
+    virtual bool ShouldRetry(const Status& /*error*/) { return false; }  // If so, the next step follows a pause.
+  };
+  Status StartTransfer(std::unique_ptr<Transfer> transfer);
+  Status ContinueTransfer();
+  Status ReadPiece(net::BodyCallback take);  // Passes the next piece of the request's body to `take`.
+  void BeginResponse(const char* type);      // After this, a step must not fail.
+  Status SendPiece(std::string piece, bool is_last);
+  void OnWritable();
+
   Api& api;
   Request request;
 
@@ -134,6 +148,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   requests::Request* const description_;
   std::shared_ptr<const Rights> rights_;
   net::HttpHeaders headers_;
+  std::unique_ptr<Transfer> transfer_;
+  bool awaits_writable_ = false;
   env::TimerId timer_ = 0;
   std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
   bool has_turn_ = false, reserved_ = false, freshness_requested_ = false;

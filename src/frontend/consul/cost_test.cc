@@ -199,6 +199,10 @@ RouteCases AgentCases(std::size_t n) {
       {"GET agent/self"},
       {"GET agent/members"},
       {"GET agent/metrics"},
+      {"PUT internal/agent/join", "", 400},
+      {"PUT internal/agent/heartbeat", "", 400},
+      {"PUT internal/agent/undefined/absent"},
+      {"GET agent/version"},
       {"PUT agent/token/agent", "{}"},
       {"PUT agent/reload"},
       {"PUT agent/join/192.0.2.9"},
@@ -208,6 +212,7 @@ RouteCases AgentCases(std::size_t n) {
       {"GET operator/raft/configuration"},
       {"DELETE operator/raft/peer?id=x", "", 500},
       {"GET operator/autopilot/health"},
+      {"GET operator/autopilot/state"},
       {"GET operator/autopilot/configuration"},
   };
 }
@@ -331,9 +336,9 @@ class ConsulCostTest : public testing::Test {
 TEST_F(ConsulCostTest, EveryRouteHasACostCase) {
   const RouteCases cases = AllCases(1);
   for (const Routes& routes :
-       {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), ClusterRoutes(), CoordinateRoutes(),
-        EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(), TemplatedPolicyRoutes(),
-        LegacyAclRoutes(), SnapshotRoutes()}) {
+       {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), LivenessRoutes(), ClusterRoutes(),
+        CoordinateRoutes(), EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(),
+        TemplatedPolicyRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
     for (const Route& route : routes) {
       if (route.method.empty()) continue;  // Such routes only respond with status 501.
       const std::string line = std::string(route.method) + " " + std::string(route.path.substr(4));

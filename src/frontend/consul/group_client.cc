@@ -12,10 +12,10 @@ Status ToConsulError(const Status& status) {
   switch (coord::ReasonOf(status)) {
     case coord::Reason::kNoLeader:
     case coord::Reason::kNotReady:
-      return Error("No cluster leader");
+      return Error(kNoLeaderMessage);
     case coord::Reason::kTimedOut:
     case coord::Reason::kLeaderLost:
-      return Error("leadership lost while committing log");
+      return Error(kLeaderLostMessage);
     case coord::Reason::kTooManyRequests:
       return Status::ResourceExhausted("Rate limit reached, try again later");
     case coord::Reason::kFenced:

@@ -28,12 +28,16 @@ class Backend;
 
 namespace quorate::frontend::consul {
 
+inline constexpr char kNoLeaderMessage[] = "No cluster leader";
+inline constexpr char kLeaderLostMessage[] = "leadership lost while committing log";
+
 struct Member {
   ReplicaId id;
   std::string name, host;
   std::uint16_t port = 0;  // The peer port.
-  bool voter = true;
-  bool alive = true;  // As seen from the local member.
+  bool voter = true;       // Consensus counts the member's vote.
+  bool alive = true;       // As seen from the local member.
+  bool staging = false;    // The member becomes a voter once it has caught up.
 };
 
 // Names the queues of LongReads (long_reads.h). Reads that evaluate regular expressions use kPatterns.

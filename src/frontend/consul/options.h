@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "base/quantities.h"
@@ -31,6 +32,7 @@ struct Options {
   std::string node;  // This member's name.
   std::string address = "127.0.0.1";
   Pairs node_meta;
+  std::function<Pairs()> current_node_meta = {};  // If set, replaces `node_meta`, which a reload can then change.
   std::uint64_t session_ttl_min_ns = 10 * kSecond;
   std::uint64_t deregister_after_min_ns = 60 * kSecond;
   std::uint64_t value_bytes_max = 512 << 10;
@@ -38,15 +40,18 @@ struct Options {
   std::uint64_t txn_operations_max = 128;
   std::uint64_t max_staleness_ns = 0;  // Bounds the age of ?stale and ?cached reads. Zero means no bound.
   AclOptions acl;
-  // `consul agent -server` sets these two, which the API only reports.
+  // `consul agent -server` sets these three for the space `default`.
   std::uint16_t lan_port = 0;
   bool removes_dead_members = false;
+  std::string own_agent_secret;     // The secret of the agent that runs in such a server (agent_identity.h).
   bool can_remove_members = false;  // Allows member removal through /v1/operator. False for spaces.
   // These control the failure detection of members and the reaping of agents (server/consul/liveness).
   bool end_sessions_of_dead_members = false;
   std::uint64_t member_timeout_ns = 15 * kSecond;
   std::uint64_t stopped_member_timeout_ns = 300 * kSecond;
   std::uint64_t reconnect_timeout_ns = 72 * (3'600 * kSecond);
+
+  bool is_consul_server() const { return lan_port != 0; }
 };
 
 }  // namespace quorate::frontend::consul

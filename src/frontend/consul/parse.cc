@@ -374,6 +374,11 @@ std::string ValidateMeta(const Pairs& meta) {
   return {};
 }
 
+bool NeedsDefinition(const Check& check) {
+  const bool is_run = !check.type.empty() && check.type != "maintenance" && check.type != "ttl";
+  return is_run && CheckTypeOf(check.definition).empty();
+}
+
 Status NormalizeNode(const Options& options, Node* node) {
   if (node->datacenter.empty()) node->datacenter = options.datacenter;
   if (node->name.empty()) return Error("Must provide node");

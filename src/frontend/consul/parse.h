@@ -62,5 +62,8 @@ std::string ValidateMeta(const Pairs& meta);
 bool IsWildcardAddress(std::string_view address);
 bool IsValidCheckStatus(std::string_view status);
 std::string CheckTypeOf(const CheckDefinition& definition);
+// Returns true for a check that must be run, but whose definition does not say how. An import leaves such checks.
+bool NeedsDefinition(const Check& check);
+inline constexpr char kNoDefinitionOutput[] = "The agent has no definition of this check: register it again";
 
 }  // namespace quorate::frontend::consul

@@ -43,7 +43,11 @@ Status Request::Parse(std::string_view query, const net::HttpHeaders& headers) {
   if (token.empty() && Lower(header("authorization")).starts_with(kBearer))
     token = Trim(header("authorization").substr(kBearer.size()));
   node = header(kNodeHeader).substr(0, kNameBytesMax);
+  // Agents of all versions add a token header to the requests that they forward, so no client can pose as its agent.
+  if (!node.empty() && net::FindHeader(headers, "x-consul-token") == nullptr) node_secret = header(kNodeSecretHeader);
   wants_text = header("accept").starts_with("text/plain") || (*this)["format"] == "text";
+  wants_prometheus = (*this)["format"] == "prometheus" ||
+                     header("accept").find("application/openmetrics-text") != std::string_view::npos;
   RETURN_IF_ERROR(CheckTenant("query parameter: \"ns\"", (*this)["ns"], "Namespaces"));
   RETURN_IF_ERROR(CheckTenant("query parameter: \"partition\"", (*this)["partition"], "Partitions"));
   RETURN_IF_ERROR(CheckTenant("header: \"X-Consul-Namespace\"", header("x-consul-namespace"), "Namespaces"));

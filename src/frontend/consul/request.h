@@ -13,9 +13,15 @@ namespace quorate::frontend::consul {
 
 // `quorate agent` names its node here when it forwards a request.
 inline constexpr char kNodeHeader[] = "x-quorate-node";
+inline constexpr char kNodeSecretHeader[] = "x-quorate-secret";     // See agent_identity.h.
 inline constexpr char kClientAddressHeader[] = "x-quorate-client";  // In it, an agent reports its client's address.
 
 inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // The body limit of routes without Route::kLargeBody.
+
+// Snapshots may have any size, so members and agents stream them.
+inline bool IsSnapshotRequest(const net::HttpRequest& http, std::string_view method) {
+  return http.method == method && (http.target == "/v1/snapshot" || http.target.starts_with("/v1/snapshot?"));
+}
 
 struct ConsoleCaller {
   std::string user;      // Empty if nobody has logged in to the console.
@@ -25,11 +31,13 @@ struct ConsoleCaller {
 struct Request {
   std::string name;  // The part of the path after the route's prefix.
   std::string body;
+  bool body_is_streamed = false;
   Pairs parameters;  // In request order.
   std::string token, node;
-  bool from_administrator = false;       // The client presented the certificate of an administrator of the space.
-  std::optional<ConsoleCaller> console;  // Set if the console makes the request.
-  bool wants_text = false;
+  std::string node_secret, certificate_name;  // Set only in the requests that an agent makes for itself.
+  bool from_administrator = false;            // The client presented the certificate of an administrator of the space.
+  std::optional<ConsoleCaller> console;       // Set if the console makes the request.
+  bool wants_text = false, wants_prometheus = false;
   bool stale = false, consistent = false, cached = false;
   std::uint64_t stale_ns_max = 0;  // Zero means no limit.
   Index index = 0;

@@ -23,6 +23,7 @@ struct Route {
     kLargeBody = 16,  // The handler enforces its own limit on the body size.
     kNeedsAcls = 32,  // Fails if ACLs are disabled.
     kLogin = 64,      // The body holds the credentials, so --require-auth demands no token.
+    kOwnNode = 128,   // An agent's secret stands in for node:write on the agent's node (agent_identity.h).
   };
 
   std::string_view method;  // Empty matches any method.
@@ -40,6 +41,7 @@ Routes TxnRoutes();
 Routes SessionRoutes();
 Routes CatalogRoutes();
 Routes AgentRoutes();
+Routes LivenessRoutes();
 Routes ClusterRoutes();
 Routes CoordinateRoutes();
 Routes EventRoutes();

@@ -178,17 +178,30 @@ class ConsulImporter {
     PrintDroppedFields(records.dropped);
     desired_ = std::move(records.rows);
     for (api::Check& check : RecordsIn<api::Check>(desired_)) {
-      if (!LacksDefinition(check)) continue;
-      const auto known = definitions_.find(KeyOf(check));
-      if (known != definitions_.end()) check.definition = known->second;
-      check.definition_hidden = true;
-      check.run_by_agent = !destination_.IsMember(check.node);
+      if (!LacksDefinition(check) && check.id != api::kSerfHealth) continue;
+      CompleteCheck(&check);
       AddRow(check, &desired_);
     }
     RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Write(desired_, source_->index())));
     written_index_ = source_->index();
     write_pending_ = false;
     return Status::Ok();
+  }
+
+  // A check that nobody runs must not stay healthy. Agents and applications get a grace period to report.
+  void CompleteCheck(api::Check* check) const {
+    const bool is_serf = check->id == api::kSerfHealth;
+    const bool on_member = destination_.IsMember(check->node);
+    check->definition_hidden = true;
+    check->run_by_agent = !on_member && !is_serf;
+    if (const auto known = definitions_.find(KeyOf(*check)); known != definitions_.end()) {
+      check->definition = known->second;
+    } else if (is_serf || check->type == "ttl") {
+      check->definition.ttl_ns = static_cast<std::uint64_t>(arguments_.grace_seconds * kSecond);
+    } else if (on_member) {
+      check->status = api::kCritical;
+      check->output = api::kNoDefinitionOutput;
+    }
   }
 
   // Consul's API does not return the definitions of checks that its agents run.
@@ -232,16 +245,17 @@ class ConsulImporter {
   }
 
   void PrintUnmanagedChecks() const {
-    std::vector<std::string> unwatched, undefined;
+    std::vector<std::string> unwatched, undefined, probed;
     for (const api::Check& check : RecordsIn<api::Check>(desired_)) {
       const bool on_member = destination_.IsMember(check.node);
       if (!on_member && check.id == api::kSerfHealth) unwatched.push_back(check.node);
       if (on_member && LacksDefinition(check)) undefined.push_back(check.node + "/" + check.id);
+      if (on_member && check.definition_hidden && check.definition.interval_ns != 0)
+        probed.push_back(check.node + "/" + check.id);
     }
-    PrintNames(
-        "These nodes keep their current health status until `quorate agent` runs on them or they are deregistered",
-        unwatched);
-    PrintNames("These checks keep their status until they are registered again (or see --from-dir)", undefined);
+    PrintNames("These nodes fail after the import unless `quorate agent` runs on them within --grace", unwatched);
+    PrintNames("These checks fail, and their sessions end, unless the members have --check-networks", probed);
+    PrintNames("These checks are critical until they are registered again (or see --from-dir)", undefined);
   }
 
   void PrintSummary() const {

@@ -89,6 +89,10 @@ void CertificateScanner::AddMember(const env::TlsOptions& for_clients, const env
 std::vector<Certificate> CertificateScanner::Scan() {
   std::vector<Certificate> all;
   for (TlsFiles& source : sources_) {
+    if (const auto current_context = source.files.current_context) {  // A reload may have named other files.
+      source.files = source.files.Current();
+      source.files.current_context = current_context;
+    }
     std::vector<std::filesystem::file_time_type> modified_times;
     for (const std::string& file : {source.files.certificate_file, source.files.key_file, source.files.ca_file}) {
       std::error_code error;

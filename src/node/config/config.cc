@@ -685,6 +685,7 @@ bool IsWildcard(const std::string& host) {
 }
 
 bool RequiresCertificate(const env::TlsOptions& tls) {
+  if (tls.current_context) return RequiresCertificate(tls.Current());
   return (tls.client_cert_auth || !tls.ca_file.empty()) && tls.asks == env::TlsOptions::Asks::kInsists;
 }
 

@@ -26,9 +26,14 @@ struct Settings {
   // `consul agent -server` sets these for the port of `default`, which then serves only agents and other servers.
   net::HttpFilter filter;               // Replaces the redirection to the console.
   std::function<void()> before_listen;  // Releases the addresses, which a temporary listener has held until then.
+  std::vector<net::IpNetwork> inherited_check_networks;  // For checks that its node had before it had an agent.
   // The ports of that server's own agent, which `doctor` reports.
-  std::vector<HostPort> agent_http, agent_https_with_certificate, agent_dns;
+  std::vector<HostPort> agent_http, agent_https, agent_dns;
+  env::TlsOptions agent_tls;
 
+  const std::vector<net::IpNetwork>& probe_networks() const {
+    return api.is_consul_server() ? inherited_check_networks : check_networks;
+  }
   bool enabled() const { return !listen.empty() || !listen_dns.empty(); }
 };
 

@@ -6,6 +6,8 @@
 #include "base/time_units.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/indexes.h"
+#include "frontend/consul/builtin_registrar.h"
+#include "frontend/consul/parse.h"
 #include "monitor/metrics/exposition.h"
 #include "server/consul/checks/alias.h"
 #include "server/consul/checks/network_policy.h"
@@ -15,10 +17,12 @@ namespace quorate::server::consul {
 namespace {
 
 using coord::consul::Check;
+using frontend::consul::kNoDefinitionOutput;
+using frontend::consul::NeedsDefinition;
 
 constexpr std::uint64_t kCheckTickNs = 250 * kMillisecond;
 constexpr int kTicksPerHeartbeat = 5;
-constexpr int kUnprobedAfterTicks = 3 * kTicksPerHeartbeat;
+constexpr std::uint64_t kUnprobedAfterTicks = 3 * kTicksPerHeartbeat;
 constexpr std::size_t kReportBatchBytes = 256 << 10;
 constexpr char kUnprobedOutput[] = "No member runs this check, because none that is up has --check-networks";
 
@@ -31,13 +35,19 @@ bool IsLeftToMembers(const Check& check) {
   return check.definition_hidden || check.output.empty() || check.output == kUnprobedOutput;
 }
 
+bool IsOnMember(const coord::consul::Store& store, const Check& check) {
+  const std::string key = coord::consul::NodeScopedKey(check.node, frontend::consul::kConsulService);
+  return store.Find<coord::consul::Service>(key) != nullptr;
+}
+
 }  // namespace
 
 CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::Options& options,
                          const std::vector<net::IpNetwork>& networks, std::size_t connections_max)
     : host_(context.host),
       backend_(context.backend),
-      probes_enabled_(!networks.empty()),
+      options_(options),
+      probes_enabled_(!options_.is_consul_server() && !networks.empty()),
       redact_output_(options.acl.enabled),
       assigner_(options.node),
       scheduler_(context.reactor, context.executor, networks, connections_max,
@@ -57,9 +67,10 @@ void CheckRunner::Tick() {
   if (is_leader != is_leader_) ticks_without_heartbeat_ = 0;
   const bool no_member_probes = NoMemberProbes();
   if (members_changed || is_leader != is_leader_ || no_member_probes != no_member_probes_ ||
-      IndexOfCatalog(store) != scanned_index_) {
+      HaveProbesLapsed() != probes_lapsed_ || IndexOfCatalog(store) != scanned_index_) {
     is_leader_ = is_leader;
     no_member_probes_ = no_member_probes;
+    probes_lapsed_ = HaveProbesLapsed();
     ScanChecks(store);
   }
   coord::consul::Operations operations;
@@ -78,9 +89,16 @@ void CheckRunner::Tick() {
 bool CheckRunner::NoMemberProbes() {
   if (probes_enabled_) return false;
   const bool heard = std::exchange(seen_heartbeat_, assigner_.last_heartbeat()) != assigner_.last_heartbeat();
-  ticks_without_heartbeat_ = heard || !has_targets_ ? 0 : std::min(ticks_without_heartbeat_ + 1, kUnprobedAfterTicks);
+  ticks_without_heartbeat_ = heard || !has_targets_ ? 0 : ticks_without_heartbeat_ + 1;
   const consensus::Membership& members = host_.group().membership();
-  return ticks_without_heartbeat_ == kUnprobedAfterTicks || (members.voters.size() == 1 && members.learners.empty());
+  return ticks_without_heartbeat_ >= kUnprobedAfterTicks || (members.voters.size() == 1 && members.learners.empty());
+}
+
+// A member that has run checks before may only be restarting.
+bool CheckRunner::HaveProbesLapsed() const {
+  const std::uint64_t timeout_ns =
+      seen_heartbeat_ == 0 ? options_.member_timeout_ns : options_.stopped_member_timeout_ns;
+  return ticks_without_heartbeat_ * kCheckTickNs >= timeout_ns;
 }
 
 void CheckRunner::CountIfBlocked(const Check& check) {
@@ -104,11 +122,19 @@ void CheckRunner::ScanChecks(const coord::consul::Store& store) {
   for (const Check& check : store.All<Check>()) {
     if (IsAlias(check.definition)) {
       if (is_leader_) derived_results_[KeyOf(check)] = aliases.Evaluate(check);
-    } else if (HasTarget(check.definition) && !check.run_by_agent) {
+    } else if (check.run_by_agent) {
+      continue;
+    } else if (check.definition_hidden && NeedsDefinition(check)) {
+      if (is_leader_) derived_results_[KeyOf(check)] = {coord::consul::kCritical, kNoDefinitionOutput};
+    } else if (HasTarget(check.definition) && options_.is_consul_server() && check.definition_hidden &&
+               IsOnMember(store, check)) {
+      if (coord::consul::Lower(check.node) == assigner_.self()) assigned[KeyOf(check)] = &check;
+    } else if (HasTarget(check.definition)) {
       has_targets_ = true;
       CountIfBlocked(check);
       if (is_leader_ && no_member_probes_ && IsLeftToMembers(check))
-        derived_results_[KeyOf(check)] = {check.status, kUnprobedOutput};
+        derived_results_[KeyOf(check)] = {
+            check.definition_hidden && probes_lapsed_ ? coord::consul::kCritical : check.status, kUnprobedOutput};
       const CheckAssigner::Assignment assignment =
           probes_enabled_ ? assigner_.AssignmentOf(check) : CheckAssigner::Assignment::kNone;
       if (assignment == CheckAssigner::Assignment::kRun) assigned[KeyOf(check)] = &check;

@@ -9,7 +9,9 @@
 // 2. At most one proposal is in flight.
 // 3. Heartbeats (checks/check_assigner.h) are proposed only while there are checks to probe, so an idle space can
 //    quiesce.
-// 4. If no member sends heartbeats, the leader writes the cause into the checks' output, and leaves their status alone.
+// 4. If no member sends heartbeats, the leader writes the cause into the checks' output. A check that was registered
+//    through /v1/agent becomes critical later, unless a restart is likely. One that has no definition does so at once.
+// 5. A Consul server runs only the checks that its own node had before it had an agent, and sends no heartbeats.
 #pragma once
 
 #include <cstdint>
@@ -38,12 +40,14 @@ class CheckRunner {
  private:
   void Tick();
   bool NoMemberProbes();
+  bool HaveProbesLapsed() const;
   void ScanChecks(const coord::consul::Store& store);
   void CountIfBlocked(const coord::consul::Check& check);
   void AddReports(const coord::consul::Store& store, coord::consul::Operations* operations);
 
   host::GroupHost& host_;
   coord::Backend& backend_;
+  const frontend::consul::Options& options_;
   const bool probes_enabled_, redact_output_;
   CheckAssigner assigner_;
   ProbeScheduler scheduler_;
@@ -51,10 +55,11 @@ class CheckRunner {
   std::map<std::string, CheckResult> derived_results_;  // Results that are computed without a probe.
   // As of the last ScanChecks().
   coord::consul::Index scanned_index_ = 0;
-  bool is_leader_ = false, has_targets_ = false, no_member_probes_ = false;
+  bool is_leader_ = false, has_targets_ = false, no_member_probes_ = false, probes_lapsed_ = false;
   health::BlockedChecks blocked_;
 
-  int ticks_to_heartbeat_ = 0, ticks_without_heartbeat_ = 0;
+  int ticks_to_heartbeat_ = 0;
+  std::uint64_t ticks_without_heartbeat_ = 0;
   coord::consul::Index seen_heartbeat_ = 0;
   std::shared_ptr<bool> proposing_ = std::make_shared<bool>(false);
   env::ScopedTimer tick_timer_;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "coord/space/types.h"
 #include "frontend/consul/api.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
@@ -19,6 +20,7 @@
 #include "server/consul/liveness/member_monitor.h"
 #include "server/consul/local_requests.h"
 #include "server/consul/login/caching_verifier.h"
+#include "server/consul/raft_sampler.h"
 #include "server/consul/ui_redirect.h"
 #include "store/engine_rocksdb/work_pool.h"
 
@@ -52,10 +54,21 @@ net::HttpFilter FilterFor(const Port::Context& context) {
   return UiRedirectFilter(context.config, context.space, context.space_ports);
 }
 
+// The member table lists a new voter at once, but consensus counts it only after it has caught up. Until that change is
+// committed and its joint configuration has ended, a majority of the former voters is still needed.
+bool CountsAsVoter(const replica::Group& group, ReplicaId member) {
+  const auto votes_in = [member](const consensus::Membership& membership) {
+    return coord::ReplicaOnNode(member, membership.voters) &&
+           (membership.outgoing.empty() || coord::ReplicaOnNode(member, membership.outgoing));
+  };
+  const std::optional<consensus::SnapshotMeta> applied = group.MetaNow();
+  return votes_in(group.membership()) && (!applied || votes_in(applied->members));
+}
+
 // Divides the port's file descriptors among health checks, DNS and HTTP.
 struct DescriptorShares {
   DescriptorShares(const Port::Context& context, bool has_dns)
-      : checks(context.config.consul->check_networks.empty() ? 0 : context.descriptors / 8 + 1),
+      : checks(context.config.consul->probe_networks().empty() ? 0 : context.descriptors / 8 + 1),
         dns(has_dns ? context.descriptors / 32 + 1 : 0),
         http(context.descriptors - std::min(context.descriptors, checks + dns)) {}
   std::size_t checks, dns, http;
@@ -74,10 +87,11 @@ class PortImpl final : public Port {
                    .http1_body_bytes = frontend::consul::kBodyBytesMax,
                    .http_filter = FilterFor(context)},
                   nullptr, &api_),
-        checks_(context, api_.options(), context.config.consul->check_networks, shares.checks),
+        checks_(context, api_.options(), context.config.consul->probe_networks(), shares.checks),
         monitor_(api_.options(), api_.group(), {[this] { return caught_up(); }, [this] { return Peers(); }}),
         reaper_(api_.options().reconnect_timeout_ns, api_.group(), [this] { return caught_up(); }) {
     api_.answer_dns = [this](const frontend::consul::Call& call) { return forwarded_queries_.Answer(call.request); };
+    api_.deliver_heartbeat = std::bind_front(&AgentMonitor::Deliver, &agent_monitor_);
   }
   ~PortImpl() override { listener_.Close(); }
 
@@ -97,6 +111,7 @@ class PortImpl final : public Port {
     for (const HostPort& address : addresses) {
       const Status status = GetDnsPort().Listen(address, connections / addresses.size() + 1);
       if (!status.ok()) return {status.code(), "--listen-dns: " + status.message()};
+      api_.dns_addresses.push_back(address.ToString());
     }
     return {};
   }
@@ -120,6 +135,7 @@ class PortImpl final : public Port {
   }
   void DrainClients(const std::set<std::string>& clients) override { listener_.DrainClients(clients); }
   bool drained() const override { return listener_.open_connections() == 0 && monitor_.stop_announced(); }
+  AgentMonitor& agent_monitor() override { return agent_monitor_; }
   const health::BlockedChecks& blocked_checks() const override { return checks_.blocked(); }
 
   std::string Metrics() const override {
@@ -177,8 +193,10 @@ class PortImpl final : public Port {
     for (const coord::MemberInfo& member : GroupMembers()) {
       const Result<HostPort> peer = ParseAddress(member.peer_urls.empty() ? "" : member.peer_urls[0]);
       const HostPort address = peer.ok() ? *peer : HostPort{member.name};
+      const bool voter = CountsAsVoter(context_.host.group(), member.id);
+      const bool staging = !voter && !member.learner;
       members.push_back(
-          {member.id, member.name, address.host, address.port, !member.learner, alive.contains(member.id)});
+          {member.id, member.name, address.host, address.port, voter, alive.contains(member.id), staging});
     }
     return members;
   }
@@ -193,7 +211,9 @@ class PortImpl final : public Port {
   net::Listener listener_;
   CheckRunner checks_;
   MemberMonitor monitor_;
+  AgentMonitor agent_monitor_{frontend::consul::ApiContext(api_.group()), context_.send_heartbeats};
   AgentReaper reaper_;
+  RaftSampler raft_sampler_{context_, api_.telemetry()};
   std::optional<DnsPort> dns_;
 };
 

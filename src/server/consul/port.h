@@ -24,6 +24,7 @@
 #include "net/stream.h"
 #include "node/config/config.h"
 #include "requests/request_counters.h"
+#include "server/consul/liveness/agent_monitor.h"
 
 namespace quorate::server::consul {
 
@@ -46,6 +47,7 @@ class Port {
     std::function<std::vector<coord::MemberInfo>()> cluster_members = nullptr;  // Set for a space.
     // Counts the frames from a peer. Set if `connected_peers` includes the peers that are silent.
     std::function<std::uint64_t(ReplicaId)> frames_from = nullptr;
+    AgentMonitor::Sender send_heartbeats = nullptr;
   };
 
   static bool IsEnabled(const ServeConfig& config);
@@ -72,6 +74,7 @@ class Port {
   virtual void DrainClients(const std::set<std::string>& clients) = 0;
   virtual bool drained() const = 0;
 
+  virtual AgentMonitor& agent_monitor() = 0;
   virtual std::string Metrics() const = 0;  // In Prometheus format.
   virtual const health::BlockedChecks& blocked_checks() const = 0;
 };

@@ -72,8 +72,13 @@ void AddPortsOfEmbeddedAgent(const ServeConfig& config, std::vector<ListenerAcce
   for (const HostPort& at : config.consul->agent_dns) {
     if (!IsOnLoopback(at)) all->push_back(DescribeListener(config, PortProtocol::kDns, {at}));
   }
-  for (const HostPort& at : config.consul->agent_https_with_certificate)
-    all->push_back({ListenerAccess::kConsul, ListenerAccess::kCertificate, at.ToString()});
+  for (const HostPort& at : config.consul->agent_https) {
+    if (RequiresCertificate(config.consul->agent_tls)) {
+      all->push_back({ListenerAccess::kConsul, ListenerAccess::kCertificate, at.ToString()});
+    } else if (!IsOnLoopback(at)) {
+      all->push_back(DescribeListener(config, PortProtocol::kConsul, {at}));
+    }
+  }
 }
 
 std::vector<ListenerAccess> ListenersOfAllSpaces(const ServeConfig& config) {

@@ -168,6 +168,8 @@ void ClientEndpoints::Close() {
   if (probe_listener_) probe_listener_->Close();
   admin_socket_->Close();
   zookeeper_.reset();
+  space_endpoints_->services().SetDefaultAgentMonitor(nullptr);
+  agent_monitor_.reset();
   consul_.reset();
   drivers_.reset();
   if (drivers_socket_) drivers_socket_->Close();
@@ -254,12 +256,21 @@ std::size_t ClientEndpoints::ConsulDescriptors() const {
 }
 
 Status ClientEndpoints::OpenConsul() {
-  if (!consul::Port::IsEnabled(config_)) return Status::Ok();
+  SpaceServices& services = space_endpoints_->services();
+  const consul::AgentMonitor::Sender send_heartbeats = services.heartbeats().SenderFor(coord::kSystemGroup);
+  if (!consul::Port::IsEnabled(config_)) {
+    agent_monitor_.emplace(frontend::consul::ApiContext{*backend_, machine().consul(), executor_, clock_, random_},
+                           send_heartbeats);
+    services.SetDefaultAgentMonitor(&*agent_monitor_);
+    return Status::Ok();
+  }
   consul::Port::Context context{
       config_, deps_->host, *backend_,           reactor_,      executor_,
       clock_,  random_,     ConsulDescriptors(), deps_->linked, NewCounters(ClientProtocol::kConsul)};
   context.frames_from = [this](ReplicaId peer) { return deps_->transport.peers()[peer].frames; };
+  context.send_heartbeats = send_heartbeats;
   ASSIGN_OR_RETURN(consul_, consul::Port::Open(context));
+  services.SetDefaultAgentMonitor(&consul_->agent_monitor());
   return Status::Ok();
 }
 

@@ -164,7 +164,8 @@ class ClientEndpoints {
   std::optional<AdminSocket> drivers_socket_;  // For quorate-drivers, which has one connection for each space.
   std::unique_ptr<zookeeper::Port> zookeeper_;
   std::unique_ptr<consul::Port> consul_;
-  std::optional<Reactors> reactors_;  // Declared last, so that the worker threads stop first.
+  std::optional<consul::AgentMonitor> agent_monitor_;  // A leader without a Consul port still monitors the agents.
+  std::optional<Reactors> reactors_;                   // Declared last, so that the worker threads stop first.
 };
 
 }  // namespace quorate::server

@@ -37,6 +37,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   void Tick() override {
     relay_.Poll();
+    services_.heartbeats().Tick();
     if (ports_.TakeOpened()) OnPortsChanged();
     if (++ticks_ % kTicksPerSecond != 0) return;
     registry_.Sweep();

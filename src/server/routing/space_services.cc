@@ -23,6 +23,8 @@ ServeConfig ConfigForSpaces(ServeConfig config) {
   consul::Settings consul_settings = config.consul ? *config.consul : consul::Settings();
   consul_settings.api.acl.master_token.clear();
   consul_settings.api.acl.default_token.clear();
+  consul_settings.api.lan_port = 0;
+  consul_settings.api.own_agent_secret.clear();
   consul_settings.dns.token.clear();
   config.consul = std::make_shared<const consul::Settings>(std::move(consul_settings));
   return config;
@@ -80,11 +82,18 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
          context_.node.clock, context_.random, connections_max_, [this] { return LinkedNodes(); },
          NewCounters(group, ClientProtocol::kConsul), [this, group] { return ReplicaNodes(group); },
          context_.table().Find(group)->name, [this, group] { return PortsOf(group); },
-         [this] { return context_.system_group.backend().members(); }},
+         [this] { return context_.system_group.backend().members(); }, /*frames_from=*/nullptr,
+         heartbeats_.SenderFor(group)},
         {}, {});
     if (draining_) services->consul->Drain();
   }
   return services->consul.get();
+}
+
+consul::AgentMonitor* SpaceServices::FindAgentMonitor(GroupId group) {
+  if (group == coord::kSystemGroup) return default_agent_monitor_;
+  consul::Port* port = GetOrStartConsul(group);
+  return port == nullptr ? nullptr : &port->agent_monitor();
 }
 
 std::shared_ptr<coord::Backend> SpaceServices::LocalBackend(GroupId group) {

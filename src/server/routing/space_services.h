@@ -16,6 +16,7 @@
 
 #include "monitor/metrics/traffic_meter.h"
 #include "net/stream.h"
+#include "server/consul/liveness/heartbeat_relay.h"
 #include "server/consul/port.h"
 #include "server/zookeeper/port.h"
 #include "spaces/manager/space_manager.h"
@@ -38,6 +39,8 @@ class SpaceServices {
   std::shared_ptr<coord::Backend> LocalBackend(GroupId group);
   const coord::ZnodeFeed* LocalZnodes(GroupId group);
   const ServeConfig& config() const { return config_; }
+  consul::HeartbeatRelay& heartbeats() { return heartbeats_; }
+  void SetDefaultAgentMonitor(consul::AgentMonitor* monitor) { default_agent_monitor_ = monitor; }  // May be null.
   void OnRouteChanged(GroupId group);  // Stops the services if the route has left this node.
   void Sweep();                        // Stops the services that are unused or no longer local.
   void Drain();                        // Drains the connections of all services, and of those that start later.
@@ -56,6 +59,7 @@ class SpaceServices {
 
   bool IsServedLocally(GroupId group) const;
   Services* Open(GroupId group);
+  consul::AgentMonitor* FindAgentMonitor(GroupId group);
   std::shared_ptr<RequestCounters> NewCounters(GroupId group, ClientProtocol protocol);
   std::set<ReplicaId> LinkedNodes() const;
   std::vector<coord::SpacePort> PortsOf(GroupId group) const;
@@ -68,6 +72,8 @@ class SpaceServices {
   net::Reactor& reactor_;
   TrafficMeter& traffic_;
   const std::size_t connections_max_;
+  consul::AgentMonitor* default_agent_monitor_ = nullptr;
+  consul::HeartbeatRelay heartbeats_{context_, [this](GroupId group) { return FindAgentMonitor(group); }};
   std::map<GroupId, Services> services_;
   bool draining_ = false;
 };

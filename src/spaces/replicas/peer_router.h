@@ -39,7 +39,8 @@ enum class Channel : std::uint8_t {
   kRelay = 7,
   kAudit = 8,
   kTraffic = 9,
-  kHistory = 10
+  kHistory = 10,
+  kAgents = 11
 };
 
 class ChannelListener {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <utility>
 
 #include "coord/consul/records.h"
@@ -80,6 +81,11 @@ const ConfigValue& ConfigValue::Single() const {
   return kind == Kind::kList && children.size() == 1 ? children.front() : *this;
 }
 
+std::span<const ConfigValue> ConfigValue::Parts() const {
+  if (kind == Kind::kNull) return {};
+  return kind == Kind::kList ? std::span(children) : std::span(this, 1);
+}
+
 std::string ConfigSource::Place(std::size_t line) const {
   return line == 0 ? name : name + ":" + std::to_string(line);
 }
@@ -95,8 +101,9 @@ ConfigFormat FormatOfFileName(std::string_view path) {
 }
 
 Result<ConfigSource> ParseConfig(const std::string& name, std::string_view text, ConfigFormat format) {
-  ConfigSource source{name, {}};
+  ConfigSource source{name, {ConfigValue::Kind::kObject}};
   if (text.size() > kConfigBytesMax) return source.ErrorAt(0, "a configuration file may have at most 8 MiB");
+  if (Trim(text).empty() || (format != ConfigFormat::kHcl && Trim(text) == "null")) return source;
   if (format != ConfigFormat::kHcl) {
     RETURN_IF_ERROR(JsonTreeBuilder(text, &source).Run());
   } else if (Trim(text).starts_with('{')) {
@@ -110,6 +117,19 @@ Result<ConfigSource> ParseConfig(const std::string& name, std::string_view text,
 Result<ConfigSource> ReadConfigFile(const std::string& path, ConfigFormat format) {
   ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
   return ParseConfig(path, text, format);
+}
+
+void KeepLastOfEqualKeys(const ConfigSource& source, ConfigValue* value, std::vector<std::string>* warnings) {
+  std::map<std::string, std::size_t> remaining;
+  for (const ConfigValue& child : value->children) ++remaining[child.key];
+  for (ConfigValue& child : std::exchange(value->children, {})) {
+    if (value->kind == ConfigValue::Kind::kObject && --remaining[child.key] > 0) {
+      warnings->push_back(source.Place(child.line) + ": " + child.key + " has no effect: the same key follows");
+      continue;
+    }
+    KeepLastOfEqualKeys(source, &child, warnings);
+    value->children.push_back(std::move(child));
+  }
 }
 
 Result<std::vector<std::string>> ListConfigDirectory(const std::string& directory) {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,8 @@ struct ConfigValue {
 
   // Consul accepts a list of one item where it expects a single value. Returns that item, or else this value.
   const ConfigValue& Single() const;
+  // A block may be written as one object or as a list of objects. Returns them, or nothing for null.
+  std::span<const ConfigValue> Parts() const;
 };
 
 struct ConfigSource {
@@ -42,9 +45,13 @@ enum class ConfigFormat : std::uint8_t { kUnknown, kJson, kHcl };
 ConfigFormat FormatOfFileName(std::string_view path);
 
 // These return INVALID_ARGUMENT with the name and the line. As in Consul, HCL text that starts with a brace is JSON
-// that may have trailing commas.
+// that may have trailing commas. An empty text is valid.
 Result<ConfigSource> ParseConfig(const std::string& name, std::string_view text, ConfigFormat format);
 Result<ConfigSource> ReadConfigFile(const std::string& path, ConfigFormat format);  // Blocks.
+
+// In JSON, Consul reads only the last of an object's equal keys. Removes the others from `value`, which is a part of
+// `source`, and adds a warning for each.
+void KeepLastOfEqualKeys(const ConfigSource& source, ConfigValue* value, std::vector<std::string>* warnings);
 
 // Returns the sorted paths of the entries in `directory`. Blocks.
 Result<std::vector<std::string>> ListConfigDirectory(const std::string& directory);

@@ -32,36 +32,43 @@ std::string FoldedKey(const ConfigValue& member) {
   return key;
 }
 
-// A block may be written as one object or as a list of objects.
-std::span<const ConfigValue> BlocksOf(const ConfigValue& value) {
-  if (value.kind == ConfigValue::Kind::kNull) return {};
-  return value.kind == ConfigValue::Kind::kList ? std::span(value.children) : std::span(&value, 1);
+// Returns the services or checks in `parent`. Consul reads the plural key before the singular one.
+std::vector<ConfigValue> DefinitionBlocksOf(const ConfigValue& parent, const std::string& kind) {
+  std::vector<ConfigValue> blocks;
+  for (const std::string& key : {kind + "s", kind}) {
+    for (const ConfigValue& member : parent.children) {
+      if (coord::consul::Lower(member.key) != key) continue;
+      for (const ConfigValue& block : member.Parts()) blocks.emplace_back(block).key = kind;
+    }
+  }
+  return blocks;
 }
 
-// Brings the members of a block into the API's form. Repeated blocks are merged, except that repeated checks become one
-// list. A list of one item stands for that item, unless the field is a list.
+// Brings the members of a block into the API's form. Repeated blocks are merged, repeated lists are concatenated, and a
+// service's checks become one list. A list of one item stands for that item, unless the field is a list.
 ConfigValue NormalizeBlock(ConfigValue block) {
   using enum ConfigValue::Kind;
   if (block.kind != kObject) return block;
   ConfigValue checks{.kind = kList, .key = "checks"};
+  if (block.key == "service") checks.children = DefinitionBlocksOf(block, "check");
+  std::erase_if(checks.children,
+                [](const ConfigValue& check) { return check.kind == kObject && check.children.empty(); });
+  for (ConfigValue& check : checks.children) check = NormalizeBlock(std::move(check));
   std::map<std::string, ConfigValue> members;
   for (const ConfigValue& member : block.children) {
+    if (block.key == "service" && DefinitionKindOf(member.key) == "check") continue;
     const std::string key = FoldedKey(member);
-    const bool is_list = key == "tags" || key == "args" || key == "scriptargs" || FoldedKey(block) == "header";
-    if (DefinitionKindOf(key) == "check" && DefinitionKindOf(block.key) == "service") {
-      for (const ConfigValue& check : BlocksOf(member)) {
-        if (key == "check" && members.try_emplace(key, check).second) continue;
-        checks.children.push_back(NormalizeBlock(check));
-      }
-      continue;
-    }
-    const std::span<const ConfigValue> parts = BlocksOf(member);
+    const bool is_list = key == "tags" || key == "args" || key == "scriptargs" || FoldedKey(block) == "header" ||
+                         (key == "tag" && FoldedKey(block) == "watches");
+    const std::span<const ConfigValue> parts = member.Parts();
+    ConfigValue& merged = members[member.key];
     if (!parts.empty() && std::ranges::all_of(parts, [](const ConfigValue& part) { return part.kind == kObject; })) {
-      ConfigValue& merged = members[member.key];
       merged.kind = kObject;
       for (const ConfigValue& part : parts) std::ranges::copy(part.children, std::back_inserter(merged.children));
+    } else if (merged.kind == kList && member.kind == kList) {
+      std::ranges::copy(parts, std::back_inserter(merged.children));
     } else {
-      members[member.key] = is_list ? member : member.Single();
+      merged = is_list ? member : member.Single();
     }
   }
   if (FoldedKey(block) == "weights") {  // In a file, unlike in the API, each weight defaults to one.
@@ -108,12 +115,18 @@ Result<AgentDefinition> DefinitionOfBlock(const std::string& kind, const ConfigV
   return ParseDefinition(kind, body, token, frontend::consul::Scripts::kAccept);
 }
 
-Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>* definitions) {
-  ASSIGN_OR_RETURN(const ConfigSource source, ReadConfigFile(file, FormatOfFileName(file)));
-  for (const ConfigValue& member : source.root.children) {
-    if (DefinitionKindOf(member.key).empty())
-      LogWarn(Printable((file + ": \"").append(member.key).append("\" is ignored: only services and checks are read")));
+Status ReadDefinitionsFile(const std::string& file, std::vector<AgentDefinition>* definitions,
+                           std::vector<WatchDefinition>* watches) {
+  ASSIGN_OR_RETURN(ConfigSource source, ReadConfigFile(file, FormatOfFileName(file)));
+  std::vector<std::string> warnings;
+  for (ConfigValue& member : source.root.children) {
+    if (FormatOfFileName(file) != ConfigFormat::kHcl) KeepLastOfEqualKeys(source, &member, &warnings);
+    if (DefinitionKindOf(member.key).empty() && FoldedKey(member) != "watches")
+      warnings.push_back(
+          (file + ": \"").append(member.key).append("\" is ignored: it defines no service, check or watch"));
   }
+  for (const std::string& warning : warnings) LogWarn(Printable(warning));
+  RETURN_IF_ERROR(AddWatches(source, watches));
   return AddDefinitions(source, nullptr, definitions);
 }
 
@@ -147,11 +160,8 @@ Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warn
   const auto key_of = [](const AgentDefinition& one) { return std::pair(one.kind, coord::consul::Lower(one.id)); };
   std::map<std::pair<std::string, std::string>, std::size_t> positions;
   for (std::size_t i = 0; i < definitions->size(); ++i) positions[key_of((*definitions)[i])] = i;
-  for (const ConfigValue& member : source.root.children) {
-    const std::string kind = DefinitionKindOf(member.key);
-    if (kind.empty()) continue;
-    for (ConfigValue block : BlocksOf(member)) {
-      block.key = kind;
+  for (const std::string kind : {"service", "check"}) {
+    for (ConfigValue& block : DefinitionBlocksOf(source.root, kind)) {
       block = NormalizeBlock(std::move(block));
       if (warnings != nullptr && RemoveSidecar(&block))
         warnings->push_back(source.Place(block.line) + ": sidecar_service has no effect: there is no service mesh");
@@ -165,6 +175,10 @@ Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warn
         if (warnings == nullptr) return source.ErrorAt(block.line, clash);
         warnings->push_back(source.Place(block.line).append(": ").append(clash).append(", or only this one is used"));
       }
+      for (const coord::consul::Check& check : slot.checks) {
+        if (std::ranges::count(definition->checks, check.id, &coord::consul::Check::id) == 0 && kind == "service")
+          definition->checks.push_back(check);
+      }
       slot = *std::move(definition);
     }
   }
@@ -172,7 +186,21 @@ Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warn
   return Status::Ok();
 }
 
-Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths) {
+Status AddWatches(const ConfigSource& source, std::vector<WatchDefinition>* watches) {
+  for (const ConfigValue& member : source.root.children) {
+    if (FoldedKey(member) != "watches") continue;
+    for (ConfigValue block : member.Parts()) {
+      block.key = member.key;
+      Result<WatchDefinition> watch = ParseWatch(JsonOf(NormalizeBlock(block)));
+      if (!watch.ok()) return source.ErrorAt(block.line, watch.status().message());
+      watches->emplace_back(*std::move(watch)).place = source.Place(block.line);
+    }
+  }
+  return Status::Ok();
+}
+
+Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths,
+                                                     std::vector<WatchDefinition>* watches) {
   std::vector<AgentDefinition> definitions;
   for (const std::string& path : paths) {
     std::error_code ignored;
@@ -182,7 +210,7 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
     for (const std::string& file : *files) {
       if (std::filesystem::is_directory(file, ignored)) continue;
       if (file == path || FormatOfFileName(file) != ConfigFormat::kUnknown)
-        RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions));
+        RETURN_IF_ERROR(ReadDefinitionsFile(file, &definitions, watches));
     }
   }
   return definitions;

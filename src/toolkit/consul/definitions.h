@@ -13,6 +13,7 @@
 #include "coord/consul/records.h"
 #include "frontend/consul/parse.h"
 #include "toolkit/consul/config_tree.h"
+#include "toolkit/consul/watch_definition.h"
 
 namespace quorate::cli::consul {
 
@@ -30,13 +31,17 @@ Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_vie
 // Returns "service" or "check" if a top-level key of a configuration file holds definitions, or else an empty string.
 std::string DefinitionKindOf(std::string_view key);
 // Adds the definitions in `source`, and keeps services before checks. If `warnings` is null, a repeated id or a sidecar
-// proxy is an error. Otherwise the later definition replaces the earlier one, as in Consul, and sidecars are skipped.
+// proxy is an error. Otherwise the later definition replaces the earlier one but keeps its other checks, as in Consul,
+// and sidecars are skipped.
 Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warnings,
                       std::vector<AgentDefinition>* definitions);
 
+Status AddWatches(const ConfigSource& source, std::vector<WatchDefinition>* watches);
+
 // Reads the given files, and the *.hcl and *.json files in the given directories. Returns services before checks. Logs
 // a warning for any other setting in a file, and skips it.
-Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths);
+Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths,
+                                                     std::vector<WatchDefinition>* watches);
 
 // Reads the checks in a Consul agent's data directory. Unlike those of ReadDefinitions, they have their node set.
 Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory);

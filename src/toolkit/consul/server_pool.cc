@@ -77,7 +77,7 @@ void ServerPool::RequestServerList() {
       }
     }
     std::ranges::sort(list, {}, &env::HostPort::ToString);
-    if (!list.empty() && std::exchange(server_list_, list) != list) {
+    if (std::exchange(server_list_, list) != list && !list.empty()) {
       UseServerList(list);
       current_ = *std::ranges::find(servers_, list[StableHash(node_) % list.size()], &net::HttpClient::server);
       arguments_.on_server_list(list);
@@ -85,6 +85,14 @@ void ServerPool::RequestServerList() {
     // While a cluster is starting, its servers do not know each other yet.
     list_timer_.Set(list.size() < 3 ? 2 * kSecond : kServerListIntervalNs, [this] { RequestServerList(); });
   });
+}
+
+void ServerPool::AddHint(const env::HostPort& address) {
+  constexpr std::size_t kServersMax = 64;
+  if (!server_list_.empty() || std::ranges::count(servers_, address, &net::HttpClient::server) != 0) return;
+  if (servers_.size() >= endpoints_.size() + kServersMax) servers_ = endpoints_;
+  servers_.push_back(std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
+  list_timer_.Set(0, [this] { RequestServerList(); });
 }
 
 // The endpoints stay in the pool, because their names may lead to the servers after all known addresses have changed.
@@ -125,8 +133,9 @@ Result<net::HttpReply> ServerPool::SendAndWait(ServerRequest request) {
 void ServerPool::SendTo(Id id, PendingRequest& pending, Server server) {
   pending.call.reset();
   pending.server = std::move(server);
-  pending.call = pending.server->Send(pending.request.http, {.timeout_ns = pending.request.timeout_ns},
-                                      [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); });
+  pending.call = pending.server->Send(
+      pending.request.http, {.timeout_ns = pending.request.timeout_ns},
+      [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); }, pending.request.streams);
 }
 
 void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
@@ -135,10 +144,16 @@ void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
   if (reply.ok()) last_answered_ = pending.server;
   const StatusCode code = reply.status().code();
   const bool no_leader = reply.ok() && reply->status == 500 && reply->body.starts_with("No cluster leader");
+  if (on_attempt) on_attempt(no_leader || !reply.ok());
   if (no_leader || code == StatusCode::kFailedPrecondition || code == StatusCode::kUnavailable) {
     FailOver(pending.server, id);
     const bool safe_to_retry = pending.request.idempotent || code == StatusCode::kFailedPrecondition;
     if (safe_to_retry && ++pending.failures < servers_.size()) return SendTo(id, pending, NextServer(pending.server));
+    const bool may_have_moved = !no_leader && pending.failures >= servers_.size() && !server_list_.empty();
+    if (may_have_moved) {
+      server_list_.clear();
+      list_timer_.Set(kSecond, [this] { RequestServerList(); });
+    }
     if (!no_leader) reply = Status::Unavailable(pending.server->server().ToString() + ": " + reply.status().message());
   }
   pending_.extract(id).mapped().done(std::move(reply));

@@ -45,6 +45,7 @@ struct ServerRequest {
   bool idempotent = true;
   bool needs_quorum =
       true;  // If false, the request goes first to the server that answered last, with or without a leader.
+  net::HttpStreams streams = {};
 };
 
 // Returns the body of a 200 response. Any other status becomes an error with the server's message: PERMISSION_DENIED
@@ -61,15 +62,22 @@ class ServerPool {
   Status Open(const ServerPoolArguments& arguments, const std::string& node = {});
 
   void set_token(std::string token) { token_ = std::move(token); }  // Replaces the token from the token file.
+  // These two need `on_server_list`. The list is empty unless a server has answered the latest request for it.
+  const std::vector<env::HostPort>& reached_servers() const { return server_list_; }
+  void AddHint(const env::HostPort& address);  // If no server is reached, tries this address too.
+
   // `path` is relative to /v1/. Unless `token` is given, the request uses the token from the token file.
   ServerRequest MakeGet(const std::string& path) const;
   ServerRequest MakePut(const std::string& path, std::string body, const std::string& token = {}) const;
 
   // Calls `done` once with the final result, unless the request is cancelled first.
   Id Send(ServerRequest request, net::HttpClient::Done done);
+  void StopRetrying(Id id) { pending_.at(id).request.idempotent = false; }
   void Cancel(Id id) { pending_.erase(id); }
   // Runs the event loop until the result arrives. Do not call it from a handler.
   Result<net::HttpReply> SendAndWait(ServerRequest request);
+
+  std::function<void(bool failed)> on_attempt;  // If set, called whenever an attempt to reach a server has ended.
 
  private:
   using Server = std::shared_ptr<net::HttpClient>;  // Pending requests keep a server that is no longer listed.

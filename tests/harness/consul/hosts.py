@@ -5,7 +5,7 @@ import subprocess
 
 from harness import cluster
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
-from harness.consul.servers import Server
+from harness.consul.servers import CONSUL, ENVIRONMENT, REAL, Server
 
 
 class Host(Server):
@@ -27,10 +27,15 @@ class Host(Server):
     def start(self, *flags):
         settings = {"node_name": self.name, "data_dir": str(self.data_dir), "bind_addr": self.ip, "client_addr": self.ip,
                     "ports": self.cluster.ports, **self.cluster.settings, **self.settings}
+        if REAL:
+            settings |= {"disable_update_check": True, "ports": {**settings["ports"], "serf_wan": -1}, "retry_interval": "1s",
+                         "primary_datacenter": settings.get("datacenter", "dc1"), "performance": {"raft_multiplier": 2, "rpc_hold_timeout": "1s"}}
+        program = [CONSUL] if REAL else [self.binary, "consul"]
         file = self.cluster.directory / f"{self.name}.json"
         file.write_text(json.dumps(settings))
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([cluster.QUORATE, "consul", "agent", "-config-file", file, *flags], stdout=log, stderr=log)
+            self.process = subprocess.Popen([*program, "agent", "-config-file", file, *flags], stdout=log, stderr=log,
+                                            env=ENVIRONMENT if REAL else None)
         return self
 
     def join(self, *others):

@@ -3,19 +3,17 @@
 #include <algorithm>
 #include <set>
 
-#include "base/hex.h"
-#include "base/sha256.h"
 #include "coord/consul/check_tags.h"
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/agent_responses.h"
 #include "frontend/consul/routes/filter.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
-constexpr char kNodeMaintenance[] = "_node_maintenance";
-constexpr char kServiceMaintenance[] = "_service_maintenance:";
 constexpr std::size_t kOutputBytesMax = 4'096;
 
 // Returns true if `service` may be addressed through any member. A service with neither its own id nor its own address
@@ -79,7 +77,7 @@ Scripts ScriptsOf(const Call& call) {
 }
 
 Status AddCheckDefinition(const Call& call, Check check, Operations* operations) {
-  check.run_by_agent = !call.request.node.empty();
+  check.run_by_agent = !call.request.node.empty() || call.options().is_consul_server();
   if (check.type == "script") check.definition.header.clear();
   std::uint64_t& deregister_after_ns = check.definition.deregister_after_ns;
   if (deregister_after_ns != 0)
@@ -156,7 +154,10 @@ Status ApplyCheckReport(Call& call, const std::string& status, const std::string
   const bool imported_ttl =
       // Consul does not reveal the TTL to an import.
       check != nullptr && check->definition_hidden && check->type == "ttl";
-  if (check == nullptr || (check->definition.ttl_ns == 0 && !check->run_by_agent && !imported_ttl)) {
+  // After a restore, an agent that reports to a TTL check may meet a monitored one. The error makes it register again.
+  const bool is_lost_heartbeat = check != nullptr && AgentTimeoutNs(*check) != 0 && status == kPassing;
+  if (check == nullptr || is_lost_heartbeat ||
+      (check->definition.ttl_ns == 0 && !check->run_by_agent && !imported_ttl)) {
     return Error("CheckID " + Quote(call.request.name) + " does not have associated TTL");
   }
   const bool ttl_is_fresh =
@@ -196,23 +197,15 @@ Status SetMaintenance(Call& call) {
   if (!request.Has("enable")) return BadRequest("Missing value for enable");
   const Result<bool> enable = ParseBoolValue(request["enable"]);
   if (!enable.ok()) return BadRequest("Invalid value for enable: " + Quote(request["enable"]));
-  Check check{call.node(), kNodeMaintenance, "Node Maintenance Mode"};
+  Check check = MaintenanceCheck(call.node(), "", request["reason"]);
   if (request.name.empty()) {
     if (!call.rights().CanChange(call.store(), check)) return Denied();
   } else {
     const Service* service = FindOnAgent<Service>(call, request.name);
     if (service == nullptr) return Status::NotFound("No service registered with ID " + Quote(request.name));
     RETURN_IF_ERROR(AuthorizeChange(call, *service));
-    check = {.node = service->node,
-             .id = kServiceMaintenance + service->id,
-             .name = "Service Maintenance Mode",
-             .service_id = service->id};
+    check = MaintenanceCheck(service->node, service->id, request["reason"]);
   }
-  check.type = "maintenance";
-  check.notes = request["reason"];
-  if (check.notes.empty())
-    check.notes = std::string("Maintenance mode is enabled for this ") + (request.name.empty() ? "node" : "service") +
-                  ", but no reason was provided. This is a default message.";
   return call.Write({Op(*enable ? Verb::kAdd : Verb::kDelete, check)}, Call::RespondEmpty);
 }
 
@@ -266,86 +259,32 @@ Status GetAgentService(Call& call) {
   const Service* service = FindOnAgent<Service>(call, call.request.name);
   if (service == nullptr) return Status::NotFound("unknown service ID: " + call.request.name);
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, service->name));
-  Output plain, out;
-  WriteAgentJson(plain, *service);
-  const std::string hash = HexBytes(Sha256::Of(plain.Take()).substr(0, 8));
+  const std::string hash = ContentHashOf(*service);
   if (call.request["hash"] == hash && call.WaitForChange({TopicOf(TopicKind::kService, service->name)})) return {};
   call.AddHeader("X-Consul-ContentHash", hash);
+  Output out;
   WriteAgentJson(out, *service, hash);
   return call.SendJson(out);
 }
 
-struct AggregatedHealth {
-  int code = 200;
-  std::string status = kPassing;
-};
-
-// HealthAggregator computes the overall health of each instance. It is fastest if the instances are ordered by node.
-class HealthAggregator {
- public:
-  AggregatedHealth Aggregate(const Instance& instance) {
-    if (maintenance_.Matches(instance)) return {503, "maintenance"};
-    if (critical_.Matches(instance)) return {503, kCritical};
-    return warning_.Matches(instance) ? AggregatedHealth{429, kWarning} : AggregatedHealth();
-  }
-
- private:
-  CheckMatcher maintenance_{
-      [](const Check* check) { return check->id == kNodeMaintenance || check->id.starts_with(kServiceMaintenance); }};
-  CheckMatcher critical_{[](const Check* check) {
-    return check->id != kSerfHealth && check->status != kPassing && check->status != kWarning;
-  }};
-  CheckMatcher warning_{[](const Check* check) { return check->id != kSerfHealth && check->status == kWarning; }};
-};
-
-void WriteHealth(Output& out, const Instance& instance, const AggregatedHealth& aggregated) {
-  constexpr std::string_view kNoDefinition =
-      R"({"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,)"
-      R"("Method":"","Body":"","TLSSkipVerify":false,"TCP":""})";
-  WriteAgentJson(out.Object().Text("AggregatedStatus", aggregated.status).Key("Service"), *instance.service);
-  out.Array("Checks");
-  instance.AnyCheck([&](const Check* check) {
-    if (check->id == kSerfHealth) return false;
-    Check untyped_check = *check;
-    untyped_check.type.clear();
-    WriteAgentJson(out, untyped_check, instance.service, kNoDefinition, EmptyTags::kNull);
-    return out.full();
-  });
-  out.End().End();
-}
-
-// Responds with the worst health among `instances` as the HTTP status, which load balancers read. `worst` is the result
-// if there are no instances.
-Status RespondWithHealth(Call& call, std::vector<Instance> instances, AggregatedHealth worst, bool as_array) {
-  HealthAggregator health;
-  for (const Instance& instance : instances) {
-    if (AggregatedHealth current = health.Aggregate(instance); worst.code == 404 || current.code > worst.code)
-      worst = std::move(current);
-  }
-  call.AddHeader("X-Consul-Reason", worst.status);
-  call.AddHeader("X-Content-Type-Options", "nosniff");
-  if (call.request.wants_text) return call.Send(worst.code, "text/plain", worst.status);
-  auto render = [instances = std::move(instances), as_array](Output& out) {
-    HealthAggregator aggregator;
-    if (as_array) out.Array();
-    for (auto current = instances.begin(); current != instances.end() && !out.full(); ++current)
-      WriteHealth(out, *current, aggregator.Aggregate(*current));
+Status RespondWithHealth(Call& call, ServiceHealth health) {
+  net::HttpResponse head = health.Summarize(call.request.wants_text);
+  for (const auto& [name, value] : head.headers) call.AddHeader(name.c_str(), value);
+  if (call.request.wants_text) return call.Send(head.status, head.content_type.c_str(), std::move(head.body));
+  auto render = [health = std::move(health)](Output& out) {
+    health.WriteDetails(out);
     return Status();
   };
-  return call.RenderJson(std::move(render), RenderQueue::kPlain, [code = worst.code](Call& resumed, Output& out) {
+  return call.RenderJson(std::move(render), RenderQueue::kPlain, [code = head.status](Call& resumed, Output& out) {
     return resumed.Send(code, kJsonType, out.Take());
   });
 }
 
 Status HealthById(Call& call) {
-  if (const Service* service = FindOnAgent<Service>(call, call.request.name)) {
-    RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, service->name));
-    return RespondWithHealth(call, {InstanceOf(call.store(), *service)}, {}, false);
-  }
-  const std::string reason = "ServiceId " + call.request.name + " not found";
-  call.AddHeader("X-Consul-Reason", reason);
-  if (call.request.wants_text) return call.SendJson(Output().Text({}, reason), 404);
-  return call.SendJson(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})", 404);
+  const Service* service = FindOnAgent<Service>(call, call.request.name);
+  if (service == nullptr) return RespondWithHealth(call, {call.request.name, /*by_name=*/false});
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kService, service->name));
+  return RespondWithHealth(call, {call.request.name, /*by_name=*/false, {InstanceOf(call.store(), *service)}});
 }
 
 Status HealthByName(Call& call) {
@@ -356,7 +295,7 @@ Status HealthByName(Call& call) {
     if (service.name != name) continue;
     instances.push_back(InstanceOf(call.store(), service, instances.empty() ? nullptr : &instances.back()));
   }
-  return RespondWithHealth(call, std::move(instances), {404, "ServiceName " + name + " Not Found"}, true);
+  return RespondWithHealth(call, {name, /*by_name=*/true, std::move(instances)});
 }
 
 // ---- /v1/internal/agent
@@ -441,7 +380,7 @@ Routes AgentRoutes() {
       {"GET", "/v1/agent/service/", GetAgentService, Route::kLocal},
       {"GET", "/v1/agent/health/service/id/", HealthById, Route::kLocal, "Bad request: Missing serviceID"},
       {"GET", "/v1/agent/health/service/name/", HealthByName, Route::kLocal, "Bad request: Missing service Name"},
-      {"GET", "/v1/internal/agent/records", GetRecordsOfNode},
+      {"GET", "/v1/internal/agent/records", GetRecordsOfNode, Route::kOwnNode},
       {"GET", "/v1/internal/agent/rights", GetOwnRights},
       {"PUT", "/v1/internal/agent/dns", AnswerForwardedDns, Route::kLocal | Route::kNoToken},
   };

@@ -6,11 +6,10 @@
 #include <cstddef>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "frontend/consul/options.h"
+#include "frontend/consul/routes/archive_testing.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -62,6 +61,8 @@ TEST_F(ConsulArchiveTest, DamagedOrIncompleteArchiveIsRefused) {
   const std::string intact = Gzip(sums + state + meta);
   EXPECT_TRUE(ReadArchive(intact));
   EXPECT_FALSE(ReadArchive(intact.substr(0, intact.size() - 1)));
+  EXPECT_TRUE(ReadArchive(intact, /*piece_bytes=*/1));
+  EXPECT_FALSE(ReadArchive(intact + "x", /*piece_bytes=*/1));
   EXPECT_FALSE(ReadArchive(""));
   const std::string altered = std::string(state).replace(600, 1, "x");
   for (const std::string& tar : {meta + state, state + sums, meta + sums, meta + altered + sums,
@@ -69,10 +70,8 @@ TEST_F(ConsulArchiveTest, DamagedOrIncompleteArchiveIsRefused) {
     EXPECT_FALSE(ReadArchive(Gzip(tar)));
 }
 
-TEST_F(ConsulArchiveTest, ArchiveThatUnpacksToMoreThanTheBodyLimitIsRefused) {
-  std::string tar = meta + state + sums;
-  tar.resize(kBodyBytesMax + (128 << 10));
-  EXPECT_FALSE(ReadArchive(Gzip(std::move(tar))));
+TEST_F(ConsulArchiveTest, ArchiveWithHugeMetadataIsRefused) {
+  EXPECT_FALSE(ReadArchive(WriteArchive({std::string(2 << 20, 'm'), "state"})));
 }
 
 }  // namespace

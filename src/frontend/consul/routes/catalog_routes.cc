@@ -288,7 +288,7 @@ Routes CatalogRoutes() {
   constexpr const char* kNode = "Missing node name";
   return {
       {"PUT", "/v1/catalog/register", RegisterInCatalog, Route::kBlindWrite},
-      {"PUT", "/v1/catalog/deregister", DeregisterFromCatalog, Route::kBlindWrite},
+      {"PUT", "/v1/catalog/deregister", DeregisterFromCatalog, Route::kOwnNode | Route::kBlindWrite},
       {"GET", "/v1/catalog/datacenters", ListDatacenters, Route::kLocal | Route::kNoToken},
       {"GET", "/v1/catalog/nodes", ListNodes, kList},
       {"GET", "/v1/catalog/services", ListServiceNames, kList},

@@ -4,7 +4,9 @@
 
 #include "base/quantities.h"
 #include "frontend/consul/call.h"
+#include "frontend/consul/routes/agent_responses.h"
 #include "frontend/consul/routes/coordinates.h"
+#include "frontend/consul/telemetry.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -30,6 +32,24 @@ Status ListPeers(Call& call) {
     if (member.voter) peers.push_back(AddressOf(member));
   }
   return call.SendJson(Output().List({}, peers));
+}
+
+bool IsHealthyServer(const Member& member) {
+  return member.alive && !member.staging;
+}
+
+struct AutopilotHealth {
+  bool healthy = false;
+  std::int64_t failure_tolerance = 0;
+};
+
+AutopilotHealth AutopilotHealthOf(const Call& call) {
+  if (!call.api.group().view().leader) return {};
+  const std::vector<Member> members = call.api.group().members();
+  const std::int64_t quorum = std::ranges::count(members, true, &Member::voter) / 2 + 1;
+  const std::int64_t live_voters =
+      std::ranges::count_if(members, [](const Member& peer) { return peer.voter && peer.alive; });
+  return {std::ranges::all_of(members, IsHealthyServer), std::max(live_voters, quorum) - quorum};
 }
 
 // ---- /v1/agent
@@ -83,6 +103,8 @@ void WriteStats(Output& out, const Call& call, const Member& self) {
       .Text("server", self.id ? "true" : "false")
       .End();
   out.Object("raft").Text("applied_index", index).Text("commit_index", index).Text("last_log_index", index);
+  const std::int64_t voters = std::ranges::count(call.api.group().members(), true, &Member::voter);
+  out.Text("num_peers", std::to_string(self.id && self.voter ? voters - 1 : 0));
   out.Text("state", is_leader ? "Leader" : "Follower").Text("term", std::to_string(view.term)).End().End();
 }
 
@@ -105,7 +127,9 @@ Status GetSelf(Call& call) {
   };
   out.Object();
   begin("Config").Bool("Server", member != members.end()).End();
-  begin("DebugConfig").Bool("ServerMode", member != members.end()).Bool("ACLsEnabled", options.acl.enabled);
+  begin("DebugConfig");
+  if (call.request.node.empty()) WritePorts(out, call.api.dns_addresses);  // An agent adds its own ports.
+  out.Bool("ServerMode", member != members.end()).Bool("ACLsEnabled", options.acl.enabled);
   out.Text("ACLDefaultPolicy", options.acl.default_allow ? "allow" : "deny")
       .Text("AdvertiseAddrLAN", node.address)
       .Bool("ConnectEnabled", false);
@@ -119,34 +143,17 @@ Status GetSelf(Call& call) {
   return call.SendJson(out.Map("Meta", node.meta, "{}"));
 }
 
-// Writes the name and the labels of a Prometheus series, such as `name{key="value"}`.
-void WriteSeries(Output& out, std::string_view series) {
-  const std::size_t brace = std::min(series.find('{'), series.size());
-  Pairs labels;
-  for (std::size_t at = brace + 1, equals = 0; (equals = series.find("=\"", at)) != series.npos; at += 2) {
-    std::string& value = labels.emplace_back(Pair{std::string(series.substr(at, equals - at)), {}}).value;
-    for (at = equals + 2; at + 1 < series.size() && series[at] != '"'; ++at) {
-      const bool escaped = series[at] == '\\';
-      if (escaped) ++at;
-      value += escaped && series[at] == 'n' ? '\n' : series[at];
-    }
-  }
-  out.Text("Name", series.substr(0, brace)).Map("Labels", labels, "{}");
-}
-
 Status GetMetrics(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kAgent, call.node()));
-  const std::string text = call.api.group().metrics();
-  if (call.request["format"] == "prometheus") return call.Send(200, "text/plain; version=0.0.4; charset=utf-8", text);
-  Output out;
-  out.Object().Text("Timestamp", FormatTime(call.api.group().clock.WallNs())).Array("Gauges");
-  for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != text.npos; at = end + 1) {
-    const std::size_t space = text.rfind(' ', end);
-    if (text[at] == '#') continue;
-    WriteSeries(out.Object(), std::string_view(text).substr(at, space - at));
-    out.Raw("Value", text.substr(space + 1, end - space - 1)).End();
-  }
-  return call.SendJson(out.End().Raw("Points", "[]").Raw("Counters", "[]").Raw("Samples", "[]"));
+  Telemetry& telemetry = call.api.telemetry();
+  const GroupClient::View view = call.api.group().view();
+  const AutopilotHealth health = AutopilotHealthOf(call);
+  telemetry.SetGauge("consul.autopilot.healthy", health.healthy ? 1 : 0);
+  telemetry.SetGauge("consul.autopilot.failure_tolerance", static_cast<double>(health.failure_tolerance));
+  telemetry.SetGauge("consul.server.isLeader", view.leader == view.self ? 1 : 0);
+  telemetry.SetGauge("consul.rpc.queries_blocking", static_cast<double>(call.api.blocked_count()));
+  net::HttpResponse response = telemetry.Respond(call.request, call.api.group().metrics());
+  return call.Send(200, response.content_type.c_str(), std::move(response.body));
 }
 
 // Only the default token has an effect, because members need no tokens to talk to each other. An agent that forwards
@@ -163,10 +170,7 @@ Status SetAgentToken(Call& call) {
   }
   if (kind == "dns")
     return call.request.node.empty() ? Unsupported("the token of DNS is in --dns token_file") : call.Send(200);
-  for (const std::string name :
-       {"agent", "agent_master", "agent_recovery", "replication", "config_file_service_registration"}) {
-    if (kind == name || kind == "acl_" + name + "_token") return call.Send(200);
-  }
+  if (IsAgentTokenKind(kind)) return call.Send(200);
   return Status::NotFound("Token " + Quote(kind) + " is unknown");
 }
 
@@ -235,25 +239,40 @@ Status RemovePeer(Call& call) {
 
 Status GetAutopilotHealth(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
-  const std::vector<Member> members = call.api.group().members();
-  const bool healthy = std::ranges::all_of(members, &Member::alive);
-  const std::int64_t quorum = std::ranges::count(members, true, &Member::voter) / 2 + 1;
-  const std::int64_t live_voters =
-      std::ranges::count_if(members, [](const Member& peer) { return peer.voter && peer.alive; });
+  const auto [healthy, failure_tolerance] = AutopilotHealthOf(call);
   Output out;
-  out.Object()
-      .Bool("Healthy", healthy)
-      .Signed("FailureTolerance", std::max(live_voters, quorum) - quorum)
-      .Array("Servers");
-  for (const Member& member : members) {
+  out.Object().Bool("Healthy", healthy).Signed("FailureTolerance", failure_tolerance).Array("Servers");
+  for (const Member& member : call.api.group().members()) {
     out.Object().Text("ID", NodeIdOf(member.name)).Text("Name", member.name).Text("Address", AddressOf(member));
     out.Text("SerfStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);
     out.Bool("Leader", member.id == call.api.group().view().leader)
-        .Bool("Healthy", member.alive)
+        .Bool("Healthy", IsHealthyServer(member))
         .Bool("Voter", member.voter)
         .End();
   }
   return call.SendJson(out, healthy ? 200 : 429);
+}
+
+Status GetAutopilotState(Call& call) {
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
+  const auto [healthy, failure_tolerance] = AutopilotHealthOf(call);
+  std::string leader;
+  Strings voters;
+  Output out;
+  out.Object().Bool("Healthy", healthy).Signed("FailureTolerance", failure_tolerance).Object("Servers");
+  for (const Member& member : call.api.group().members()) {
+    const std::string id = NodeIdOf(member.name);
+    const Node* node = call.store().Find<Node>(Lower(member.name));
+    if (member.id == call.api.group().view().leader) leader = id;
+    if (member.voter) voters.push_back(id);
+    const char* suffrage = member.voter ? "voter" : "non-voter";
+    out.Key(id).Object().Text("ID", id).Text("Name", member.name).Text("Address", AddressOf(member));
+    out.Text("NodeStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);
+    out.Bool("Healthy", IsHealthyServer(member)).Text("Status", id == leader ? "leader" : suffrage);
+    out.Map("Meta", node == nullptr ? Pairs() : node->meta, "{}");
+    out.Text("NodeType", member.voter || member.staging ? "voter" : "read-replica").End();
+  }
+  return call.SendJson(out.End().Text("Leader", leader).List("Voters", voters));
 }
 
 // Describes Quorate's fixed behavior in autopilot's terms: a member may vote once it has caught up.
@@ -284,6 +303,7 @@ Routes ClusterRoutes() {
       {"GET", "/v1/agent/self", GetSelf, Route::kLocal},
       {"GET", "/v1/agent/members", ListMembers, Route::kLocal},
       {"GET", "/v1/agent/metrics", GetMetrics, Route::kLocal},
+      {"GET", "/v1/agent/version", [](Call& call) { return call.SendJson(VersionJson()); }, kPublic},
       {"PUT", "/v1/agent/token/", SetAgentToken, Route::kNeedsAcls},
       {"PUT", "/v1/agent/reload", Reload, Route::kLocal},
       {"PUT", "/v1/agent/join/", Join},
@@ -291,6 +311,7 @@ Routes ClusterRoutes() {
       {"GET", "/v1/operator/raft/configuration", GetRaftConfiguration},
       {"DELETE", "/v1/operator/raft/peer", RemovePeer},
       {"GET", "/v1/operator/autopilot/health", GetAutopilotHealth},
+      {"GET", "/v1/operator/autopilot/state", GetAutopilotState},
       {"GET", "/v1/operator/autopilot/configuration", GetAutopilotConfiguration},
   };
   for (const char* path : {"/v1/agent/connect/", "/v1/connect/", "/v1/config", "/v1/config/", "/v1/discovery-chain/",

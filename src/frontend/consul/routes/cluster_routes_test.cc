@@ -31,22 +31,6 @@ TEST(ConsulClusterRoutesTest, ForceLeaveRemovesOnlyAFailedAgentAndNeedsOperatorW
   EXPECT_EQ(FieldOfEachItem(server.RoundTrip("GET agent/members"), "Name"), Strings{"passing"});
 }
 
-TEST(ConsulClusterRoutesTest, MetricsInJsonHaveOneGaugePerSampleAndNoComments) {
-  TestApi server;
-  server.api.group().metrics = [] { return std::string("# TYPE a gauge\na 1\nb 2.5\n"); };
-  const net::HttpResponse response = server.RoundTrip("GET agent/metrics");
-  EXPECT_EQ(Input(response.body)["Gauges"].raw(),
-            R"([{"Name":"a","Labels":{},"Value":1},{"Name":"b","Labels":{},"Value":2.5}])");
-}
-
-TEST(ConsulClusterRoutesTest, MetricsInJsonHaveTheirLabelsApartFromTheName) {
-  TestApi server;
-  server.api.group().metrics = [] { return std::string(R"(a{x="",y="b=\"c, d\"\\\n}"} 1)") + "\n"; };
-  const net::HttpResponse response = server.RoundTrip("GET agent/metrics");
-  const std::string expected = R"([{"Name":"a","Labels":{"x":"","y":"b=\"c, d\"\\\n}"},"Value":1}])";
-  EXPECT_EQ(Input(response.body)["Gauges"].raw(), expected);
-}
-
 // The local member n1 leads. The voter n3 is down, n4 is a learner, and the node "host" runs an agent.
 class ConsulClusterApiTest : public ConsulCatalogFixture {
  protected:
@@ -139,7 +123,7 @@ TEST(ConsulClusterRoutesTest, SelfAndAutopilotReportTheConfiguredSettings) {
 TEST_F(ConsulClusterApiTest, ReadsAndWritesNeedTheMatchingAgentOrOperatorRight) {
   members[2].alive = true;
   for (const char* target : {"agent/self", "agent/metrics", "operator/raft/configuration", "operator/autopilot/health",
-                             "operator/autopilot/configuration"}) {
+                             "operator/autopilot/configuration", "operator/autopilot/state"}) {
     const bool of_agent = target[0] == 'a';
     UseRules("agent n1 {policy=read}");
     EXPECT_EQ(Get(target).status, of_agent ? 200 : 403) << target;
@@ -157,9 +141,10 @@ TEST_F(ConsulClusterApiTest, ReadsAndWritesNeedTheMatchingAgentOrOperatorRight) 
 
 TEST_F(ConsulClusterApiTest, MetricsAreServedAsPrometheusTextOrAsJson) {
   server.api.group().metrics = [] { return std::string("a{node=\"n1\"} 1\n"); };
-  Expect({{"GET agent/metrics?format=prometheus", "", "200 a{node=\"n1\"} 1\n"},
+  Expect({{"GET agent/metrics?format=prometheus", "", "200 a{node=\"n1\"} 1\n...\nconsul_autopilot_healthy 0\n..."},
           {"GET agent/metrics", "",
-           R"(200 {"Timestamp":"...","Gauges":[{"Name":"a","Labels":{"node":"n1"},"Value":1}],)"
+           R"(200 {"Timestamp":"...","Gauges":[{"Name":"a","Labels":{"node":"n1"},"Value":1},...)"
+           R"({"Name":"consul.server.isLeader","Labels":{},"Value":1}],)"
            R"("Points":[],"Counters":[],"Samples":[]})"}});
 }
 
@@ -215,6 +200,9 @@ TEST_F(ConsulClusterApiTest, FailureToleranceIsTheNumberOfLiveVotersBeyondTheQuo
   Expect({{line, "", R"(429 {"Healthy":false,"FailureTolerance":0,...)"}});
   members[1].alive = members[2].alive = true;
   Expect({{line, "", R"(200 {"Healthy":true,"FailureTolerance":1,...)"}});
+  members[3].staging = true;
+  Expect({{line, "", R"(429 {"Healthy":false,"FailureTolerance":1,...)"}});
+  members[3].staging = false;
   members[3].voter = true;
   Expect({{line, "", R"(200 {"Healthy":true,"FailureTolerance":1,...)"}});
 }

@@ -4,6 +4,7 @@
 // a background thread), the claims, and the binding rules. Only a login that passes all of them writes to the log.
 #include <algorithm>
 
+#include "base/text.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/routes/acl_routes.h"
 #include "frontend/consul/routes/bindings.h"
@@ -68,7 +69,7 @@ Status Login(Call& call) {
   RETURN_IF_ERROR(call.CheckBodySize(kLoginBytesMax, nullptr));
   Input in(call.request.body);
   const std::string method_name = in["AuthMethod"].Text();
-  std::string jwt = in["BearerToken"].Text();
+  std::string jwt(Trim(in["BearerToken"].Text()));  // A token from a file may end with a newline.
   const Pairs meta = in["Meta"].Map();
   if (in["Meta"].raw().size() > kLoginMetaBytesMax) in.root().Fail("Meta has more than 4 KiB");
   RETURN_IF_ERROR(in.status("Bad request: Failed to decode request body: "));

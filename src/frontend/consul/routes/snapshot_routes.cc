@@ -1,5 +1,15 @@
 // Handlers that export and import the whole Consul state: /v1/snapshot, and the route that `quorate import consul`
 // uses. Both encode the state as a list of import operations.
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "base/codec.h"
+#include "coord/rows.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/routes/archive.h"
@@ -8,51 +18,82 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::string_view kStateMagic = "quorate consul state\n";
-// A restore must fit in one request and one command.
-constexpr std::uint64_t kStateBytesMax = kBodyBytesMax - (64 << 10);
+constexpr std::size_t kExportPieceBytes = 128 << 10, kStagedPartBytes = 1 << 20;
 
-// A type-erased pointer to a record.
-struct Exportable {
-  const void* record;
-  PackedRecord (*pack)(const void* record);
+// StateExport sends the state as it was when the request started. Its bytes are those of EncodeOperations.
+class StateExport final : public Call::Transfer {
+ public:
+  StateExport(Call& call, bool as_archive)
+      : pin_(call.store().Pin()), view_(call.api.group().view()), measuring_(as_archive) {
+#define QUORATE_COLLECT(Record) Collect<Record>(call.store());
+    QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_COLLECT)
+#undef QUORATE_COLLECT
+    call.AddIndexHeaders(view_.index);
+    call.BeginResponse(as_archive ? "application/x-gzip" : "application/octet-stream");
+  }
+
+  Status Step(Call& call) override {
+    std::string piece = EncodeNextPiece();
+    const bool is_last = next_ == records_.size();
+    if (!measuring_) return call.SendPiece(archive_ ? archive_->Add(piece) : std::move(piece), is_last);
+    state_bytes_ += piece.size();
+    if (!is_last) return call.ContinueTransfer();
+    measuring_ = false;
+    next_ = 0;
+    Output meta;
+    meta.Object().Number("Version", 1).Text("ID", "quorate-" + std::to_string(view_.index));
+    meta.Number("Index", view_.index).Number("Term", view_.term).Number("Size", state_bytes_);
+    return call.SendPiece(archive_.emplace(meta.Take(), state_bytes_).Add(kStateMagic), /*is_last=*/false);
+  }
+
+ private:
+  // A type-erased pointer to a record.
+  struct Exportable {
+    const void* record;
+    PackedRecord (*pack)(const void* record);
+  };
+
+  template <class Record>
+  void Collect(const Store& store) {
+    for (const Record& record : store.All<Record>()) {
+      if constexpr (std::is_same_v<Record, Note>) {
+        if (record.id.starts_with(kStagedNotePrefix)) continue;
+      }
+      records_.push_back({&record, [](const void* item) { return Pack(*static_cast<const Record*>(item)); }});
+    }
+  }
+
+  std::string EncodeNextPiece() {
+    Writer out;
+    if (next_ == 0) {
+      out.Put8(coord::kFieldsRowVersion);
+      out.PutVarint(records_.size());
+    }
+    for (; next_ < records_.size() && out.str().size() < kExportPieceBytes; ++next_) {
+      const PackedRecord packed = records_[next_].pack(records_[next_].record);
+      out.Put8(static_cast<std::uint8_t>(Verb::kImport));
+      out.Put8(static_cast<std::uint8_t>(packed.kind));
+      out.PutBytes(packed.bytes);
+    }
+    return std::move(out).Take();
+  }
+
+  const std::shared_ptr<const void> pin_;
+  const GroupClient::View view_;
+  std::vector<Exportable> records_;
+  std::size_t next_ = 0;
+  bool measuring_;  // An archive starts with the size of the state, which takes a pass of its own.
+  std::uint64_t state_bytes_ = kStateMagic.size();
+  std::optional<ArchiveWriter> archive_;
 };
 
-template <class Record>
-void Collect(const Store& store, std::vector<Exportable>* records) {
-  for (const Record& record : store.All<Record>())
-    records->push_back({&record, [](const void* item) { return Pack(*static_cast<const Record*>(item)); }});
-}
-
-// Exports the state, transforms the bytes with `encode`, and sends the result. The export stops shortly after it
-// exceeds `max_bytes`. `encode` must follow the rules for a Renderer.
-Status SendExport(Call& call, std::uint64_t max_bytes, const char* type, std::function<Status(std::string*)> encode) {
-  constexpr std::uint64_t kWorkPerByte = 16;  // Includes the work of `encode`.
-  std::vector<Exportable> records;
-#define QUORATE_COLLECT(Record) Collect<Record>(call.store(), &records);
-  QUORATE_CONSUL_CLIENT_RECORDS(QUORATE_COLLECT)
-#undef QUORATE_COLLECT
-  const auto body = std::make_shared<std::string>();
-  auto render = [records = std::move(records), max_bytes, encode = std::move(encode), body](Output& out) {
-    Operations operations;
-    std::uint64_t bytes = 0;
-    for (auto item = records.begin(); item != records.end() && bytes <= max_bytes; ++item) {
-      operations.push_back({Verb::kImport, item->pack(item->record)});
-      bytes += operations.back().record.bytes.size();
-      if (!out.ChargeWork(kWorkPerByte * operations.back().record.bytes.size())) return Status();
-    }
-    *body = EncodeOperations(operations).operations;
-    return encode(body.get());
-  };
-  auto respond = [type, body, index = call.api.group().view().index](Call& resumed, Output&) {
-    resumed.AddIndexHeaders(index);
-    return resumed.Send(200, type, std::move(*body));
-  };
-  return call.Render(std::move(render), RenderQueue::kPlain, std::move(respond));
+Status UnreadableOperations() {
+  return BadRequest("quorate: these are no operations, or those of a newer version");
 }
 
 Result<Operations> DecodeImport(std::string bytes) {
   std::optional<Operations> operations = DecodeOperations({std::move(bytes)});
-  if (!operations) return BadRequest("quorate: these are no operations, or those of a newer version");
+  if (!operations) return UnreadableOperations();
   for (const auto& [verb, record] : *operations) {
     if (verb != Verb::kImport && verb != Verb::kErase && verb != Verb::kRaiseIndex && verb != Verb::kClear &&
         verb != Verb::kRenew)
@@ -67,44 +108,132 @@ Status RegisterBuiltinsAndRespond(Call& call, const Outcome&) {
   return {};
 }
 
+// SnapshotRestore replicates a snapshot in parts while it arrives, and replaces the state once the whole file is
+// verified (coord/consul/transaction_restore.cc).
+class SnapshotRestore final : public Call::Transfer {
+ public:
+  explicit SnapshotRestore(GroupClient& group)
+      : group_(group), id_(NewUuid(group.random)), can_stage_(group.feed.feature_level() >= kStagedRestoreLevel) {}
+  ~SnapshotRestore() override {
+    if (staged_parts_ == 0) return;
+    group_.After(0, [&group = group_, id = id_] {
+      group.Write(EncodeOperations({Op(Verb::kDiscard, Note{id})}), {}, kRetries, [](const Result<Outcome>&) {});
+    });
+  }
+
+  Status Step(Call& call) override {
+    ASSIGN_OR_RETURN(const bool part_is_full, DecodeRecords());
+    if (part_is_full) return StagePart(call);
+    if (archive_.verified()) return Commit(call);
+    if (archive_.needs_input()) return call.ReadPiece([this](std::string piece) { archive_.Feed(std::move(piece)); });
+    ASSIGN_OR_RETURN(const std::string state, archive_.Read());
+    undecoded_ += state;
+    return call.ContinueTransfer();
+  }
+
+  // Applying a large restore can outlast its proposal and the leader. The commit may be proposed again, because it
+  // consumes the parts and so succeeds only once. It leaves a note that shows its success.
+  bool ShouldRetry(const Status& error) override {
+    if (!commit_is_repeatable_ || commit_retries_left_ == 0) return false;
+    --commit_retries_left_;
+    return HasTakenEffect() || error.message() == kNoLeaderMessage || error.message() == kLeaderLostMessage;
+  }
+
+ private:
+  static constexpr int kRetries = 2;
+
+  // Moves whole records from undecoded_ to part_. Returns true if the next one does not fit.
+  Result<bool> DecodeRecords() {
+    if (undecoded_.size() > kBodyBytesMax + kStagedPartBytes) return UnreadableOperations();
+    Reader in(undecoded_);
+    if (!records_left_) {
+      if (!kStateMagic.starts_with(in.rest().substr(0, kStateMagic.size())))
+        return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
+      in.GetRaw(kStateMagic.size());
+      const std::uint8_t version = in.Get8();
+      const std::uint64_t count = in.GetVarint();
+      if (!in.ok()) return false;
+      if (version != coord::kFieldsRowVersion) return UnreadableOperations();
+      records_left_ = count;
+    }
+    for (;; --*records_left_) {
+      const std::size_t decoded_bytes = undecoded_.size() - in.rest().size();
+      const auto verb = static_cast<Verb>(in.Get8());
+      const auto kind = static_cast<RecordKind>(in.Get8());
+      const std::string_view bytes = in.GetBytes();
+      const bool fits = part_.empty() || part_bytes_ + bytes.size() <= (can_stage_ ? kStagedPartBytes : kBodyBytesMax);
+      if (!in.ok() || !fits) {
+        undecoded_.erase(0, decoded_bytes);
+        return in.ok();
+      }
+      if (verb != Verb::kImport || bytes.empty() || *records_left_ == 0) return UnreadableOperations();
+      part_bytes_ += bytes.size();
+      part_.push_back({verb, {kind, std::string(bytes)}});
+      if (std::optional<Entry> entry = Unpack<Entry>(part_.back().record)) {
+        entry->modify_index = 0;
+        part_.back().record = Pack(*entry);
+      }
+    }
+  }
+
+  Status StagePart(Call& call) {
+    if (!can_stage_)
+      return Status::OutOfRange(
+          "quorate: a restore of over 16 MiB needs the cluster's upgrade to be complete: see `quorate upgrade`");
+    const Note part{id_, EncodeOperations(std::exchange(part_, {})).operations, staged_parts_};
+    ++staged_parts_;
+    part_bytes_ = 0;
+    group_.Write(EncodeOperations({Op(Verb::kStage, part)}), {}, kRetries,
+                 [resume = call.BindCallback(&Call::ContinueTransfer)](const Result<Outcome>& staged) {
+                   resume(staged.status());
+                 });
+    return {};
+  }
+
+  // Restored keys get a new modify index, and kRaiseIndex raises all other indexes. No index decreases, and all
+  // blocking queries wake up.
+  Status Commit(Call& call) {
+    if (records_left_ != 0 || !undecoded_.empty()) return UnreadableOperations();
+    if (HasTakenEffect()) return RegisterBuiltinsAndRespond(call, {});
+    Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive_.meta())["Index"].Unsigned() + 1})};
+    if (staged_parts_ == 0) {
+      operations.push_back(Op(Verb::kClear, TopicMark()));
+    } else {
+      operations.push_back(Op(Verb::kRestore, Note{id_, "", staged_parts_}));
+      operations.push_back(Op(Verb::kImport, Note{kStagedNotePrefix + id_}));
+    }
+    operations.insert(operations.end(), part_.begin(), part_.end());
+    commit_is_repeatable_ = staged_parts_ != 0;
+    return call.Write(operations, RegisterBuiltinsAndRespond);
+  }
+
+  bool HasTakenEffect() const { return group_.store().Find<Note>(kStagedNotePrefix + id_) != nullptr; }
+
+  GroupClient& group_;
+  const std::string id_;
+  const bool can_stage_;
+  ArchiveReader archive_;
+  std::string undecoded_;
+  std::optional<std::uint64_t> records_left_;  // Unset until the start of the state has been decoded.
+  Operations part_;
+  std::uint64_t part_bytes_ = 0, staged_parts_ = 0;
+  bool commit_is_repeatable_ = false;
+  int commit_retries_left_ = 60;
+};
+
 Status SaveSnapshot(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
-  return SendExport(call, kStateBytesMax, "application/x-gzip", [view = call.api.group().view()](std::string* state) {
-    state->insert(0, kStateMagic);
-    if (state->size() > kStateBytesMax)
-      return Error("quorate: over 16 MiB cannot be restored through this port: use `quorate snapshot save`");
-    Output meta;
-    meta.Object().Number("Version", 1).Text("ID", "quorate-" + std::to_string(view.index));
-    meta.Number("Index", view.index).Number("Term", view.term).Number("Size", state->size());
-    *state = WriteArchive({meta.Take(), std::move(*state)});
-    return Status();
-  });
+  return call.StartTransfer(std::make_unique<StateExport>(call, /*as_archive=*/true));
 }
 
-// Restored keys get a new modify index, and kRaiseIndex raises all other indexes. No index decreases, and all blocking
-// queries wake up.
 Status RestoreSnapshot(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
-  const std::optional<Archive> archive = ReadArchive(call.request.body);
-  if (!archive) return Error("failed to decompress snapshot: it is damaged, or has more than 16 MiB");
-  if (!archive->state.starts_with(kStateMagic))
-    return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
-  ASSIGN_OR_RETURN(Operations records, DecodeImport(archive->state.substr(kStateMagic.size())));
-  Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive->meta)["Index"].Unsigned() + 1}),
-                        Op(Verb::kClear, TopicMark())};
-  for (Operation& item : records) {
-    if (std::optional<Entry> entry = Unpack<Entry>(item.record)) {
-      entry->modify_index = 0;
-      item.record = Pack(*entry);
-    }
-    operations.push_back(std::move(item));
-  }
-  return call.Write(operations, RegisterBuiltinsAndRespond);
+  return call.StartTransfer(std::make_unique<SnapshotRestore>(call.api.group()));
 }
 
 Status ExportState(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
-  return SendExport(call, UINT64_MAX, "application/octet-stream", [](std::string*) { return Status(); });
+  return call.StartTransfer(std::make_unique<StateExport>(call, /*as_archive=*/false));
 }
 
 Status ImportState(Call& call) {

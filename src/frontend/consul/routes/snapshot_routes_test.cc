@@ -1,9 +1,10 @@
 #include <gtest/gtest.h>
 
+#include <cstdint>
 #include <string>
 
 #include "frontend/consul/responses_testing.h"
-#include "frontend/consul/routes/archive.h"
+#include "frontend/consul/routes/archive_testing.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -39,19 +40,48 @@ TEST(ConsulSnapshotTest, DamagedOrForeignSnapshotIsRefused) {
        {"PUT snapshot", WriteArchive({"{}", "quorate consul state\nx"}), "400 quorate: these are no operations..."}});
 }
 
-TEST(ConsulSnapshotTest, StateThatIsTooLargeToRestoreIsNotSaved) {
-  TestApi server;
-  server.Apply({Op(Verb::kSet, Entry{"a", std::string(kBodyBytesMax - (64 << 10), 'v')})});
-  EXPECT_EQ(server.RoundTrip("GET snapshot").status, 500);
+TEST(ConsulSnapshotTest, SnapshotAboveOneCommandIsRestoredOnlyAfterTheUpgrade) {
+  TestApi source;
+  for (const std::string& key : Numbered(17, "k#"))
+    source.Apply({Op(Verb::kSet, Entry{key, std::string(1 << 20, 'v')})});
+  const std::string file = source.RoundTrip("GET snapshot").body;
+  TestApi older(kStagedRestoreLevel - 1), newer;
+  EXPECT_EQ(older.RoundTrip("PUT snapshot", file).status, 413);
+  EXPECT_EQ(newer.RoundTrip("PUT snapshot", file).status, 200);
+  EXPECT_EQ(older.store().count<Entry>(), 0U);
+  EXPECT_EQ(newer.store().count<Entry>(), 17U);
+  source.Apply({Op(Verb::kDeleteTree, Entry{"k1"})});
+  EXPECT_EQ(older.RoundTrip("PUT snapshot", source.RoundTrip("GET snapshot").body).status, 200);
+  EXPECT_EQ(older.store().count<Entry>(), 9U);
 }
 
-TEST(ConsulSnapshotTest, LargeExportIsBuiltInTheBackgroundAndCanBeImported) {
+TEST(ConsulSnapshotTest, StagedPartsAreNotSavedAndARestoreThatLostOneChangesNothing) {
+  TestApi server;
+  const auto stage = [&server](const std::string& id, std::uint64_t number) {
+    server.Apply({Op(Verb::kStage, Note{id, EncodeOperations({Op(Verb::kImport, Entry{id})}).operations, number})});
+  };
+  const std::string before = server.RoundTrip("GET snapshot").body;
+  stage("slow", 0);
+  stage("fast", 0);
+  EXPECT_EQ(server.RoundTrip("GET snapshot").body, before);
+  EXPECT_TRUE(server.Apply({Op(Verb::kRestore, Note{"fast", "", 1})}).failures.empty());
+  stage("slow", 1);
+  EXPECT_FALSE(server.Apply({Op(Verb::kRestore, Note{"slow", "", 2})}).failures.empty());
+  EXPECT_NE(server.store().Find<Entry>("fast"), nullptr);
+  EXPECT_EQ(server.store().Find<Entry>("slow"), nullptr);
+}
+
+TEST(ConsulSnapshotTest, LargeExportWaitsForItsClientIgnoresLaterWritesAndCanBeImported) {
   TestApi source, target;
   source.Apply({Op(Verb::kSet, Entry{"a", std::string(600 << 10, 'v')}), Op(Verb::kSet, Entry{"b"})});
   TestExchange exported;
+  exported.has_capacity = false;
   source.Open(&exported, "GET quorate/import");
   source.member.executor.RunDue();
-  EXPECT_EQ(source.background.size(), 1U);
+  EXPECT_FALSE(exported.result);
+  source.Apply({Op(Verb::kDelete, Entry{"b"}), Op(Verb::kSet, Entry{"c"})});
+  exported.has_capacity = true;
+  exported.handler->OnWritable();
   source.RunUntilIdle();
   ExpectResponses(target, {{"PUT kv/old", "", "200 true"},
                            {"PUT quorate/import", exported.result.value().body, "200 "},

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "monitor/metrics/exposition.h"
 
@@ -42,7 +43,9 @@ std::uint64_t SavedOutageNs(const coord::consul::Store& store, const std::string
 // Returns the serfHealth check of `node` if an agent keeps it alive, or else null.
 const Check* SerfCheckOfAgent(const coord::consul::Store& store, const Node& node) {
   const Check* check = store.Find<Check>(NodeScopedKey(node.name, kSerfHealth));
-  if (check == nullptr || !check->run_by_agent || check->definition.ttl_ns == 0) return nullptr;
+  if (check == nullptr || !check->run_by_agent ||
+      (check->definition.ttl_ns == 0 && frontend::consul::AgentTimeoutNs(*check) == 0))
+    return nullptr;
   const bool is_member =
       store.Find<coord::consul::Service>(NodeScopedKey(node.name, frontend::consul::kConsulService)) != nullptr;
   return is_member ? nullptr : check;

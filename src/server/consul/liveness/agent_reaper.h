@@ -1,6 +1,6 @@
 // AgentReaper deregisters the node of an agent whose serfHealth check has been critical for reconnect_timeout. Only an
-// agent registers that check with a TTL, so external nodes and the nodes of members are never reaped. It runs on the
-// main thread of every member that serves Consul's API for a group.
+// agent registers that check with a timeout, so external nodes and the nodes of members are never reaped. It runs on
+// the main thread of every member that serves Consul's API for a group.
 //
 // Each member counts, in ticks, for how long it has seen a check critical with the same modify index. A new leader
 // therefore continues where the old one stopped. The leader also saves its count in a Note after each hundredth of the

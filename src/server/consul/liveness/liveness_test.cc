@@ -1,9 +1,11 @@
-// Tests the timing rules of MemberMonitor and AgentReaper in simulated time. The local member is n1.
+// Tests the timing rules of MemberMonitor, AgentMonitor and AgentReaper in simulated time. The local member is n1.
 #include <gtest/gtest.h>
 
 #include <optional>
 
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/api_testing.h"
+#include "server/consul/liveness/agent_monitor.h"
 #include "server/consul/liveness/agent_reaper.h"
 #include "server/consul/liveness/member_monitor.h"
 
@@ -203,6 +205,73 @@ TEST_F(LivenessTest, LeaderChangesAndRestartsNeitherHastenNorPreventReaping) {
   EXPECT_TRUE(HasNode("host"));
   Pass(200);
   EXPECT_FALSE(HasNode("host"));
+}
+
+TEST_F(LivenessTest, EveryInstanceOfAConsulServerFailsWithIt) {
+  options_.lan_port = 8301;
+  Apply({Op(Verb::kSet, state::Service{.node = "n3", .id = "web", .name = "web", .address = "192.0.2.9"})});
+  peers_[2].connected = false;
+  Pass(16);
+  EXPECT_TRUE(WebFails());
+}
+
+class AgentMonitorTest : public LivenessTest {
+ protected:
+  AgentMonitorTest() {
+    Apply({Op(Verb::kSet, state::Node{"Host"}),
+           Op(Verb::kSet, frontend::consul::MakeMonitoredCheck({"Host"}, "secret", 10 * kSecond))});
+  }
+  bool HostFails() const {
+    return fixture_.store().Find<state::Check>(state::NodeScopedKey("host", state::kSerfHealth))->status ==
+           state::kCritical;
+  }
+
+  std::vector<std::pair<state::Strings, AgentMonitor::Done>> sent_;
+  AgentMonitor agents_{frontend::consul::ApiContext(fixture_.api.group()),
+                       [this](ReplicaId, const state::Strings& keys, const AgentMonitor::Done& done) {
+                         sent_.emplace_back(keys, done);
+                       }};
+};
+
+TEST_F(AgentMonitorTest, HeartbeatsWriteNothingAndSilentAgentFailsAndIsReaped) {
+  Pass(1);
+  const LogIndex applied = fixture_.member.machine->applied();
+  for (int round = 0; round < 5; ++round) {
+    EXPECT_TRUE(agents_.Receive({"host", "unknown"}));
+    Pass(9);
+  }
+  EXPECT_EQ(fixture_.member.machine->applied(), applied);
+  Apply({Op(Verb::kSet, state::Check{"n3", "unrelated"})});
+  Pass(2);
+  EXPECT_TRUE(HostFails());
+  Pass(kReapSeconds + 40);
+  EXPECT_FALSE(HasNode("host"));
+}
+
+TEST_F(AgentMonitorTest, EachElectionGivesTheAgentsTheirWholeTimeout) {
+  Pass(9);
+  Elect(1);
+  Pass(9);
+  Elect(2);
+  Pass(100);
+  Elect(1);
+  Pass(9);
+  EXPECT_FALSE(HostFails());
+  Pass(2);
+  EXPECT_TRUE(HostFails());
+}
+
+TEST_F(AgentMonitorTest, FollowerBatchesHeartbeatsAndReportsTheLeadersReply) {
+  Elect(2);
+  EXPECT_FALSE(agents_.Receive({"host"}));
+  std::string results;
+  for (const char* key : {"a", "b", "c"}) agents_.Deliver(key, [&results](bool ok) { results += ok ? '+' : '-'; });
+  Pass(1);
+  ASSERT_EQ(sent_.size(), 2U);
+  EXPECT_EQ(sent_[1].first, (state::Strings{"b", "c"}));
+  sent_[0].second(false);
+  sent_[1].second(true);
+  EXPECT_EQ(results, "-++");
 }
 
 }  // namespace

@@ -137,7 +137,7 @@ std::size_t MemberMonitor::RetireRemovedMembers(coord::consul::Operations* opera
     const bool end_sessions = options_.end_sessions_of_dead_members;
     if (!end_sessions && removed.second < options_.member_timeout_ns) return false;
     coord::consul::Operations changes;
-    const std::size_t ended = RetireMemberNode(group_.store(), removed.first, end_sessions, &changes);
+    const std::size_t ended = RetireMemberNode(group_.store(), removed.first, options_, &changes);
     if (led_ns_ > 0) {
       sessions += ended;
       operations->insert(operations->end(), changes.begin(), changes.end());
@@ -160,7 +160,7 @@ void MemberMonitor::Reconcile(const std::vector<Peer>& peers) {
     if (contact.heard_now && (led_ns_ > 0 || peer.id == self)) {
       RestoreMemberNode(group_.store(), peer.name, &operations);
     } else if (contact.failed && may_fail_peers) {
-      sessions += FailMemberNode(group_.store(), peer.name, options_.end_sessions_of_dead_members, &operations);
+      sessions += FailMemberNode(group_.store(), peer.name, options_, &operations);
     }
     if (operations.size() == count_before) continue;
     events.push_back("member " + peer.name +

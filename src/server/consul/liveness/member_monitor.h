@@ -10,6 +10,8 @@
 // check becomes critical too, unless it would fail an instance with another address. The leader undoes the checks when
 // it hears the peer again. So does the peer itself, in case the leader runs an older version.
 //
+// A member that runs as `consul agent -server` owns its node, so all instances there fail, whatever their addresses.
+//
 // A member keeps a Note in the store while it runs, and deletes it when it stops cleanly. The timeout is member_timeout
 // if the note exists, and stopped_member_timeout otherwise.
 //

@@ -67,8 +67,8 @@ void SetSerfStatus(const Check& check, bool alive, BoundedBatch* batch) {
 
 }  // namespace
 
-std::size_t FailMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
-                           coord::consul::Operations* operations) {
+std::size_t FailMemberNode(const coord::consul::Store& store, const std::string& member,
+                           const frontend::consul::Options& options, coord::consul::Operations* operations) {
   const Check* serf_check = SerfCheckOfMember(store, member);
   if (serf_check == nullptr) return 0;
   const Node& node = *store.Find<Node>(coord::consul::Lower(member));
@@ -83,11 +83,11 @@ std::size_t FailMemberNode(const coord::consul::Store& store, const std::string&
                       "",
                       "The member on this host does not answer",
                       service.id};
-    const bool on_host = DependsOnHost(store, service, node);
+    const bool on_host = options.is_consul_server() || DependsOnHost(store, service, node);
     has_other_hosts = has_other_hosts || !on_host;
     if (on_host == (store.Find<Check>(KeyOf(check)) == nullptr)) batch.Add(on_host ? Verb::kSet : Verb::kDelete, check);
   }
-  if (!end_sessions) return 0;
+  if (!options.end_sessions_of_dead_members) return 0;
   std::size_t sessions = 0;
   for (const auto& session : store.Lookup<coord::consul::Session>(By::kCheck, KeyOf(*serf_check))) {
     if (!batch.Add(Verb::kDelete, coord::consul::Session{session.id})) break;
@@ -97,12 +97,13 @@ std::size_t FailMemberNode(const coord::consul::Store& store, const std::string&
   return sessions;
 }
 
-std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
-                             coord::consul::Operations* operations) {
+std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member,
+                             const frontend::consul::Options& options, coord::consul::Operations* operations) {
   const std::size_t count_before = operations->size();
-  const std::size_t sessions = FailMemberNode(store, member, end_sessions, operations);
+  const std::size_t sessions = FailMemberNode(store, member, options, operations);
   const Check* serf_check = SerfCheckOfMember(store, member);
-  if (operations->size() == count_before && serf_check != nullptr && serf_check->status == kCritical && end_sessions)
+  if (operations->size() == count_before && serf_check != nullptr && serf_check->status == kCritical &&
+      options.end_sessions_of_dead_members)
     operations->push_back(Op(Verb::kDelete, Node{member}));
   return sessions;
 }

@@ -10,16 +10,17 @@
 #include <vector>
 
 #include "coord/consul/operations.h"
+#include "frontend/consul/options.h"
 
 namespace quorate::server::consul {
 
 // Returns the number of sessions that the added operations end.
-std::size_t FailMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
-                           coord::consul::Operations* operations);
-// The same for a member that was removed. With `end_sessions`, the node is then deleted, unless an instance stays
-// healthy.
-std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member, bool end_sessions,
-                             coord::consul::Operations* operations);
+std::size_t FailMemberNode(const coord::consul::Store& store, const std::string& member,
+                           const frontend::consul::Options& options, coord::consul::Operations* operations);
+// The same for a member that was removed. With end_sessions_of_dead_members, the node is then deleted, unless an
+// instance stays healthy.
+std::size_t RetireMemberNode(const coord::consul::Store& store, const std::string& member,
+                             const frontend::consul::Options& options, coord::consul::Operations* operations);
 // Returns the members whose nodes were registered before the state was restored or recovered.
 std::vector<std::string> MembersBeforeRestore(const coord::consul::Store& store);
 void RestoreMemberNode(const coord::consul::Store& store, const std::string& member,
