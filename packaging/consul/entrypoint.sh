@@ -17,7 +17,7 @@ case ${1-} in
     # shellcheck disable=SC2086  # Each of the two variables holds a flag or nothing.
     set -- consul agent -data-dir="$data" -config-dir="$config" ${CONSUL_BIND-} ${CONSUL_CLIENT-} "$@"
     ;;
-  '' | -* | info | kv | leave | members | reload | validate | version) set -- consul "$@" ;;
+  '' | -* | force-leave | info | join | keygen | kv | leave | members | operator | reload | snapshot | validate | version) set -- consul "$@" ;;
 esac
 if [ "$1" != consul ] || [ "$(id -u)" != 0 ] || [ -n "${CONSUL_DISABLE_PERM_MGMT+set}" ]; then exec "$@"; fi
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests Quorate under the name `consul`: its configuration files, and its commands in comparison with Consul's own."""
+import base64
 import grp
 import http.client
 import os
@@ -50,6 +51,14 @@ def link_named_consul_validates_a_directory():
         assert consul("--version", program=[link])[1].startswith("Consul v1.8.7\n")
         status, _, message = consul("acl", "bootstrap", program=[link])
         assert status == 127 and "works against Quorate" in message, message
+        (theirs := folder / "consul.distrib").write_text('#!/bin/sh\necho "$@"\nexit 3\n')
+        theirs.chmod(0o755)
+        for line in ("acl bootstrap", "operator autopilot get-config", "lock -h"):
+            same(consul(*line.split(), program=[link], PATH=folder), (3, line + "\n", ""))
+        same([consul(*words, PATH=folder)[0] for words in (["", "agent"], ["version"], ["operator", "raft"])], [127, 0, 1])
+        same([len(base64.b64decode(key)) for key in {consul("keygen")[1] for _ in range(2)}], [32, 32])
+        with open("/dev/full", "w") as full:
+            same(subprocess.run([link, "keygen"], stdout=full, stderr=full).returncode, 1)
         assert "-retry-join=" in consul("agent", "-h")[1]
         (folder / "a.hcl").write_bytes(b'\xef\xbb\xbfdata_dir = "data"\r\nbind_addr = "127.0.0.1"\r\nserver = false\r\n')
         (folder / "b.json").write_text('{"server": true, "bootstrap_expect": 3, "ui": true}')
@@ -57,8 +66,10 @@ def link_named_consul_validates_a_directory():
         (folder / "nested.hcl").mkdir()
         status, output, warnings = consul("validate", folder)
         same((status, output), (0, "Configuration is valid!\n"))
-        assert f"skipping file {link}" in warnings and "no effect: ui\n" in warnings, warnings
-        same(consul("validate", "-quiet", folder), (0, "", ""))
+        assert f"skipping file {link}" in warnings and "ui has no effect" in warnings, warnings
+        (folder / "blank.json").write_text("\r\n")
+        (empty := folder / "empty.conf").touch()
+        same(consul("validate", "-quiet", folder, empty), (0, "", ""))
         (other := folder / "c.conf").write_text("\nports { htp = 1 }")
         for words, message in (([folder / "b.json", folder / "a.hcl"], "requires 'server = true'"), ([other], "extension must be"),
                                (["-config-format=hcl", other], "c.conf:2: invalid config key ports.htp"), ([folder / "none"], "no such file")):
@@ -89,9 +100,10 @@ def agent_serves_hcl_definitions_reloads_them_and_leaves():
         assert status == 1 and "web.hcl:2: invalid config key nonsense" in error, error
         (folder / "web.hcl").write_text('service { name = "api" }')
         (folder / "z.json").write_text('{"service": {"name": "api", "port": 2}}')
-        same(consul("reload", address), (0, "Configuration reload triggered\n", ""))
+        warning = f"{folder}/z.json:1: {folder}/web.hcl has the service api too: give each its own id, or only this one is used\n"
+        same(consul("reload", address), (0, "Configuration reload triggered\n", warning))
         same({name: service["Port"] for name, service in client.get("agent/services").good.items()}, {"api": 2})
-        same([client.log_text().count(text) for text in ("no effect: ui_config.enabled", "sidecar_service has no effect")], [1, 1])
+        same([client.log_text().count(text) for text in ("ui_config.enabled has no effect", "sidecar_service has no effect")], [1, 1])
         same(consul("leave", address), (0, "Graceful leave complete\n", ""))
         same((client.exit_status(), server.get("catalog/node/client").good), (0, None))
         same(consul("members", address)[0], 1)
@@ -140,6 +152,15 @@ def commands_print_what_consuls_own_print():
                      f"kv put -release -session={other} lock", "kv get a/b", "kv get /a/b", "kv get a/empty", "kv get none", "kv get", "kv get a b",
                      "kv get -recurse a", "kv get -recurse none", "kv get -recurse -detailed -base64", "kv get -base64 z",
                      "kv get -recurse -base64 z", "kv get -keys", "kv get -keys a/", "kv get -keys -separator= a", "kv get -stale z",
+                     "kv export", "kv export /a", "kv export none", "kv export a b", "kv import", "kv import a b", "kv import -", "kv import [][]",
+                     "kv import null", f"kv import @{file}.none", 'kv import [{"key":"/a"}]', 'kv import [{"value":""}]',
+                     'kv import [{"key":"i<&é","flags":18446744073709551615,"value":"AP8="},{"key":"i/"},{"key":"j","value":"!"}]', "kv export i",
+                     "snapshot save", "snapshot save a b", f"snapshot save -stale {file}", f"snapshot save -datacenter=far {file}",
+                     f"snapshot inspect {file}", f"snapshot inspect {file}.none", "snapshot inspect /dev/null", f"snapshot restore {file}",
+                     f"snapshot restore {file}.none", "snapshot restore /dev/null", "operator raft list-peers", "operator raft list-peers -stale",
+                     "operator raft list-peers -datacenter=far", "operator raft remove-peer", "operator raft remove-peer -id=a -address=b",
+                     "operator raft remove-peer -id=a", f"operator raft remove-peer -address={server.address}", "force-leave none",
+                     "force-leave -prune n1", f"join {server.peer}",
                      "kv delete", "kv delete -cas z", "kv delete -modify-index=1 z", "kv delete -cas -modify-index=1 z",
                      "kv delete -cas -modify-index=1 -recurse z", "kv delete z", "kv delete -recurse a/", "kv get -keys", "members",
                      "members -detailed", "members -status=failed", "members -wan", "reload", "validate"):
@@ -150,6 +171,20 @@ def commands_print_what_consuls_own_print():
         same([line.partition("=")[0] for line in ours.splitlines()], [line.partition("=")[0] for line in theirs.splitlines()])
 
 
+def commands_copy_keys_and_remove_servers():
+    with Quorate(3) as servers:
+        server, second, third = servers.leader_first()
+        server.put("kv/a/b?flags=7", bytes(range(256))).good
+        exported = consul("kv", "export", **server.environment)[1]
+        same(consul("kv", "import", "-prefix=copy", "-", stdin=exported, **server.environment), (0, "Imported: copy/a/b\n", ""))
+        same((server.get("kv/copy/a/b?raw").body, server.get("kv/copy/a/b").good[0]["Flags"]), (bytes(range(256)), 7))
+        third.kill()
+        removed = (0, f'Removed peer with address "{third.peer}"\n', "")
+        wait_for("the removal", lambda: consul("operator", "raft", "remove-peer", "-address", third.peer, **server.environment) == removed)
+        peers = consul("operator", "raft", "list-peers", **server.environment)[1].splitlines()[1:]
+        same({line.split()[0]: line.split()[3] for line in peers}, {server.name: "leader", second.name: "follower"})
+
+
 if __name__ == "__main__":
-    run([link_named_consul_validates_a_directory, agent_serves_hcl_definitions_reloads_them_and_leaves,
+    run([commands_copy_keys_and_remove_servers, link_named_consul_validates_a_directory, agent_serves_hcl_definitions_reloads_them_and_leaves,
          commands_reach_https_and_socket_files_with_tokens, commands_print_what_consuls_own_print])

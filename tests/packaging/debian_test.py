@@ -35,6 +35,22 @@ def zkserver_runs_debians_configuration(machine, new):
     assert "STOPPED" in machine.run("zkServer.sh", "stop")
 
 
+def consuls_package_installs_before_or_after_ours(machine, old, new):
+    for name, text in (("DEBIAN/control", "Package: consul\nVersion: 1\nArchitecture: all\nMaintainer: x\nDescription: x\n"),
+                       ("usr/bin/consul", '#!/bin/sh\necho theirs "$@"\n')):
+        (file := machine.path(f"/tmp/consul/{name}")).parent.mkdir(parents=True)
+        file.write_text(text)
+        file.chmod(0o755)
+    machine.run("dpkg-deb", "--build", "/tmp/consul")
+    for order in (("/tmp/consul.deb", old["quorate-consul"], new["quorate-consul"]), (new["quorate-consul"], "/tmp/consul.deb")):
+        for package in order:
+            machine.run("dpkg", "-i", package)
+        assert "\nQuorate " in machine.run("consul", "version") and machine.run("consul", "acl", "bootstrap") == "theirs acl bootstrap\n"
+        machine.run("dpkg", "-P", "quorate-consul")
+        assert machine.run("consul", "version") == "theirs version\n"
+        machine.run("dpkg", "-P", "consul")
+
+
 def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
     def server():
         return machine.run("cat", "/run/quorate.service.pid").strip()
@@ -64,9 +80,8 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
         assert machine.run("readlink", f"/usr/bin/{name}") == "quorate\n"
     zkserver_runs_debians_configuration(machine, new)
     assert not machine.path("/usr/bin/consul").exists()
-    machine.run("dpkg", "-i", new["quorate-consul"])
-    assert "\nQuorate " in machine.run("consul", "version")
-    machine.run("dpkg", "-r", "quorate-consul", "quorate-etcd", "quorate-zookeeper", "quorate")
+    consuls_package_installs_before_or_after_ours(machine, old, new)
+    machine.run("dpkg", "-r", "quorate-etcd", "quorate-zookeeper", "quorate")
     assert machine.run("systemctl", "is-active", "quorate.service", check=False) == ""
     assert not machine.path(f"/proc/{server()}").exists() and machine.path(CONFIGURATION).exists()
 

@@ -5,6 +5,7 @@
 
 #include "agent/config/ca_directory.h"
 #include "env/posix/text_file.h"
+#include "frontend/consul/text_util.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/connection.h"
 #include "toolkit/go_text.h"
@@ -13,7 +14,7 @@
 namespace quorate::cli::consul {
 namespace {
 
-constexpr double kConsulApiTimeoutSeconds = 120;
+constexpr double kConsulApiTimeoutSeconds = 120, kConsulRestoreTimeoutSeconds = 660;
 constexpr std::size_t kConsulApiBodyBytesMax = std::size_t{1} << 30;
 
 std::string VariableOrEmpty(const char* name) {
@@ -86,7 +87,27 @@ std::vector<GoFlag> WithConsulApiFlags(std::vector<GoFlag> flags) {
   return flags;
 }
 
-Result<std::string> CallConsulApi(const GoArguments& arguments, net::HttpRequest request) {
+std::vector<GoFlag> WithConsulServerFlags(std::vector<GoFlag> flags) {
+  flags.insert(flags.end(), {{"datacenter", false, "Address this datacenter."},
+                             {"stale", true, "Allow a server that is not the leader to answer."}});
+  return WithConsulApiFlags(std::move(flags));
+}
+
+std::string ConsulApiTarget(const GoArguments& arguments, const std::string& path, coord::consul::Pairs parameters) {
+  for (const auto& [flag, parameter] :
+       {std::pair{"datacenter", "dc"}, {"namespace", "ns"}, {"partition", "partition"}}) {
+    if (!arguments.Text(flag).empty()) parameters.push_back({parameter, arguments.Text(flag)});
+  }
+  if (arguments.IsOn("stale")) parameters.push_back({"stale", ""});
+  std::string target = "/v1/" + frontend::consul::EscapeUrl(path);
+  for (const coord::consul::Pair& parameter : parameters) {
+    target += &parameter == parameters.data() ? '?' : '&';
+    target.append(parameter.name).append("=").append(frontend::consul::EscapeUrl(parameter.value));
+  }
+  return target;
+}
+
+Result<std::string> CallConsulApi(const GoArguments& arguments, net::HttpRequest request, net::HttpStreams streams) {
   ASSIGN_OR_RETURN(const client::Endpoint endpoint, ConsulApiEndpoint(arguments));
   ASSIGN_OR_RETURN(const std::string token, ConsulApiToken(arguments));
   if (!token.empty()) request.headers.emplace_back("x-consul-token", token);
@@ -94,8 +115,9 @@ Result<std::string> CallConsulApi(const GoArguments& arguments, net::HttpRequest
     if (login.find(':') == std::string::npos) login += ':';
     request.headers.emplace_back("authorization", "Basic " + Base64(login));
   }
+  const double timeout_seconds = streams.source ? kConsulRestoreTimeoutSeconds : kConsulApiTimeoutSeconds;
   Result<net::HttpReply> reply =
-      SendHttp(endpoint, std::move(request), kConsulApiTimeoutSeconds, kConsulApiBodyBytesMax);
+      SendHttp(endpoint, std::move(request), timeout_seconds, kConsulApiBodyBytesMax, std::move(streams));
   if (!reply.ok()) return Status::Unavailable(endpoint.Url() + ": " + reply.status().message());
   if (!reply->complete) return Status::Unavailable(endpoint.Url() + ": the response is incomplete");
   if (reply->status == 200) return std::move(reply->body);

@@ -11,16 +11,17 @@
 namespace quorate::cli::consul {
 
 struct ConsulCommand {
-  std::string_view name;      // One or two words.
+  std::string_view name;      // Up to three words.
   std::string_view operands;  // For the usage line.
   std::string_view summary;
   std::vector<GoFlag> flags;
   std::function<int(const GoArguments&)> run;  // Returns the exit status.
 };
 
-std::vector<ConsulCommand> LocalConsulCommands();   // agent, validate and version.
-std::vector<ConsulCommand> RemoteConsulCommands();  // info, leave, members and reload.
+std::vector<ConsulCommand> LocalConsulCommands();
+std::vector<ConsulCommand> RemoteConsulCommands();
 std::vector<ConsulCommand> KvConsulCommands();
+std::vector<ConsulCommand> SnapshotConsulCommands();
 
 // Prints `message` as a line on standard error, and returns 1.
 int FailConsulCommand(const std::string& message);

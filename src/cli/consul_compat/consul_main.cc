@@ -1,7 +1,11 @@
 #include "cli/consul_compat/consul_main.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
+#include <cstring>
 #include <span>
 
 #include "cli/consul_compat/command.h"
@@ -16,10 +20,12 @@ std::string ConsulUsage(const std::vector<ConsulCommand>& commands) {
   std::string text = "Usage: consul [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n";
   for (const ConsulCommand& command : commands) {
     std::string line = "    " + std::string(command.name);
-    line.resize(19, ' ');
+    line.resize(31, ' ');
     text.append(line).append(command.summary) += '\n';
   }
-  return text + "\nThis is Quorate. For other commands, use Consul's own command line, which works against Quorate.";
+  return text +
+         "\nThis is Quorate. It passes other commands to Consul's own program, which works against Quorate.\n"
+         "Install Consul's package beside quorate-consul, or put its program on the PATH as consul.distrib.";
 }
 
 int RunConsulCommand(const ConsulCommand& command, std::span<const std::string> words) {
@@ -33,22 +39,39 @@ int RunConsulCommand(const ConsulCommand& command, std::span<const std::string> 
   return 0;
 }
 
-int RunConsul(std::vector<std::string> words) {
+// Returns only if Consul's own program cannot be run. The package quorate-consul gives that program this name.
+void RunConsulsOwnProgram(char** argv) {
+  static char program[] = "consul.distrib";
+  argv[0] = program;
+  ::execvp(program, argv);
+  if (const int error = errno; error != ENOENT) FailConsulCommand(std::string(program) + ": " + std::strerror(error));
+}
+
+int RunConsul(int argc, char** argv) {
+  const std::vector<std::string> words(argv + 1, argv + argc);
   std::vector<ConsulCommand> commands;
-  for (const auto& group : {LocalConsulCommands(), RemoteConsulCommands(), KvConsulCommands()})
+  for (const auto& group :
+       {LocalConsulCommands(), RemoteConsulCommands(), KvConsulCommands(), SnapshotConsulCommands()})
     commands.insert(commands.end(), group.begin(), group.end());
   std::ranges::sort(commands, {}, &ConsulCommand::name);
   std::string name = words.empty() ? "" : words[0];
   if (name == "-v" || name == "-version" || name == "--version") name = "version";
-  const bool is_kv = name == "kv" && words.size() > 1;
-  const std::string last_word = is_kv ? words[1] : name;
-  if (is_kv) name += " " + last_word;
+  const auto is_in_group = [&name](const ConsulCommand& command) { return command.name.starts_with(name + " "); };
+  std::string last_word = name;
+  std::size_t name_words = 1;
+  for (; std::ranges::any_of(commands, is_in_group); ++name_words) {
+    if (name_words == words.size()) return FailConsulCommand(ConsulUsage(commands));
+    last_word = words[name_words];
+    name += " " + last_word;
+  }
   const auto command = std::ranges::find(commands, name, &ConsulCommand::name);
-  if (command != commands.end()) return RunConsulCommand(*command, std::span(words).subspan(is_kv ? 2 : 1));
+  if (command != commands.end()) return RunConsulCommand(*command, std::span(words).subspan(name_words));
   if (last_word == "-h" || last_word == "-help" || last_word == "--help") {
     std::puts(ConsulUsage(commands).c_str());
     return 0;
   }
+  // Consul skips an empty word, and could then start its own agent.
+  if (!name.empty() && !name.starts_with('-')) RunConsulsOwnProgram(argv);
   FailConsulCommand((name.empty() ? "" : "`consul " + name + "` is not included.\n\n") + ConsulUsage(commands));
   return kConsulExitUnknownCommand;
 }
@@ -63,7 +86,10 @@ int FailConsulCommand(const std::string& message) {
 }  // namespace consul
 
 int ConsulMain(int argc, char** argv) {
-  return consul::RunConsul({argv + 1, argv + argc});
+  const int status = consul::RunConsul(argc, argv);
+  // An export or a key that was redirected to a full disk must not look complete.
+  const bool lost_output = std::fflush(stdout) != 0 || std::ferror(stdout) != 0;
+  return status == 0 && lost_output ? consul::FailConsulCommand("Error writing to standard output") : status;
 }
 
 }  // namespace quorate::cli

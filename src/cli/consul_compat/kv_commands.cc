@@ -1,12 +1,15 @@
-// Implements `consul kv get`, `put` and `delete`.
+// Implements `consul kv get`, `put`, `delete`, `export` and `import`.
 #include <algorithm>
+#include <utility>
 
 #include "base/base64.h"
 #include "cli/consul_compat/api_client.h"
 #include "cli/consul_compat/command.h"
-#include "env/posix/file_bytes.h"
+#include "cli/consul_compat/input_file.h"
+#include "frontend/consul/output.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
+#include "frontend/json/scanner.h"
 #include "toolkit/fields.h"
 #include "toolkit/go_text.h"
 #include "toolkit/input.h"
@@ -18,24 +21,16 @@ namespace {
 
 constexpr char kMissingKey[] = "Error! Missing KEY argument";
 
-// Holds the operands and flags that the three commands share.
+// Holds the operands and flags that the commands share.
 struct KvInvocation {
   const GoArguments& arguments;
   std::string key;
   std::uint64_t modify_index = 0, flags = 0;
 
   Result<std::string> Call(const char* method, coord::consul::Pairs parameters, const std::string& body = {}) const {
-    for (const auto& [flag, parameter] :
-         {std::pair{"datacenter", "dc"}, {"namespace", "ns"}, {"partition", "partition"}}) {
-      if (!arguments.Text(flag).empty()) parameters.push_back({parameter, arguments.Text(flag)});
-    }
-    if (arguments.IsOn("stale")) parameters.push_back({"stale", ""});
-    std::string target = "/v1/kv/" + frontend::consul::EscapeUrl(key);
-    for (const coord::consul::Pair& parameter : parameters) {
-      target += &parameter == parameters.data() ? '?' : '&';
-      target.append(parameter.name).append("=").append(frontend::consul::EscapeUrl(parameter.value));
-    }
-    return CallConsulApi(arguments, {method, target, body});
+    if (std::string_view(method) == "PUT" && key.starts_with('/'))
+      return Status::InvalidArgument("Invalid key. Key must not begin with a '/': " + key);
+    return CallConsulApi(arguments, {method, ConsulApiTarget(arguments, "kv/" + key, std::move(parameters)), body});
   }
 };
 
@@ -95,12 +90,19 @@ int RunKvGet(const KvInvocation& kv) {
   return input.status().ok() ? 0 : FailConsulCommand(input.status("Error querying Consul agent: ").message());
 }
 
+Result<std::string> KvDataOf(const std::string& operand) {
+  if (!operand.starts_with('@')) return operand == "-" ? ReadAllStdin() : operand;
+  InputFile file(operand.substr(1));
+  std::string data;
+  for (std::string piece = file.ReadPiece(); !piece.empty(); piece = file.ReadPiece()) data += piece;
+  if (!file.status().ok()) return Status::InvalidArgument("Failed to read file: " + file.status().message());
+  return data;
+}
+
 Result<std::string> KvValueOf(const GoArguments& arguments) {
   const std::string operand = arguments.positional.size() > 1 ? arguments.positional[1] : "";
-  Result<std::string> value = operand == "-" ? ReadAllStdin() : operand;
-  if (operand.starts_with('@')) value = env::ReadFileBytes(operand.substr(1));
-  if (!value.ok()) return Status::InvalidArgument("Failed to read " + operand + ": " + value.status().message());
-  if (!arguments.IsOn("base64")) return value;
+  Result<std::string> value = KvDataOf(operand);
+  if (!value.ok() || !arguments.IsOn("base64")) return value;
   std::string bytes, error;
   if (DecodeBase64(*value, &bytes, &error)) return bytes;
   return Status::InvalidArgument("Cannot base 64 decode data: " + error);
@@ -126,8 +128,6 @@ int RunKvPut(const KvInvocation& kv) {
     success = acquire ? "Lock acquired on: " : "Lock released on: ";
     rejected = acquire ? "Did not acquire lock" : "Did not release lock";
   }
-  if (kv.key.starts_with('/'))
-    return FailConsulCommand("Error! " + failure + "Invalid key. Key must not begin with a '/': " + kv.key);
   if (kv.flags != 0) parameters.push_back({"flags", std::to_string(kv.flags)});
   const Result<std::string> body = kv.Call("PUT", parameters, *value);
   if (!body.ok()) return FailConsulCommand("Error! " + failure + body.status().message());
@@ -156,12 +156,64 @@ int RunKvDelete(const KvInvocation& kv) {
   return 0;
 }
 
+int RunKvExport(const KvInvocation& kv) {
+  Result<std::string> body = kv.Call("GET", {{"recurse", ""}});
+  if (body.status().code() == StatusCode::kNotFound) body = std::string("[]");
+  if (!body.ok()) return FailConsulCommand("Error querying Consul agent: " + body.status().message());
+  frontend::consul::Input input(*body);
+  std::string text;
+  for (const frontend::consul::Value& item : input.root().Items()) {
+    text += text.empty() ? "[" : ",";
+    text += "\n\t{\n\t\t\"key\": " + frontend::consul::Output().Text({}, item["Key"].Text()).Take();
+    text += ",\n\t\t\"flags\": " + std::to_string(item["Flags"].Unsigned());
+    text += ",\n\t\t\"value\": \"" + item["Value"].Text() + "\"\n\t}";
+  }
+  if (!input.status().ok()) return FailConsulCommand(input.status("Error querying Consul agent: ").message());
+  PrintLine(text.empty() ? "[]" : text + "\n]");
+  return 0;
+}
+
+// The values stay in base64.
+Result<std::vector<coord::consul::Entry>> ParseKvExport(std::string_view text) {
+  if (text.size() > UINT32_MAX) return Status::InvalidArgument("it has more than 4 GiB");
+  frontend::json::Document whole{text, {}};
+  if (std::string error; !ScanWhole(&whole, &error)) return Status::InvalidArgument(error);
+  frontend::consul::Input input(text);
+  std::vector<coord::consul::Entry> entries;
+  for (const frontend::consul::Value& item : input.root().Items())
+    entries.push_back({item["key"].Text(), item["value"].Text(), item["flags"].Unsigned()});
+  RETURN_IF_ERROR(input.status(""));
+  return entries;
+}
+
+int RunKvImport(const GoArguments& arguments) {
+  const std::size_t count = arguments.positional.size();
+  if (count == 0) return FailConsulCommand("Error! Missing DATA argument");
+  if (count > 1) return FailConsulCommand("Error! Too many arguments (expected 1, got " + std::to_string(count) + ")");
+  if (arguments.positional[0].empty()) return FailConsulCommand("Error! Empty DATA argument");
+  const Result<std::string> data = KvDataOf(arguments.positional[0]);
+  if (!data.ok()) return FailConsulCommand("Error! " + data.status().message());
+  const auto entries = ParseKvExport(*data);
+  if (!entries.ok()) return FailConsulCommand("Cannot unmarshal data: " + entries.status().message());
+  std::string prefix = arguments.Text("prefix");
+  if (!prefix.empty() && !prefix.ends_with('/')) prefix += '/';
+  for (const coord::consul::Entry& entry : *entries) {
+    std::string value, error;
+    if (!DecodeBase64(entry.value, &value, &error))
+      return FailConsulCommand("Error base 64 decoding value for key " + entry.key + ": " + error);
+    const KvInvocation kv{arguments, prefix + entry.key};
+    const Status written = kv.Call("PUT", {{"flags", std::to_string(entry.flags)}}, value).status();
+    if (!written.ok())
+      return FailConsulCommand("Error! Failed writing data for key " + kv.key + ": " + written.message());
+    PrintLine("Imported: " + kv.key);
+  }
+  return 0;
+}
+
 std::vector<GoFlag> WithKvFlags(std::vector<GoFlag> flags) {
-  flags.insert(flags.end(), {{"datacenter", false, "Address this datacenter."},
-                             {"namespace", false, "Address this namespace. Only the default exists."},
-                             {"partition", false, "Address this partition. Only the default exists."},
-                             {"stale", true, "Allow a server that is not the leader to answer."}});
-  return WithConsulApiFlags(std::move(flags));
+  flags.insert(flags.end(), {{"namespace", false, "Address this namespace. Only the default exists."},
+                             {"partition", false, "Address this partition. Only the default exists."}});
+  return WithConsulServerFlags(std::move(flags));
 }
 
 }  // namespace
@@ -186,6 +238,10 @@ std::vector<ConsulCommand> KvConsulCommands() {
                         {"release", true, "Release the session's lock on the key."},
                         {"session", false, "Set the session for -acquire and -release."}}),
            [](const GoArguments& arguments) { return RunKvCommand(arguments, 2, RunKvPut); }},
+          {"kv export", "[PREFIX]", "Print keys as JSON.", WithKvFlags({}),
+           [](const GoArguments& arguments) { return RunKvCommand(arguments, 1, RunKvExport); }},
+          {"kv import", "DATA | @FILE | -", "Write the keys that kv export has printed.",
+           WithKvFlags({{"prefix", false, "Write the keys below this folder."}}), RunKvImport},
           {"kv delete", "KEY_OR_PREFIX", "Delete keys.", WithKvFlags({cas, modify_index, recurse}),
            [](const GoArguments& arguments) { return RunKvCommand(arguments, 1, RunKvDelete); }}};
 }

@@ -4,6 +4,8 @@
 #include "agent/server/run_agent.h"
 #include "base/version.h"
 #include "cli/consul_compat/command.h"
+#include "env/posix/os_random.h"
+#include "toolkit/json.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli::consul {
@@ -28,6 +30,14 @@ int RunConsulValidate(const GoArguments& arguments) {
   return 0;
 }
 
+int RunConsulKeygen(const GoArguments&) {
+  env::OsRandom random;
+  std::string key(32, '\0');
+  for (char& byte : key) byte = static_cast<char>(random.Next());
+  PrintLine(Base64(key));
+  return 0;
+}
+
 // Scripts parse the first line, so it names the version of Consul whose API Quorate reproduces.
 int RunConsulVersion(const GoArguments& arguments) {
   const std::string format = arguments.Find("format").value_or("pretty");
@@ -48,6 +58,7 @@ int RunConsulVersion(const GoArguments& arguments) {
 
 std::vector<ConsulCommand> LocalConsulCommands() {
   return {{"agent", "", "Run a server or a client agent.", ConsulAgentFlags(), RunConsulAgentCommand},
+          {"keygen", "", "Print a new key for the setting encrypt.", {}, RunConsulKeygen},
           {"validate",
            "FILE_OR_DIRECTORY...",
            "Validate a complete configuration without starting an agent.",

@@ -1,4 +1,4 @@
-// Implements the commands of `consul` that inspect or control an agent.
+// Implements the commands of `consul` that inspect or control an agent or the membership.
 #include <algorithm>
 #include <map>
 
@@ -79,6 +79,7 @@ int RunConsulReload(const GoArguments& arguments) {
   const Result<std::string> body = CallConsulApi(arguments, {"PUT", "/v1/agent/reload", ""});
   if (!body.ok()) return FailConsulCommand("Error reloading: " + body.status().message());
   PrintLine("Configuration reload triggered");
+  if (!body->empty()) FailConsulCommand(*body);  // These are warnings, such as the settings that need a restart.
   return 0;
 }
 
@@ -91,10 +92,78 @@ int RunConsulLeave(const GoArguments& arguments) {
   return 0;
 }
 
+// Sends a PUT, with the switch `flag` as a parameter if it is on.
+Status PutWithSwitch(const GoArguments& arguments, const std::string& path, const char* flag) {
+  coord::consul::Pairs parameters;
+  if (arguments.IsOn(flag)) parameters.push_back({flag, "1"});
+  return CallConsulApi(arguments, {"PUT", ConsulApiTarget(arguments, path, parameters), ""}).status();
+}
+
+int RunConsulJoin(const GoArguments& arguments) {
+  if (arguments.positional.empty()) return FailConsulCommand("At least one address to join must be specified.");
+  int joined = 0;
+  for (const std::string& address : arguments.positional) {
+    const Status status = PutWithSwitch(arguments, "agent/join/" + address, "wan");
+    if (!status.ok()) FailConsulCommand("Error joining address '" + address + "': " + status.message());
+    joined += status.ok() ? 1 : 0;
+  }
+  if (joined == 0) return FailConsulCommand("Failed to join any nodes.");
+  PrintLine("Successfully joined cluster by contacting " + std::to_string(joined) + " nodes.");
+  return 0;
+}
+
+int RunConsulForceLeave(const GoArguments& arguments) {
+  if (arguments.positional.size() != 1)
+    return FailConsulCommand("A single node name must be specified to force leave.");
+  const Status status = PutWithSwitch(arguments, "agent/force-leave/" + arguments.positional[0], "prune");
+  return status.ok() ? 0 : FailConsulCommand("Error force leaving: " + status.message());
+}
+
+int RunConsulListPeers(const GoArguments& arguments) {
+  constexpr char kFailure[] = "Error getting peers: Failed to retrieve raft configuration: ";
+  const auto body = CallConsulApi(arguments, {"GET", ConsulApiTarget(arguments, "operator/raft/configuration"), ""});
+  if (!body.ok()) return FailConsulCommand(kFailure + body.status().message());
+  frontend::consul::Input input(*body);
+  Table table({"Node", "ID", "Address", "State", "Voter", "RaftProtocol"});
+  for (const frontend::consul::Value& server : input["Servers"].Items()) {
+    const auto text = [&server](const char* name) { return Printable(server[name].Text()); };
+    table.Add({text("Node"), text("ID"), text("Address"), server["Leader"].Bool() ? "leader" : "follower",
+               server["Voter"].Bool() ? "true" : "false", text("ProtocolVersion")});
+  }
+  if (!input.status().ok()) return FailConsulCommand(input.status(kFailure).message());
+  PrintLine(Trim(table.Text()));
+  return 0;
+}
+
+int RunConsulRemovePeer(const GoArguments& arguments) {
+  const bool by_id = !arguments.Text("id").empty();
+  if (by_id != arguments.Text("address").empty()) {
+    return FailConsulCommand(by_id ? "Error removing peer: cannot give both an address and id"
+                                   : "Error removing peer: an address or id is required for the peer to remove");
+  }
+  const std::string flag = by_id ? "id" : "address", peer = arguments.Text(flag);
+  const auto body =
+      CallConsulApi(arguments, {"DELETE", ConsulApiTarget(arguments, "operator/raft/peer", {{flag, peer}}), ""});
+  if (!body.ok()) return FailConsulCommand("Error removing peer: " + body.status().message());
+  PrintLine("Removed peer with " + flag + " \"" + peer + '"');
+  return 0;
+}
+
 }  // namespace
 
 std::vector<ConsulCommand> RemoteConsulCommands() {
   return {{"info", "", "Print an agent's statistics.", WithConsulApiFlags({}), RunConsulInfo},
+          {"join", "ADDRESS...", "Make an agent join the cluster of other agents.",
+           WithConsulApiFlags({{"wan", true, "Join the WAN pool. Quorate has none."}}), RunConsulJoin},
+          {"force-leave", "NODE", "Remove a failed member.",
+           WithConsulApiFlags({{"prune", true, "Remove the member from the list. Quorate always does."}}),
+           RunConsulForceLeave},
+          {"operator raft list-peers", "", "List the servers in the Raft configuration.", WithConsulServerFlags({}),
+           RunConsulListPeers},
+          {"operator raft remove-peer", "", "Remove a server from the Raft configuration.",
+           WithConsulServerFlags({{"address", false, "Remove the server with this IP:PORT."},
+                                  {"id", false, "Remove the server with this id."}}),
+           RunConsulRemovePeer},
           {"leave", "", "Make an agent leave the cluster and exit.", WithConsulApiFlags({}), RunConsulLeave},
           {"members", "", "List the servers and the client agents.",
            WithConsulApiFlags({{"detailed", true, "Print each member's tags."},
@@ -103,7 +172,7 @@ std::vector<ConsulCommand> RemoteConsulCommands() {
                                {"segment", false, "Has no effect."},
                                {"partition", false, "Has no effect."}}),
            RunConsulMembers},
-          {"reload", "", "Make an agent read its services and checks again.", WithConsulApiFlags({}), RunConsulReload}};
+          {"reload", "", "Make an agent read its configuration again.", WithConsulApiFlags({}), RunConsulReload}};
 }
 
 }  // namespace quorate::cli::consul
