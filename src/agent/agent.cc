@@ -229,6 +229,7 @@ class Agent {
     RETURN_IF_ERROR(dns_.Configure(arguments));  // This is the first change, and the last step that can fail.
     if (reload.commit) reload.commit();
     config_.files = std::move(config.files);
+    if (!arguments_.prepare_reload) config.tokens.KeepReplacements(config_.tokens);  // Consul's own agent drops them.
     config_.tokens = std::move(config.tokens);
     for (const std::string& warning : config_.tokens.warnings()) reload.notices.push_back(warning);
     UseAgentToken();

@@ -31,6 +31,7 @@ Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
                     {"default", *for_clients},
                     {"dns", arguments.dns_token},
                     {"config_file_service_registration", arguments.registration_token}};
+  tokens.configured_ = tokens.tokens_;
   const std::string path = tokens.directory_ + "/" + kPersistedTokensFile;
   if (std::error_code ignored; tokens.directory_.empty() || !std::filesystem::exists(path, ignored)) return tokens;
   ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
@@ -43,6 +44,12 @@ Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
   }
   RETURN_IF_ERROR(input.status((path + ": ").c_str()));
   return tokens;
+}
+
+void AgentTokens::KeepReplacements(const AgentTokens& before) {
+  for (const auto& [kind, token] : configured_) {
+    if (before.configured_.at(kind) == token) tokens_[kind] = before.tokens_.at(kind);
+  }
 }
 
 const std::string& AgentTokens::Find(const std::string& kind, bool may_use_default) const {

@@ -22,6 +22,8 @@ class AgentTokens {
   const std::string& for_dns() const { return Find("dns", true); }
   const std::string& for_files() const { return Find("config_file_service_registration", default_is_fallback_); }
 
+  // Keeps the tokens that were set through the API, unless their files have changed.
+  void KeepReplacements(const AgentTokens& before);
   // Names each configured token that a persisted one overrides.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
@@ -33,7 +35,7 @@ class AgentTokens {
 
   std::string directory_;  // Empty if tokens are not persisted.
   bool default_is_fallback_ = false;
-  std::map<std::string, std::string> tokens_, persisted_;  // By kind.
+  std::map<std::string, std::string> tokens_, configured_, persisted_;  // By kind.
   std::vector<std::string> warnings_;
 };
 

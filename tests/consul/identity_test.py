@@ -52,9 +52,10 @@ def agents_without_a_valid_token_join_and_own_their_nodes():
 
         # The agent's clients gain nothing, even with its secret.
         secret = {"X-Quorate-Secret": (bare.data_dir / "agent/node-secret").read_text()}
-        for request in (("PUT", "catalog/deregister", {"Node": "bare"}), ("GET", "internal/agent/records"), ("PUT", "internal/agent/join", {}),
+        for request in (("PUT", "catalog/deregister", {"Node": "bare"}), ("GET", "internal/agent/records"),
                         ("PUT", "agent/leave"), ("PUT", f"agent/join/{stale.ip}"), ("PUT", "agent/service/register", {"Name": "db"})):
             same((request, bare.call(*request, token="", headers=secret).code), (request, 403))
+        assert "only an agent" in bare.put("internal/agent/join", {}, token="", headers=secret).text
 
         for host in (stale, server):
             register(server, host.name, service={"Service": "stray"}, SkipNodeUpdate=True)

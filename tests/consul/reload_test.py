@@ -124,6 +124,8 @@ def quorate_agent_reloads_its_token_files_and_watches():
             file.write_text('service { name = "web" } watches { type = "services" handler = "cat > seen" }')
             same((agent.put("agent/reload").code, agent.put("kv/a", token="").code), (200, 200))
             wait_for("the watch", lambda: "web" in (servers.directory / "seen").read_text())
+            agent.put("agent/token/default", {"Token": "anonymous"}).good
+            same((agent.put("agent/reload").code, agent.put("kv/a", token="").code), (200, 403))
 
 
 if __name__ == "__main__":

@@ -210,7 +210,7 @@ TEST(ConsulConfigTest, InvalidAndUnenforceableSettingsStopTheStart) {
            {"\nverify_incomming = true", "-hcl:2: invalid config key verify_incomming; did you mean verify_incoming?"},
            {R"(dns_config { node_ttl = "1" })", "-hcl:1: dns_config.node_ttl is invalid"},
            {"watches = [1]", "-hcl:1: invalid watch"},
-           {R"(watches { type = "connect_roots" handler = "a" })", "the type must be"},
+           {R"(watches { type = "keys" handler = "a" })", "the type must be"},
            {R"(watches { type = "key" handler = "a" })", "needs `key`"},
            {R"(watches { type = "nodes" })", "exactly one of"},
            {R"(watches { type = "nodes" handler = "a" args = ["a"] })", "exactly one of"},

@@ -28,6 +28,9 @@ std::string QueryOfWatch(const std::string& type, Value watch) {
   };
   if (type == "event") return "event/list?" + WatchParameter("name", watch["name"].Text());
   if (type == "agent_service") return "agent/service/" + required("ServiceID") + "?";
+  // There is no service mesh. These two are valid in Consul, so their queries fail instead of the agent's start.
+  if (type == "connect_roots") return "agent/connect/ca/roots?";
+  if (type == "connect_leaf") return "agent/connect/ca/leaf/" + required("service") + "?";
   std::string options = watch["stale"].Bool() ? "?stale&" : "?";
   if (type == "key") return "kv/" + required("key") + options;
   if (type == "keyprefix") return "kv/" + required("prefix") + options + "recurse&";
