@@ -14,7 +14,7 @@ namespace {
 
 constexpr char kStateFile[] = "agent.json", kTempStateFile[] = "agent.json.part", kJournalFile[] = "agent.journal";
 constexpr char kReportsFile[] = "agent.reports";
-constexpr int kStateFormat = 3;
+constexpr int kStateFormat = 2;  // Version 0.7 ignores the checksums and reports, so a downgrade is possible.
 constexpr std::uint64_t kJournalBytesMin = 64 << 10;
 
 // Returns the end of a line, given all that precedes it.
@@ -193,7 +193,10 @@ void AgentState::SaveReports() {
     }
   }
   const std::string line = Encode(unsaved_reports_);
-  if (!reports_->Write(reports_bytes_, line).ok()) return;  // The next call tries again.
+  if (!reports_->Write(reports_bytes_, line).ok()) {  // An outdated report is worse than none.
+    if (reports_->Truncate(0).ok()) reports_bytes_ = 0;
+    return;
+  }
   reports_bytes_ += line.size();
   unsaved_reports_.clear();
 }

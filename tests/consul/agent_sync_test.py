@@ -247,29 +247,29 @@ def directory_of_format_1_adopts_the_entries_in_the_catalog():
             same(in_catalog(server)["web"]["Port"], 80)
 
 
-def directories_of_formats_2_and_3_are_read_and_written_as_format_3():
-    for version, torn in ((2, '{"format":2,"entr'), (3, '{"format":3,\0\0\0\0"}\n')):
+def format_2_is_read_with_or_without_checksums():
+    for version, torn in ((2, '{"format":2,"entr'), ("2-crc", '{"format":2,\0\0\0\0"}\n')):
         with Quorate() as servers:
             server, agent, golden = servers.members[0], Agent(servers, *NO_TARGETS), ROOT / "tests/formats"
             agent.data_dir.mkdir()
             shutil.copy(golden / f"agent-{version}.json", agent.data_dir / "agent.json")
             with agent:
-                same((agent.data_dir / "agent.json").read_text(), (golden / "agent-3.json").read_text())
+                same((agent.data_dir / "agent.json").read_text(), (golden / "agent-2-crc.json").read_text())
             (agent.data_dir / "agent.journal").write_text((golden / f"agent-{version}.journal").read_text() + torn)
             with agent:
                 wait_for_services(server, "web", "db")
                 wait_for_check(server, "host", "service:web:1", "critical", "127.0.0.1")
                 same(node_of(server)["ID"], ID)
-                same('"report":{"status":"warning","output":"c2xvdw=="' in (agent.data_dir / "agent.json").read_text(), version == 3)
+                same('"report":{"status":"warning","output":"c2xvdw=="' in (agent.data_dir / "agent.json").read_text(), version != 2)
 
 
 def flipped_bit_in_a_stored_file_stops_the_start():
     with Quorate(start=False) as servers:
         agent = Agent(servers, *NO_TARGETS)
         agent.data_dir.mkdir()
-        files = {agent.data_dir / f"agent.{kind}": (ROOT / f"tests/formats/agent-3.{kind}").read_bytes() for kind in ("json", "journal")}
+        files = {agent.data_dir / f"agent.{kind}": (ROOT / f"tests/formats/agent-2-crc.{kind}").read_bytes() for kind in ("json", "journal")}
         for file, content in files.items():
-            version = content.index(b"3")
+            version = content.index(b"2")
             for offset, bit in ((0, 1), (version, 1), (version, 2), (content.rindex(b"AAAA"), 2), (content.rindex(b"crc"), 32),
                                 (content.index(b"\n"), 1), (-4, 1), (-2, 1), (-1, 1)):
                 damaged = bytearray(content)
@@ -330,7 +330,7 @@ if __name__ == "__main__":
     run([nodes_have_distinct_stable_ids_and_tagged_addresses, imported_node_keeps_its_id_and_its_services,
          reinstalled_host_drops_old_services_but_a_live_host_keeps_its_name, agent_repairs_a_catalog_that_was_restored_from_a_backup,
          agent_that_never_reached_a_server_serves_but_accepts_nothing, outage_admits_only_verified_tokens_with_their_own_rights,
-         directory_of_format_1_adopts_the_entries_in_the_catalog, directories_of_formats_2_and_3_are_read_and_written_as_format_3,
+         directory_of_format_1_adopts_the_entries_in_the_catalog, format_2_is_read_with_or_without_checksums,
          flipped_bit_in_a_stored_file_stops_the_start,
          agent_leaves_only_on_the_signals_that_it_is_told_to, changes_of_a_token_that_is_denied_after_an_outage_are_undone],
         slow=[agent_of_a_server_owns_all_but_the_entries_of_its_member,

@@ -275,6 +275,10 @@ def consul_agents_keep_their_sessions_while_the_servers_are_upgraded(commit, _pr
             server.binary = new.binary
             server.start().wait_for_servers(*servers)
             check_sessions()
+        for binary in (old.binary, new.binary):  # A downgrade is possible until the level rises.
+            servers[0].stop()
+            servers[0].binary = binary
+            servers[0].start().wait_for_servers(*servers)
         wait_for("the upgrade", lambda: subprocess.run([new.binary, "upgrade", "finish", "--data-dir", servers[0].data_dir]).returncode == 0)
         check_sessions()
         assert new.log_text().count("registered as") == 2
