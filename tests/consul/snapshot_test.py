@@ -105,6 +105,14 @@ def snapshots_pass_through_servers_and_clients_with_tls():
         hosts.wait_healthy()
 
 
+def state_that_fills_most_of_the_quota_can_be_restored():
+    with Quorate(flags=["--quota-backend-bytes", str(22 * MIB)]) as large, Quorate(flags=["--quota-backend-bytes", str(8 * MIB)]) as small:
+        fill(large.members[0])
+        save_and_restore(large.members[0])
+        assert "space exceeded" in consul("snapshot", "restore", large.directory / "backup", **small.members[0].environment)[2]
+        same(small.members[0].get("kv/?keys").code, 404)
+
+
 def restore_in_a_space_leaves_other_spaces_alone():
     with Quorate() as servers:
         member, red = servers.members[0], copy.copy(servers.members[0])
@@ -170,6 +178,6 @@ def transfers_need_little_memory_and_a_broken_download_is_an_error():
 
 if __name__ == "__main__":
     run([only_a_complete_and_authorized_upload_changes_the_state],
-        slow=[restore_whose_last_step_outlasts_the_leader_reports_its_success,
+        slow=[restore_whose_last_step_outlasts_the_leader_reports_its_success, state_that_fills_most_of_the_quota_can_be_restored,
               snapshots_pass_through_servers_and_clients_with_tls, restore_in_a_space_leaves_other_spaces_alone,
               upload_survives_the_loss_of_the_leader_and_the_result_a_crash, transfers_need_little_memory_and_a_broken_download_is_an_error])

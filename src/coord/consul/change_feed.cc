@@ -24,7 +24,11 @@ std::uint32_t ChangeFeed::feature_level() const {
 }
 
 std::uint64_t ChangeFeed::bytes() const {
-  return store().bytes();
+  std::uint64_t bytes = store().bytes();
+  if (store().count<Timer>() == 0 || feature_level() < kStagedRestoreLevel) return bytes;
+  // The parts of a restore will replace the state, so the quota need not hold both.
+  for (const Note& part : store().All<Note>(kStagedNotePrefix)) bytes -= part.text.size();
+  return bytes;
 }
 
 std::optional<std::uint64_t> ChangeFeed::NextDeadline() const {

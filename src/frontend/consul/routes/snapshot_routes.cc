@@ -1,5 +1,6 @@
 // Handlers that export and import the whole Consul state: /v1/snapshot, and the route that `quorate import consul`
 // uses. Both encode the state as a list of import operations.
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -115,7 +116,7 @@ class SnapshotRestore final : public Call::Transfer {
   explicit SnapshotRestore(GroupClient& group)
       : group_(group), id_(NewUuid(group.random)), can_stage_(group.feed.feature_level() >= kStagedRestoreLevel) {}
   ~SnapshotRestore() override {
-    if (staged_parts_ == 0) return;
+    if (!is_staging_) return;
     group_.After(0, [&group = group_, id = id_] {
       group.Write(EncodeOperations({Op(Verb::kDiscard, Note{id})}), {}, kRetries, [](const Result<Outcome>&) {});
     });
@@ -123,7 +124,8 @@ class SnapshotRestore final : public Call::Transfer {
 
   Status Step(Call& call) override {
     ASSIGN_OR_RETURN(const bool part_is_full, DecodeRecords());
-    if (part_is_full) return StagePart(call);
+    const bool is_last_part = archive_.verified() && staged_parts_ != 0 && !part_.empty();
+    if (part_is_full || is_last_part) return StagePart(call);
     if (archive_.verified()) return Commit(call);
     if (archive_.needs_input()) return call.ReadPiece([this](std::string piece) { archive_.Feed(std::move(piece)); });
     ASSIGN_OR_RETURN(const std::string state, archive_.Read());
@@ -132,15 +134,16 @@ class SnapshotRestore final : public Call::Transfer {
   }
 
   // Applying a large restore can outlast its proposal and the leader. The commit may be proposed again, because it
-  // consumes the parts and so succeeds only once. It leaves a note that shows its success.
+  // consumes the parts and so succeeds only once. It leaves a note that shows its success. Staging a part twice is
+  // harmless.
   bool ShouldRetry(const Status& error) override {
-    if (!commit_is_repeatable_ || commit_retries_left_ == 0) return false;
-    --commit_retries_left_;
+    if (!is_staging_ || retries_left_ == 0) return false;
+    --retries_left_;
     return HasTakenEffect() || error.message() == kNoLeaderMessage || error.message() == kLeaderLostMessage;
   }
 
  private:
-  static constexpr int kRetries = 2;
+  static constexpr int kRetries = 2, kRetriesAfterElections = 60;
 
   // Moves whole records from undecoded_ to part_. Returns true if the next one does not fit.
   Result<bool> DecodeRecords() {
@@ -180,13 +183,19 @@ class SnapshotRestore final : public Call::Transfer {
     if (!can_stage_)
       return Status::OutOfRange(
           "quorate: a restore of over 16 MiB needs the cluster's upgrade to be complete: see `quorate upgrade`");
-    const Note part{id_, EncodeOperations(std::exchange(part_, {})).operations, staged_parts_};
-    ++staged_parts_;
-    part_bytes_ = 0;
-    group_.Write(EncodeOperations({Op(Verb::kStage, part)}), {}, kRetries,
-                 [resume = call.BindCallback(&Call::ContinueTransfer)](const Result<Outcome>& staged) {
-                   resume(staged.status());
-                 });
+    is_staging_ = true;
+    const Note part{id_, EncodeOperations(part_).operations, staged_parts_};
+    // The quota ignores staged parts, so each part declares by how much the restore so far would grow the state.
+    const std::uint64_t bytes = staged_bytes_ + part_bytes_;
+    coord::ChangeConsul change = EncodeOperations({Op(Verb::kStage, part)});
+    change.adds_bytes = bytes - std::min(bytes, group_.feed.bytes());
+    const auto resume = call.BindCallback([this](Call& resumed) {
+      part_.clear();
+      staged_bytes_ += std::exchange(part_bytes_, 0);
+      ++staged_parts_;
+      return resumed.ContinueTransfer();
+    });
+    group_.Write(std::move(change), {}, 0, [resume](const Result<Outcome>& staged) { resume(staged.status()); });
     return {};
   }
 
@@ -203,7 +212,6 @@ class SnapshotRestore final : public Call::Transfer {
       operations.push_back(Op(Verb::kImport, Note{kStagedNotePrefix + id_}));
     }
     operations.insert(operations.end(), part_.begin(), part_.end());
-    commit_is_repeatable_ = staged_parts_ != 0;
     return call.Write(operations, RegisterBuiltinsAndRespond);
   }
 
@@ -216,9 +224,9 @@ class SnapshotRestore final : public Call::Transfer {
   std::string undecoded_;
   std::optional<std::uint64_t> records_left_;  // Unset until the start of the state has been decoded.
   Operations part_;
-  std::uint64_t part_bytes_ = 0, staged_parts_ = 0;
-  bool commit_is_repeatable_ = false;
-  int commit_retries_left_ = 60;
+  std::uint64_t part_bytes_ = 0, staged_parts_ = 0, staged_bytes_ = 0;
+  bool is_staging_ = false;
+  int retries_left_ = kRetriesAfterElections;
 };
 
 Status SaveSnapshot(Call& call) {
