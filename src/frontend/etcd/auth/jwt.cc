@@ -250,7 +250,7 @@ std::optional<std::string> JwtKeys::TrySign(std::string_view text) const {
   return method.number_bytes == 0 ? signature : ToPlainNumbers(method, signature);
 }
 
-bool JwtKeys::Verify(std::string_view text, std::string_view signature, bool any_salt) const {
+bool JwtKeys::Verify(std::string_view text, std::string_view signature) const {
   const Method& method = *FindMethod(name_);
   if (method.key_type == 0) {
     const std::string mac = Mac(method, secret_, text);
@@ -263,7 +263,7 @@ bool JwtKeys::Verify(std::string_view text, std::string_view signature, bool any
   const DigestContext context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   EVP_PKEY_CTX* key = nullptr;
   return EVP_DigestVerifyInit(context.get(), &key, method.digest(), nullptr, key_.get()) == 1 &&
-         SetPadding(method, key, any_salt ? RSA_PSS_SALTLEN_AUTO : RSA_PSS_SALTLEN_DIGEST) &&
+         SetPadding(method, key, RSA_PSS_SALTLEN_AUTO) &&
          EVP_DigestVerify(context.get(), Data(made), made.size(), Data(text), text.size()) == 1;
 }
 

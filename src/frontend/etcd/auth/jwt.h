@@ -40,8 +40,7 @@ class JwtKeys {
   bool can_sign() const { return can_sign_; }
   std::string Sign(std::string_view text) const;  // REQUIRES can_sign()
   const Key& key() const { return key_; }
-  // RFC 7518 fixes the length of a PSS salt, but etcd accepts any.
-  bool Verify(std::string_view text, std::string_view signature, bool any_salt = true) const;
+  bool Verify(std::string_view text, std::string_view signature) const;
 
  private:
   std::optional<std::string> TrySign(std::string_view text) const;

@@ -12,6 +12,7 @@
 #include <memory>
 #include <set>
 
+#include "base/log.h"
 #include "base/utf8.h"
 #include "env/posix/pem_file.h"
 #include "frontend/consul/login/jwt_config.h"
@@ -158,6 +159,7 @@ Result<KeySet> KeySet::FromPem(const std::vector<std::string>& pems, const std::
   for (const std::string& pem : pems) {
     Status added = set.Add("", pem, algorithms);
     if (added.code() == StatusCode::kInvalidArgument) return added;
+    if (!added.ok()) LogWarn("a key of an auth method is not used: " + added.message());
     if (!added.ok()) set.unfit_key_ = Status::Unavailable("error checking JWTValidationPubKeys: " + added.message());
   }
   return set;
@@ -174,7 +176,10 @@ Result<KeySet> KeySet::FromJwks(std::string_view json, const std::vector<std::st
   for (const Value& jwk : jwks) {
     const std::string only = StringMember(jwk, "alg");
     if (!IsJwkForVerifying(jwk) || (!only.empty() && !AllowsAlgorithm(algorithms, only))) continue;
-    static_cast<void>(set.Add(StringMember(jwk, "kid"), PemOfJwk(jwk), only.empty() ? algorithms : std::vector{only}));
+    const Status added =
+        set.Add(StringMember(jwk, "kid"), PemOfJwk(jwk), only.empty() ? algorithms : std::vector{only});
+    if (added.code() == StatusCode::kFailedPrecondition)
+      LogWarn("a key of an auth method is not used: " + added.message());
   }
   return set;
 }
@@ -189,16 +194,18 @@ Result<std::string> KeySet::Verify(std::string_view jwt) const {
   const std::optional<std::string> signature = FromBase64Url(jwt.substr(last + 1));
   Input header(header_json);
   const std::string algorithm = StringMember(header.root(), "alg"), id = StringMember(header.root(), "kid");
-  const bool is_well_formed = claims && signature && IsUnambiguousObject(header_json) && IsUnambiguousObject(*claims) &&
-                              IsAbsentOrString(header.root(), "kid");
+  const bool is_well_formed =
+      claims && signature && IsUnambiguousObject(header_json) && IsAbsentOrString(header.root(), "kid");
   if (!is_well_formed || header.root().Member("crit") || header.root().Member("enc") ||
       std::ranges::count(frontend::consul::kSigningAlgorithms, algorithm) == 0)
     return frontend::consul::Denied("the bearer token is not a JWT that a public key can verify");
+  if (!IsUnambiguousObject(*claims))
+    return frontend::consul::Denied("the token's claims are malformed, or repeat a name");
   bool id_known = false;
   for (const Key& key : keys_) {
     if (!id.empty() && !key.id.empty() && key.id != id) continue;
     id_known = id_known || (!id.empty() && key.id == id);
-    if (key.verifier.method() == algorithm && key.verifier.Verify(jwt.substr(0, last), *signature, /*any_salt=*/false))
+    if (key.verifier.method() == algorithm && key.verifier.Verify(jwt.substr(0, last), *signature))
       return *std::move(claims);
   }
   ERR_clear_error();
