@@ -45,7 +45,7 @@ void AddressExchange::Bind() {
   const Endpoint local(boost::asio::ip::make_address(lan_.bind.host, error), lan_.bind.port);
   socket_.open(local.protocol(), error);
   if (!error) socket_.non_blocking(true, error);
-  if (!error) socket_.bind(local, error);
+  if (!error && lan_.answers) socket_.bind(local, error);
   if (error)
     LogWarn("no agent can join through this one, because of UDP " + lan_.bind.ToString() + ": " + error.message());
 }
@@ -120,6 +120,7 @@ void AddressExchange::OnDatagram(std::string_view datagram) {
   Reader in(content);
   const bool is_request = in.GetBool();
   const std::uint64_t id = in.Get64();
+  if (is_request && !lan_.answers) return;
   if (is_request) Send(sender_, /*is_request=*/false, id);
   std::vector<env::HostPort> servers;
   for (std::string_view text = in.GetBytes(); !text.empty(); text = in.GetBytes()) {

@@ -263,7 +263,7 @@ class Agent {
     return synced;
   }
 
-  // What the previous token was denied is tried again.
+  // Repeats the requests that the servers denied to the previous token.
   void UseAgentToken() {
     servers_.set_token(config_.tokens.for_agent());
     next_join_ns_ = 0;

@@ -68,6 +68,7 @@ struct AgentArguments {
     env::HostPort bind;
     std::vector<env::HostPort> seeds;
     std::string proof;
+    bool answers = true;
     // A server sets these three. They are called on the agent's thread.
     std::function<bool()> needs_servers = nullptr;
     std::function<std::vector<env::HostPort>()> servers = nullptr;

@@ -94,6 +94,7 @@ void LocalChecks::RestoreReport(const EntryKey& key, const TtlReport& report) {
   tracked.expires_ns = net::Reactor::NowNs() + std::min(remaining_ns, state_.Find(key)->check.definition.ttl_ns);
   tracked.authoritative = true;
   tracked.client = report.client;
+  tracked.restored = !report.client;
   if (report.client) pending_.insert(key);
 }
 
@@ -120,6 +121,7 @@ void LocalChecks::SetResult(const EntryKey& key, CheckResult result, bool accept
   Tracked& tracked = tracked_.at(key);
   Update(tracked, std::move(result));
   tracked.authoritative = true;
+  tracked.restored = false;
   tracked.client = std::move(client);
   RestartTtl(key);
   if (accepted && tracked.in_flight == 0) tracked.sent = tracked.result;
@@ -128,6 +130,11 @@ void LocalChecks::SetResult(const EntryKey& key, CheckResult result, bool accept
 
 void LocalChecks::Reconcile(const EntryKey& key, const coord::consul::Check& in_catalog) {
   Tracked& tracked = tracked_.at(key);
+  const bool failed_since = in_catalog.status != coord::consul::kPassing && in_catalog.status != tracked.result.status;
+  if (std::exchange(tracked.restored, false) && failed_since && tracked.result.status != coord::consul::kCritical) {
+    tracked.authoritative = false;
+    state_.SetReport(key, std::nullopt);
+  }
   if (!tracked.authoritative) {
     Update(tracked, {in_catalog.status, in_catalog.output});
   } else if (in_catalog.status != ResultOf(key).status && !in_catalog.output.starts_with(kTtlExpired)) {

@@ -59,6 +59,7 @@ class LocalChecks {
   struct Tracked {
     CheckResult result, sent;
     bool authoritative = false;  // The result came from a probe or a client, rather than a definition or the catalog.
+    bool restored = false;       // The result is from before a restart, and a later one may have been lost.
     EntryToken client;           // Of a result that the servers have yet to accept.
     std::uint64_t expires_ns = UINT64_MAX, critical_since_ns = 0;
     ServerPool::Id in_flight = 0;

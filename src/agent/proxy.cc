@@ -78,7 +78,10 @@ std::string WithAgentPorts(std::string self, const AgentArguments& arguments) {
 
 }  // namespace
 
-Proxy::Proxy(Context context) : context_(std::move(context)), reads_(context_.state, context_.checks, context_.node) {
+Proxy::Proxy(Context context)
+    : context_(std::move(context)),
+      reads_(context_.state, context_.checks, context_.node),
+      cache_(context_.link.servers(), context_.executor, ToClientResponse) {
   context_.link.servers().on_attempt = [this](bool failed) {
     telemetry_.Count("consul.client.rpc");
     telemetry_.Count("consul.client.rpc.failed", failed ? 1 : 0);
@@ -139,7 +142,8 @@ std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::H
   if (http.goes_on || frontend::consul::IsSnapshotRequest(http, "GET")) {
     ServerRequest upstream = Prepare(http, nullptr)->upstream;
     if (http.goes_on) upstream.timeout_ns = kBlockingQueryTimeoutNs;  // Replacing a large state takes a while.
-    return std::make_unique<SnapshotRelay>(context_.link.servers(), std::move(upstream), exchange, ToClientResponse);
+    return std::make_unique<SnapshotRelay>(context_.executor, context_.link.servers(), std::move(upstream), exchange,
+                                           ToClientResponse);
   }
   if (http.method != "GET") return nullptr;
   const RequestPtr request =
@@ -151,6 +155,8 @@ std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::H
   std::optional<net::HttpResponse> response;
   if (!query.ok()) {
     response = ResponseFor(query.status());
+  } else if (request->path == "/v1/agent/version") {
+    response = net::HttpResponse{200, "application/json", frontend::consul::VersionJson()};
   } else if (OwnsAnswer(*request) && !context_.link.offline()) {
     if (context_.rights.IsFresh(request->parsed.token)) response = ReadLocally(*request, rights);
     if (response && response->status == 403) response.reset();  // The token may just have gained the right.
@@ -191,8 +197,6 @@ std::optional<net::HttpResponse> Proxy::ReadWithoutServers(const ClientRequest& 
   const frontend::consul::Rights* rights = context_.rights.Find(request.parsed.token);
   if (auto response = ReadLocally(request, rights)) return response;
   if (request.path == "/") return net::HttpResponse{.body = "Consul Agent"};
-  if (request.path == "/v1/agent/version")
-    return net::HttpResponse{200, "application/json", frontend::consul::VersionJson()};
   // The description of a lone agent is incomplete, so it must not replace the answer of a server that is only slow.
   if (!context_.arguments.describe_alone || !outage) return std::nullopt;
   const bool may_read_agent = rights != nullptr && rights->CanRead(frontend::consul::Resource::kAgent, context_.node);
@@ -243,6 +247,10 @@ void Proxy::OnReadReply(ClientRequest& request, Result<net::HttpReply> reply) {
 
 void Proxy::Handle(const net::HttpRequest& http, ResponseCallback done) {
   const RequestPtr request = Prepare(http, std::move(done));
+  if (http.method == "OPTIONS" && LocalReads::IsHealthPath(request->path)) {  // HAProxy probes with this method.
+    request->done({200, "", "", {{"Allow", "OPTIONS,GET"}}});
+    return;
+  }
   const std::string path = http.method == "PUT" ? request->path : "";
   if (path.starts_with(kTokenPath)) return context_.link.Enqueue([this, request] { SetToken(*request); });
   if (path == "/v1/agent/reload") return Reload(request);

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
+#include "agent/server_link.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "frontend/consul/output.h"
@@ -13,6 +15,8 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr std::size_t kCachedResponsesMax = 1'024, kCachedBytesMax = 32 << 20;
+constexpr std::size_t kRefreshedResponsesMax = 64;  // Each needs a connection to a server.
+constexpr std::uint64_t kRefreshPauseNs = kSecond, kRefreshTimeoutNs = 75 * kSecond;
 // Consul refreshes these in the background, and so ignores Cache-Control for them.
 constexpr std::string_view kWatchedPaths[] = {"/v1/health/service/",  "/v1/health/connect/",  "/v1/health/ingress/",
                                               "/v1/catalog/service/", "/v1/catalog/connect/", "/v1/catalog/services"};
@@ -61,11 +65,16 @@ Result<ResponseCache::Query> ResponseCache::QueryOf(const std::string& path, con
   if ((!query.reports_age && !gossiped) || request.stale_ns_max != 0) return query;
   coord::consul::Pairs parameters = request.parameters;
   std::ranges::stable_sort(parameters, {}, &coord::consul::Pair::name);
+  std::string target = frontend::consul::EscapeUrl(path) + "?cached&wait=60s";
   frontend::consul::Output key;
   key.Array().Base64({}, request.token).Base64({}, path);
   for (const auto& [name, value] : parameters) {
-    if (std::ranges::count(kParametersOutsideKey, name) == 0) key.Base64({}, name).Base64({}, value);
+    if (std::ranges::count(kParametersOutsideKey, name) != 0) continue;
+    key.Base64({}, name).Base64({}, value);
+    target.append("&").append(frontend::consul::EscapeUrl(name)).append("=").append(frontend::consul::EscapeUrl(value));
   }
+  if (watched) query.refresh_target = std::move(target);
+  query.token = request.token;
   query.key = key.Take();
   return query;
 }
@@ -85,6 +94,26 @@ void ResponseCache::Update(const Query& query, net::HttpResponse* response) {
   entries_[query.key] = {*response, index, net::Reactor::NowNs(), age_ns};
   bytes_ += bytes;
   if (query.reports_age) AddCacheHeaders(hit || age_ns != 0, age_ns, response);
+  if (query.refresh_target.empty() || refreshed_.size() == kRefreshedResponsesMax) return;
+  if (refreshed_.try_emplace(query.key, executor_).second) Refresh(query);
+}
+
+void ResponseCache::Refresh(const Query& query) {
+  const auto entry = entries_.find(query.key);
+  if (entry == entries_.end()) {
+    refreshed_.erase(query.key);
+    return;
+  }
+  const std::string target = query.refresh_target + "&index=" + std::to_string(entry->second.index);
+  const auto on_reply = [this, query](Result<net::HttpReply> reply) {
+    const bool retry = IsOutage(reply) || (reply.ok() && reply->status == 429);
+    if (!retry && entries_.contains(query.key)) {
+      net::HttpResponse response = to_response_(std::move(reply));
+      Update(query, &response);
+    }
+    refreshed_.at(query.key).Set(kRefreshPauseNs, [this, query] { Refresh(query); });
+  };
+  servers_.Send({{"GET", target, "", {{"x-consul-token", query.token}}}, kRefreshTimeoutNs}, on_reply);
 }
 
 std::optional<net::HttpResponse> ResponseCache::Find(const Query& query) const {

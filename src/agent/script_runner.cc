@@ -25,6 +25,7 @@ constexpr std::uint64_t kScriptTimeoutNs = 30 * kSecond, kScriptPollNs = 20 * kM
 // Together with the line that reports a truncation, the output fits in the 4 KiB that the catalog keeps.
 constexpr std::size_t kScriptOutputBytesMax = 4'000;
 constexpr int kReadsPerPollMax = 64;
+constexpr std::size_t kDetachedPipesMax = 64;
 
 // Returns an errno value, or zero on success.
 int SpawnInOwnGroup(ScriptRunner::Command command, int output, pid_t* pid) {
@@ -117,6 +118,7 @@ class ScriptRunner::Script final : public server::consul::Prober::Probe {
   void OnExit(int wait_status) {
     pid_ = 0;
     ReadOutput();
+    if (runner_.detached_pipes_.size() < kDetachedPipesMax) runner_.detached_pipes_.push_back(std::exchange(pipe_, -1));
     const int code = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : -1;
     const char* failure = code == 1 ? coord::consul::kWarning : coord::consul::kCritical;
     Finish(code == 0 ? coord::consul::kPassing : failure, CapturedOutput());
@@ -175,7 +177,13 @@ void ScriptRunner::Poll() {
   }
   // The first process of a container also inherits orphans.
   for (bool more = ::getpid() == 1; more;) more = reap(-1);
-  if (!children_.empty()) timer_.Set(kScriptPollNs, [this] { Poll(); });
+  std::erase_if(detached_pipes_, [](int pipe) {
+    char discarded[64 << 10];
+    const bool ended = ::read(pipe, discarded, sizeof discarded) == 0;
+    if (ended) ::close(pipe);
+    return ended;
+  });
+  if (!children_.empty() || !detached_pipes_.empty()) timer_.Set(kScriptPollNs, [this] { Poll(); });
 }
 
 }  // namespace quorate::cli::consul

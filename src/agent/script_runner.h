@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "env/scoped_timer.h"
 #include "server/consul/checks/prober.h"
@@ -44,6 +45,7 @@ class ScriptRunner {
   env::Executor& executor_;
   env::ScopedTimer timer_;
   std::map<pid_t, Script*> children_;  // The children that are not yet reaped. Null if the probe has ended.
+  std::vector<int> detached_pipes_;    // Their commands have exited, but left background processes that may write.
 };
 
 }  // namespace quorate::cli::consul

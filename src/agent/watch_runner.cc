@@ -17,6 +17,10 @@ constexpr char kWatchWait[] = "wait=60s";
 constexpr std::uint64_t kWatchTimeoutNs = 75 * kSecond;
 constexpr std::uint64_t kWatchRetryNs = 2 * kSecond, kWatchPauseNs = 50 * kMillisecond;
 
+bool IsSameWatch(const WatchDefinition& a, const WatchDefinition& b) {
+  return a.query == b.query && a.command == b.command && a.http == b.http;
+}
+
 bool BlocksOnHash(const WatchDefinition& watch) {
   return watch.type == "agent_service";
 }
@@ -27,10 +31,8 @@ void WatchRunner::Set(const std::vector<WatchDefinition>& definitions) {
   std::list<Watch> added;
   for (const WatchDefinition& definition : definitions) {
     Watch& watch = added.emplace_back(definition, executor_);
-    const auto former = std::ranges::find_if(watches_, [&](const Watch& other) {
-      return !other.replaced && other.definition.query == definition.query &&
-             other.definition.command == definition.command && other.definition.http == definition.http;
-    });
+    const auto former = std::ranges::find_if(
+        watches_, [&](const Watch& other) { return !other.replaced && IsSameWatch(other.definition, definition); });
     if (former != watches_.end()) watch.last_event = former->last_event;
     Query(watch);
   }
@@ -43,6 +45,14 @@ void WatchRunner::Set(const std::vector<WatchDefinition>& definitions) {
 }
 
 void WatchRunner::Query(Watch& watch) {
+  // A handler from before a reload must not overwrite the output of its successor.
+  const auto is_predecessor = [&watch](const Watch& other) {
+    return other.handler != nullptr && IsSameWatch(other.definition, watch.definition);
+  };
+  if (watch.input.empty() && std::ranges::any_of(watches_, is_predecessor)) {
+    watch.timer.Set(kWatchPauseNs, [this, &watch] { Query(watch); });
+    return;
+  }
   const WatchDefinition& definition = watch.definition;
   std::string target = "/v1/" + definition.query + kWatchWait;
   if (!watch.version.empty()) target += (BlocksOnHash(definition) ? "&hash=" : "&index=") + watch.version;

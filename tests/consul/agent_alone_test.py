@@ -127,6 +127,24 @@ def cache_is_bounded_in_size_and_respects_a_bound_on_staleness():
         same(agent.get(paths[-2]).code, 500)
 
 
+@quorate_only
+def outage_and_restart_bring_back_nothing_outdated():
+    with Quorate() as servers:
+        server = servers.members[0]
+        with Agent(servers) as agent:
+            agent.put("agent/service/register", {"Name": "web", "Check": {"TTL": "10m"}}).good
+            agent.put("agent/check/pass/service:web").good
+            same(len(agent.get("health/service/web?cached&passing").good), 1)
+            before_power_cut = (agent.data_dir / "agent.reports").read_bytes()
+            agent.put("agent/check/fail/service:web").good
+            wait_for("the next refresh", lambda: server.metric("quorate_consul_blocked_queries") == 1)
+            with server.frozen():
+                same((agent.get("health/service/web?cached&passing").good, agent.call("OPTIONS", "agent/health/service/id/web").code), ([], 200))
+        (agent.data_dir / "agent.reports").write_bytes(before_power_cut)
+        with agent:
+            same((agent.get("agent/health/service/id/web").code, checks_of(server, "host")["service:web"]["Status"]), (503, "critical"))
+
+
 def tokens_keep_their_own_rights_without_servers():
     with Hosts(acl={"enabled": True, "default_policy": "deny", "tokens": {"master": "root", "agent": "root"}}) as hosts:
         hosts.token = "root"
@@ -279,4 +297,5 @@ if __name__ == "__main__":
         slow=[agent_answers_while_its_server_is_frozen, agent_answers_without_a_quorum, cache_control_limits_only_the_age_of_prepared_queries,
               cache_is_bounded_in_size_and_respects_a_bound_on_staleness, clean_restart_preserves_ttl_results_and_maintenance_mode,
               client_that_has_left_returns_with_its_ttl_results_and_tokens, registering_again_does_not_revive_an_expired_check,
-              metrics_show_the_loss_of_a_server, rollout_that_trusts_the_peers_keeps_its_quorum, space_reports_its_own_voters])
+              metrics_show_the_loss_of_a_server, rollout_that_trusts_the_peers_keeps_its_quorum, space_reports_its_own_voters,
+              outage_and_restart_bring_back_nothing_outdated])

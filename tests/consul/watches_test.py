@@ -112,6 +112,17 @@ def watches_survive_outages_and_reloads_and_repeat_no_event():
         assert "the watch's handler has failed" in client.log_text()
 
 
+@quorate_only
+def handler_never_overlaps_itself_and_may_leave_a_background_process():
+    with Hosts() as hosts:
+        watches = [{"type": "key", "key": "a", "handler": "echo begin >> runs; sleep 1; echo end >> runs; (sleep 1; echo x; touch late) &"}]
+        agent = Configured(hosts).write(watches=watches).start()
+        wait_for("the first call", (agent.folder / "runs").exists)
+        agent.reload(watches=watches)
+        wait_for("both calls", lambda: (agent.folder / "runs").read_text() == "begin\nend\n" * 2)
+        wait_for("the background process", (agent.folder / "late").exists)
+
+
 if __name__ == "__main__":
     run([handlers_of_all_types_get_the_same_input_as_in_consul, http_handler_gets_what_the_token_of_its_watch_may_read],
-        slow=[watches_survive_outages_and_reloads_and_repeat_no_event])
+        slow=[watches_survive_outages_and_reloads_and_repeat_no_event, handler_never_overlaps_itself_and_may_leave_a_background_process])

@@ -16,6 +16,8 @@ struct IgnoredSettings {
 // The first match counts.
 constexpr IgnoredSettings kIgnoredSettings[] = {
     {"acl.down_policy", "without servers, an agent uses the rights that it last saw for a token"},
+    {"acl.token_ttl, acl.policy_ttl, acl.role_ttl",
+     "a change applies at once, or within 30 seconds to local health reads"},
     {"acl.tokens.agent_recovery, acl.tokens.managed", "this token grants nothing"},
     {"acl.enable_token_replication, acl.tokens.replication, enable_acl_replication, primary_gateways, retry_join_wan,"
      "start_join_wan, retry_max_wan, translate_wan_addrs, peering.",
@@ -52,7 +54,7 @@ constexpr IgnoredSettings kIgnoredSettings[] = {
     {"log_rotate_duration", "the log is rotated only by log_rotate_bytes"},
     {"rejoin_after_leave, retry_max, retry_interval",
      "an agent always tries to join, at its own pace and without limit"},
-    {"serf_lan_allowed_cidrs", "agents are not filtered by their addresses"},
+    {"serf_lan_allowed_cidrs", "no agent at all can join through this client"},
     {"server_name", "only verify_server_hostname checks the name in a certificate"},
     {"snapshot_agent", "no snapshots are taken: schedule `consul snapshot save`"},
     {"telemetry.", "metrics are neither pushed, renamed nor filtered: read them from /v1/agent/metrics"},

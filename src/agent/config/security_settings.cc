@@ -156,7 +156,7 @@ void RefuseUnenforceableSettings(MergedSettings& settings, ConsulConfig* config)
   if (!settings.Text("segment").empty()) refuse("segment", "there are no network segments");
   if (const std::string partition = settings.Text("partition"); !partition.empty() && partition != "default")
     refuse("partition", "there is only the default partition");
-  // A client has no port for other agents.
+  // With this setting, a client does not answer other agents.
   if (config->server && !settings.List("serf_lan_allowed_cidrs").empty())
     refuse("serf_lan_allowed_cidrs", "restrict the servers' ports with a firewall or TLS, and remove this setting");
 }

@@ -46,6 +46,7 @@ Result<PreparedReload> ConfigReloader::Prepare(AgentArguments* arguments) {
   RETURN_IF_ERROR(security.status());
   TlsContexts contexts = contexts_;
   for (const auto& [purpose, options] : ReloadableTlsOptions(&next, &*security)) {
+    if (options->self_signed && contexts.at(purpose)->options().self_signed) continue;  // Clients may have pinned it.
     ASSIGN_OR_RETURN(contexts[purpose], env::TlsContext::Open(*options));
   }
   next.agent.servers = arguments->servers;

@@ -123,6 +123,7 @@ Status RunConsulAgent(const ConsulConfig& given) {
   config.agent.servers.tls = security.lan_dial;
   config.agent.servers.headers = {{kAgentProofHeader, security.proof}};
   config.agent.lan = {{config.lan_address, config.lan_port}, config.join, security.proof};
+  config.agent.lan->answers = config.settings.List("serf_lan_allowed_cidrs").empty();
   if (config.server) {
     env::OsRandom random;
     config.agent.node_secret = frontend::consul::NewUuid(random);
