@@ -110,7 +110,7 @@ def state_that_fills_most_of_the_quota_can_be_restored():
         fill(large.members[0])
         save_and_restore(large.members[0])
         assert "space exceeded" in consul("snapshot", "restore", large.directory / "backup", **small.members[0].environment)[2]
-        same(small.members[0].get("kv/?keys").code, 404)
+        same(small.members[0].get("kv/?keys").good, [])
 
 
 def restore_in_a_space_leaves_other_spaces_alone():
