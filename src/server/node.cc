@@ -110,8 +110,7 @@ class Node {
     Result<DataDirectory> directory = DataDirectory::Open(*disk_, random_, &config_, [this](ServeConfig* config) {
       early_port_->SetStatus("asks the cluster to be let in");
       manager_.NotifyStatus("asks the cluster to be let in");
-      if (config->zookeeper) RETURN_IF_ERROR(zookeeper::DetectExistingEnsemble(config));
-      return AskToJoin(config);
+      return config->zookeeper ? zookeeper::FoundOrJoinEnsemble(config) : AskToJoin(config);
     });
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
@@ -346,9 +345,11 @@ class Node {
   void Leave() {
     if (std::exchange(leaving_, true)) return;
     if (config_.uses_etcd_flags) LogWarn(kEtcdRemoved);
-    executor_.After(kLeaveAfterNs, [this, rejoins = server_list_ && server_list_->OnRemoved()] {
+    if (server_list_) server_list_->OnRemoved();
+    const bool rejoins = server_list_ && server_list_->RejoinsAfterRemoval();
+    executor_.After(kLeaveAfterNs, [this, rejoins] {
       if (parts_.on_dismissed) return executor_.Stop();
-      if (rejoins) return Return("was removed from the cluster, and its zoo.cfg still lists it");
+      if (rejoins) return Return("was removed from the cluster, and can be added again");
       Fail(Status::FailedPrecondition("member " + config_.name + " was removed from the cluster. Its data directory " +
                                       config_.data_dir +
                                       " is of no use any more: " + (server_list_ ? "move it away" : "delete it")));
@@ -362,6 +363,12 @@ class Node {
     if (folder.ok() && marker != nullptr) {
       const Status marked = WriteWhole(*disk_, *folder + "/" + marker, "");
       if (!marked.ok()) LogWarn("cannot mark " + *folder + ": " + marked.message());
+    }
+    if (leaving_ && folder.ok()) {  // A removal is routine.
+      failure_ = Status::FailedPrecondition("member " + config_.name + " " + why);
+      LogInfo(failure_.message());
+      executor_.Stop();
+      return;
     }
     Fail(Status::FailedPrecondition(
         "member " + config_.name + " " + why + ". It does not go on under its id" +

@@ -20,6 +20,7 @@ foreach(suite sessions pauses watches extensions bad_input load clients zoo_cfg 
   quorate_labelled_test(zookeeper.${suite}_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()
 quorate_labelled_test(zookeeper.spelling matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/spelling_test.py)
+quorate_labelled_test(zookeeper.recovery matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/recovery_test.py)
 quorate_process_test(zookeeper.znode znode_test.py)
 quorate_protocol_command(zookeeper.import raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py)
 quorate_labelled_test(zookeeper.import_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py --slow)

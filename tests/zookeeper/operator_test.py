@@ -80,7 +80,6 @@ class Pods(Quorate):
     def grow(self, size):
         first, *others = pods = self.members[:size]
         same(first.create(first.line()).call(zk.create("/data")).error, zk.Error.OK)
-        wait_for("the first configuration", lambda: first.call(zk.get_data("/zookeeper/config")).value[0])  # Its write conflicts with a reconfig.
         for pod in others:
             pod.scale_up(first)
         for pod in pods:
@@ -92,6 +91,7 @@ def pods_grow_to_three_and_shrink_to_one():
     with Pods(3) as servers:
         first, second, third = pods = servers.grow(3)
         same(servers.running(), pods)
+        assert " E stopping" not in second.log_text()
         for pod in (third, second):  # The teardown script ends the server right after its removal.
             first.reconfig(leaving=str(pod.id))
             pod.kill()
@@ -177,7 +177,45 @@ def an_edit_of_the_dynamic_file_is_not_overwritten_and_takes_effect():
         same({pod.dynamic.read_text() for pod in pods}, {edit})
 
 
+def two_of_five_pods_return_without_their_volumes():
+    with Pods(5) as servers:
+        pods = servers.grow(5)
+        for pod in pods[3:]:
+            pod.kill()
+            shutil.rmtree(pod.data_dir)
+        for pod in pods[3:]:
+            pod.scale_up(pods[0])
+        for pod in pods:
+            pod.await_participants(pods)
+
+
+@quorate_only
+def only_lines_that_the_operator_has_changed_undo_a_reconfig():
+    def restart(text, expected):
+        first.kill()
+        first.dynamic.write_text(text)
+        first.start()
+        wait_for(f"the servers {expected}", lambda: set(first.roles()) == expected == set(
+            map(int, re.findall(rb"server\.(\d+)", first.call(zk.get_data("/zookeeper/config")).value[0]))))
+
+    def template(*ids):
+        return "".join(servers.members[number - 1].line("observer" if number > 1 else "participant") + "\n" for number in ids)
+
+    with Pods(4) as servers:
+        first, = servers.grow(1)
+        first.reconfig(template(2).strip())
+        first.reconfig(template(3).strip())
+        wait_for("the rewrite", lambda: 3 in first.roles())
+        for ids, expected in [((1,), {1, 2, 3}), ((1,), {1, 2, 3}), ((1, 4), {1, 2, 3, 4}), ((1, 2, 3, 4), {1, 2, 3, 4}), ((1, 2, 4), {1, 2, 4})]:
+            restart(template(*ids), expected)
+        first.reconfig(template(3).strip(), "4")
+        wait_for("the rewrite", lambda: set(first.roles()) == {1, 2, 3})
+        restart(template(1, 2, 4), {1, 2, 3})
+        restart(first.dynamic.read_text().replace(template(3), ""), {1, 2})
+
+
 if __name__ == "__main__":
     run([pods_grow_to_three_and_shrink_to_one],
         [pods_survive_a_rolling_restart_and_a_lost_volume, a_removed_server_neither_serves_nor_votes_until_it_is_added_again,
+         two_of_five_pods_return_without_their_volumes, only_lines_that_the_operator_has_changed_undo_a_reconfig,
          an_edit_of_the_dynamic_file_is_not_overwritten_and_takes_effect, probes_that_begin_before_a_pod_has_joined_still_make_it_a_participant])

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "backup/restore/rebuild.h"
+#include "base/text.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "node/directory/data_archive.h"
@@ -121,11 +122,10 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   std::error_code error;
   std::string marker_path = options.data_dir + "/cluster";
   if (!fs::exists(marker_path, error)) marker_path = options.data_dir + "/" + kRecoveryFolder;
-  if (!fs::exists(marker_path, error)) {
-    return Status::NotFound(options.data_dir + (error
-                                                    ? ": " + error.message()
-                                                    : " is not a member's data directory: it has no file \"cluster\""));
-  }
+  if (!fs::exists(marker_path, error)) marker_path = options.data_dir + "/lock";
+  const std::string no_member = options.data_dir + " is not a member's data directory: it has no file \"cluster\"";
+  if (!fs::exists(marker_path, error))
+    return Status::NotFound(error ? options.data_dir + ": " + error.message() : no_member);
   RETURN_IF_ERROR(BecomeOwnerOf(marker_path));
   env::AsioExecutor executor;
   ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(options.data_dir, executor));
@@ -134,6 +134,14 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   if (earlier_recovery)
     return Status::FailedPrecondition(
         "an earlier recovery was interrupted and has now been completed: start the member");
+  if (!disk->Exists("cluster")) {
+    ASSIGN_OR_RETURN(const std::optional<std::string> archive, FinishArchive(*disk, "cluster"));
+    if (!archive) return Status::NotFound(no_member);
+    return Status::NotFound(
+        no_member +
+        ". Its server has set its data aside. If no member has newer data, run `quorate recover --data-dir " +
+        ShellQuote(options.data_dir + "/" + *archive) + "`");
+  }
   RecoverReport report;
   RETURN_IF_ERROR(PrepareRecovery(*disk, options, &report));
   ASSIGN_OR_RETURN(const std::optional<std::string> folder, FinishRecovery(*disk));

@@ -14,6 +14,7 @@
 #include "cli/common/rebuild_output.h"
 #include "cli/common/start_command.h"
 #include "node/config/zoo_cfg.h"
+#include "node/directory/data_archive.h"
 #include "toolkit/connection.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -90,9 +91,19 @@ void PrintRecoveryNextSteps(const server::RecoverReport& report, const std::stri
             std::to_string(report.restored->revision) + ".");
   PrintLine("What its directory held is in " + QuoteForShell(report.old_data_path) + ".");
   if (std::error_code error; std::filesystem::exists(report.old_data_path + "/zoo-servers", error)) {
+    const std::filesystem::path folder = std::filesystem::canonical(data_dir, error);
+    if (server::IsArchiveFolder(folder.filename())) {
+      const std::string target = QuoteForShell(folder.parent_path().string());
+      const std::string aside =
+          QuoteForShell(folder.parent_path().string() + ".before-" + Hex(report.restored->cluster.value));
+      PrintLine("While the server is stopped, make this folder its data directory:");
+      PrintLine("  mv " + target + " " + aside + " && mv " + aside + "/" + folder.filename().string() + " " + target);
+    }
     PrintLine("Start this server first, and then the other servers of its zoo.cfg, each as usual or with:");
     PrintLine("  zkServer.sh start");
     PrintLine("They are added automatically. A server that still has its old data sets that data aside.");
+    PrintLine(
+        "Empty servers that start earlier form a new ensemble, unless each has a file dataDir/quorate/join-only.");
     PrintLine("Remove the server.N lines of those that will not return.");
     return;
   }

@@ -175,7 +175,7 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
              " starts with another data directory than the one this node knows under its id: it has forgotten " +
              "what it promised and must come back under a new id, or with its old directory";
     case PeerRejection::kRemoved:
-      return sender + " was removed from the cluster: stop it; its data directory is of no use any more";
+      return sender + " was removed from the cluster, and can return only as a new member";
     case PeerRejection::kNeedsTls:
       return "it speaks without TLS, and this node's peers speak TLS: give it --peer-cert-file, --peer-key-file and "
              "--peer-trusted-ca-file; all members have them, or none";

@@ -197,7 +197,9 @@ Result<Properties> LoadProperties(ServeFlags* flags) {
 
 std::string MemberDirectoryOf(const std::string& path) {
   const std::string inside = std::filesystem::path(path) / "quorate";
-  return !HasMemberData(path) && HasMemberData(inside) ? inside : path;
+  std::error_code error;
+  const bool was_used = HasMemberData(inside) || std::filesystem::exists(inside + "/lock", error);
+  return !HasMemberData(path) && was_used ? inside : path;
 }
 
 bool HasMemberData(const std::string& data_dir) {

@@ -26,6 +26,8 @@ constexpr std::string_view kLivesMagic = "QRTLIVE1";
 const std::string kLivesName = "lives";
 constexpr std::string_view kServerListMagic = "QRTZOOS1";
 const std::string kServerListName = "zoo-servers";
+const std::string kOriginalListName = "zoo-original";  // The last server lines that the operator wrote.
+const std::string kJoinOnlyName = "join-only";         // Forbids a server with a zoo.cfg to found a cluster.
 const std::string kLogName = "wal";
 const std::string kEtcdName = "member";  // what an etcd makes in its own
 
@@ -47,17 +49,35 @@ Status CopiedDirectoryError(const std::string& path, zookeeper::ServerId owner_i
   return Status::FailedPrecondition(
       path + " holds the data of " + owner +
       ", but myid names another server. If myid is wrong, correct it. A copy of "
-      "another server's dataDir cannot be used: move it away with `mv " +
-      ShellQuote(path) + " " + ShellQuote(path + ".copy") +
-      "`. If a majority still has its own data, then start this server, and it fetches the data. To restore the whole "
-      "ensemble from " +
-      owner + " instead, stop all servers, and run `quorate recover --data-dir " + ShellQuote(path) + "` on " + owner +
-      " only, with the path that it uses");
+      "another server's dataDir cannot be used: run `touch " +
+      ShellQuote(path + "/" + kJoinOnlyName) +
+      "` and start this server. It then sets the copy aside, and waits to fetch the data from a majority. Do not empty "
+      "the directory, because empty servers can form a new ensemble. To restore the whole ensemble from " +
+      owner + ", also stop all servers that have their own data, and run `quorate recover --data-dir " +
+      ShellQuote(path) + "` on " + owner + " only, with the path that it uses");
 }
 
 const Member* Find(const std::vector<Member>& members, ReplicaId id) {
   const auto found = std::find_if(members.begin(), members.end(), [&](const Member& m) { return m.id == id; });
   return found == members.end() ? nullptr : &*found;
+}
+
+// Returns the listed server that the directory belongs to, unless that is this server.
+std::optional<zookeeper::ServerId> CopiedFrom(const ClusterFile& file, const ServeConfig& config) {
+  const Member* const owner = Find(file.members, file.self);
+  if (owner == nullptr || owner->name == config.name) return std::nullopt;
+  for (const auto& [id, line] : ServerListFrom(config).value_or(zookeeper::ServerList())) {
+    // A standalone ZooKeeper server has no id, so it may get any id when server lines are added.
+    const bool was_standalone = file.members.size() == 1 && owner->peer != line.peer;
+    if (zookeeper::MemberNameOf(id) == owner->name && !was_standalone) return id;
+  }
+  return std::nullopt;
+}
+
+Result<zookeeper::ServerListRecord> ReadServerListFile(env::Disk& disk, const std::string& name) {
+  ASSIGN_OR_RETURN(const std::string content, ReadWhole(disk, name));
+  RETURN_IF_ERROR(Unseal(content, kServerListMagic, name).status());  // This error names the right file.
+  return DecodeServerListFile(content);
 }
 
 // What version 1 left to be computed. Its directories are of first members, and the flags say by which name.
@@ -190,21 +210,49 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   RETURN_IF_ERROR(disk.Lock("lock"));
   ReleaseStartReserve(disk);
   RETURN_IF_ERROR(FinishRecovery(disk).status());
+  RETURN_IF_ERROR(directory.ArchiveIfCopied(*config));
   if (disk.Exists(kClusterName)) {
     RETURN_IF_ERROR(directory.Load(config));
-    RETURN_IF_ERROR(directory.MarkIfAlone(config));
-    return directory;
+  } else {
+    RETURN_IF_ERROR(directory.PrepareEmpty(config));
+    RETURN_IF_ERROR(directory.CheckNew());
+    if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
+    if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
+    RETURN_IF_ERROR(directory.Create(*config, random));
   }
-  const Result<std::optional<std::string>> set_back = FinishArchive(disk, kClusterName);
-  if (!set_back.ok()) return set_back.status();
-  if (*set_back && !disk.Exists(**set_back + "/" + kUnusedMarker))
-    RETURN_IF_ERROR(directory.PrepareReturn(**set_back, config));
-  RETURN_IF_ERROR(directory.CheckNew());
-  if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
-  if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
-  RETURN_IF_ERROR(directory.Create(*config, random));
+  if (directory.server_list_ && !config->zookeeper->ensemble.rewritten)
+    RETURN_IF_ERROR(directory.RecordOriginalList(config->zookeeper->ensemble));
+  if (disk.Exists(kJoinOnlyName)) RETURN_IF_ERROR(disk.Remove(kJoinOnlyName));
   RETURN_IF_ERROR(directory.MarkIfAlone(config));
   return directory;
+}
+
+// The operator confirms with the file "join-only" that the directory is a copy, and that myid is right.
+Status DataDirectory::ArchiveIfCopied(const ServeConfig& config) {
+  if (!disk_->Exists(kJoinOnlyName) || !disk_->Exists(kClusterName)) return Status::Ok();
+  ASSIGN_OR_RETURN(const ClusterFile file, ReadClusterFile(*disk_));
+  return CopiedFrom(file, config) ? Disown().status() : Status::Ok();
+}
+
+// Completes an archive, and decides whether the node may only join. That decision must outlive the archive, which the
+// operator may delete.
+Status DataDirectory::PrepareEmpty(ServeConfig* config) {
+  ASSIGN_OR_RETURN(const std::optional<std::string> archive, FinishArchive(*disk_, kClusterName));
+  const bool had_data = archive && !disk_->Exists(*archive + "/" + kUnusedMarker);
+  const std::optional<zookeeper::ServerList> list = ServerListFrom(*config);
+  if (list && (had_data || config->zookeeper->ensemble.removed)) RETURN_IF_ERROR(WriteWhole(*disk_, kJoinOnlyName, ""));
+  if (had_data) RETURN_IF_ERROR(PrepareReturn(*archive, config));
+  if (!list || config->rejoining || !disk_->Exists(kJoinOnlyName)) return Status::Ok();
+  LogInfo("this server founds no ensemble, because of " +
+          (config->zookeeper->ensemble.removed ? "the first line of its dynamicConfigFile and " + path_ : path_) + "/" +
+          kJoinOnlyName);
+  config->rejoining = true;
+  if (!config->join) config->join.emplace();
+  for (const auto& [id, line] : *list) {
+    if (id != config->zookeeper->ensemble.myid && std::ranges::count(*config->join, line.peer) == 0)
+      config->join->push_back(line.peer);
+  }
+  return Status::Ok();
 }
 
 // The mark includes the server's id, because the hosts of an ensemble may be clones of one machine image.
@@ -249,7 +297,7 @@ Status DataDirectory::Load(ServeConfig* config) {
   }
   if (self->name != config->name) RETURN_IF_ERROR(CheckRenamed(*self, *config));
   if (const std::optional<zookeeper::ServerList> list = ServerListFrom(*config))
-    RETURN_IF_ERROR(LoadServerList(*list, config->zookeeper->ensemble.myid.value_or(1)));
+    RETURN_IF_ERROR(LoadServerList(*list, config->zookeeper->ensemble));
   // A lone server without --initial-cluster names nobody.
   const bool named = config->members.size() > 1 || (config->members.size() == 1 && config->members[0].peer.port != 0);
   if (!config->join && !server_list_ && named &&
@@ -281,15 +329,10 @@ Status DataDirectory::Load(ServeConfig* config) {
 // else was mixed up.
 Status DataDirectory::CheckRenamed(const Member& self, const ServeConfig& config) const {
   const std::string& before = self.name;
-  const std::optional<zookeeper::ServerList> list = ServerListFrom(config);
-  for (const auto& [id, line] : list.value_or(zookeeper::ServerList())) {
-    // A standalone ZooKeeper server has no id, so it may get any id when server lines are added.
-    const bool was_standalone = cluster_.members.size() == 1 && self.peer != line.peer;
-    if (zookeeper::MemberNameOf(id) == before && !was_standalone) return CopiedDirectoryError(path_, id);
-  }
+  if (const auto owner = CopiedFrom(cluster_, config)) return CopiedDirectoryError(path_, *owner);
   const bool another = std::any_of(config.members.begin(), config.members.end(),
                                    [&](const Member& member) { return member.name == before; });
-  if (another && config.self && !list) {
+  if (another && config.self && !ServerListFrom(config)) {
     return Status::FailedPrecondition("the data directory " + path_ + " belongs to member " + before + ", not to " +
                                       config.name + ": check --name and --data-dir");
   }
@@ -315,19 +358,26 @@ Status DataDirectory::LoadPeers() {
   return Status::Ok();
 }
 
-Status DataDirectory::LoadServerList(const zookeeper::ServerList& list, zookeeper::ServerId own_id) {
+Status DataDirectory::LoadServerList(const zookeeper::ServerList& list, const zookeeper::EnsembleSettings& ensemble) {
   if (!disk_->Exists(kServerListName)) {
     const bool recovered = cluster_.members.size() == 1 && !SupersededClusters(cluster_.token).empty();
-    if (recovered && !list.empty()) return SetServerList(zookeeper::ServerListRecord::OfRecovered(list, own_id));
+    if (recovered && !list.empty())
+      return SetServerList(zookeeper::ServerListRecord::OfRecovered(list, ensemble.myid.value_or(1)));
     if (!list.empty()) LogInfo("the server lines of zoo.cfg are recorded now: only later edits change the members");
     return SetServerList(zookeeper::ServerListRecord::OfUnrecorded(list));
   }
-  const Result<std::string> content = ReadWhole(*disk_, kServerListName);
-  if (!content.ok()) return content.status();
-  const Result<zookeeper::ServerListRecord> record = DecodeServerListFile(*content);
-  if (!record.ok()) return record.status();
-  server_list_ = *record;
-  return SetServerList(record->RestartedWith(list));
+  ASSIGN_OR_RETURN(const zookeeper::ServerListRecord record, ReadServerListFile(*disk_, kServerListName));
+  server_list_ = record;
+  if (list == record.latest || !disk_->Exists(kOriginalListName)) return SetServerList(record.RestartedWith(list));
+  ASSIGN_OR_RETURN(const zookeeper::ServerListRecord original, ReadServerListFile(*disk_, kOriginalListName));
+  const bool edits_rewritten_file = ensemble.rewritten && list != original.latest;
+  RETURN_IF_ERROR(SetServerList(record.RestartedWith(list, edits_rewritten_file ? record.latest : original.latest)));
+  return RecordOriginalList(ensemble);
+}
+
+Status DataDirectory::RecordOriginalList(const zookeeper::EnsembleSettings& ensemble) {
+  if (ensemble.dynamic_file.empty() && !disk_->Exists(kOriginalListName)) return Status::Ok();
+  return WriteWhole(*disk_, kOriginalListName, EncodeServerListFile({zookeeper::ServerListOf(ensemble), {}}));
 }
 
 Status DataDirectory::SetServerList(const zookeeper::ServerListRecord& record) {
@@ -341,6 +391,10 @@ Status DataDirectory::SetServerList(const zookeeper::ServerListRecord& record) {
 Status DataDirectory::PrepareReturn(const std::string& folder, ServeConfig* config) const {
   const Result<ClusterFile> file = ReadClusterFile(*disk_, folder + "/" + kClusterName);
   if (!file.ok()) return file.status();
+  if (CopiedFrom(*file, *config)) {
+    LogInfo("the copy of another server's data is in " + path_ + "/" + folder);
+    return Status::Ok();
+  }
   config->join.emplace();
   for (const Member& member : file->members) {
     if (member.id != file->self) {

@@ -92,7 +92,10 @@ class DataDirectory {
   Status CheckRenamed(const Member& self, const ServeConfig& config) const;
   Status LoadPeers();
   Status MarkIfAlone(ServeConfig* config);
-  Status LoadServerList(const zookeeper::ServerList& list, zookeeper::ServerId own_id);
+  Status LoadServerList(const zookeeper::ServerList& list, const zookeeper::EnsembleSettings& ensemble);
+  Status RecordOriginalList(const zookeeper::EnsembleSettings& ensemble);
+  Status ArchiveIfCopied(const ServeConfig& config);
+  Status PrepareEmpty(ServeConfig* config);
   Status PrepareReturn(const std::string& folder, ServeConfig* config) const;
 
   env::Disk* disk_;

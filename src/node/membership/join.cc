@@ -162,7 +162,6 @@ void Accept(JoinAnswer answer, ServeConfig* config) {
 
 }  // namespace
 
-// Who cannot listen where the member did is on another machine, or beside its process: it must not push it out.
 bool CanListen(const HostPort& address) {
   using boost::asio::ip::tcp;
   boost::asio::io_context context;
@@ -182,9 +181,10 @@ namespace {
 
 class Newcomer {
  public:
-  Newcomer(ServeConfig* config, env::TlsContext* tls)
+  Newcomer(ServeConfig* config, env::TlsContext* tls, std::function<Status()> wait_until_added)
       : config_(*config),
         tls_(tls),
+        wait_until_added_(std::move(wait_until_added)),
         who_{config->name, config->advertise_peer, std::string(consensus::ProtocolName(config->protocol)),
              coord::kFeatureLevelMax} {}
 
@@ -210,6 +210,11 @@ class Newcomer {
       if (heard.welcome) {
         Accept(*std::move(heard.welcome), &config_);
         return Status::Ok();
+      }
+      if (heard.unknown && wait_until_added_) {
+        RETURN_IF_ERROR(wait_until_added_());
+        who_.peer = config_.advertise_peer;
+        continue;
       }
       const bool waits = config_.rejoining || heard.replacing || (heard.unknown && waits_to_be_added);
       if (!heard.refusal.empty() && !waits && ++refusals >= kRefusalRounds) {
@@ -251,6 +256,7 @@ class Newcomer {
       }
       heard.refusal = answer->refusal;
       heard.unknown = answer->unknown;
+      // A node that cannot listen at the member's address must not replace that member.
       if (heard.unknown || heard.replacing || !CanListen(config_.listen_peer)) continue;
       heard.replacing = Ask(member, {who_, config_.token, {}, {}}) == Standing::kReplacing;
     }
@@ -265,7 +271,8 @@ class Newcomer {
 
   ServeConfig& config_;
   env::TlsContext* const tls_;  // may be null
-  const JoinRequest who_;
+  const std::function<Status()> wait_until_added_;
+  JoinRequest who_;
 };
 
 }  // namespace
@@ -325,7 +332,7 @@ JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
   return answer;
 }
 
-Status AskToJoin(ServeConfig* config) {
+Status AskToJoin(ServeConfig* config, const std::function<Status()>& wait_until_added) {
   if (config->rejoining && config->join && config->join->empty()) {
     return Status::FailedPrecondition(
         "this node has set its data aside, and knows no other member. Add it to the running cluster with "
@@ -340,7 +347,7 @@ Status AskToJoin(ServeConfig* config) {
   }
   const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config->peer_tls);
   if (!tls.ok()) return tls.status();
-  Newcomer newcomer(config, tls->get());
+  Newcomer newcomer(config, tls->get(), wait_until_added);
   return config->join ? newcomer.Join(/*waits_to_be_added=*/false) : newcomer.FoundOrJoin();
 }
 
@@ -354,7 +361,7 @@ Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const st
 
 bool AnswersAt(const HostPort& peer) {
   Question question(peer, nullptr);
-  return question.Ask(EncodeClaim({}), DecodeStanding).ok() || question.heard();
+  return question.Ask(EncodeClaim({}), DecodeStanding).ok() || (question.heard() && !question.got_empty_answer());
 }
 
 Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members) {

@@ -6,6 +6,7 @@
 // plain functions. All messages begin with a format version and are total: garbage decodes to nothing.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -79,7 +80,9 @@ std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members);
 //
 // Without config->join it is one of several first members. It asks the others once, and stays that unless one says that
 // the cluster has begun: then it joins, and waits if it has yet to be added.
-Status AskToJoin(ServeConfig* config);
+//
+// If the members do not know this node, `wait_until_added` is called, if set. It may change config->advertise_peer.
+Status AskToJoin(ServeConfig* config, const std::function<Status()>& wait_until_added = {});
 // The same question, which binds nobody: the answers of those who give one.
 Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members);
 
@@ -87,8 +90,9 @@ Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std
 // Returns UNIMPLEMENTED if the peer does not know the request, or cannot answer it yet.
 Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const std::string& request);
 
-// Whether a member's process answers at this peer address, with TLS or without. Blocks.
+// Whether a member's process answers at this peer address, with TLS or without. An empty server is no member. Blocks.
 bool AnswersAt(const HostPort& peer);
-bool CanListen(const HostPort& address);  // Blocks.
+// Returns true if the address belongs to this host, and its port is free. Blocks.
+bool CanListen(const HostPort& address);
 
 }  // namespace quorate::server

@@ -267,7 +267,13 @@ ServerListPlanner::Support ServerListPlanner::SupportFor(ServerId id, const Serv
     if (member.learner) continue;
     const ServerReport* const report = ReportOf(member, reports);
     const bool same_edit = report != nullptr && HaveSameEdit(report->record, edit);
-    if (same_edit && report->record.joined) continue;
+    // After a recovery, the servers return with their old files, which may spell the missing servers differently.
+    const auto not_moved = [&edit](ServerId line) {
+      return !edit.applied.contains(line) || edit.applied.at(line) == edit.latest.at(line);
+    };
+    const bool returned =
+        report != nullptr && !self_.superseded.empty() && SameListExcept(report->record.latest, edit.latest, not_moved);
+    if ((same_edit || returned) && report->record.joined) continue;
     ++support.electorate;
     if (!same_edit || !report->caught_up) continue;
     // A server with a wildcard in its own line does not notice when its address is edited in the other files.

@@ -1,7 +1,6 @@
 #include "server/zookeeper/dynamic_config_file.h"
 
 #include <filesystem>
-#include <string_view>
 #include <system_error>
 
 #include "base/text.h"
@@ -14,10 +13,8 @@
 namespace quorate::server::zookeeper {
 namespace {
 
-constexpr std::string_view kRemovedServerComment = "# This server was removed, so its line has no role.\n";
-
 std::string FormatDynamicFile(const ServerLines& lines, ServerId own_id, bool removed) {
-  std::string text(removed ? kRemovedServerComment : "");
+  std::string text = std::string(removed ? kRemovedServerComment : kRewrittenComment) + "\n";
   for (const auto& [id, line] : lines) {
     text += FormatServerLine(id, line, /*with_role=*/id != own_id || !removed);
     if (id == own_id && line.secure_client.port != 0)
@@ -60,7 +57,9 @@ Status DynamicConfigFile::Replace(ServerLines lines, bool removed) {
     if (FormatDynamicFile(stored_lines, own_id, false) != FormatDynamicFile(settings_.servers, own_id, false))
       return Status::FailedPrecondition("it was edited, and the edit takes effect at the next start");
     RETURN_IF_ERROR(ReplaceConfigFile(settings_.dynamic_file, text));
+    settings_.rewritten = true;
   }
+  settings_.removed = removed;
   settings_.servers = std::move(lines);
   text_ = std::move(text);
   return Status::Ok();

@@ -118,16 +118,19 @@ class EnsembleDetector {
 
 }  // namespace
 
-Status DetectExistingEnsemble(ServeConfig* config) {
+Status FoundOrJoinEnsemble(ServeConfig* config) {
   const EnsembleSettings& ensemble = config->zookeeper->ensemble;
   const bool has_ensemble = ensemble.servers.size() > 1 || (ensemble.defines_members && config->rejoining);
-  if (!has_ensemble || config->advertise_peer.port == 0 || PeersToDetect(*config).empty()) return Status::Ok();
+  if (!has_ensemble || config->advertise_peer.port == 0 || PeersToDetect(*config).empty()) return AskToJoin(config);
   // A directory that was set aside may have had another address.
   const bool listens_at_line =
       ensemble.defines_members && !config->advertise_peer_explicit && !config->listen_peer_explicit;
   if (listens_at_line && !ensemble.servers.empty())
     config->listen_peer = ensemble.PeerAddress(ensemble.servers.at(ensemble.myid.value_or(1)));
-  return EnsembleDetector(config).Run();
+  // A leader adds only a server that reports to it, which this one does while the detector runs.
+  const auto detect = [config] { return EnsembleDetector(config).Run(); };
+  RETURN_IF_ERROR(detect());
+  return AskToJoin(config, detect);
 }
 
 void ChoosePeerListenAddress(const ServerListRecord& record, ServeConfig* config) {

@@ -8,10 +8,9 @@
 
 namespace quorate::server::zookeeper {
 
-// Sets config->join if the node must join an existing cluster, and then blocks until the node has been added. Also
-// agrees with the others on the spelling of the addresses. Call this right before AskToJoin().
-// REQUIRES: config->zookeeper is set.
-Status DetectExistingEnsemble(ServeConfig* config);
+// Like AskToJoin(), but first sets config->join if the node must join an existing cluster, and waits until the node has
+// been added. Also agrees with the others on the spelling of the addresses. REQUIRES: config->zookeeper is set.
+Status FoundOrJoinEnsemble(ServeConfig* config);
 
 // If this member's own line was edited, makes it listen at the new address. The leader then updates the member table.
 // The line's address is also used if this host cannot listen at the one in the table, as behind a NAT.

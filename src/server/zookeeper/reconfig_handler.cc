@@ -17,6 +17,7 @@ constexpr std::uint64_t kJoinerTtlNs = 15 * kSecond;
 constexpr std::size_t kJoinersMax = 64;
 constexpr std::uint64_t kStepTimeoutNs = 20 * kSecond;
 constexpr std::uint64_t kStepRetryNs = 100 * kMillisecond;
+constexpr int kReconfigAttemptsMax = 50;  // Enough for the leader to correct an outdated znode.
 
 // Returns nullopt if the list is invalid. If `joiners` is set, the prefix "server." is optional.
 std::optional<ServerLines> ParseServerList(std::string_view list, bool joiners) {
@@ -76,25 +77,38 @@ void ReconfigHandler::RecordJoinRequest(const env::HostPort& peer) {
   if (joiners_.size() < kJoinersMax) joiners_[peer.ToString()] = now_ns + kJoinerTtlNs;
 }
 
-void ReconfigHandler::Run(Request request, Done done) {
+void ReconfigHandler::Attempt(Request request, Done done, int attempt) {
   context_.backend.ReadBarrier(
-      {}, lifetime_.Guard([this, request = std::move(request), done = std::move(done)](const Status& status) {
-        status.ok() ? Begin(request, done) : done(std::nullopt);
+      {}, lifetime_.Guard([this, attempt, request = std::move(request), done = std::move(done)](const Status& status) {
+        status.ok() ? Begin(request, done, attempt) : done(std::nullopt);
       }));
 }
 
-void ReconfigHandler::Begin(const Request& request, const Done& done) {
+// The members also write the znode on their own. A request without a version must not fail because of such a write.
+void ReconfigHandler::RetryOrRefuse(const Request& request, const Done& done, int attempt, Code code) {
+  const bool retries = code == Code::kReconfigInProgress && !done_ && request.from_version == -1 && request.allowed;
+  if (retries && attempt < kReconfigAttemptsMax) {
+    context_.executor.After(kStepRetryNs,
+                            lifetime_.Guard([this, request, done, attempt] { Attempt(request, done, attempt + 1); }));
+  } else {
+    done(code);
+  }
+}
+
+void ReconfigHandler::Begin(const Request& request, const Done& done, int attempt) {
   const EnsembleView::PublishedConfig published = ensemble_.ReadPublished();
-  if (const Code code = Validate(request, published); code != Code::kOk) return done(code);
+  if (const Code code = Validate(request, published); code != Code::kOk)
+    return RetryOrRefuse(request, done, attempt, code);
   done_ = done;
   origin_ = request.origin;
   PlanSteps();
   const Code conflict_code = request.from_version == -1 ? Code::kReconfigInProgress : Code::kBadVersion;
   ensemble_.Propose(coord::SetZnodeConfig{FormatServerLines(new_servers_), published.mzxid}, origin_,
-                    [this, conflict_code](const Result<coord::CommandOutcome>& outcome) {
+                    [this, request, attempt, conflict_code](const Result<coord::CommandOutcome>& outcome) {
                       if (!outcome.ok()) return std::exchange(done_, nullptr)(std::nullopt);
                       const bool written = std::get<coord::ZnodesChanged>(outcome->body).count > 0;
-                      if (!written) return std::exchange(done_, nullptr)(conflict_code);
+                      if (!written)
+                        return RetryOrRefuse(request, std::exchange(done_, nullptr), attempt, conflict_code);
                       deadline_ns_ = context_.clock.MonotonicNs() + kStepTimeoutNs;
                       RunNextStep();
                     });
@@ -104,7 +118,8 @@ void ReconfigHandler::Begin(const Request& request, const Done& done) {
 ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
                                                 const EnsembleView::PublishedConfig& published) {
   if (ensemble_.IsStandalone()) return Code::kUnimplemented;
-  if (done_) return Code::kReconfigInProgress;
+  // After a recovery, the leader must first fill the member table. It would not do so once a member has been added.
+  if (done_ || context_.host.machine().members().empty()) return Code::kReconfigInProgress;
   old_servers_ = ensemble_.CurrentServers();
   if (!published.text.empty() && published.text != FormatServerLines(old_servers_.lines))
     return Code::kReconfigInProgress;
@@ -130,9 +145,7 @@ ReconfigHandler::Code ReconfigHandler::Validate(const Request& request,
     return Code::kBadArguments;
   }
   if (CanGrow()) return Code::kOk;
-  LogWarn(
-      "reconfig is refused: a server can be added only while all other voters are running, and promoted only while it "
-      "is running");
+  LogWarn("reconfig is refused: too few voters are running to add a server, or a server to be promoted is not running");
   return Code::kNewConfigNoQuorum;
 }
 
@@ -156,15 +169,17 @@ bool ReconfigHandler::IsReachable(ServerId id, const ServerLine& line) const {
 // Predicts whether the membership safety checks will accept every addition and promotion, so that a request fails at
 // the start rather than partway.
 bool ReconfigHandler::CanGrow() const {
-  std::size_t added = 0, unreachable_new = 0, unreachable_old = 0;
+  std::size_t added = 0, old_voters = 0, unreachable_new = 0, unreachable_old = 0;
   for (const auto& [id, line] : new_servers_) {
     const bool is_new = !old_servers_.lines.contains(id);
     if (is_new || IsDemoted(id)) ++added;
+    if (!is_new && !line.observer) ++old_voters;
     if (line.observer || IsReachable(id, line)) continue;
     if (!is_new && old_servers_.lines.at(id).observer) return false;
     ++(is_new ? unreachable_new : unreachable_old);
   }
-  return added == 0 || (unreachable_old == 0 && unreachable_new <= 1);
+  const bool keeps_majority = unreachable_old == 0 || 2 * (old_voters - unreachable_old) > old_voters + 1;
+  return added == 0 || (keeps_majority && unreachable_new <= 1);
 }
 
 void ReconfigHandler::PlanSteps() {

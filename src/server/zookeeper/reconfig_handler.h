@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/lifetime_guard.h"
@@ -29,13 +30,13 @@ class ReconfigHandler {
   ~ReconfigHandler() { context_.executor.Cancel(timer_); }
 
   // Implements Hooks::reconfigure. Calls `done` with the result code, or with nullopt if the outcome is unknown.
-  void Run(Request request, Done done);
+  void Run(Request request, Done done) { Attempt(std::move(request), std::move(done), 1); }
   // Records that the node at `peer` has asked to join. For a short time, that node counts as reachable when the quorum
   // of a new configuration is checked.
   void RecordJoinRequest(const env::HostPort& peer);
 
  private:
-  // Steps run in this order, because the safety checks let the cluster grow only while all of its voters are reachable.
+  // Steps run in this order, because the safety checks let the cluster grow only while enough voters are reachable.
   enum class Phase : std::uint8_t { kRemoveInactive, kPromote, kAdd, kAddUnreachable, kRemoveVoter, kRemoveSelf };
   struct Step {
     Phase phase = Phase::kRemoveInactive;
@@ -43,7 +44,9 @@ class ReconfigHandler {
     coord::CommandBody command;
   };
 
-  void Begin(const Request& request, const Done& done);
+  void Attempt(Request request, Done done, int attempt);
+  void Begin(const Request& request, const Done& done, int attempt);
+  void RetryOrRefuse(const Request& request, const Done& done, int attempt, Code code);
   Code Validate(const Request& request, const EnsembleView::PublishedConfig& published);
   bool IsReachable(ServerId id, const ServerLine& line) const;
   bool IsDemoted(ServerId id) const;

@@ -108,7 +108,9 @@ void ServerListWatcher::UpdateDynamicFile(std::uint64_t now_ns) {
   if (!deps_.host.catch_up_state().caught_up()) next_rewrite_ns_ = now_ns + kRewriteDelayNs;
   if (settings.dynamic_file.empty() || removed_ || now_ns < next_rewrite_ns_) return;
   // An edit needs its supporters, and the servers that it has added, to keep their lists until it is complete.
-  if (!planner_.record().Edited().empty() || (planner_.record().joined && now_ns < edit_announced_until_ns_)) return;
+  const bool keeps_list =
+      !planner_.record().Edited().empty() || (planner_.record().joined && now_ns < edit_announced_until_ns_);
+  if (keeps_list && !settings.removed) return;
   ServerLines lines = EnsembleView::ReadPublished(deps_.host.machine()).lines;
   // The znode differs from the member table during a reconfig and after an import.
   std::map<std::string, bool> listed, members;
@@ -117,10 +119,15 @@ void ServerListWatcher::UpdateDynamicFile(std::uint64_t now_ns) {
     for (const Member& member : AddressesOf({info})) members[member.peer.ToString()] = info.learner;
   }
   if (listed != members) return;
+  if (keeps_list) {  // A line without a role means a voter, so naming that role does not change the list.
+    const auto own = lines.find(settings.myid.value_or(1));
+    if (own == lines.end() || own->second.observer) return;
+    lines = settings.servers;
+  }
   const Status written = dynamic_file_.Write(std::move(lines));
   LogDynamicFileError(written);
   if (!written.ok()) next_rewrite_ns_ = now_ns + kRewriteDelayNs;
-  planner_.OnFileRewritten(ServerListOf(settings));
+  if (!keeps_list) planner_.OnFileRewritten(ServerListOf(settings));
   UpdatePlanner();
 }
 
@@ -135,12 +142,15 @@ std::shared_ptr<const Settings> ServerListWatcher::CurrentSettings() const {
   return settings;
 }
 
-bool ServerListWatcher::OnRemoved() {
+void ServerListWatcher::OnRemoved() {
   removed_ = true;
+  if (!dynamic_file_.settings().dynamic_file.empty() && planner_.record().Edited().empty())
+    LogDynamicFileError(dynamic_file_.MarkRemoved());
+}
+
+bool ServerListWatcher::RejoinsAfterRemoval() const {
+  if (dynamic_file_.settings().reconfig_enabled) return true;
   const ServerListRecord& record = planner_.record();
-  const EnsembleSettings& settings = dynamic_file_.settings();
-  if (!settings.dynamic_file.empty() && record.Edited().empty()) LogDynamicFileError(dynamic_file_.MarkRemoved());
-  if (settings.reconfig_enabled) return true;
   const ServerId own_id = planner_.OwnReport().id;
   if (record.latest.size() < 2) return false;
   const bool demoted = record.Edited().contains(own_id) && record.latest.at(own_id).observer;
@@ -171,7 +181,7 @@ void ServerListWatcher::UpdatePlanner() {
 }
 
 void ServerListWatcher::ProposeNextChange() {
-  if (proposing_) return;
+  if (proposing_ || deps_.host.machine().members().empty()) return;  // A recovery leaves the table empty at first.
   const std::vector<ServerListPlanner::Change> changes = planner_.NextChanges();
   if (changes.empty()) return;
   const ServerListPlanner::Change& change = changes[refused_changes_ % changes.size()];

@@ -41,9 +41,10 @@ class ServerListWatcher {
   // The planner's decisions are those of the last Tick().
   const ServerListPlanner& planner() const { return planner_; }
   const std::string& problem() const { return logged_problem_; }  // Empty if there is none.
-  // Call when this member was removed. Returns true if the server should wait to be added again. That is so if reconfig
-  // is enabled, if its file made it an observer, or if it was started again after its removal.
-  bool OnRemoved();
+  void OnRemoved();  // Records this member's removal in the dynamicConfigFile.
+  // Returns true if this server should wait to be added again. That is so if reconfig is enabled, if its file made it
+  // an observer, or if it was started again after its removal.
+  bool RejoinsAfterRemoval() const;
   // Returns true if this founder has no log entry, and its ids derive from other addresses than they would now.
   bool ShouldFoundAgain() const { return deps_.clock.MonotonicNs() >= found_again_ns_ && HasOutdatedIds(); }
   // Returns the settings for a restart within this process. They have the lines of the rewritten dynamicConfigFile.

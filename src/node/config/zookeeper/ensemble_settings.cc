@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include <array>
+#include <fstream>
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -66,6 +67,10 @@ EnsembleSettings ReadEnsemble(Properties& properties) {
   EnsembleSettings settings;
   properties.TakeBool("reconfigEnabled", &settings.reconfig_enabled);
   if (settings.reconfig_enabled) settings.dynamic_file = FindRewritableFile(properties);
+  std::string first_line;
+  std::getline(std::ifstream(settings.dynamic_file), first_line);
+  settings.removed = first_line.starts_with(kRemovedServerComment);
+  settings.rewritten = settings.removed || first_line.starts_with(kRewrittenComment);
   properties.TakeBool("standaloneEnabled", &settings.standalone_enabled);
   properties.TakeNumber("peerPortOffset", 0, UINT16_MAX, &settings.peer_port_offset);
   if (const std::optional<std::string> myid = properties.Take("myid")) {

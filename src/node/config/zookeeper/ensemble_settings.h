@@ -11,6 +11,9 @@
 namespace quorate::server::zookeeper {
 
 inline constexpr char kCommandLineOrigin[] = "--zookeeper";
+// A dynamicConfigFile that the server wrote begins with one of these lines.
+inline constexpr char kRewrittenComment[] = "# Quorate wrote the current members into this file.";
+inline constexpr char kRemovedServerComment[] = "# This server was removed, so its line has no role.";
 
 struct EnsembleSettings {
   std::optional<ServerId> myid;
@@ -20,6 +23,8 @@ struct EnsembleSettings {
   bool reconfig_enabled = false;
   bool standalone_enabled = true;
   std::string dynamic_file;  // Set if the server keeps its dynamicConfigFile up to date.
+  bool rewritten = false;    // That file begins with either comment.
+  bool removed = false;      // That file begins with kRemovedServerComment.
   std::string ignored_keys;  // Comma-separated, for the log.
 
   // Returns the server's quorum address plus `peer_port_offset`. The port is 0 if the sum exceeds 65535.

@@ -59,6 +59,18 @@ ServerListRecord ServerListRecord::RestartedWith(const ServerList& list) const {
   return record;
 }
 
+ServerListRecord ServerListRecord::RestartedWith(const ServerList& list, const ServerList& original) const {
+  ServerListRecord record = RestartedWith(list);
+  if (list == original) record.confirmed = confirmed;
+  const std::set<ServerId> edited = ServerListRecord{list, original}.Edited();
+  for (const ServerId id : ServerListRecord{list, latest}.Edited()) {
+    if (edited.contains(id)) continue;
+    record.applied.erase(id);
+    if (list.contains(id)) record.applied[id] = list.at(id);
+  }
+  return record;
+}
+
 std::set<ServerId> ServerListRecord::Edited() const {
   std::set<ServerId> edited;
   for (const auto& [id, server] : latest) {

@@ -44,6 +44,9 @@ struct ServerListRecord {
 
   // Returns the record after a restart with `list`.
   ServerListRecord RestartedWith(const ServerList& list) const;
+  // The same if the server has rewritten the file. A line that is again as in `original`, which is the operator's
+  // previous list, is not an edit.
+  ServerListRecord RestartedWith(const ServerList& list, const ServerList& original) const;
   // Returns the servers whose lines were added, changed or removed, and have yet to take effect.
   std::set<ServerId> Edited() const;
 
