@@ -48,6 +48,8 @@ Status QuorumGuards::Check(const coord::CommandBody& body) const {
   if (machine_.feature_level() < coord::kMembersLevel) return Status::Ok();  // Apply refuses the command.
   const std::vector<coord::MemberInfo> members = machine_.members();
   if (const auto* add = std::get_if<coord::AddMember>(&body)) {
+    // Right after a recovery the list is still empty, and the new member would become the only one.
+    if (members.empty()) return coord::errors::NotEnoughStarted();
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
     return CanAdd(members, ReplicaId());
   }
