@@ -377,7 +377,10 @@ Status DataDirectory::LoadServerList(const zookeeper::ServerList& list, const zo
 
 Status DataDirectory::RecordOriginalList(const zookeeper::EnsembleSettings& ensemble) {
   if (ensemble.dynamic_file.empty() && !disk_->Exists(kOriginalListName)) return Status::Ok();
-  return WriteWhole(*disk_, kOriginalListName, EncodeServerListFile({zookeeper::ServerListOf(ensemble), {}}));
+  const zookeeper::ServerListRecord original{zookeeper::ServerListOf(ensemble), {}};
+  const Result<zookeeper::ServerListRecord> stored = ReadServerListFile(*disk_, kOriginalListName);
+  if (stored.ok() && *stored == original) return Status::Ok();  // A server must be able to restart on a full disk.
+  return WriteWhole(*disk_, kOriginalListName, EncodeServerListFile(original));
 }
 
 Status DataDirectory::SetServerList(const zookeeper::ServerListRecord& record) {
