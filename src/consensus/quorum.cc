@@ -7,6 +7,13 @@ bool IsVoter(const Membership& members, ReplicaId replica) {
          std::binary_search(members.outgoing.begin(), members.outgoing.end(), replica);
 }
 
+bool IsQuorumOfTwo(const Membership& members, ReplicaId one, ReplicaId other) {
+  const auto answered = [one, other](ReplicaId voter) {
+    return voter == one || voter == other ? Answer::kYes : Answer::kNo;
+  };
+  return ResultOfVote(members, answered) == VoteResult::kWon;
+}
+
 std::vector<ReplicaId> AllReplicas(const Membership& members) {
   std::vector<ReplicaId> all = members.voters;
   all.insert(all.end(), members.outgoing.begin(), members.outgoing.end());

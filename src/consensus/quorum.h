@@ -74,6 +74,8 @@ VoteResult ResultOfVote(const Membership& members, const Answered& answered) {
 // Whether `replica` has a vote in either half.
 bool IsVoter(const Membership& members, ReplicaId replica);
 
+// Returns true if these two replicas alone contain a quorum.
+bool IsQuorumOfTwo(const Membership& members, ReplicaId one, ReplicaId other);
 // Every replica of `members` once, ascending.
 std::vector<ReplicaId> AllReplicas(const Membership& members);
 

@@ -6,6 +6,15 @@
 // anything when the read arrived, so the commit index taken with the round covers all acknowledged writes.
 // ForwardedReads is the other members' side.
 //
+// A forwarded read often needs no round. Its sender creates the request after the read began, and stamps it with its
+// current term, ballot or epoch. If that is the leader's own, the request proves what the answer to a heartbeat would
+// prove: the sender had not joined a newer leadership when the read began. The same holds for the leader, which still
+// leads when the request arrives. If these two are a quorum, no newer leader can have decided anything before the read
+// began, and the leader answers at once. No clock is involved. The conditions are those of a round:
+//  - Only voters count, and a joint membership needs both majorities.
+//  - Invariant 2 must hold, because a leader that has just won may not know the commit index.
+//  - The request may have been delayed for any time, so it says nothing about any other read, and confirms no round.
+//
 // Invariants:
 //  1. A round's number is used once per leadership, and a leadership (term, ballot) has one leader, once: so
 //  (leadership,

@@ -169,7 +169,7 @@ void Node::Dispatch(ReplicaId from, Message message) {
         } else if constexpr (std::is_same_v<Type, Phase1a>) {
           OnPhase1a(from, ballot, body);
         } else if constexpr (std::is_same_v<Type, ReadRequest>) {
-          OnReadRequest(from, body);
+          OnReadRequest(from, ballot, body);
         } else if constexpr (std::is_same_v<Type, ReadReply>) {
           OnReadReply(body);
         } else if constexpr (std::is_same_v<Type, Phase1b> || std::is_same_v<Type, Phase2b> ||

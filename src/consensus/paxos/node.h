@@ -229,6 +229,7 @@ class Node final : public Core {
   bool MayProposeNext() const;
   void SendHeartbeats(Leader& leader);
   bool CanSend(ReplicaId to, const Progress& peer) const;
+  LogIndex NoticeLimit(const Progress& peer) const;
   bool OwesNotice(const Progress& peer) const;
   void FlushPeers(Leader& leader, Ready* ready);
   void SendNext(ReplicaId to, Progress& peer);
@@ -250,7 +251,8 @@ class Node final : public Core {
   void AskForSnapshot(ReplicaId to, Progress& peer, LogIndex needed);
 
   // ---- node_read.cc
-  void OnReadRequest(ReplicaId from, const ReadRequest& request);
+  void OnReadRequest(ReplicaId from, const Ballot& ballot, const ReadRequest& request);
+  bool RequestConfirmsRead(ReplicaId from, const Ballot& ballot) const;
   void OnReadReply(const ReadReply& reply);
   bool KnowsAllAcknowledged() const;
   bool CanStartRound(const Leader& leader) const;

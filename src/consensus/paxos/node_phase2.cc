@@ -238,8 +238,15 @@ bool Node::CanSend(ReplicaId to, const Progress& peer) const {
   return next < proposer_.next() && configurations_.Of(next).Contains(to);
 }
 
+// In a busy group, the next proposal tells a slow acceptor what is chosen. In a quiet one, the notice does not wait for
+// the acceptor's answer, which would cost a distant acceptor a round trip.
+LogIndex Node::NoticeLimit(const Progress& peer) const {
+  const bool is_quiet = proposer_.next() == learner_.chosen().Next() && peer.next() == proposer_.next();
+  return is_quiet ? learner_.chosen() : std::min(learner_.chosen(), peer.match());
+}
+
 bool Node::OwesNotice(const Progress& peer) const {
-  return peer.replicating() && std::min(learner_.chosen(), peer.match()) > peer.told();
+  return peer.replicating() && NoticeLimit(peer) > peer.told();
 }
 
 void Node::FlushPeers(Leader& leader, Ready* ready) {
@@ -255,7 +262,7 @@ void Node::FlushPeers(Leader& leader, Ready* ready) {
     }
     if (OwesNotice(peer)) {
       Send(id, proposer_.ballot(), Chosen{learner_.chosen()});
-      peer.OnTold(std::min(learner_.chosen(), peer.match()));
+      peer.OnTold(NoticeLimit(peer));
     }
     loaded_in_use = loaded_in_use || (peer.replicating() && peer.next() < learner_.first_cached());
   }

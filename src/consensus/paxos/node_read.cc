@@ -1,7 +1,7 @@
 // Linearizable reads without a slot of their own. PMMC 4.5 discusses read-only commands and leases; the papers leave
 // the rest to the reader, so here is the argument.
 //
-// A read waits for a confirmation of this ballot, sent after the read arrived, by a phase 2 quorum of the acceptors of
+// A read waits for a confirmation of this ballot, made after the read began, by a phase 2 quorum of the acceptors of
 // slot c + 1, where c is how far slots are known to be chosen when the quorum is complete. The read is served at c.
 // Suppose a write was acknowledged before the read arrived, in slot s > c. Whoever acknowledges has every slot up to s
 // chosen, so slot c + 1 was chosen. Not in this ballot, or a lower one that phase 1 did not see: this leader has a
@@ -9,6 +9,7 @@
 // leader is the first who knows. So in a higher ballot, whose phase 1 quorum of slot c + 1 shares an acceptor with the
 // confirming quorum: it had promised the higher ballot before the read arrived, and would not have confirmed.
 //
+// A confirmation is the answer to a heartbeat, or the request that forwards the read.
 // There are no lease reads: ticks are the only clock, so a leader that was paused would serve stale data.
 #include <algorithm>
 #include <utility>
@@ -28,12 +29,29 @@ void Node::On(const ReadBarrier& event) {
   }
 }
 
-void Node::OnReadRequest(ReplicaId from, const ReadRequest& request) {
-  if (auto* leader = std::get_if<Leader>(&role_)) {
-    leader->reads.Add(PeerRead{from, request.id});
-  } else {
+void Node::OnReadRequest(ReplicaId from, const Ballot& ballot, const ReadRequest& request) {
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) {
     Send(from, acceptor_.promised(), ReadReply{request.id, std::nullopt});
+  } else if (RequestConfirmsRead(from, ballot)) {
+    Send(from, proposer_.ballot(), ReadReply{request.id, learner_.chosen()});
+    if (QUORATE_BUG(paxos_read_request_confirms_round)) AnswerReads(*leader, leader->reads.last_round());
+  } else {
+    leader->reads.Add(PeerRead{from, request.id});
   }
+}
+
+// `ballot` is what the sender had promised after the read began. consensus/reads.h says why that is a confirmation.
+bool Node::RequestConfirmsRead(ReplicaId from, const Ballot& ballot) const {
+  if (ballot != proposer_.ballot() && !QUORATE_BUG(paxos_read_request_of_other_leader_counts)) return false;
+  if (!KnowsAllAcknowledged() && !QUORATE_BUG(paxos_read_request_answered_early)) return false;
+  const Electorate& acceptors = configurations_.Of(learner_.chosen().Next());
+  const auto confirms = [this, from](ReplicaId acceptor) { return acceptor == self() || acceptor == from; };
+  if (QUORATE_BUG(paxos_read_request_of_learner_counts) && !acceptors.Contains(from)) return true;
+  if (QUORATE_BUG(paxos_read_request_ignores_former_voters))
+    return own_.quorums.IsPhase2({members().voters, {}}, confirms);
+  if (QUORATE_BUG(paxos_read_request_needs_phase1_quorum)) return own_.quorums.IsPhase1(acceptors, confirms);
+  return own_.quorums.IsPhase2(acceptors, confirms);
 }
 
 void Node::OnReadReply(const ReadReply& reply) {

@@ -415,8 +415,8 @@ TEST_F(PaxosNodeTest, ForwardedReadFailsIfLeaderCannotAnswer) {
 TEST_F(PaxosNodeTest, PeerReadIsDiscardedWithItsLinkAndRefusedWithoutLeadership) {
   const ReadRequestId id{Life(1), 1};
   for (const Event& change : {Event(LinkDown{kThree, LinkId(1)}), Event(LinkUp{kThree, LinkId(2), Incarnation(1)})}) {
-    Lead().Hear(2, kOwn, ReadRequest{id});
-    one_->Hear(3, kOwn, ReadRequest{id});
+    Lead().Hear(2, Ballot(), ReadRequest{id});  // With another ballot, the request must wait for a round.
+    one_->Hear(3, Ballot(), ReadRequest{id});
     one_->Step(change);
     one_->Hear(2, kOther, Preempted{});
     EXPECT_EQ(To<ReadReply>(2), (ReadReply{id, {}}));

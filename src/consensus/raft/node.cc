@@ -145,6 +145,7 @@ void Node::AnswerStale(ReplicaId from, const Message& message) {
   } else if (std::holds_alternative<AppendRequest>(message.body) || std::holds_alternative<Heartbeat>(message.body)) {
     Send(from, HeartbeatReply{});
   } else if (const auto* read = std::get_if<ReadRequest>(&message.body)) {
+    if (QUORATE_BUG(raft_read_request_of_other_leader_counts)) Handle(from, *read);
     Send(from, ReadReply{read->id, std::nullopt});
   }
 }
@@ -267,7 +268,7 @@ bool Node::HasReady() const {
   if (CanStartRound(*leader)) return true;
   return std::any_of(leader->peers.begin(), leader->peers.end(), [&](const auto& peer) {
     return CanSendAppend(*leader, peer.first, peer.second) || OwesCommitNotice(peer.second) ||
-           peer.second.WantsSnapshot(log_.snapshot_last());
+           OwesEarlyCommit(peer.second) || peer.second.WantsSnapshot(log_.snapshot_last());
   });
 }
 

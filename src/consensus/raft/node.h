@@ -196,6 +196,7 @@ class Node final : public Core {
   bool Gathers(const Leader& leader, const Progress& peer) const;
   bool CanSendAppend(const Leader& leader, ReplicaId to, const Progress& peer) const;
   bool OwesCommitNotice(const Progress& peer) const;
+  bool OwesEarlyCommit(const Progress& peer) const;
   void FlushAppends(Leader& leader, Ready* ready);
   void SendAppend(ReplicaId to, Progress& peer);
   WindowLimits Limits() const { return {options_.inflight_bytes_max, options_.inflight_messages_max}; }
@@ -219,6 +220,7 @@ class Node final : public Core {
   void Handle(ReplicaId from, const ReadRequest& request);
   void Handle(ReplicaId from, const ReadReply& reply);
   bool OwnTermCommitted(const Leader& leader) const { return hard_.commit >= leader.own_from; }
+  bool RequestConfirmsRead(const Leader& leader, ReplicaId from) const;
   bool CanStartRound(const Leader& leader) const;
   void FlushReads(Leader& leader);
   void ConfirmReads(Leader& leader);

@@ -17,12 +17,26 @@ void Node::On(const ReadBarrier& event) {
   }
 }
 
+// Dispatch passes on only requests of the current term.
 void Node::Handle(ReplicaId from, const ReadRequest& request) {
-  if (auto* leader = std::get_if<Leader>(&role_)) {
-    leader->reads.Add(PeerRead{from, request.id});
-  } else {
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) {
     Send(from, ReadReply{request.id, std::nullopt});
+  } else if (RequestConfirmsRead(*leader, from)) {
+    Send(from, ReadReply{request.id, hard_.commit});
+    if (QUORATE_BUG(raft_read_request_confirms_round))
+      Handle(from, HeartbeatReply{leader->reads.last_round(), {}, {}, {}});
+  } else {
+    leader->reads.Add(PeerRead{from, request.id});
   }
+}
+
+bool Node::RequestConfirmsRead(const Leader& leader, ReplicaId from) const {
+  if (!OwnTermCommitted(leader) && !QUORATE_BUG(raft_read_request_answered_early)) return false;
+  if (QUORATE_BUG(raft_read_request_of_learner_counts) && !IsVoter(members(), from)) return true;
+  if (QUORATE_BUG(raft_read_request_ignores_former_voters))
+    return IsQuorumOfTwo({members().voters, {}, {}}, options_.self, from);
+  return IsQuorumOfTwo(members(), options_.self, from);
 }
 
 void Node::Handle(ReplicaId, const ReadReply& reply) {

@@ -198,6 +198,14 @@ bool Node::OwesCommitNotice(const Progress& peer) const {
   return peer.replicating() && std::min(hard_.commit, peer.match()) > peer.commit_told();
 }
 
+// A commit notice has no consistency check, so it must wait for the follower's acknowledgement. That costs a distant
+// follower a round trip. In a busy group, the next append carries the commit index. In a quiet one, an empty append
+// does.
+bool Node::OwesEarlyCommit(const Progress& peer) const {
+  const bool is_quiet = hard_.commit == log_.last() && peer.next() > log_.last();
+  return is_quiet && peer.replicating() && std::max(peer.match(), peer.commit_told()) < hard_.commit;
+}
+
 void Node::FlushAppends(Leader& leader, Ready* ready) {
   bool loaded_in_use = false;
   for (auto& [id, peer] : leader.peers) {
@@ -208,6 +216,10 @@ void Node::FlushAppends(Leader& leader, Ready* ready) {
         break;
       }
       SendAppend(id, peer);
+    }
+    if (OwesEarlyCommit(peer)) {
+      Send(id, AppendRequest{log_.last(), log_.last_generation(), hard_.commit, {}});
+      peer.OnCommitTold(hard_.commit);
     }
     if (OwesCommitNotice(peer)) {
       const LogIndex commit = std::min(hard_.commit, peer.match());

@@ -573,7 +573,8 @@ TEST_F(RaftNodeTest, ForwardedReadFailsOnRefusalTimeoutOrLossOfTheLeader) {
 
 TEST_F(RaftNodeTest, DeposedLeaderFailsReadsButSendsNoReplyForAReplacedLink) {
   options_.initial.learners = {k4};
-  Lead();
+  Start();
+  node_.Elect();  // Reads wait until an entry of this term is committed.
   node_.Step(ReadBarrier{ReadId(7)});
   for (const std::uint64_t peer : {2, 3, 4}) node_.Deliver(peer, 3, ReadRequest{{Life(1), peer}});
   node_.Step(LinkDown{k3, {}});

@@ -263,6 +263,7 @@ class Node final : public Core {
   void RestartSession(Leading& leading, ReplicaId to);
 
   // ---- node_read.cc
+  bool RequestConfirmsRead(const Leading& leading, ReplicaId from, const Session& session) const;
   bool CanStartRound(const Leading& leading) const;
   void FlushReads(Leading& leading);
   void ConfirmReads(Leading& leading);

@@ -23,7 +23,9 @@ void Node::SendToFollower(Leading& leading, ReplicaId to, Session& session, Body
 void Node::DispatchToLeader(ReplicaId from, const Message& message) {
   Leading& leading = std::get<Leading>(role_);
   const auto found = leading.sessions.find(from);
-  const bool any_session = QUORATE_BUG(zab_stale_session_ack) && std::holds_alternative<Ack>(message.body);
+  const bool any_session =
+      (QUORATE_BUG(zab_stale_session_ack) && std::holds_alternative<Ack>(message.body)) ||
+      (QUORATE_BUG(zab_read_request_of_other_leader_counts) && std::holds_alternative<ReadRequest>(message.body));
   if (found == leading.sessions.end() ||
       (!any_session && (found->second.number != message.session || leading.epoch != message.epoch))) {
     ++memory_.counters.stale_messages;

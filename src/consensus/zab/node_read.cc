@@ -4,7 +4,8 @@
 // here a read waits for a round of PING and PONG that begins after it arrived. PONG carries the session and the epoch,
 // and a follower that has promised a newer epoch is in the session no more; so a quorum's PONGs prove that no newer
 // leader had committed anything when the read arrived. A round begins only when the leader is established: NEWLEADER
-// committed all that earlier leaders may have acknowledged. reads.h has the bookkeeping.
+// committed all that earlier leaders may have acknowledged. reads.h has the bookkeeping, and says when
+// a forwarded read needs no round.
 #include <algorithm>
 #include <utility>
 
@@ -23,8 +24,24 @@ void Node::On(const ReadBarrier& event) {
   }
 }
 
-void Node::HandleBody(Leading& leading, ReplicaId from, Session&, const ReadRequest& request) {
-  leading.reads.Add(PeerRead{from, request.id});
+// DispatchToLeader passes on only requests of the current epoch and session.
+void Node::HandleBody(Leading& leading, ReplicaId from, Session& session, const ReadRequest& request) {
+  if (RequestConfirmsRead(leading, from, session)) {
+    SendToFollower(leading, from, session, ReadReply{request.id, hard_.commit});
+    if (QUORATE_BUG(zab_read_request_confirms_round))
+      HandleBody(leading, from, session, Pong{leading.reads.last_round()});
+  } else {
+    leading.reads.Add(PeerRead{from, request.id});
+  }
+}
+
+bool Node::RequestConfirmsRead(const Leading& leading, ReplicaId from, const Session& session) const {
+  const bool is_synchronized = leading.established() && session.stage >= Stage::kAcked;
+  if (!is_synchronized && !QUORATE_BUG(zab_read_request_answered_early)) return false;
+  if (QUORATE_BUG(zab_read_request_of_learner_counts) && !IsVoter(members(), from)) return true;
+  if (QUORATE_BUG(zab_read_request_ignores_former_voters))
+    return IsQuorumOfTwo({members().voters, {}, {}}, options_.self, from);
+  return IsQuorumOfTwo(members(), options_.self, from);
 }
 
 bool Node::CanStartRound(const Leading& leading) const {

@@ -543,9 +543,11 @@ TEST_F(ZabLeaderTest, OlderAckOrPongDoesNotUndoNewerOne) {
 }
 
 TEST_F(ZabLeaderTest, ResignationRejectsUnconfirmedReadsOfCurrentSessions) {
+  options_.initial.voters = Ids({1, 2, 3, 4});  // One follower's request is then no quorum.
   StartLeader();
   for (const std::uint64_t peer : {2, 3}) From(peer, ReadRequest{});
   Admit(3);
+  From(2, Pong{ReadRound(2)});
   From(3, Pong{ReadRound(2)});  // Confirms nothing before ACK-LD.
   TicksUntilRoleChanges();
   EXPECT_FALSE(one_->Body<ReadReply>(2).index);
