@@ -1,6 +1,7 @@
 #include "coord/consul/commands.h"
 
 #include "base/prefix.h"
+#include "coord/consul/acl_condition.h"
 #include "coord/consul/locks.h"
 #include "coord/consul/transaction.h"
 #include "coord/execution.h"
@@ -34,8 +35,10 @@ Status CheckGuards(const Operations& operations, const Execution& execution) {
 }  // namespace consul
 
 Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& execution) {
-  const std::optional<consul::Operations> operations = consul::DecodeOperations(change);
+  std::optional<consul::Operations> operations = consul::DecodeOperations(change);
   if (!operations) return consul::NoSuchOperation();
+  if (execution.state.level.now() >= consul::kAclConditionLevel)
+    RETURN_IF_ERROR(consul::TakeAclConditions(*execution.state.consul, &*operations));
   if (execution.state.fencing.AppliesTo(execution.envelope))
     RETURN_IF_ERROR(consul::CheckGuards(*operations, execution));
   store::Timeline& timeline = *execution.state.timeline;

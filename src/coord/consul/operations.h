@@ -53,6 +53,7 @@ enum class Verb : std::uint8_t {
   kCheckIndex = 35,
   kCheckSession = 36,
   kCheckNotExists = 37,
+  kCheckAcls = 38,  // Takes a Note; see acl_condition.h.
 };
 inline bool IsReadOnly(Verb verb) {
   return verb >= Verb::kGet;
