@@ -49,6 +49,8 @@ class Api final : public net::HttpService {
   BuiltinRegistrar& registrar() { return registrar_; }
   BlockingQueries& blocking_queries() { return blocking_queries_; }
   RenewalBatcher& renewals() { return renewals_; }
+  // One failed ACL condition refuses a whole batch, so the retries must not share a batch with conditions.
+  RenewalBatcher& conditional_renewals() { return conditional_renewals_; }
   LongReads& long_reads() { return long_reads_; }
   // Small requests have their own pacer, so that they never queue behind lists and large bodies.
   env::Pacer& pacer(bool small) { return small ? small_pacer_ : large_pacer_; }
@@ -78,6 +80,7 @@ class Api final : public net::HttpService {
   BuiltinRegistrar registrar_{options_, group_};
   BlockingQueries blocking_queries_{group_};
   RenewalBatcher renewals_{group_};
+  RenewalBatcher conditional_renewals_{group_};
   LongReads long_reads_{group_};
   env::Pacer small_pacer_{group_.executor, group_.clock}, large_pacer_{group_.executor, group_.clock};
   Counts counts_;

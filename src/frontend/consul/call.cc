@@ -6,6 +6,7 @@
 #include "base/limits/refusals.h"
 #include "base/time_units.h"
 #include "coord/backend.h"
+#include "coord/consul/acl_condition.h"
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/agent_identity.h"
 #include "frontend/consul/description.h"
@@ -154,7 +155,11 @@ bool Call::MayBeStale() const {
 
 Status Call::Dispatch() {
   if (MayBeStale()) return RunWhenFresh();
-  return route_.Is(Route::kBlindWrite) && !options().acl.enabled ? Run() : RunAfterBarrier();
+  if (!route_.Is(Route::kBlindWrite)) return RunAfterBarrier();
+  if (!options().acl.enabled) return Run();
+  const bool uses_node_secret = route_.Is(Route::kOwnNode) && !request.node_secret.empty();  // No condition covers it.
+  tentative_ = api.group().feed.feature_level() >= kAclConditionLevel && !uses_node_secret;
+  return tentative_ ? Run() : RunAfterBarrier();
 }
 
 std::uint64_t Call::StalenessBoundNs() const {
@@ -169,11 +174,13 @@ Status Call::RunWhenFresh() {
 }
 
 bool Call::WaitUntilFresh() {
+  tentative_ = false;  // As for any stale read, the ACLs may be as old as the data.
   return StalenessBoundNs() != 0 && !freshness_requested_ && RunWhenFresh().ok();
 }
 
 Status Call::RunAfterBarrier() {
   barrier_requested_ = true;
+  tentative_ = false;
   api.group().Barrier(BindCallback(&Call::Run));
   return {};
 }
@@ -283,6 +290,7 @@ void Call::OnWoken() {
 
 bool Call::ReserveResponse(std::uint64_t bytes) {
   if (bytes <= net::kLargeAnswerBytes) return true;
+  if (tentative_) return !WaitForBarrier();  // A second run of the handler would reserve again.
   if (!HasCapacity()) {
     exchange_.WhenRoom(net::AnswerSize::kLarge, [retry = BindCallback(&Call::Run)] { retry({}); });
     return false;
@@ -291,7 +299,7 @@ bool Call::ReserveResponse(std::uint64_t bytes) {
   return reserved_ = true;
 }
 
-Status Call::Propose(const Operations& operations, OutcomeHandler then) {
+Status Call::Propose(Operations operations, OutcomeHandler then) {
   std::vector<Revision> fences;
   for (const std::string& text : request.All("fence")) {
     const Result<std::uint64_t> token = ParseUnsigned(text);
@@ -311,10 +319,11 @@ Status Call::Propose(const Operations& operations, OutcomeHandler then) {
         "auth methods, binding rules and templated policies need the cluster's upgrade to be complete: see `quorate "
         "upgrade`");
   }
+  const int retries = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
+  if (std::exchange(tentative_, false)) AppendAclCondition(store(), &operations);
   coord::ChangeConsul change = EncodeOperations(operations);
   if (change.operations.size() > kCommandBytesMax)
     return Status::OutOfRange("quorate: one request writes at most 16 MiB");
-  const int retries = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
   proposed_ = true;
   if (description() != nullptr) DescribeWrite(operations, description());
   const bool is_put = route_.path == "/v1/kv/" && route_.method == "PUT";
@@ -333,10 +342,16 @@ Status Call::Propose(const Operations& operations, OutcomeHandler then) {
   return {};
 }
 
-Status Call::Write(const Operations& operations, OutcomeHandler then) {
-  return Propose(operations, [then = std::move(then)](Call& call, const Outcome& outcome) {
+Status Call::Write(Operations operations, OutcomeHandler then) {
+  return Propose(std::move(operations), [then = std::move(then)](Call& call, const Outcome& outcome) {
     return outcome.failures.empty() ? then(call, outcome) : Error(outcome.failures[0].message);
   });
+}
+
+bool Call::RenewInBatch(const Check& check, std::function<Status(Call&)> then) {
+  const bool is_conditional = std::exchange(tentative_, false);
+  RenewalBatcher& batcher = is_conditional ? api.conditional_renewals() : api.renewals();
+  return batcher.Add(check, BindCallback(std::move(then)), is_conditional);
 }
 
 // ---- Transfers
@@ -478,6 +493,7 @@ void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
 
 // If the port has no capacity for the response to a read, the response is discarded and rebuilt later.
 Status Call::Send(int status, const char* type, std::string body) {
+  if (tentative_) return RunAfterBarrier();
   constexpr std::size_t kAlwaysSentBytes = 4096;
   const auto size = body.size() > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
   if (!proposed_ && !capacity_checked_ && body.size() > kAlwaysSentBytes && !exchange_.HasRoom(size)) {
@@ -502,6 +518,16 @@ void Call::SetOutcome(StatusCode code) const {
 
 void Call::Finish(const Status& status) {
   if (status.ok()) return;
+  if (tentative_) {
+    Finish(RunAfterBarrier());
+    return;
+  }
+  if (status.message() == kAclsChangedMessage && !std::exchange(condition_failed_, true)) {
+    barrier_requested_ = true;  // The refused command has served as the barrier.
+    proposed_ = false;
+    Finish(Run());
+    return;
+  }
   if (transfer_ != nullptr && transfer_->ShouldRetry(status)) {
     api.group().After(kSecond, [retry = BindCallback(&Call::ContinueTransfer)] { retry({}); });
     return;

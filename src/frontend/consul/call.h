@@ -69,9 +69,12 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   bool ReserveResponse(std::uint64_t bytes);
   // Proposes `operations` as one command, fenced by the request's ?fence tokens. Calls `then` once the command has been
   // applied, even if an operation failed. If the proposal itself fails, responds with the error instead.
-  Status Propose(const Operations& operations, OutcomeHandler then);
+  Status Propose(Operations operations, OutcomeHandler then);
   // Like Propose, but if an operation fails, responds with its error and does not call `then`.
-  Status Write(const Operations& operations, OutcomeHandler then);
+  Status Write(Operations operations, OutcomeHandler then);
+  // Queues a renewal of `check` with the RenewalBatcher, and runs `then` once it is applied. If the result is false,
+  // the handler must call WaitForBarrier.
+  bool RenewInBatch(const Check& check, std::function<Status(Call&)> then);
   static Status RespondTrue(Call& call, const Outcome&) { return call.SendJson("true"); }
   static Status RespondEmpty(Call& call, const Outcome&) { return call.Send(200); }
   static OutcomeHandler RespondWithId(std::string id);
@@ -154,6 +157,10 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
   bool has_turn_ = false, reserved_ = false, freshness_requested_ = false;
   bool capacity_checked_ = false;  // Set while sending a response that was rendered in the background.
+  // The handler runs on ACLs that may be out of date. It may propose with a condition, but any response needs a
+  // barrier.
+  bool tentative_ = false;
+  bool condition_failed_ = false;
   bool cache_hit_ = false, barrier_requested_ = false, wait_expired_ = false, proposed_ = false;
 };
 

@@ -130,12 +130,13 @@ TEST_F(ConsulCallTest, InvalidRequestIsRefusedBeforeAnyBarrier) {
   EXPECT_EQ(Serve(Get(SendOk, Route::kNeedsAcls)), "401 ACL support disabled");
 }
 
-TEST_F(ConsulCallTest, OnlyStaleReadsLocalRoutesAndBlindWritesWithoutAclsSkipTheBarrier) {
+TEST_F(ConsulCallTest, OnlyStaleReadsLocalRoutesAndBlindWritesSkipTheBarrier) {
   const auto read = [](Call& call) { return call.WaitForBarrier() ? Status() : SendOk(call); };
   EXPECT_EQ(Serve(Get(SendOk), "stale"), "200 ok");
   EXPECT_EQ(Serve(Put(SendOk), "stale"), "barrier, 200 ok");
   EXPECT_EQ(Serve(Put(SendOk, Route::kLocal)), "200 ok");
-  EXPECT_EQ(Serve(Put(WriteKey, Route::kBlindWrite)), "barrier, write, 200 true");
+  EXPECT_EQ(Serve(Put(WriteKey, Route::kBlindWrite)), "write, 200 true");
+  EXPECT_EQ(Serve(Put(SendOk, Route::kBlindWrite)), "barrier, 200 ok");
   EXPECT_EQ(Serve(Put(read, Route::kBlindWrite)), "barrier, 200 ok");
   options.acl.enabled = false;
   Restart();

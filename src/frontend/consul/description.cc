@@ -46,7 +46,7 @@ unsigned TransactionTraitsOf(std::string_view body) {
 
 }  // namespace
 
-unsigned RequestTraitsOf(const Route& route, const Request& request) {
+[[gnu::flatten]] unsigned RequestTraitsOf(const Route& route, const Request& request) {
   using enum requests::Trait;
   const bool is_read = route.method.empty() || route.method == "GET";
   if (route.path == "/v1/kv/") {

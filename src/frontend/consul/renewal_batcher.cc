@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "coord/consul/acl_condition.h"
 #include "coord/consul/store.h"
 
 namespace quorate::frontend::consul {
@@ -17,12 +18,14 @@ constexpr std::size_t kBatchBytesMax = 512 << 10;
 
 }  // namespace
 
-bool RenewalBatcher::Add(const Check& check, Done done) {
+bool RenewalBatcher::Add(const Check& check, Done done, bool with_acl_condition) {
   const Timer* timer = group_.store().Find<Timer>(TimerName(TimerKind::kCheck, KeyOf(check)));
   if (timer == nullptr || timer->due_ns < group_.feed.now_ns() + kMarginNs + check.definition.ttl_ns / 8 ||
       bytes_ >= kBatchBytesMax)
     return false;
-  bytes_ += renewals_.emplace_back(Op(Verb::kRenew, Check{check.node, check.id})).record.bytes.size();
+  Operations renewal{Op(Verb::kRenew, Check{check.node, check.id})};
+  if (with_acl_condition) AppendAclCondition(group_.store(), &renewal);
+  for (Operation& operation : renewal) bytes_ += renewals_.emplace_back(std::move(operation)).record.bytes.size();
   callbacks_.push_back(std::move(done));
   if (!flush_scheduled_) Flush();
   return true;

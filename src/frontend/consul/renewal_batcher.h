@@ -22,7 +22,7 @@ class RenewalBatcher {
 
   // Queues a renewal of `check`. Returns false and never calls `done` if the check has no running timer, is about to
   // expire, or does not fit in the batch.
-  bool Add(const Check& check, Done done);
+  bool Add(const Check& check, Done done, bool with_acl_condition = false);
   // Schedules the expiry of a check whose timer was just restarted, if its TTL is at most one second. The leader's
   // periodic scan of the timers is too coarse for such a short TTL.
   void ScheduleExpiry(const Check& check);

@@ -24,7 +24,7 @@ Status CheckTenant(const char* source, std::string_view name, const char* featur
 
 }  // namespace
 
-Status Request::Parse(std::string_view query, const net::HttpHeaders& headers) {
+[[gnu::flatten]] Status Request::Parse(std::string_view query, const net::HttpHeaders& headers) {
   while (!query.empty()) {
     const std::string_view pair = etcd::TakeParameter(&query);
     const std::size_t equals = pair.find('=');
@@ -87,7 +87,7 @@ Status Request::ParseWait() {
   return {};
 }
 
-bool Request::Has(std::string_view parameter) const {
+[[gnu::flatten]] bool Request::Has(std::string_view parameter) const {
   return std::ranges::find(parameters, parameter, &Pair::name) != parameters.end();
 }
 

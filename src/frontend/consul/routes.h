@@ -17,7 +17,7 @@ class Call;
 struct Route {
   enum Trait : unsigned {
     kLocal = 1,       // Responds from local state, without a read barrier or a leader.
-    kBlindWrite = 2,  // Writes without reading, so it needs a read barrier only if ACLs are enabled.
+    kBlindWrite = 2,  // Reads only to authorize its write, so it needs no barrier (coord/consul/acl_condition.h).
     kNoToken = 4,     // Skips the token lookup.
     kDiscovery = 8,   // Supports ?cached, and reports its consistency mode in a header.
     kLargeBody = 16,  // The handler enforces its own limit on the body size.

@@ -111,6 +111,7 @@ std::string EscapeUrl(std::string_view text) {
 }
 
 std::optional<std::string> UnescapeUrl(std::string_view text, bool plus_is_space) {
+  if (!plus_is_space && text.find('%') == std::string_view::npos) return std::string(text);
   std::string plain;
   plain.reserve(text.size());
   for (std::size_t at = 0; at < text.size(); ++at) {

@@ -174,7 +174,7 @@ Status ReportCheckStatus(Call& call, const std::string& status, const std::strin
     auto apply_report = [status, output, key = KeyOf(*check)](Call& resumed) {
       return ApplyCheckReport(resumed, status, output, key);
     };
-    if (call.api.renewals().Add(*check, call.BindCallback(std::move(apply_report)))) return {};
+    if (call.RenewInBatch(*check, std::move(apply_report))) return {};
   }
   return call.WaitForBarrier() ? Status() : ApplyCheckReport(call, status, output);
 }

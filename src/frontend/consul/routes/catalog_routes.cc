@@ -68,7 +68,7 @@ Status RegisterInCatalog(Call& call) {
   const std::size_t first_check = operations.size();
   for (Check& check : checks) RETURN_IF_ERROR(AddCheckTo(&operations, call, std::move(check), service));
   if (operations.empty()) return call.SendJson("true");
-  return call.Propose(operations, [first_check, name = node.name](Call& resumed, const Outcome& outcome) {
+  return call.Propose(std::move(operations), [first_check, name = node.name](Call& resumed, const Outcome& outcome) {
     if (outcome.failures.empty()) return resumed.SendJson("true");
     const Failure& first = outcome.failures[0];
     return Error(first.operation < first_check

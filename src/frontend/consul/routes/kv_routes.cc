@@ -123,7 +123,10 @@ Status PutKey(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kKey, entry.key));
   if (verb == Verb::kLock && !entry.session.empty()) RETURN_IF_ERROR(CheckIdLength("session", entry.session));
   entry.value = std::move(request.body);
-  return call.Propose({Op(verb, entry)}, RespondWithSuccessFlag);
+  Operations operations;
+  operations.push_back(Op(verb, entry));
+  request.body = std::move(entry.value);  // The handler may run again.
+  return call.Propose(std::move(operations), RespondWithSuccessFlag);
 }
 
 Status DeleteKey(Call& call) {

@@ -44,8 +44,10 @@ Status CreateSession(Call& call) {
     return Error("Invalid Behavior setting '" + behaviour + "'");
   RETURN_IF_ERROR(ValidateTtl(session, call.options().session_ttl_min_ns));
   session.id = NewUuid(call.api.group().random);
-  TrackSession(session, call.description());
-  return call.Write({Op(Verb::kSet, session)}, Call::RespondWithId(session.id));
+  return call.Write({Op(Verb::kSet, session)}, [session](Call& resumed, const Outcome& outcome) {
+    TrackSession(session, resumed.description());
+    return Call::RespondWithId(session.id)(resumed, outcome);
+  });
 }
 
 Status ChangeSession(Call& call, Verb verb, Call::OutcomeHandler then) {

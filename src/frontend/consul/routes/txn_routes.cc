@@ -181,7 +181,7 @@ Status RunTxn(Call& call) {
   if (!refused.failures.empty()) return RespondToTxn(call, refused, has_writes);
   if (has_writes && !call.ReserveResponse(EstimateBytesRead(call.store(), operations))) return {};
   if (has_writes)
-    return call.Propose(operations,
+    return call.Propose(std::move(operations),
                         [](Call& resumed, const Outcome& outcome) { return RespondToTxn(resumed, outcome, true); });
   const bool waits = call.request.stale ? call.WaitUntilFresh() : call.WaitForBarrier();
   return waits ? Status() : RespondToTxn(call, Read(call.store(), operations), false);
