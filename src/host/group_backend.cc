@@ -303,6 +303,10 @@ void GroupBackend::Read(const coord::RequestContext& context, coord::Query query
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
   if (context.max_staleness_ns != 0) {
     if (freshness_.AdmitRead(context.max_staleness_ns)) return executor_.Post([done = std::move(done)] { done({}); });
+    if (group_.IsCutOff()) {  // The client wants a quick answer, and should try another node.
+      executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
+      return;
+    }
     freshness_.CountReadAfterBarrier();
   }
   if (group_.stepped_aside()) {

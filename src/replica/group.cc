@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/limits/log_topics.h"
 #include "base/log.h"
+#include "base/time_units.h"
 #include "replica/busy_peers.h"
 #include "replica/driver.h"
 #include "replica/log_release.h"
@@ -31,6 +32,7 @@ constexpr std::size_t kSmallMessageBytes = 256;
 constexpr std::uint64_t kDegradedCampaignDelay = 3;
 // A replica that was aside has caught up when it passes a read barrier within this many election timeouts.
 constexpr std::uint64_t kCaughtUpElectionTimeouts = 3;
+constexpr std::uint64_t kCutOffElectionTimeouts = 5, kCutOffMinNs = 3 * kSecond;
 
 bool Contains(const std::vector<ReplicaId>& ids, ReplicaId id) {
   return std::find(ids.begin(), ids.end(), id) != ids.end();
@@ -172,6 +174,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     StepAsideIfNeeded();
   }
   bool stepped_aside() const override { return step_aside_.stepped_aside() || IsCatchingUp(); }
+  bool IsCutOff() const override {
+    const std::uint64_t elections_ns = kCutOffElectionTimeouts * options_.core.election_ticks * options_.tick_ns;
+    return !leadership_.established &&
+           env_.clock.MonotonicNs() - had_leader_ns_ >= std::max(elections_ns, kCutOffMinNs);
+  }
   bool IsWaitingToCommit() const override {
     return Leads() && (driver_.last_proposed() > driver_.decided() || WhyRefuse() || IsHeld());
   }
@@ -394,6 +401,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnLeadership(const consensus::Leadership& leadership) override {
     const bool other_term = leadership.ballot != leadership_.ballot || leadership.leader != leadership_.leader;
     const bool graceful = AwaitsFormerLeader() || IsLeaderWell();
+    if (leadership_.established) had_leader_ns_ = env_.clock.MonotonicNs();
     leadership_ = leadership;
     was_established_ = leadership.established || (was_established_ && !other_term);
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
@@ -787,6 +795,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   Peers peers_;
   Standing standing_;
   consensus::Leadership leadership_;
+  std::uint64_t had_leader_ns_ = env_.clock.MonotonicNs();  // When a leader was last lost, or this replica started.
   std::optional<Transfer> transfer_;
   Dispatching dispatch_;
   LogIndex applied_seen_;

@@ -168,6 +168,8 @@ class Group : public env::TransportListener {
   // Whether clients must go to another replica. Proposals then fail with kSteppedAside. Read barriers are still taken,
   // because the node's own tasks need them.
   virtual bool stepped_aside() const = 0;
+  // Returns true if this replica has had no working leader for much longer than an election takes.
+  virtual bool IsCutOff() const = 0;
   // Whether this member leads, and either refuses or holds new proposals, or waits for earlier ones to commit.
   virtual bool IsWaitingToCommit() const = 0;
   // Whether the state machine must read or flush before it takes more entries. False while a snapshot is installed.

@@ -23,6 +23,7 @@ class IdleGroup : public Group {
   void Quarantine() override {}
   bool quarantined() const override { return false; }
   void SetDiskHealth(DiskHealth) override {}
+  bool IsCutOff() const override { return false; }
   bool stepped_aside() const override { return false; }
   bool IsWaitingToCommit() const override { return false; }
   bool IsWaitingForStorage() const override { return false; }

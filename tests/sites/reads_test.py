@@ -168,6 +168,10 @@ def a_replica_that_is_cut_off_or_paused_never_exceeds_the_bound():
         write_and_let_the_bound_pass("third")
         linearizable = pool.submit(or_none, cluster.read, plain, "k", bound="1h")  # A bound never weakens such a read.
         assert read_within_a_second() == {None} and linearizable.result() is None
+        waited = 'quorate_bounded_reads_total{waited="true"}'
+        wait_for("bounded reads to fail without waiting for a barrier", lambda: (
+            before := [node.metric(waited) for node in (plain, bounded)]) and read_within_a_second() == {None}
+            and before == [node.metric(waited) for node in (plain, bounded)])
         for space in spaces:
             assert cluster.read(plain, "k", space, serializable=True) == cluster.read(plain, "k", space, "1h", serializable=True) == b64("second")
             assert consul(addresses(plain, space)[1], "kv/k?raw&stale") == b"second"
