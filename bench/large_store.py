@@ -3,9 +3,10 @@
 
     bench/large_store.py [PART...] [--scale FACTOR]
 
-    backup      fills one member with 10 GB in a million keys, saves a snapshot, and restores it
+    backup      fills one member with 10 GB in a million keys, saves a snapshot, restores it, and starts the member
     restart     fills one member with 30 GB in ten million keys, half of it history, kills it, and compacts under load
     replace     fills three members with 8 GB each, and replaces one under load
+    distant     fills three members with 1 GB each, and adds a read replica that is 80 ms away
     switch      fills three members of etcd with 1 GB, and switches two to Quorate in place; needs `tools/install-packages newest-peers`
 
 All parts run by default, in about twenty minutes. The data lies below build/, and a part refuses to start without enough free space.
@@ -26,10 +27,11 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
+from harness.sites import SitesCluster  # noqa: E402
 
 GB = 10**9
 WRITES_PER_SECOND = 2_000
-LOAD_SECONDS = 20
+LOAD_SECONDS = 5
 TIMEOUT_SECONDS = 1_800
 
 
@@ -82,7 +84,7 @@ def fill(cluster: Any, keys: int, value_bytes: int, rounds: int = 1) -> int:
 
 
 def say_rate(what: str, size: int, seconds: float) -> None:
-    print(f"{what}: {seconds:.0f} s, {size / seconds / 1e6:.0f} MB/s", flush=True)
+    print(f"{what}: {seconds:.1f} s, {size / seconds / 1e6:.1f} MB/s", flush=True)
 
 
 def peak_mib(cluster: Any, member: int = 0) -> str:
@@ -126,7 +128,10 @@ def backup(scale: float) -> None:
         print(f"peak memory: {peak_mib(cluster)}")
         cluster.__exit__()
         shutil.rmtree(cluster.directory / "n1")
-        say_rate("restore", size, seconds_of("snapshot", "restore", file, "--data-dir", cluster.directory / "restored"))
+        seconds = seconds_of("snapshot", "restore", file, "--name", "n1", "--data-dir", cluster.directory / "n1")
+        say_rate("restore", size, seconds)
+        cluster.start(0)
+        say_rate("restore, until the member serves", size, seconds + seconds_until(lambda: accepts_write(cluster.clients[0])))
 
 
 def restart(scale: float) -> None:
@@ -164,6 +169,15 @@ def replace(scale: float) -> None:
         print(f"write p99 meanwhile: {listed(p99s)}; peak memory of the new member: {peak_mib(cluster, lost)}")
 
 
+def distant(scale: float) -> None:
+    tempfile.tempdir = str(servers.ROOT / "build")
+    with SitesCluster("aaa", round_trip_ms=80, flags=("--election-timeout", "800ms", "--log-keep", "1MiB", *servers.NO_QUOTA)) as cluster:
+        leader = cluster.leader()
+        cluster.fill(int(GB * scale) >> 20, leader.etcd)
+        cluster.add("b", "read-replica")
+        say_rate("snapshot", leader.metric("quorate_snapshot_sent_bytes_total"), leader.metric("quorate_snapshot_sending_seconds_total"))
+
+
 def switch(scale: float) -> None:
     print(servers.etcd_name())
     with started(3, 12 * GB * scale, servers.etcd_command) as cluster:
@@ -185,7 +199,7 @@ def switch(scale: float) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (backup, restart, replace, switch)}
+    parts = {part.__name__: part for part in (backup, restart, replace, distant, switch)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(parts))
     parser.add_argument("--scale", type=float, default=1, help="multiply the number of keys by this")

@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -46,6 +47,8 @@ class Disk {
       const std::string& directory) const = 0;                                // names, sorted; NOT_FOUND if absent
   virtual Result<std::unique_ptr<File>> Open(const std::string& path) = 0;    // read and write; NOT_FOUND if absent
   virtual Result<std::unique_ptr<File>> Create(const std::string& path) = 0;  // new and empty; ALREADY_EXISTS
+  // Like Create, for a large file whose WriteAndSync calls must not delay those of the log.
+  virtual Result<std::unique_ptr<File>> CreateBulk(const std::string& path) { return Create(path); }
   virtual bool Exists(const std::string& path) const = 0;
   virtual Status Rename(const std::string& from,
                         const std::string& to) = 0;  // replaces `to`; durable after SyncDirectory
@@ -57,6 +60,10 @@ class Disk {
   // that wait are done before the Disk goes. For what takes longer than a reactor may: removing or allocating
   // large files.
   virtual void InBackground(std::function<Status()> work, std::function<void(Status)> done) = 0;
+  // Like InBackground, for work that only computes. It has its own thread, so it delays no file.
+  virtual void Compute(std::function<Status()> work, std::function<void(Status)> done) {
+    InBackground(std::move(work), std::move(done));
+  }
   virtual Status Lock(
       const std::string& path) = 0;  // exclusive until this Disk is destroyed; says who when it is taken
 };

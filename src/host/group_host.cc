@@ -93,7 +93,8 @@ class GroupHostImpl final : public GroupHost {
             self(),
             node_.log.incarnation(),
             [this] { return machine_->feature_level(); },
-            [](std::uint64_t level) { return coord::FeatureLevel::CheckKnown(level, coord::kFeatureLevelMax); }};
+            [](std::uint64_t level) { return coord::FeatureLevel::CheckKnown(level, coord::kFeatureLevelMax); },
+            &node_.disk};
   }
 
   replica::GroupOptions MakeGroupOptions() {

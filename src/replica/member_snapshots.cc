@@ -73,7 +73,10 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
       const std::optional<consensus::SnapshotMeta> other = Find(meta.last);
       if (other && other->last == meta.last) id = other->id;
     }
-    load_ = LoadSnapshot(disk_, executor_, id, {maker_.cluster, maker_.group}, machine_,
+    // The checksums of the chunks and the state hash show whether the disk has damaged a file since it was received.
+    const SnapshotExpectation expected{
+        .cluster = maker_.cluster, .group = maker_.group, .verify_digest = id != last_received_id_};
+    load_ = LoadSnapshot(disk_, executor_, id, expected, machine_,
                          [this, id, meta, done = std::move(done)](const Result<SnapshotHeader>& header) {
                            // The handle must not go while it is calling.
                            finished_load_ = std::move(load_);
@@ -155,6 +158,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   }
   void OnSnapshotReceived(ReplicaId from, const SnapshotHeader& header, bool) override {
     files_[header.meta.id] = header.meta;
+    last_received_id_ = header.meta.id;
     receiver_.StopWanting();
     Later([this, from, meta = header.meta] { host_.OnArrived(from, meta); });
   }
@@ -187,6 +191,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   SnapshotHost& host_;
   StateMachine& machine_;
   std::map<std::uint64_t, consensus::SnapshotMeta> files_;  // whole ones, by id
+  std::optional<std::uint64_t> last_received_id_;           // The receiver has verified its SHA-256.
   std::uint64_t made_ = 0;
   std::uint64_t ballot_ = 0;
   bool leads_ = false;
@@ -224,7 +229,7 @@ Result<std::shared_ptr<SnapshotStream>> OpenSnapshotStream(const SnapshotMaker& 
   header.feature_level = maker.feature_level ? maker.feature_level() : 0;
   header.state_hash = source->state_hash();
   header.created_wall_ns = clock.WallNs();
-  return std::make_shared<SnapshotStream>(std::move(header), std::move(source), executor);
+  return std::make_shared<SnapshotStream>(std::move(header), std::move(source), executor, maker.disk);
 }
 
 }  // namespace quorate::replica

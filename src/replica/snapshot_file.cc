@@ -79,7 +79,7 @@ std::string EncodeSnapshotHeader(const SnapshotHeader& header) {
 
 std::string EncodeSnapshotRows(const std::vector<SnapshotRow>& rows) {
   std::string out;
-  Writer body;
+  Writer body(kSnapshotChunkBytes);
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const SnapshotRow& row = rows[i];
     body.Put8(row.table);
@@ -88,7 +88,7 @@ std::string EncodeSnapshotRows(const std::vector<SnapshotRow>& rows) {
     const bool last = i + 1 == rows.size();
     const std::size_t next = last ? 0 : rows[i + 1].key.size() + rows[i + 1].value.size() + 32;
     if (!last && body.size() + next + kChunkHeaderBytes <= kSnapshotChunkBytes) continue;
-    out += SealChunk(kRows, body.str());
+    out = std::move(out) + SealChunk(kRows, body.str());  // The first chunk is moved, not copied.
     body.mutable_str()->clear();
   }
   return out;
@@ -99,14 +99,22 @@ std::string SnapshotWriter::Rows(const std::vector<SnapshotRow>& rows) {
   return Count(EncodeSnapshotRows(rows));
 }
 
-std::string SnapshotWriter::End() {
-  const std::uint64_t bare = size_ + kChunkHeaderBytes + kEndBodyBytesMin;
+Status WrongSnapshotDigest(std::uint64_t offset) {
+  return Damaged(offset, "the SHA-256 there is not that of what stands before it");
+}
+
+std::string EncodeSnapshotEnd(std::uint64_t rows, std::uint64_t size) {
+  const std::uint64_t bare = size + kChunkHeaderBytes + kEndBodyBytesMin;
   const std::uint64_t padding = (kSnapshotAlignment - bare % kSnapshotAlignment) % kSnapshotAlignment;
   Writer body;
-  body.Put64(rows_);
+  body.Put64(rows);
   body.Put64(bare + padding + kSnapshotDigestBytes);
   body.PutRaw(std::string(padding, '\0'));
-  std::string end = Count(SealChunk(kEnd, body.str()));
+  return SealChunk(kEnd, body.str());
+}
+
+std::string SnapshotWriter::End() {
+  std::string end = Count(EncodeSnapshotEnd(rows_, size_));
   const std::string digest = sha_.Digest();
   size_ += digest.size();
   return end + digest;
@@ -146,7 +154,7 @@ std::vector<SnapshotRow> SnapshotReader::TakeRows() {
 }
 
 void SnapshotReader::Consume(std::size_t bytes) {
-  sha_.Add(std::string_view(buffer_).substr(begin_, bytes));
+  if (expected_.verify_digest) sha_.Add(std::string_view(buffer_).substr(begin_, bytes));
   begin_ += bytes;
 }
 
@@ -283,8 +291,7 @@ Result<bool> SnapshotReader::ParseDigest() {
   const std::string_view input = std::string_view(buffer_).substr(begin_);
   if (input.size() < kSnapshotDigestBytes) return false;
   digest_ = input.substr(0, kSnapshotDigestBytes);
-  if (digest_ != sha_.Digest())
-    return Damaged(parsed_offset(), "the SHA-256 there is not that of what stands before it");
+  if (expected_.verify_digest && digest_ != sha_.Digest()) return WrongSnapshotDigest(parsed_offset());
   RETURN_IF_ERROR(content_failure_);
   if (content_ != nullptr) RETURN_IF_ERROR(content_->Finish(header_->state_hash));
   begin_ += kSnapshotDigestBytes;

@@ -51,6 +51,9 @@ std::uint64_t MakeSnapshotId(ClusterId cluster, ReplicaId self, Incarnation inca
 // The parts of a file, in this order: header, rows as often as there are any, end.
 std::string EncodeSnapshotHeader(const SnapshotHeader& header);
 std::string EncodeSnapshotRows(const std::vector<SnapshotRow>& rows);  // one or more chunks
+// Returns the last chunk, without the digest. `size` counts the bytes before that chunk.
+std::string EncodeSnapshotEnd(std::uint64_t rows, std::uint64_t size);
+Status WrongSnapshotDigest(std::uint64_t offset);
 
 class SnapshotWriter {
  public:
@@ -84,6 +87,9 @@ struct SnapshotExpectation {
   std::optional<ClusterId> cluster = {};
   std::optional<GroupId> group = {};
   MakeContentCheck content = nullptr;
+  // If false, the caller compares digest() with the file's SHA-256, or has done so before. The chunks' checksums are
+  // still verified.
+  bool verify_digest = true;
 };
 
 class SnapshotReader {

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/probe.h"
 #include "replica/snapshot_directory.h"
+#include "replica/snapshot_hasher.h"
 
 namespace quorate::replica {
 namespace {
@@ -20,17 +21,20 @@ Status RemoveIfThere(env::Disk& disk, const std::string& path) {
 }  // namespace
 
 struct SnapshotReceiver::Incoming {
-  Incoming(ReplicaId sender, const SnapshotOffer& what, SnapshotExpectation expected)
-      : from(sender), offer(what), reader(expected, false) {}
+  Incoming(ReplicaId sender, const SnapshotOffer& what, SnapshotExpectation expected, env::Disk& disk,
+           env::Executor& executor)
+      : from(sender), offer(what), reader(expected, false), hasher(&disk, executor) {}
 
   ReplicaId from;
   SnapshotOffer offer;
   SnapshotReader reader;
   std::unique_ptr<env::File> file;
-  std::string buffer;      // Checked, but not yet reported to the sender.
-  std::uint64_t kept = 0;  // The number of bytes that were reported.
-  std::string unsynced;    // The last of those bytes, which are not yet written.
+  SnapshotHasher hasher;
+  std::string unwritten;   // The last bytes that the reader has checked.
+  std::string unhashed;    // The last bytes that were written, which may turn out to be the digest.
+  std::uint64_t kept = 0;  // The number of bytes that were reported to the sender.
   bool syncing = false;
+  bool hashing = false;   // The write is done, and waits for the hasher.
   bool complete = false;  // durable, and under its final name
   std::uint64_t heard_at_ns = 0;
 };
@@ -71,7 +75,7 @@ void SnapshotReceiver::AskIfWanted() {
   const std::uint64_t now = clock_.MonotonicNs();
   if (now < first_request_ns_) return;
   if (incoming_ != nullptr && now - incoming_->heard_at_ns < options_.ask_again_ns) return;
-  if (incoming_ != nullptr && (incoming_->syncing || incoming_->complete)) return;
+  if (incoming_ != nullptr && (incoming_->syncing || incoming_->hashing || incoming_->complete)) return;
   host_.SendSnapshotMessage(leader_, SnapshotWanted{});
 }
 
@@ -106,11 +110,13 @@ void SnapshotReceiver::OnMessage(ReplicaId from, const SnapshotOffer& message) {
 
 Status SnapshotReceiver::Open(ReplicaId from, const SnapshotOffer& offer) {
   Drop();
-  incoming_ = std::make_unique<Incoming>(from, offer,
-                                         SnapshotExpectation{options_.cluster, options_.group, options_.content_check});
+  incoming_ = std::make_unique<Incoming>(
+      from, offer,
+      SnapshotExpectation{options_.cluster, options_.group, options_.content_check, /*verify_digest=*/false}, disk_,
+      executor_);
   const std::string path = SnapshotPartPath(offer.meta.id, options_.group);
   RETURN_IF_ERROR(RemoveIfThere(disk_, path));
-  Result<std::unique_ptr<env::File>> file = disk_.Create(path);
+  Result<std::unique_ptr<env::File>> file = disk_.CreateBulk(path);
   if (!file.ok()) return file.status();
   incoming_->file = *std::move(file);
   LogInfo("receiving a snapshot of about " + std::to_string(offer.size_bytes >> 20) + " MiB from member " +
@@ -129,7 +135,7 @@ void SnapshotReceiver::OnMessage(ReplicaId from, const SnapshotData& message) {
   }
   if (message.offset + message.bytes.size() <= incoming.reader.offset()) return;  // known
   const Bytes news = message.bytes.Slice(incoming.reader.offset() - message.offset);
-  if (incoming.buffer.size() + news.size() > options_.buffer_bytes_max) {
+  if (incoming.reader.offset() - incoming.kept + news.size() > options_.buffer_bytes_max) {
     return Fail(Status::ResourceExhausted("the sender does not wait for what it sent to be kept"));
   }
   const bool begun = incoming.reader.header().has_value();
@@ -140,7 +146,7 @@ void SnapshotReceiver::OnMessage(ReplicaId from, const SnapshotData& message) {
     status = Status::DataLoss("the snapshot is not the one that was offered");
   }
   if (!status.ok()) return Fail(status);
-  incoming.buffer.append(news.view());
+  incoming.unwritten.append(news.view());
   Write();
 }
 
@@ -153,28 +159,29 @@ void SnapshotReceiver::OnMessage(ReplicaId from, const SnapshotStopped& message)
 
 void SnapshotReceiver::Write() {
   Incoming& incoming = *incoming_;
-  if (incoming.syncing) return;
   const bool last = incoming.reader.complete();
-  if (last || incoming.unsynced.size() + incoming.buffer.size() >= options_.sync_bytes) return WriteWithSync(last);
-  if (incoming.buffer.empty()) return;
-  incoming.kept += incoming.buffer.size();
-  incoming.unsynced += incoming.buffer;
-  incoming.buffer.clear();
+  const auto is_full = [&] { return last || incoming.unwritten.size() >= options_.sync_bytes; };
+  if (is_full() && !incoming.syncing && !incoming.hashing) WriteWithSync(last);
+  if (is_full() || incoming.kept == incoming.reader.offset()) return;
+  incoming.kept = incoming.reader.offset();
   host_.SendSnapshotMessage(incoming.from, SnapshotProgress{incoming.offer.meta.id, incoming.kept, false});
 }
 
 void SnapshotReceiver::WriteWithSync(bool last) {
   Incoming& incoming = *incoming_;
   incoming.syncing = true;
-  const std::uint64_t offset = incoming.kept - incoming.unsynced.size();
-  const std::uint64_t length = incoming.buffer.size();
-  std::string bytes = std::exchange(incoming.unsynced, {}) + std::exchange(incoming.buffer, {});
+  std::string bytes = std::exchange(incoming.unwritten, {});
+  if (!last) incoming.unwritten.reserve(bytes.size() + kSnapshotChunkBytes);
+  const std::uint64_t offset = incoming.reader.offset() - bytes.size();
+  const Bytes unhashed(incoming.unhashed + bytes);
+  const std::size_t before_digest = unhashed.size() - std::min(unhashed.size(), kSnapshotDigestBytes);
+  incoming.hasher.Add(unhashed.Slice(0, before_digest));
+  incoming.unhashed = unhashed.view().substr(before_digest);
   const std::weak_ptr<const bool> alive = alive_;
-  const auto synced = [this, number = ++writes_, id = incoming.offer.meta.id, length, last,
-                       alive](const Status& status) {
+  const auto synced = [this, number = ++writes_, id = incoming.offer.meta.id, last, alive](const Status& status) {
     if (alive.expired()) return;
     if (number == writes_) {
-      OnSynced(status, length, last);
+      OnSynced(status, last);
     } else if (incoming_ == nullptr || incoming_->offer.meta.id != id) {
       RemovePart(id);
     }
@@ -185,15 +192,26 @@ void SnapshotReceiver::WriteWithSync(bool last) {
                               });
 }
 
-void SnapshotReceiver::OnSynced(const Status& status, std::uint64_t bytes, bool last) {
+void SnapshotReceiver::OnSynced(const Status& status, bool last) {
   if (incoming_ == nullptr) return;
   Incoming& incoming = *incoming_;
   incoming.syncing = false;
   if (!status.ok()) return Fail(status);
-  incoming.kept += bytes;
-  if (last) return Complete();
-  host_.SendSnapshotMessage(incoming.from, SnapshotProgress{incoming.offer.meta.id, incoming.kept, false});
-  Write();
+  incoming.hashing = true;
+  incoming.hasher.WhenBacklogIsAtMost(0, [this, last] { OnHashed(last); });
+}
+
+void SnapshotReceiver::OnHashed(bool last) {
+  Incoming& incoming = *incoming_;
+  incoming.hashing = false;
+  if (!last) {
+    Write();
+  } else if (incoming.hasher.Digest() == incoming.reader.digest()) {
+    incoming.kept = incoming.reader.offset();
+    Complete();
+  } else {
+    Fail(WrongSnapshotDigest(incoming.reader.offset() - kSnapshotDigestBytes));
+  }
 }
 
 void SnapshotReceiver::Complete() {

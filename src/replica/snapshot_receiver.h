@@ -4,12 +4,13 @@
 // Owned by MemberSnapshots. Thread rule: the executor's thread; the host is called from the loop only. Every byte goes
 // through SnapshotReader as it arrives, so damage is found before the core hears of the snapshot. The bytes collect in
 // memory, and every sync_bytes they are written and synced asynchronously, so a disk that hangs blocks no thread here.
+// Meanwhile another thread hashes them, and the next sync_bytes arrive.
 //
 // Invariants:
 //  1. One snapshot at a time. What was received stays when the link goes down, so that the same sender goes on from
 //  there; an offer of another leader or of another snapshot drops it, and so do keep_ns without a byte.
 //  2. A file under its final name is whole, has the right digest, is of this cluster and group, and is durable.
-//  3. Memory: sync_bytes, what arrives during a sync (at most buffer_bytes_max), and one chunk in the reader.
+//  3. Memory: up to sync_bytes plus buffer_bytes_max each for collecting, writing and hashing.
 #pragma once
 
 #include <cstdint>
@@ -81,7 +82,8 @@ class SnapshotReceiver {
   Status Open(ReplicaId from, const SnapshotOffer& offer);
   void Write();
   void WriteWithSync(bool last);
-  void OnSynced(const Status& status, std::uint64_t bytes, bool last);
+  void OnSynced(const Status& status, bool last);
+  void OnHashed(bool last);
   void Complete();
   void SayDone();
   void Fail(const Status& why);

@@ -69,18 +69,18 @@ class SnapshotReceiverTest : public ::testing::Test, public SnapshotReceiverHost
   std::optional<SnapshotReceiver> receiver_;
 };
 
-TEST_F(SnapshotReceiverTest, DataIsSyncedAtEachThresholdAndBeforeItIsReported) {
+TEST_F(SnapshotReceiverTest, OneBufferFillsDuringTheSyncOfAnotherAndTheEndIsReportedWhenDurable) {
   disk_.Install(SnapshotPartPath(77), std::string(600, 'x'));
   EXPECT_EQ(Offer(), "1 accept 0");
   EXPECT_EQ(Data(0, 100), "1 kept 100");
   EXPECT_EQ(Data(100, 199), "1 kept 199");
-  EXPECT_EQ(Data(199, 200), "");
-  EXPECT_EQ(Data(200, 399), "");
-  disk_.SetLatency([](const std::string&, std::uint64_t) { return kMillisecond; });
-  EXPECT_EQ(Wait(), "1 kept 200, 1 kept 399");
+  EXPECT_EQ(Data(199, 200), "1 kept 200");
+  EXPECT_EQ(Data(200, 399), "1 kept 399");
   EXPECT_EQ(Data(399, 500), "");
-  EXPECT_EQ(Wait(1), "1 kept 500");
+  disk_.SetLatency([](const std::string&, std::uint64_t) { return kMillisecond; });
+  EXPECT_EQ(Wait(), "1 kept 500");
   EXPECT_EQ(Data(500, 544), "");
+  EXPECT_EQ(Wait(1), "");
   EXPECT_EQ(Wait(1), "1 done 544, 1 received");
   disk_.Crash(env::Survival::kNothing);
   EXPECT_EQ(disk_.Content(SnapshotPath(77)), file_);
@@ -203,7 +203,7 @@ TEST_F(SnapshotReceiverTest, WantIsRepeatedUnlessATransferMakesProgress) {
   Offer();
   disk_.SetLatency([](const std::string&, std::uint64_t) { return 3 * kSecond; });
   EXPECT_EQ(AllData(), "");
-  EXPECT_EQ(Wait(9000), "1 kept 300, 1 done 544, 1 received wanted");
+  EXPECT_EQ(Wait(9000), "1 done 544, 1 received wanted");
 }
 
 TEST_F(SnapshotReceiverTest, DestroyedReceiverLeavesNoTimerAndIgnoresItsSync) {
@@ -220,6 +220,22 @@ TEST_F(SnapshotReceiverTest, HeaderThatTheHostRejectsIsRefusedOnceItIsComplete) 
   Offer();
   EXPECT_EQ(Data(0, 49), "1 kept 49");
   EXPECT_EQ(Data(49, 50), "1 refused 77");
+}
+
+TEST_F(SnapshotReceiverTest, DigestIsVerifiedWhereverAWriteEnds) {
+  for (const bool is_damaged : {true, false}) {
+    file_.back() ^= 1;
+    for (std::uint64_t cut = 500; cut < 544; ++cut) {
+      Offer(kThree);
+      Offer();
+      Data(0, 300);
+      Wait();
+      Data(300, cut);
+      Data(cut, 544);
+      EXPECT_EQ(Wait(), is_damaged ? "1 refused 77" : "1 done 544, 1 received") << cut;
+      EXPECT_EQ(HasNoFiles(), is_damaged);
+    }
+  }
 }
 
 TEST_F(SnapshotReceiverTest, DamageInTheFrameOfTheHeaderIsRefused) {

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/time_units.h"
+#include "replica/snapshot_window.h"
 
 namespace quorate::replica {
 namespace {
@@ -29,13 +30,13 @@ struct SnapshotSender::Transfer {
   std::shared_ptr<Source> source;  // null: ends with failure at fails_at_ns
   std::uint64_t number = 0;
   bool wanted = false;
-  bool pumping = false;  // a frame was sent in this turn of the loop
   bool accepted = false;
   std::uint64_t accepted_at_ns = 0;  // the first time; 0 = not yet
   bool reading = false;
   std::uint64_t sent = 0;  // offset of the next frame
   std::uint64_t kept = 0;  // at the receiver
   bool finished = false;   // the last frame was sent
+  SnapshotWindow window{0, 0};
   SnapshotStream::Piece piece;
   std::uint64_t heard_at_ns = 0;
   std::uint64_t fails_at_ns = 0;
@@ -47,6 +48,7 @@ SnapshotSender::SnapshotSender(SnapshotSenderOptions options, env::Executor& exe
     : options_(options), executor_(executor), clock_(clock), host_(host), alive_(std::make_shared<const bool>(true)) {}
 
 SnapshotSender::~SnapshotSender() {
+  bucket_->transfers -= transfers_.size();
   if (timer_ != 0) executor_.Cancel(timer_);
 }
 
@@ -82,6 +84,7 @@ void SnapshotSender::Begin(ReplicaId to, std::uint64_t ballot, bool wanted) {
   transfers_.insert_or_assign(to, std::move(transfer));
   installations_.erase(to);
   ++status_.sending;
+  ++bucket_->transfers;
   ScheduleTick();
   executor_.Post(Guarded([this, to, ballot] { Offer(to, ballot); }));
 }
@@ -162,6 +165,8 @@ void SnapshotSender::OnMessage(ReplicaId from, const SnapshotAccept& message) {
   transfer->kept = message.offset;
   transfer->finished = false;
   transfer->piece = {};
+  transfer->window = SnapshotWindow(options_.window_bytes, options_.frame_bytes);
+  if (message.offset != 0) transfer->window.OnResumed();
   Pump(from);
 }
 
@@ -181,6 +186,7 @@ void SnapshotSender::OnMessage(ReplicaId from, const SnapshotProgress& message) 
   if (message.done) return End(from, true);
   if (message.offset > transfer->sent) return;
   transfer->kept = std::max(transfer->kept, message.offset);
+  transfer->window.OnAcknowledged(message.offset, transfer->heard_at_ns);
   Pump(from);
 }
 
@@ -206,6 +212,7 @@ void SnapshotSender::End(ReplicaId to, bool delivered) {
   const std::unique_ptr<Transfer> transfer = std::move(found->second);
   transfers_.erase(found);
   --status_.sending;
+  --bucket_->transfers;
   status_.sending_ns += SendingNs(*transfer);
   ++(delivered ? status_.delivered : status_.failed);
   if (transfer->source != nullptr) {
@@ -221,34 +228,41 @@ void SnapshotSender::End(ReplicaId to, bool delivered) {
   if (!transfer->wanted) host_.OnSnapshotSent(to, transfer->meta, delivered);
 }
 
-// Sends what window and rate allow, a frame a turn of the loop so that everything else has its turn in between.
+// Sends what the window and the rate allow of one piece. Other tasks run while the next piece is read.
 void SnapshotSender::Pump(ReplicaId to) {
   const auto found = transfers_.find(to);
   if (found == transfers_.end()) return;
   Transfer& transfer = *found->second;
-  if (!transfer.accepted || transfer.reading || transfer.finished || transfer.pumping) return;
+  while (transfer.accepted && !transfer.reading && !transfer.finished) {
+    const SnapshotStream::Piece& piece = transfer.piece;
+    if (transfer.sent < piece.offset || transfer.sent >= piece.offset + piece.bytes.size()) {
+      Fill(to);
+    } else if (!SendFrame(to, transfer)) {
+      return;
+    }
+  }
+}
+
+// Returns false if the frame must wait. The next acknowledgement or tick tries again.
+bool SnapshotSender::SendFrame(ReplicaId to, Transfer& transfer) {
   const std::uint64_t piece_end = transfer.piece.offset + transfer.piece.bytes.size();
-  if (transfer.sent < transfer.piece.offset || transfer.sent >= piece_end) return Fill(to);
   const std::uint64_t bytes = std::min(options_.frame_bytes, piece_end - transfer.sent);
-  if (transfer.sent + bytes > transfer.kept + options_.window_bytes) return;  // goes on with the next word
-  if (host_.IsCongested(to) || !TakeTokens(bytes)) {                          // The next tick tries again.
-    if (Throttled(transfer)) transfer.heard_at_ns = clock_.MonotonicNs();     // The receiver owes no answer.
-    return;
+  // Transfers on one link would take each other's queues for distance, so they share the largest window.
+  const std::uint64_t share = std::max(options_.window_bytes, options_.window_bytes_max / bucket_->transfers);
+  if (transfer.sent + bytes > transfer.kept + std::min(transfer.window.bytes(), share)) return false;
+  if (host_.IsCongested(to) || !TakeTokens(bytes)) {
+    if (Throttled(transfer)) transfer.heard_at_ns = clock_.MonotonicNs();  // The receiver owes no answer.
+    return false;
   }
   const bool last = transfer.piece.last && transfer.sent + bytes == piece_end;
   SnapshotData data{transfer.meta.id, transfer.sent, last,
                     transfer.piece.bytes.Slice(transfer.sent - transfer.piece.offset, bytes)};
   transfer.sent += bytes;
   transfer.finished = last;
-  transfer.pumping = true;
+  transfer.window.OnSent(transfer.sent, transfer.sent - transfer.kept, clock_.MonotonicNs());
   status_.bytes_sent += bytes;
   host_.SendSnapshotMessage(to, std::move(data));
-  executor_.Post(Guarded([this, to, number = transfer.number] {
-    const auto again = transfers_.find(to);
-    if (again == transfers_.end() || again->second->number != number) return;
-    again->second->pumping = false;
-    Pump(to);
-  }));
+  return true;
 }
 
 void SnapshotSender::Fill(ReplicaId to) {

@@ -6,14 +6,15 @@
 //
 // Invariants:
 //  1. Every Send is answered by exactly one OnSnapshotSent of that member, unless it came from SnapshotWanted.
-//  2. At most window_bytes are on their way to a member: the link's queue stays short, so consensus messages do not
-//  wait behind a snapshot. Over any second, no more than rate_bytes (and one frame) are sent to all together.
+//  2. SnapshotWindow limits the bytes on their way to a member, so that consensus messages do not wait behind a
+//  snapshot. Over any second, no more than rate_bytes (and one frame) are sent to all together.
 //  3. A source stays pinned for keep_ns after its last use. A member that comes back within that time gets the rest
 //  from the offset it has; one that needs a snapshot meanwhile shares the source.
 //  4. Memory: one piece (about 256 KiB) for each member that is being sent to, and SnapshotStream's for each source;
 //  at most sources_max sources.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -38,11 +39,14 @@ struct SnapshotAllowance {
   std::mutex mutex;
   std::uint64_t available = 0;
   std::uint64_t filled_at_ns = 0;
+  std::atomic<std::uint64_t> transfers = 0;  // They share window_bytes_max.
 };
 
 struct SnapshotSenderOptions {
   std::uint64_t rate_bytes = 0;            // a second, to all members together; 0 = no limit
-  std::uint64_t window_bytes = 512 << 10;  // sent and not yet said to be kept, for each member
+  std::uint64_t window_bytes = 512 << 10;  // The initial window of each transfer.
+  // A receiver refuses more than 8 MiB, and each resumption may add two frames to what it still buffers.
+  std::uint64_t window_bytes_max = 7 << 20;
   std::uint64_t frame_bytes = 64 << 10;
   std::uint64_t keep_ns = 300'000'000'000;
   std::uint64_t share_ns = 60'000'000'000;     // a source this young serves another member too
@@ -112,6 +116,7 @@ class SnapshotSender {
   void Offer(ReplicaId to, std::uint64_t ballot);
   void Fill(ReplicaId to);
   void Pump(ReplicaId to);
+  bool SendFrame(ReplicaId to, Transfer& transfer);
   void SendEnd(ReplicaId to, Transfer* transfer);
   bool Throttled(const Transfer& transfer) const;
   std::uint64_t SendingNs(const Transfer& transfer) const;

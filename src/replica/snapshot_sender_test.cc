@@ -72,6 +72,7 @@ class SnapshotSenderTest : public ::testing::Test, public SnapshotSenderHost {
   VirtualLoop loop_;
   SnapshotTrace trace_;
   SnapshotSenderOptions options_{.window_bytes = 150,
+                                 .window_bytes_max = 150,
                                  .frame_bytes = 100,
                                  .keep_ns = 3 * kSecond,
                                  .share_ns = kSecond / 10,
@@ -111,12 +112,12 @@ TEST_F(SnapshotSenderTest, AcceptResumesAtAnyOffsetThatWasReached) {
   EXPECT_EQ(Accept(545), "2 failed 1");
 }
 
-TEST_F(SnapshotSenderTest, OneFrameIsSentPerTurnOfTheLoop) {
+TEST_F(SnapshotSenderTest, AtMostOnePieceIsSentPerTurnOfTheLoop) {
   Send();
   Accept(0);
-  for (const std::uint64_t kept : {100, 150}) sender_->OnMessage(kTwo, SnapshotProgress{1, kept, false});
-  EXPECT_EQ(trace_.Take(), "2 data 150-250");
-  EXPECT_EQ(Step(), "2 data 250-300");
+  for (const std::uint64_t kept : {150, 300}) sender_->OnMessage(kTwo, SnapshotProgress{1, kept, false});
+  EXPECT_EQ(trace_.Take(), "2 data 150-250, 2 data 250-300");
+  EXPECT_EQ(Step(), "2 data 300-400");
 }
 
 TEST_F(SnapshotSenderTest, StatusCountsTransfersAndTheTimeSinceTheFirstAccept) {
@@ -311,7 +312,7 @@ TEST_F(SnapshotSenderTest, ReceiverThatKeepsEveryByteButNeverFinishesTimesOut) {
 TEST_F(SnapshotSenderTest, DisconnectBetweenTwoFramesEndsTheTransfer) {
   Send();
   Accept(0);
-  sender_->OnMessage(kTwo, SnapshotProgress{1, 150, false});
+  sender_->OnMessage(kTwo, SnapshotProgress{1, 100, false});
   EXPECT_EQ(Disconnect(), "2 data 150-250, 2 failed 1");
 }
 

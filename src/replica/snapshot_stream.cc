@@ -12,15 +12,19 @@ namespace {
 // Of keys and values: leaves room for what the encoding adds.
 constexpr std::size_t kReadBytes = kSnapshotChunkBytes - (16 << 10);
 
+constexpr std::uint64_t kHashBacklogBytesMax = 1 << 20;
+
 Status Changed(std::uint64_t offset) {
   return Status::Internal("the pinned state gave other rows than before for offset " + std::to_string(offset));
 }
 
 }  // namespace
 
-SnapshotStream::SnapshotStream(SnapshotHeader header, std::shared_ptr<SnapshotSource> source, env::Executor& executor)
-    : header_(std::move(header)), source_(std::move(source)), executor_(executor) {
-  const std::string bytes = writer_.Header(header_);
+SnapshotStream::SnapshotStream(SnapshotHeader header, std::shared_ptr<SnapshotSource> source, env::Executor& executor,
+                               env::Disk* disk)
+    : header_(std::move(header)), source_(std::move(source)), executor_(executor), hasher_(disk, executor) {
+  const std::string bytes = EncodeSnapshotHeader(header_);
+  hasher_.Add(Bytes(bytes));
   known_.push_back({0, static_cast<std::uint32_t>(bytes.size()), Crc32c(bytes), 0, {}});
 }
 
@@ -43,31 +47,52 @@ void SnapshotStream::Serve(const Request& request) {
     return Answer(Status::OutOfRange("offset " + std::to_string(offset) + " of a snapshot of which " +
                                      std::to_string(reached()) + " bytes were made"));
   }
-  if (offset == reached()) return ended_ ? Answer(Piece{offset, {}, true}) : Extend();
+  if (offset == reached() && ended_) return Answer(Piece{offset, {}, true});
+  if (offset == reached()) {
+    hasher_.WhenBacklogIsAtMost(kHashBacklogBytesMax, [this] { Extend(); });
+    return;
+  }
   const auto after = std::upper_bound(known_.begin(), known_.end(), offset,
                                       [](std::uint64_t at, const Known& known) { return at < known.offset; });
   Repeat(*std::prev(after), offset);
 }
 
+// A read must not keep the stream alive. Its hasher could then use the executor of a space that has left the node.
 void SnapshotStream::Extend() {
-  source_->Read(last_.table, last_.key, kReadBytes, [self = shared_from_this()](Result<std::vector<SnapshotRow>> rows) {
-    self->OnNewRows(std::move(rows));
+  source_->Read(last_.table, last_.key, kReadBytes, [weak = weak_from_this()](Result<std::vector<SnapshotRow>> rows) {
+    if (const auto self = weak.lock()) self->OnNewRows(std::move(rows));
   });
 }
 
 void SnapshotStream::OnNewRows(Result<std::vector<SnapshotRow>> rows) {
   if (!rows.ok()) return Answer(rows.status());
-  const std::uint64_t offset = reached();
-  std::string bytes = rows->empty() ? writer_.End() : writer_.Rows(*rows);
-  known_.push_back({offset, static_cast<std::uint32_t>(bytes.size()), Crc32c(bytes), last_.table, last_.key});
   if (rows->empty()) {
-    ended_ = true;
-    end_ = Bytes::Copy(bytes);
-  } else {
-    last_.table = rows->back().table;
-    last_.key = std::move(rows->back().key);
+    AnswerWithEnd();
+    return;
   }
-  Answer(Piece{offset, Bytes(std::move(bytes)), ended_});
+  Piece piece = AddPiece(Bytes(EncodeSnapshotRows(*rows)));
+  hasher_.Add(piece.bytes);
+  rows_ += rows->size();
+  last_.table = rows->back().table;
+  last_.key = std::move(rows->back().key);
+  Answer(std::move(piece));
+}
+
+void SnapshotStream::AnswerWithEnd() {
+  const std::string chunk = EncodeSnapshotEnd(rows_, reached());
+  hasher_.Add(Bytes(chunk));
+  hasher_.WhenBacklogIsAtMost(0, [this, chunk] {
+    const auto self = shared_from_this();  // The reader may release the stream when it gets the end.
+    ended_ = true;
+    end_ = Bytes(chunk + hasher_.Digest());
+    Answer(AddPiece(end_));
+  });
+}
+
+SnapshotStream::Piece SnapshotStream::AddPiece(Bytes bytes) {
+  const std::uint64_t offset = reached();
+  known_.push_back({offset, static_cast<std::uint32_t>(bytes.size()), Crc32c(bytes.view()), last_.table, last_.key});
+  return {offset, std::move(bytes), ended_};
 }
 
 void SnapshotStream::Repeat(const Known& known, std::uint64_t offset) {
@@ -78,8 +103,8 @@ void SnapshotStream::Repeat(const Known& known, std::uint64_t offset) {
     return Answer(Piece{offset, end_.Slice(offset - known.offset), true});
   }
   source_->Read(known.table, known.key, kReadBytes,
-                [self = shared_from_this(), known, offset](Result<std::vector<SnapshotRow>> rows) {
-                  self->OnOldRows(known, offset, std::move(rows));
+                [weak = weak_from_this(), known, offset](Result<std::vector<SnapshotRow>> rows) {
+                  if (const auto self = weak.lock()) self->OnOldRows(known, offset, std::move(rows));
                 });
 }
 

@@ -20,6 +20,7 @@
 #include "base/result.h"
 #include "env/executor.h"
 #include "replica/snapshot_file.h"
+#include "replica/snapshot_hasher.h"
 #include "replica/state_machine.h"
 
 namespace quorate::replica {
@@ -33,11 +34,13 @@ class SnapshotStream : public std::enable_shared_from_this<SnapshotStream> {
   };
   using Done = std::function<void(Result<Piece>)>;
 
-  SnapshotStream(SnapshotHeader header, std::shared_ptr<SnapshotSource> source, env::Executor& executor);
+  // If `disk` is set, its compute thread hashes the pieces.
+  SnapshotStream(SnapshotHeader header, std::shared_ptr<SnapshotSource> source, env::Executor& executor,
+                 env::Disk* disk = nullptr);
 
   const SnapshotHeader& header() const { return header_; }
   std::uint64_t size_estimate_bytes() const;
-  std::uint64_t reached() const { return writer_.size(); }
+  std::uint64_t reached() const { return known_.back().offset + known_.back().length; }
   // The bytes from `offset` up to the end of the piece that it lies in. OUT_OF_RANGE beyond reached().
   void Read(std::uint64_t offset, Done done);
 
@@ -59,13 +62,16 @@ class SnapshotStream : public std::enable_shared_from_this<SnapshotStream> {
   void Extend();
   void Repeat(const Known& known, std::uint64_t offset);
   void OnNewRows(Result<std::vector<SnapshotRow>> rows);
+  void AnswerWithEnd();
+  Piece AddPiece(Bytes bytes);
   void OnOldRows(const Known& known, std::uint64_t offset, Result<std::vector<SnapshotRow>> rows);
   void Answer(Result<Piece> piece);
 
   const SnapshotHeader header_;
   const std::shared_ptr<SnapshotSource> source_;
   env::Executor& executor_;
-  SnapshotWriter writer_;
+  SnapshotHasher hasher_;
+  std::uint64_t rows_ = 0;
   std::vector<Known> known_;
   std::deque<Request> requests_;  // the source answers one at a time
   struct {

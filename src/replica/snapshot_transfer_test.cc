@@ -205,7 +205,8 @@ TEST_F(SnapshotTransferTest, ArrivesWholeDurableAndIsToldToBothCores) {
   EXPECT_EQ(network_.data_bytes[ReplicaId(2)], follower_.FileBytes(101));
   follower_.disk.Crash(env::Survival::kNothing);
   EXPECT_TRUE(SameRows(follower_.Content(101), rows_));
-  EXPECT_LE(network_.in_flight_max, SnapshotSenderOptions{}.window_bytes);
+  EXPECT_GT(network_.in_flight_max, SnapshotSenderOptions{}.window_bytes) << "this link never queues";
+  EXPECT_LE(network_.in_flight_max, SnapshotSenderOptions{}.window_bytes_max);
 }
 
 TEST_F(SnapshotTransferTest, TransferWaitsWithoutFailingWhileTheLinkIsCongested) {
@@ -350,6 +351,7 @@ TEST_F(SnapshotTransferTest, AnotherLeaderStartsOverAndTheOldPartIsDropped) {
   ASSERT_TRUE(loop_.RunUntil([&] { return network_.data_bytes[ReplicaId(2)] > 6'000'000; }));
   first.sender.StopAll();
   EXPECT_EQ(first.sent[ReplicaId(2)], std::vector<bool>{false});
+  loop_.RunFor(kMillisecond / 10);  // A read of the source may be in flight.
   EXPECT_EQ(first.pins(), 0u);
   Leader& second = MakeLeader({}, ReplicaId(4));
   second.sender.Send(ReplicaId(2), kBallot + 1);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <system_error>
 #include <utility>
@@ -53,6 +54,19 @@ std::uint64_t SizeOfRows(const std::vector<SnapshotRow>& rows) {
   return bytes;
 }
 
+// Returns true if all rows after these are etcd's records and values, which a restore copies unchanged.
+bool ReachesEtcdRecords(const std::vector<SnapshotRow>& rows) {
+  return !rows.empty() && rows.back().table >= static_cast<std::uint8_t>(store::Table::kKv);
+}
+
+Status EndWalk() {
+  return {StatusCode::kCancelled, "the remaining rows are not needed"};
+}
+
+Status IgnoreEndWalk(const Status& walked) {
+  return walked.message() == EndWalk().message() ? Status() : walked;
+}
+
 // A snapshot file, read from its beginning as often as it is wanted.
 class FileRows {
  public:
@@ -62,22 +76,33 @@ class FileRows {
   Status Walk(const Visit& visit) {
     std::ifstream input(path_, std::ios::binary);
     if (!input) return Status::NotFound(path_ + ": cannot be opened");
-    reader_.emplace(replica::SnapshotExpectation{.content = host::MakeStateHashCheck});
+    reader_.emplace(
+        replica::SnapshotExpectation{.content = host::MakeStateHashCheck, .verify_digest = digest_.empty()});
     if (part_.offset != 0) input.seekg(static_cast<std::streamoff>(part_.offset));
     std::string piece(std::min(kReadBytes, part_.snapshot_bytes), '\0');
     for (;;) {
       input.read(piece.data(),
                  static_cast<std::streamsize>(std::min(piece.size(), part_.snapshot_bytes - reader_->offset())));
       const auto length = static_cast<std::size_t>(input.gcount());
-      if (length == 0) return Named(reader_->Finish());
+      if (length == 0) return Named(Finish());
       RETURN_IF_ERROR(Named(reader_->Add(std::string_view(piece).substr(0, length))));
+      if (!header_) header_ = reader_->header();
+      if (reader_->header() && reader_->header() != header_) return Named(ChangedMeanwhile());
       std::vector<SnapshotRow> rows = reader_->TakeRows();
       if (!rows.empty()) RETURN_IF_ERROR(visit(std::move(rows)));
     }
   }
-  const SnapshotHeader& header() const { return *reader_->header(); }
+  const SnapshotHeader& header() const { return header_.value(); }
 
  private:
+  static Status ChangedMeanwhile() { return Status::DataLoss("the file has changed while it was read"); }
+
+  Status Finish() {
+    RETURN_IF_ERROR(reader_->Finish());
+    if (digest_.empty()) digest_ = reader_->digest();
+    return digest_ == reader_->digest() ? Status() : ChangedMeanwhile();
+  }
+
   Status Named(const Status& status) const {
     return status.ok() ? status
                        : Status(status.code(),
@@ -87,6 +112,8 @@ class FileRows {
   const std::string path_;
   const SpaceFilePart part_;
   std::optional<SnapshotReader> reader_;
+  std::optional<SnapshotHeader> header_;
+  std::string digest_;  // Set once it is verified. Later walks rely on the checksums and on the state hash.
 };
 
 // The same for all members that restore the same: a part of the new token, so that ids of members and cluster are new.
@@ -226,11 +253,12 @@ std::string WithoutSlash(std::string path) {
 }
 
 Result<SourceState> FromParts(const std::string& path, const std::vector<SpaceFilePart>& parts,
-                              const std::string& scratch) {
-  Result<SourceState> old = FromPart(path, parts.front(), scratch);
+                              const std::string& scratch, FileCheck check) {
+  Result<SourceState> old = FromPart(path, parts.front(), scratch, check);
   for (std::size_t i = 1; old.ok() && i < parts.size(); ++i) {
-    old->spaces.push_back(
-        {*parts[i].space, [path, part = parts[i], scratch] { return FromPart(path, part, scratch + "-space"); }});
+    old->spaces.push_back({*parts[i].space, [path, part = parts[i], scratch, check] {
+                             return FromPart(path, part, scratch + "-space", check);
+                           }});
   }
   return old;
 }
@@ -257,7 +285,7 @@ Result<SourceState> ReadSource(const RestoreOptions& options, const std::string&
   if (!options.etcd_directories.empty()) return ReadEtcdState(options, scratch);
   if (options.from_data_dirs.empty()) {
     ASSIGN_OR_RETURN(const std::vector<SpaceFilePart> parts, ReadSpaceFileParts(options.file));
-    if (parts.empty() || !parts.back().inconsistent) return FromFile(options);
+    if (parts.empty() || !parts.back().inconsistent) return FromFile(options, FileCheck::kDuringWalk);
     RETURN_IF_ERROR(rebuild->LoadInconsistentBackup(options.file, parts));
   } else {
     RETURN_IF_ERROR(LoadPointInTime(options, std::string(coord::kDefaultSpace), rebuild));
@@ -299,11 +327,11 @@ Status SourceState::WalkWithProgress(const std::string& verb, const Visit& visit
   });
 }
 
-Result<SourceState> FromFile(const RestoreOptions& options) {
+Result<SourceState> FromFile(const RestoreOptions& options, FileCheck check) {
   const std::string& path = options.file;
   const Result<std::vector<SpaceFilePart>> parts = ReadSpaceFileParts(path);
   if (!parts.ok()) return parts.status();
-  if (!parts->empty()) return FromParts(path, *parts, WithoutSlash(options.config.data_dir) + ".replay");
+  if (!parts->empty()) return FromParts(path, *parts, WithoutSlash(options.config.data_dir) + ".replay", check);
   SourceState old;
   if (etcd_file::EtcdFileReader::Recognizes(path)) {
     Result<etcd_file::DatabaseLock> lock = etcd_file::DatabaseLock::Acquire(path);
@@ -319,23 +347,28 @@ Result<SourceState> FromFile(const RestoreOptions& options) {
                    const Visit& visit) { return state->Walk(visit); };
     return old;
   }
-  return FromPart(path, WholeFile(), {});
+  return FromPart(path, WholeFile(), {}, check);
 }
 
-Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch) {
+Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch,
+                             FileCheck check) {
   const auto file = std::make_shared<FileRows>(path, part);
   SourceState old;
   old.walk = [file](const Visit& visit) { return file->Walk(visit); };
   if (part.snapshot_bytes != WholeFile().snapshot_bytes) old.title = "space " + part.name();
-  // All of it is read before anything is made of it. Until then, the size of the file stands in for that of the rows.
+  // Until all of it is read, the size of the file stands in for that of the rows.
   std::error_code ignored;
   old.row_bytes = std::min<std::uint64_t>(part.snapshot_bytes, fs::file_size(path, ignored));
   std::uint64_t row_bytes = 0;
-  RETURN_IF_ERROR(old.WalkWithProgress("Checking", [&row_bytes](const std::vector<SnapshotRow>& rows) {
+  const Status checked = old.WalkWithProgress("Checking", [&](const std::vector<SnapshotRow>& rows) {
     row_bytes += SizeOfRows(rows);
-    return Status::Ok();
-  }));
-  old.row_bytes = row_bytes;
+    // The rows before etcd's records are walked three more times, so it pays to stop only if they are few.
+    const bool has_just_begun = kReadBytes + row_bytes < old.row_bytes / 4;
+    const bool is_walked_later = check == FileCheck::kDuringWalk && file->header().meta.last;
+    return is_walked_later && has_just_begun && ReachesEtcdRecords(rows) ? EndWalk() : Status();
+  });
+  RETURN_IF_ERROR(IgnoreEndWalk(checked));
+  if (checked.ok()) old.row_bytes = row_bytes;
   old.header = file->header();
   if (part.log_bytes == 0) return old;
   const auto replayed = std::make_shared<std::pair<ScratchDirectory, std::unique_ptr<ReplayMachine>>>(scratch, nullptr);
@@ -364,10 +397,9 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
   std::vector<SnapshotRow> added = old.member_rows;
   added.insert(added.end(), spaces.begin(), spaces.end());
   host::RestoreRows counting(header.revision, bump != 0, added, old.adjust_row);
-  RETURN_IF_ERROR(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
-    counting.Pass(std::move(some));
-    return Status::Ok();
-  }));
+  RETURN_IF_ERROR(IgnoreEndWalk(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
+    return ReachesEtcdRecords(counting.Pass(std::move(some))) ? EndWalk() : Status();
+  })));
   counting.End();
   if (bump == 0 && counting.has_locks()) {
     return Status::FailedPrecondition(
@@ -379,8 +411,14 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
   host::RestoreRows rows(header.revision, bump != 0, added, old.adjust_row);
   replica::SnapshotWriter writer;
   RETURN_IF_ERROR(write(writer.Header(header)));
-  RETURN_IF_ERROR(old.WalkWithProgress(
-      "Restoring", [&](std::vector<SnapshotRow> some) { return write(writer.Rows(rows.Pass(std::move(some)))); }));
+  // A second thread encodes and hashes each batch while the next one is read and verified.
+  std::future<std::string> encoded;
+  RETURN_IF_ERROR(old.WalkWithProgress("Restoring", [&](std::vector<SnapshotRow> some) {
+    const std::string previous = encoded.valid() ? encoded.get() : "";
+    encoded = std::async([&writer, batch = rows.Pass(std::move(some))] { return writer.Rows(batch); });
+    return previous.empty() ? Status() : write(previous);
+  }));
+  if (encoded.valid()) RETURN_IF_ERROR(write(encoded.get()));
   RETURN_IF_ERROR(write(writer.Rows(rows.End())));
   RETURN_IF_ERROR(write(writer.End()));
   return writer.rows();

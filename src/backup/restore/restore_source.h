@@ -37,11 +37,15 @@ struct SourceState {
   Status WalkWithProgress(const std::string& verb, const Visit& visit) const;
 };
 
+// kDuringWalk saves a pass over a large file. The caller must discard its work unless a whole walk has succeeded.
+enum class FileCheck : std::uint8_t { kFirst, kDuringWalk };
+
 // Reads and verifies options.file. For a file with several spaces, returns the first one, with the others in `spaces`.
-Result<SourceState> FromFile(const RestoreOptions& options);
+Result<SourceState> FromFile(const RestoreOptions& options, FileCheck check = FileCheck::kFirst);
 // Reads one part of a file of spaces. If the part has log entries, they are replayed in the directory `scratch`, which
 // is removed when the result is destroyed.
-Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch);
+Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part, const std::string& scratch,
+                             FileCheck check = FileCheck::kFirst);
 // Chooses the bump as `options` say, gets `state` ready for WriteRestored, and returns the bump. The default bump also
 // covers the revisions up to `replaced_revision`.
 Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision = 0);

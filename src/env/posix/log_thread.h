@@ -1,5 +1,5 @@
-// LogThread: a thread on which file work blocks, so that no reactor does. PosixDisk has two: one for the log's writes
-// and syncs, one for work in the background.
+// LogThread: a thread on which file work blocks, so that no reactor does. PosixDisk has one each for the log,
+// for bulk files, for computations and for other background work.
 //
 // Runs jobs one after another in the order in which they were added; its destructor finishes those that wait. Owned by
 // PosixDisk. Thread rule: Add from any thread.

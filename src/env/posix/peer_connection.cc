@@ -24,6 +24,7 @@ namespace asio = boost::asio;
 constexpr std::size_t kHandshakeReadBytes = 2 * kPeerHelloBytesMax;  // before a peer is known, it costs little
 constexpr std::size_t kReadBytes = 64 << 10;
 constexpr std::size_t kCopyBelow = 8 << 10;  // smaller payloads are cheaper to copy than to have a buffer of their own
+constexpr std::size_t kCopyBelowWithTls = 64 << 10;  // With TLS, each buffer costs a record and a system call.
 constexpr std::size_t kBatchBytes = 1 << 20;
 constexpr std::size_t kLargeMax = 30;  // payloads per batch: with the pieces between them, the buffers of one writev
 constexpr std::size_t kWriteBuffersMax = 64;
@@ -255,7 +256,7 @@ void PeerConnection::TakeBatch() {
     Queued& next = queue_.front();
     batch_bytes_ += next.header.size() + next.payload.size();
     staging_.append(next.header.data(), next.header.size());
-    if (next.payload.size() < kCopyBelow) {
+    if (next.payload.size() < (tls_ == nullptr ? kCopyBelow : kCopyBelowWithTls)) {
       staging_.append(next.payload.view());
     } else {
       cuts.push_back(staging_.size());

@@ -88,12 +88,13 @@ Status SyncData(int fd, const std::string& path) {
 class PosixFile final : public File {
  public:
   PosixFile(std::string path, int fd, LogThread& log_thread, Executor& executor,
-            std::atomic<std::uint64_t>& mean_write_bytes)
+            std::atomic<std::uint64_t>& mean_write_bytes, bool is_bulk)
       : path_(std::move(path)),
         file_(std::make_shared<Descriptor>(fd)),
         log_thread_(log_thread),
         executor_(executor),
-        mean_write_bytes_(mean_write_bytes) {}
+        mean_write_bytes_(mean_write_bytes),
+        is_bulk_(is_bulk) {}
 
   Result<std::uint64_t> Size() const override {
     struct stat info {};
@@ -147,15 +148,15 @@ class PosixFile final : public File {
 
   void WriteAndSync(std::uint64_t offset, std::string data, Written done) override {
     constexpr std::uint64_t kAveragedWrites = 16;
-    mean_write_bytes_ = (mean_write_bytes_ * (kAveragedWrites - 1) + data.size()) / kAveragedWrites;
-    log_thread_.Add([path = path_, file = file_, &executor = executor_, offset, data = std::move(data),
-                     done = std::move(done)]() mutable {
+    if (!is_bulk_) mean_write_bytes_ = (mean_write_bytes_ * (kAveragedWrites - 1) + data.size()) / kAveragedWrites;
+    log_thread_.Add([path = path_, file = file_, is_bulk = is_bulk_, &executor = executor_, offset,
+                     data = std::move(data), done = std::move(done)]() mutable {
       Status status = WriteFully(file->fd(), path, offset, data);
       if (status.ok()) {
         const auto began = std::chrono::steady_clock::now();
         status = SyncData(file->fd(), path);
-        RecordSync(
-            static_cast<std::uint64_t>(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count()));
+        const std::chrono::nanoseconds duration = std::chrono::steady_clock::now() - began;
+        if (!is_bulk) RecordSync(static_cast<std::uint64_t>(duration.count()));
       }
       executor.Post([done = std::move(done), status = std::move(status), data = std::move(data)]() mutable {
         done(std::move(status), std::move(data));
@@ -190,6 +191,7 @@ class PosixFile final : public File {
   LogThread& log_thread_;
   Executor& executor_;
   std::atomic<std::uint64_t>& mean_write_bytes_;
+  const bool is_bulk_;  // Its writes stay out of the log's statistics.
 };
 
 // What an earlier Lock wrote into the file.
@@ -225,11 +227,12 @@ Result<std::vector<std::string>> PosixDisk::List(const std::string& directory) c
   return names;
 }
 
-Result<std::unique_ptr<File>> PosixDisk::OpenFile(const std::string& path, int flags) {
+Result<std::unique_ptr<File>> PosixDisk::OpenFile(const std::string& path, int flags, bool is_bulk) {
   const std::string full = FullPath(path);
   const int fd = Retry([&] { return ::open(full.c_str(), flags | O_RDWR | O_CLOEXEC, kFileMode); });
   if (fd < 0) return FileFailure(full, (flags & O_CREAT) != 0 ? "cannot create" : "cannot open", errno);
-  return std::unique_ptr<File>(std::make_unique<PosixFile>(full, fd, log_thread_, executor_, mean_write_bytes_));
+  return std::unique_ptr<File>(std::make_unique<PosixFile>(full, fd, is_bulk ? bulk_thread_ : log_thread_, executor_,
+                                                           mean_write_bytes_, is_bulk));
 }
 
 Result<std::unique_ptr<File>> PosixDisk::Open(const std::string& path) {
@@ -237,6 +240,10 @@ Result<std::unique_ptr<File>> PosixDisk::Open(const std::string& path) {
 }
 Result<std::unique_ptr<File>> PosixDisk::Create(const std::string& path) {
   return OpenFile(path, O_CREAT | O_EXCL);
+}
+
+Result<std::unique_ptr<File>> PosixDisk::CreateBulk(const std::string& path) {
+  return OpenFile(path, O_CREAT | O_EXCL, /*is_bulk=*/true);
 }
 
 bool PosixDisk::Exists(const std::string& path) const {
@@ -274,7 +281,15 @@ Status PosixDisk::SyncDirectory(const std::string& path) {
 }
 
 void PosixDisk::InBackground(std::function<Status()> work, std::function<void(Status)> done) {
-  background_thread_.Add([&executor = executor_, work = std::move(work), done = std::move(done)]() mutable {
+  RunOn(background_thread_, std::move(work), std::move(done));
+}
+
+void PosixDisk::Compute(std::function<Status()> work, std::function<void(Status)> done) {
+  RunOn(compute_thread_, std::move(work), std::move(done));
+}
+
+void PosixDisk::RunOn(LogThread& thread, std::function<Status()> work, std::function<void(Status)> done) {
+  thread.Add([&executor = executor_, work = std::move(work), done = std::move(done)]() mutable {
     executor.Post([done = std::move(done), status = work()] { done(status); });
   });
 }

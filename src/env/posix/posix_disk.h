@@ -5,6 +5,8 @@
 // outlive every completion. A sync that failed must not be tried again: Linux marks the pages clean, and the next sync
 // returns ok without having written them (the PostgreSQL community's "fsyncgate", 2018).
 //
+// Bulk files and computations each have a further thread.
+//
 // Thread rule: as env/disk.h says. Lock holds an flock, so it ends with the process, however that ends.
 #pragma once
 
@@ -36,27 +38,30 @@ class PosixDisk final : public Disk {
   Result<std::vector<std::string>> List(const std::string& directory) const override;
   Result<std::unique_ptr<File>> Open(const std::string& path) override;
   Result<std::unique_ptr<File>> Create(const std::string& path) override;
+  Result<std::unique_ptr<File>> CreateBulk(const std::string& path) override;
   bool Exists(const std::string& path) const override;
   Status Rename(const std::string& from, const std::string& to) override;
   Status Remove(const std::string& path) override;
   Status CreateDirectory(const std::string& path) override;
   Status SyncDirectory(const std::string& path) override;
   void InBackground(std::function<Status()> work, std::function<void(Status)> done) override;
+  void Compute(std::function<Status()> work, std::function<void(Status)> done) override;
   Status Lock(const std::string& path) override;
 
  private:
   PosixDisk(std::string root, Executor& executor) : root_(std::move(root)), executor_(executor) {}
 
   std::string FullPath(const std::string& path) const { return root_ + "/" + path; }
-  Result<std::unique_ptr<File>> OpenFile(const std::string& path, int flags);
+  Result<std::unique_ptr<File>> OpenFile(const std::string& path, int flags, bool is_bulk = false);
+  void RunOn(LogThread& thread, std::function<Status()> work, std::function<void(Status)> done);
 
   std::string root_;
   Executor& executor_;
   std::atomic<std::uint64_t> mean_write_bytes_ = 0;  // A moving average over the calls of WriteAndSync.
   std::mutex locks_mutex_;
   std::map<std::string, std::shared_ptr<Descriptor>> locks_;
-  LogThread log_thread_;         // these two last: they end first, with their jobs done,
-  LogThread background_thread_;  // and this one before the other, because its jobs may use files
+  // The threads come last, so that they finish their jobs first. Background jobs may use files, and so the log thread.
+  LogThread log_thread_, bulk_thread_, compute_thread_, background_thread_;
 };
 
 }  // namespace quorate::env

@@ -331,8 +331,15 @@ class RocksEngineImpl::Install final : public EngineInstall {
       bytes_ += row.key.size() + (row.value ? row.value->size() : 0);
       rows_.push_back(std::move(row));
     }
-    if (bytes_ >= kInstallFileBytes) return WriteRows(WriterJob::Kind::kInstallRows, std::move(done));
-    engine_.executor().Post([done = engine_.Guarded(std::move(done))] { done({}); });
+    if (bytes_ < kInstallFileBytes) {
+      PostResult(std::move(done));
+      return;
+    }
+    // The caller reads the rows of the next file while this one is written.
+    AfterFile([this, done = std::move(done)] {
+      WriteFile();
+      PostResult(done);
+    });
   }
 
   void Finish(std::vector<TableWrite> rows, Done done) override {
@@ -340,16 +347,44 @@ class RocksEngineImpl::Install final : public EngineInstall {
       if (status.ok()) engine.Flipped(last);
       done(status);
     };
-    WriteRows(WriterJob::Kind::kInstallRows, [this, alive = std::weak_ptr(alive_), rows = std::move(rows),
-                                              done = std::move(done), flipped](const Status& status) mutable {
-      if (alive.expired()) return;
-      if (!status.ok()) return done(status);
+    auto finish = [this, rows = std::move(rows), done = std::move(done), flipped]() mutable {
+      if (!status_.ok()) {
+        PostResult(done);
+        return;
+      }
       rows_ = std::move(rows);
       WriteRows(WriterJob::Kind::kFinishInstall, flipped);
+    };
+    AfterFile([this, finish = std::move(finish)] {
+      WriteFile();
+      AfterFile(finish);
     });
   }
 
  private:
+  void PostResult(Done done) {
+    engine_.executor().Post([done = engine_.Guarded(std::move(done)), status = status_] { done(status); });
+  }
+
+  void WriteFile() {
+    if (!status_.ok()) return;
+    writing_ = true;
+    WriteRows(WriterJob::Kind::kInstallRows, [this, alive = std::weak_ptr(alive_)](const Status& status) {
+      if (alive.expired()) return;
+      status_ = status;
+      writing_ = false;
+      if (after_file_) std::exchange(after_file_, nullptr)();
+    });
+  }
+
+  void AfterFile(std::function<void()> then) {
+    if (writing_) {
+      after_file_ = std::move(then);
+    } else {
+      then();
+    }
+  }
+
   void WriteRows(WriterJob::Kind kind, Done done) {
     EngineBatch batch{last_, std::exchange(rows_, {}), {}, nullptr, std::exchange(bytes_, 0)};
     engine_.store_.Write({kind, engine_.group_, [batch = std::move(batch)]() mutable { return std::move(batch); }},
@@ -362,6 +397,9 @@ class RocksEngineImpl::Install final : public EngineInstall {
   const std::uint64_t replaces_;
   std::vector<TableWrite> rows_;
   std::uint64_t bytes_ = 0;
+  bool writing_ = false;
+  Status status_;  // The first failure of a file.
+  std::function<void()> after_file_;
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
