@@ -235,6 +235,29 @@ TEST_F(ReportExchangeTest, BroadcastsOnlyToPeersThatReportedAndForwardsOtherFram
   EXPECT_EQ(forwarded, "up frame frame down");
 }
 
+TEST_F(ReportExchangeTest, LargeMemberListIsRepeatedRarelyUnlessItChangesOrAPeerIsOlder) {
+  HealthReport report = HealthyMembers(16)[0];
+  report.feature_level_max = 12;
+  ReportExchange exchange(report.id, *this, *this, *this, [&report] { return report; });
+  exchange.OnLinkUp(report.id, LinkId(1), Incarnation(1));
+  const auto lists_in = [&](int broadcasts) {
+    std::string lists;
+    for (; broadcasts > 0; --broadcasts) {
+      exchange.OnFrame(report.id, LinkId(1), sent.back());
+      EXPECT_EQ(exchange.peers().at(report.id).report.value_or(HealthReport()).members.size(), 16U);
+      ++report.members[1].silent_ms;
+      exchange.Broadcast();
+      lists += sent.back().view().find("peer_url") == std::string_view::npos ? '-' : 'L';
+    }
+    return lists;
+  };
+  EXPECT_EQ(lists_in(6), "L---L-");
+  report.members[1].reachable = false;
+  EXPECT_EQ(lists_in(2), "L-");
+  report.feature_level_max = 11;
+  EXPECT_EQ(lists_in(4), "-LLL");
+}
+
 TEST_F(ReportExchangeTest, RoundTripLeavesOutTheTimeForWhichThePeerHeldTheReport) {
   ReportExchange first(ReplicaId(1), *this, *this, *this, [] { return HealthyMembers(2)[0]; });
   ReportExchange second(ReplicaId(2), *this, *this, *this, [] { return HealthyMembers(2)[1]; });

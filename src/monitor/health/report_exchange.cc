@@ -11,6 +11,12 @@ namespace {
 constexpr std::string_view kReportFramePrefix("\1\0", 2);
 constexpr std::size_t kReportBytesMax = 64 << 10;
 constexpr std::size_t kRoundTripSamples = 5;
+constexpr std::int64_t kOptionalMemberListLevel = 12;  // Builds that know this level accept a report without the list.
+constexpr std::size_t kMembersPerReport = 4;
+
+Bytes EncodeReportFrame(const HealthReport& report) {
+  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({report}));
+}
 
 std::int64_t ToMicroseconds(std::uint64_t ns) {
   return static_cast<std::int64_t>(ns / 1'000);
@@ -22,7 +28,7 @@ std::int64_t ReportExchange::PeerState::RoundTripUs() const {
   return round_trips_us.empty() ? -1 : std::ranges::min(round_trips_us);
 }
 
-Bytes ReportExchange::EncodeLocalReport() const {
+HealthReport ReportExchange::LocalReport() const {
   HealthReport report = local_report_();
   const std::uint64_t now_ns = clock_.MonotonicNs();
   report.sent_us = ToMicroseconds(now_ns);
@@ -33,22 +39,39 @@ Bytes ReportExchange::EncodeLocalReport() const {
     if (state.report && state.report->sent_us >= 0)
       member.echo_us = state.report->sent_us + ToMicroseconds(now_ns - state.last_contact_ns);
   }
-  return Bytes(std::string(kReportFramePrefix) + EncodeHealthReports({std::move(report)}));
+  return report;
+}
+
+bool ReportExchange::IsMemberListDue(std::vector<MemberStatus> members) {
+  const std::size_t interval = members.size() / kMembersPerReport;
+  for (MemberStatus& member : members)
+    member.silent_ms = member.clock_ahead_ms = member.round_trip_us = member.echo_us = 0;
+  HealthReport list;
+  list.members = std::move(members);
+  std::string encoded = interval > 1 ? EncodeHealthReports({std::move(list)}) : "";
+  if (encoded == sent_members_ && ++reports_since_members_ < interval) return false;
+  sent_members_ = std::move(encoded);
+  reports_since_members_ = 0;
+  return true;
 }
 
 void ReportExchange::Broadcast() {
-  Bytes frame;
+  if (peers_.empty()) return;
+  HealthReport report = LocalReport();
+  const bool has_older_peer = std::ranges::any_of(peers_, [](const auto& peer) {
+    return peer.second.report && peer.second.report->feature_level_max < kOptionalMemberListLevel;
+  });
+  if (!IsMemberListDue(report.members) && !has_older_peer) report.members.clear();
+  const Bytes frame = EncodeReportFrame(report);
   for (const auto& [peer, state] : peers_) {
-    if (!state.report) continue;
-    if (frame.empty()) frame = EncodeLocalReport();
-    transport_.Send(peer, frame);
+    if (state.report) transport_.Send(peer, frame);
   }
 }
 
 void ReportExchange::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
   peers_[peer] = {true, std::nullopt, clock_.MonotonicNs(), 0, incarnation};
   group_.OnLinkUp(peer, link, incarnation);
-  transport_.Send(peer, EncodeLocalReport());
+  transport_.Send(peer, EncodeReportFrame(LocalReport()));
 }
 
 void ReportExchange::OnLinkDown(ReplicaId peer, LinkId link) {
@@ -71,6 +94,11 @@ bool ReportExchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
   if (const MemberStatus* self = reports->front().FindMember(self_); self != nullptr && self->echo_us >= 0)
     state.round_trips_us.push_back(std::max<std::int64_t>(ToMicroseconds(now_ns) - self->echo_us, 0));
   if (state.round_trips_us.size() > kRoundTripSamples) state.round_trips_us.pop_front();
+  if (!state.report) {
+    sent_members_.clear();  // This peer has missed the broadcasts since its link came up.
+  } else if (reports->front().members.empty()) {
+    reports->front().members = std::move(state.report->members);
+  }
   state.linked = true;
   state.report = std::move(reports->front());
   state.last_contact_ns = now_ns;

@@ -6,6 +6,9 @@
 // peer, it echoes the time of that peer's last report, plus the time for which the sender has held that report. The
 // peer subtracts the echo from its own clock.
 //
+// A report lists all members, so the cost of each node would grow with the square of their number. In a cluster of N
+// members, an unchanged list is therefore part of only one in N/4 reports. The receiver keeps the last list.
+//
 // Invariants:
 // 1. All other frames and all link events reach the group unchanged.
 // 2. A peer gets one report when its link comes up, and more only after it has sent a report itself. Older versions
@@ -18,7 +21,9 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "env/clock.h"
 #include "env/transport.h"
@@ -55,7 +60,8 @@ class ReportExchange final : public env::TransportListener {
   void OnFrame(ReplicaId peer, LinkId link, Bytes frame) override;
 
  private:
-  Bytes EncodeLocalReport() const;
+  HealthReport LocalReport() const;
+  bool IsMemberListDue(std::vector<MemberStatus> members);
   bool TryHandleReport(ReplicaId peer, std::string_view frame);
 
   const ReplicaId self_;
@@ -64,6 +70,8 @@ class ReportExchange final : public env::TransportListener {
   const env::Clock& clock_;
   const std::function<HealthReport()> local_report_;
   std::map<ReplicaId, PeerState> peers_;
+  std::string sent_members_;  // The last list that all peers got, without its measurements.
+  std::size_t reports_since_members_ = 0;
 };
 
 }  // namespace quorate::server::health
