@@ -3,18 +3,17 @@
 
     bench/kubernetes.py [--server quorate|etcd] [--members 1|3] [--start NODES] [--seconds S] [--confirm-seconds S]
     bench/kubernetes.py [--server quorate|etcd] [--members 1|3] --only NODES
-    bench/kubernetes.py --plot
+    bench/kubernetes.py --publish
 
-Each run of `quorate bench kubernetes` gets fresh servers. The search moves in steps of 25 %. It then confirms the result with a long run, and
-steps down until one passes. Each run prints one line of JSON, and appends it to build/kubernetes-runs.jsonl. --plot draws the search runs of that
-file into docs/reference/kubernetes.svg, so remove the file before a new series. For `etcd`, run `tools/install-packages newest-peers` first.
-Meanwhile, a probe syncs a file of its own on the same disk. If `longest_probe_sync_ms` is over 100, the disk alone can have failed a window.
+Each run of `quorate bench kubernetes` gets fresh servers, with TLS for clients and peers. The search moves in steps of 25 %. It then steps down
+until a size passes two long runs. Each run prints one line of JSON, and appends it to build/kubernetes-runs.jsonl. --publish replaces the table in
+docs/reference/performance.md with all runs of that file, so remove the file before a new measurement. For `etcd`, run
+`tools/install-packages newest-peers` first. A probe syncs a file of its own on the same disk, to tell a stall of the disk from a slow server.
 Exit status: 0 for a score, 1 for a wrong result or no score.
 """
 import argparse
 import contextlib
 import json
-import math
 import os
 import pathlib
 import subprocess
@@ -27,12 +26,14 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
+from harness.certificates import Ca  # noqa: E402
+from harness.cluster import free_ports  # noqa: E402
 
 STEP = 1.25
 NODES_MIN = 1000
 PROBE_INTERVAL_SECONDS = 0.05
 RUNS = servers.ROOT / "build/kubernetes-runs.jsonl"
-PLOT = servers.ROOT / "docs/reference/kubernetes.svg"
+CONFIRMING_RUNS = 2
 
 
 def name_of(server: str) -> str:
@@ -59,17 +60,35 @@ def probing_disk(file: pathlib.Path) -> Iterator[list[tuple[float, float]]]:
         thread.join()
 
 
+@contextlib.contextmanager
+def started(arguments: argparse.Namespace, directory: pathlib.Path) -> Iterator[list[str]]:
+    """Yields the flags with which the load reaches the servers. Their plain ports serve only the health check."""
+    authority = Ca(directory, "ca")
+    ca, certificate, key = map(str, (authority.file, *authority.issue("member")))
+    urls = [f"https://127.0.0.1:{port}" for port in free_ports(arguments.members)]
+    common = [*servers.NO_QUOTA, "--cert-file", certificate, "--key-file", key, "--trusted-ca-file", ca,
+              "--peer-cert-file", certificate, "--peer-key-file", key, "--peer-trusted-ca-file", ca]
+
+    def quorate(cluster: Any, i: int) -> list[str]:
+        words = [f"http://{word},{urls[i]}" if word == cluster.clients[i] else word for word in servers.quorate_command(cluster, i)]
+        return [*words, *common, "--memory", arguments.memory]
+
+    def etcd(cluster: Any, i: int) -> list[str]:
+        plain = f"http://{cluster.clients[i]}"
+        words = [urls[i] if word == plain else word.replace("http://", "https://") for word in servers.etcd_command(cluster, i)]
+        # etcd has no memory budget. With these variables, it collects garbage only when its heap reaches Quorate's budget.
+        return ["env", "GOGC=off", f"GOMEMLIMIT={arguments.memory}", "ionice", "-c2", "-n0", *words, *common,
+                "--listen-client-http-urls", plain, "--snapshot-count", "10000"]
+
+    with servers.Cluster(arguments.server, arguments.members, directory / "data", etcd if arguments.server == "etcd" else quorate) as cluster:
+        yield ["--endpoints", ",".join(urls), "--cacert", ca, "--cert", certificate, "--key", key, "--pids", cluster.pids()]
+
+
 def meets_objectives(arguments: argparse.Namespace, nodes: int, seconds: float) -> bool:
-    is_quorate = arguments.server == "quorate"
-    command = servers.quorate_command if is_quorate else servers.etcd_command
-    flags = [*servers.NO_QUOTA, *(["--memory", arguments.memory] if is_quorate else [])]
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory, \
-            servers.Cluster(arguments.server, arguments.members, pathlib.Path(directory) / "data",
-                            lambda cluster, i: [*command(cluster, i), *flags]) as cluster:
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory, started(arguments, pathlib.Path(directory)) as flags:
         with probing_disk(pathlib.Path(directory) / "probe") as syncs:
             done = subprocess.run([servers.QUORATE, "bench", "kubernetes", "--json", "--nodes", str(nodes), "--seconds", str(seconds),
-                                   "--endpoints", ",".join(cluster.clients), "--pids", cluster.pids(), *([] if arguments.only else ["--stop-early"])],
-                                  stdout=subprocess.PIPE, text=True)
+                                   "--stop-early", *flags], stdout=subprocess.PIPE, text=True)
             ended_at = time.monotonic()
     if not done.stdout:
         sys.exit(f"the run with {nodes} nodes ended before its measurement, with status {done.returncode}")
@@ -84,58 +103,45 @@ def meets_objectives(arguments: argparse.Namespace, nodes: int, seconds: float) 
     return bool(report["met"])
 
 
-def step_down(arguments: argparse.Namespace, nodes: int, seconds: float) -> int:
-    """Returns the first size from `nodes` downwards that meets the objectives."""
-    while not meets_objectives(arguments, nodes, seconds):
+def step_down(arguments: argparse.Namespace, nodes: int, seconds: float, runs: int = 1) -> int:
+    """Returns the first size from `nodes` downwards that meets the objectives in all runs."""
+    while not all(meets_objectives(arguments, nodes, seconds) for _ in range(runs)):
         nodes = round(nodes / STEP)
         if nodes < NODES_MIN:
             sys.exit(f"{arguments.server} misses the objectives even with about {NODES_MIN} nodes")
     return nodes
 
 
-def plot_panel(runs: list[dict[str, Any]], left: int, title: str) -> list[str]:
-    """Draws write p99 over cluster size. Both axes are logarithmic."""
-    def x_of(nodes: float) -> int:
-        return round(left + 150 * math.log10(nodes / NODES_MIN))
-
-    def y_of(ms: float) -> int:
-        return round(230 - 62 * math.log10(min(max(ms, 1), 1000)))
-    out = [f'<text x="{left + 150}" y="18" font-weight="bold">{title}: write p99 in ms</text><text x="{left + 150}" y="264">nodes</text>',
-           f'<path d="M{left} 35V230h315" fill="none" stroke="#888"/><path d="M{left} {y_of(50)}h315" stroke="#888" stroke-dasharray="4"/>',
-           *(f'<text x="{x_of(nodes)}" y="246">{nodes:,}</text>' for nodes in (1_000, 10_000, 100_000)),
-           *(f'<text x="{left - 5}" y="{y_of(ms) + 4}" text-anchor="end">{ms}</text>' for ms in (1, 10, 50, 1000))]
-    for row, (server, colour) in enumerate(zip(sorted({run["server"] for run in runs}), ("#1560bd", "#b3541e"))):
-        own = sorted((run for run in runs if run["server"] == server), key=lambda run: int(run["nodes"]))
-        points = [(x_of(run["nodes"]), y_of(run["write_p99_ms"]), colour if run["met"] else "white") for run in own]
-        out += [f'<polyline points="{" ".join(f"{x},{y}" for x, y, _ in points)}" fill="none" stroke="{colour}"/>',
-                *(f'<circle cx="{x}" cy="{y}" r="4" fill="{fill}" stroke="{colour}"/>' for x, y, fill in points),
-                f'<text x="{left + 10}" y="{48 + 15 * row}" fill="{colour}" text-anchor="start">{server}</text>']
-    return out
+def result_of(run: dict[str, Any]) -> str:
+    if run["met"]:
+        return "passed"
+    cause = "a slow window" if run["slow_windows"] else "a backlog" if run["ended_with_backlog"] else "the list did not catch up"
+    return f"**failed** at {run['seconds']:.0f} s: {run['failure'] or cause}"
 
 
-def plot(seconds: float) -> None:
-    runs = [run for run in map(json.loads, RUNS.read_text().splitlines()) if run["planned_seconds"] == seconds]
-    out = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 760 290" font-family="sans-serif" font-size="12" text-anchor="middle">',
-           '<rect width="760" height="290" fill="white"/>',
-           '<text x="380" y="283">A filled point met the objectives in every window. An empty point did not, and its run ended there.</text>']
-    for left, members, title in ((45, 1, "one member"), (425, 3, "three members")):
-        out += plot_panel([run for run in runs if run["members"] == members], left, title)
-    PLOT.write_text("\n".join([*out, "</svg>", ""]))
+def table() -> Iterator[str]:
+    yield "| Server | Members | Nodes | Seconds | Result | p99 of writes, reads, watch lag, ms | CPU per node, µs/s | Memory, MiB |"
+    yield "|---|--:|--:|--:|---|--:|--:|--:|"
+    for run in sorted(map(json.loads, RUNS.read_text().splitlines()), key=lambda run: (-run["members"], run["server"], run["nodes"])):
+        p99 = ", ".join(f"{run[f'{kind}_p99_ms']:.0f}" for kind in ("write", "read", "lag"))
+        yield (f"| {run['server']} | {run['members']} | {run['nodes']:,} | {run['planned_seconds']:.0f} | {result_of(run)} | {p99} | "
+               f"{1e6 * run['server_cpu_share'] / run['nodes']:.0f} | {run['server_rss_mib']:,.0f} |")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--server", choices=("quorate", "etcd"), default="quorate")
-    parser.add_argument("--members", type=int, choices=(1, 3), default=1)
-    parser.add_argument("--memory", default="2GiB", help="Quorate's --memory")
+    parser.add_argument("--members", type=int, choices=(1, 3), default=3)
+    parser.add_argument("--memory", default="2GiB", help="memory budget of each member")
     parser.add_argument("--start", type=int, default=10_000, help="number of nodes in the first run")
     parser.add_argument("--seconds", type=float, default=90, help="duration of each run of the search")
-    parser.add_argument("--confirm-seconds", type=float, default=900, help="duration of the confirming run; 0 = skip it")
-    parser.add_argument("--only", type=int, metavar="NODES", help="make one confirming run of this size, to its end even if a window fails")
-    parser.add_argument("--plot", action="store_true", help="draw the recorded runs instead of measuring")
+    parser.add_argument("--confirm-seconds", type=float, default=900, help="duration of the confirming runs; 0 = skip them")
+    parser.add_argument("--only", type=int, metavar="NODES", help="make one confirming run of this size")
+    parser.add_argument("--publish", action="store_true", help="publish the recorded runs instead of measuring")
     arguments = parser.parse_args()
-    if arguments.plot:
-        return plot(arguments.seconds)
+    if arguments.publish:
+        servers.publish("bench/kubernetes.py", "kubernetes", table(), True)
+        return
     if arguments.only:
         sys.exit(0 if meets_objectives(arguments, arguments.only, arguments.confirm_seconds) else 1)
     nodes = step_down(arguments, arguments.start, arguments.seconds)
@@ -143,7 +149,7 @@ def main() -> None:
         while meets_objectives(arguments, round(nodes * STEP), arguments.seconds):
             nodes = round(nodes * STEP)
     if arguments.confirm_seconds:
-        nodes = step_down(arguments, nodes, arguments.confirm_seconds)
+        nodes = step_down(arguments, nodes, arguments.confirm_seconds, CONFIRMING_RUNS)
     print(f"{name_of(arguments.server)}, {arguments.members} members: {nodes} nodes" + ("" if arguments.confirm_seconds else ", not confirmed"))
 
 

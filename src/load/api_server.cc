@@ -11,7 +11,6 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::uint64_t kApiCallTimeoutNs = 60 * kSecond;
-constexpr std::int64_t kListPageKeys = 500;
 
 }  // namespace
 
@@ -84,6 +83,26 @@ class SimulatedApiServer::WatchStream final : public net::ClientCallHandler {
   etcdserverpb::WatchResponse response_;  // Reused, so that a message needs no allocation.
 };
 
+// Deletes itself when its call ends.
+class SimulatedApiServer::IdleStream final : public net::ClientCallHandler {
+ public:
+  explicit IdleStream(SimulatedApiServer& server) : server_(server) {}
+
+  void OnMessage(std::string_view message) override {
+    etcdserverpb::WatchResponse response;
+    if (!server_.Parse(message, &response)) return;
+    if (response.canceled()) server_.Fail(Status::Unavailable("an idle watch was canceled"));
+    if (!response.events().empty()) server_.Fail(Status::DataLoss("an idle watch got an event"));
+  }
+  void OnDone(const net::CallEnd& end) override {
+    const std::unique_ptr<IdleStream> self(this);
+    server_.Fail(end.status.ok() ? Status::Unavailable("a watch stream ended") : end.status);
+  }
+
+ private:
+  SimulatedApiServer& server_;
+};
+
 struct SimulatedApiServer::List {
   ResourceKind kind;
   std::function<void(const ListResult&)> done;
@@ -130,16 +149,29 @@ void SimulatedApiServer::Watch(ResourceKind kind, Revision revision) {
   watched_revisions_.at(kind) = revision;
   auto* stream = new WatchStream(*this, kind);
   watches_.at(kind) = stream;
-  stream->call = channel_.Start(client::path::kWatch, stream, 0);
-  if (stream->call == nullptr) return stream->OnDone({Status::Unavailable("the connection was lost")});
+  if (net::ClientCall* call = StartWatch(traffic_.PrefixOf(kind), revision, stream)) stream->call = call;
+}
+
+void SimulatedApiServer::WatchIdle(const std::string& prefix, Revision revision) {
+  StartWatch(prefix, revision, new IdleStream(*this));
+}
+
+net::ClientCall* SimulatedApiServer::StartWatch(const std::string& prefix, Revision revision,
+                                                net::ClientCallHandler* stream) {
+  net::ClientCall* call = channel_.Start(client::path::kWatch, stream, 0);
+  if (call == nullptr) {
+    stream->OnDone({Status::Unavailable("the connection was lost")});
+    return nullptr;
+  }
   etcdserverpb::WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_key(traffic_.PrefixOf(kind));
+  create.set_key(prefix);
   create.set_range_end(PrefixEnd(create.key()));
   create.set_start_revision(revision + 1);
   create.set_prev_kv(true);
   create.set_progress_notify(true);
-  stream->call->Send(request.SerializeAsString());
+  call->Send(request.SerializeAsString());
+  return call;
 }
 
 void SimulatedApiServer::RequestProgress() {
@@ -150,12 +182,13 @@ void SimulatedApiServer::RequestProgress() {
   }
 }
 
-void SimulatedApiServer::Relist(ResourceKind kind, std::function<void(const ListResult&)> done) {
+void SimulatedApiServer::Relist(ResourceKind kind, std::int64_t page_keys,
+                                std::function<void(const ListResult&)> done) {
   if (WatchStream* stream = std::exchange(watches_.at(kind), nullptr)) stream->call->Cancel();
   const auto list = std::make_shared<List>(List{kind, std::move(done)});
   list->request.set_key(traffic_.PrefixOf(kind));
   list->request.set_range_end(PrefixEnd(list->request.key()));
-  list->request.set_limit(kListPageKeys);
+  list->request.set_limit(page_keys);
   ListPage(list);
 }
 
@@ -167,8 +200,8 @@ void SimulatedApiServer::ListPage(const std::shared_ptr<List>& list) {
           request.set_revision(page.header().revision());
           list->remaining = page.count();
         }
-        if (page.count() != list->remaining || page.kvs_size() != std::min(list->remaining, kListPageKeys) ||
-            page.more() != (list->remaining > kListPageKeys))
+        if (page.count() != list->remaining || page.kvs_size() != std::min(list->remaining, request.limit()) ||
+            page.more() != (list->remaining > request.limit()))
           return Fail(Status::DataLoss("a page of a list has a wrong count"));
         for (const mvccpb::KeyValue& kv : page.kvs()) {
           if (kv.key() < request.key() || kv.mod_revision() > request.revision() ||

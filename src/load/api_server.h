@@ -48,6 +48,7 @@ class SimulatedApiServer {
 
   // Starts to watch the changes after `revision`.
   void Watch(ResourceKind kind, Revision revision);
+  void WatchIdle(const std::string& prefix, Revision revision);  // Any event of this watch is a wrong result.
   void RequestProgress();
   // Returns the revision up to which all watches have delivered their events.
   Revision watched_revision() const { return std::ranges::min(watched_revisions_); }
@@ -57,15 +58,17 @@ class SimulatedApiServer {
     std::uint64_t fingerprint = 0;  // The sum of ObjectFingerprint over all objects.
   };
   // Ends the watch of `kind`, lists all its objects in pages, and watches again from the revision of the list.
-  void Relist(ResourceKind kind, std::function<void(const ListResult&)> done);
+  void Relist(ResourceKind kind, std::int64_t page_keys, std::function<void(const ListResult&)> done);
 
  private:
   class UnaryCall;
   class WatchStream;
+  class IdleStream;
   struct List;
 
   void CallEncoded(std::string_view path, std::string request, std::function<void(std::string_view)> done);
   bool Parse(std::string_view message, google::protobuf::MessageLite* response);
+  net::ClientCall* StartWatch(const std::string& prefix, Revision revision, net::ClientCallHandler* stream);
   void ListPage(const std::shared_ptr<List>& list);
   void Fail(const Status& status);
 

@@ -1,6 +1,7 @@
 #include "load/kubernetes_load.h"
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
@@ -19,8 +20,16 @@
 namespace quorate::cli {
 namespace {
 
-constexpr std::uint64_t kWriteLimitNs = 50 * kMillisecond;
-constexpr std::uint64_t kLagLimitNs = 100 * kMillisecond;
+struct TrafficMix {
+  std::uint64_t writes_per_read;  // Zero means no reads.
+  std::size_t idle_watches;       // Per API server.
+  std::int64_t page_keys;
+  std::uint64_t call_limit_ns, lag_limit_ns, slow_windows_percent;
+};
+// The traffic of kube-apiserver 1.34, and Kubernetes' own objective for calls.
+constexpr TrafficMix kApiServerMix{7, 52, 10'000, kSecond, kSecond, 0};
+constexpr TrafficMix kLightMix{0, 0, 500, 50 * kMillisecond, 100 * kMillisecond, 1};
+
 constexpr std::uint64_t kProgressIntervalNs = 100 * kMillisecond;
 constexpr std::uint64_t kBacklogMaxNs = 10 * kSecond;  // A run that falls this far behind is abandoned.
 constexpr std::uint64_t kDrainTimeoutNs = 30 * kSecond;
@@ -65,6 +74,10 @@ class KubernetesRun {
     report_.lag_p99_ns = lag_.histogram().Percentile(0.99);
     report_.windows = WindowsIn(std::min(duration_ns_, drain_ns_ - measure_ns_));
     report_.slow_windows = CountSlowWindows(report_.windows);
+    report_.slow_windows_max = report_.windows * mix_.slow_windows_percent / 100;
+    report_.reads = reads_.histogram().count();
+    report_.read_p99_ns = reads_.histogram().Percentile(0.99);
+    report_.ended_with_backlog = !options_.light_mix && std::ranges::any_of(backlogs_, &BacklogTracker::HasBacklog);
     return report_;
   }
 
@@ -78,7 +91,7 @@ class KubernetesRun {
   std::uint64_t CountSlowWindows(std::uint64_t windows) const {
     std::uint64_t slow = 0;
     for (std::size_t window = 0; window < windows; ++window) {
-      if (writes_.IsMissedIn(window) || lag_.IsMissedIn(window)) ++slow;
+      if (writes_.IsMissedIn(window) || reads_.IsMissedIn(window) || lag_.IsMissedIn(window)) ++slow;
     }
     return slow;
   }
@@ -92,7 +105,7 @@ class KubernetesRun {
 
   void StopIfMissed(std::uint64_t now) {
     const std::uint64_t finished_windows = (now - measure_ns_) / LatencyObjective::kWindowNs;
-    if (CountSlowWindows(finished_windows) * 100 <= WindowsIn(duration_ns_)) return;
+    if (CountSlowWindows(finished_windows) * 100 <= WindowsIn(duration_ns_) * mix_.slow_windows_percent) return;
     duration_ns_ = finished_windows * LatencyObjective::kWindowNs;
     EndMeasurement();
   }
@@ -154,6 +167,7 @@ class KubernetesRun {
     report_.fill_seconds = NsToSeconds(now - fill_start_ns_);
     for (const auto& server : servers_) {
       for (const ResourceKind kind : kResourceKinds) server->Watch(kind, revision_);
+      for (std::size_t i = 0; i < mix_.idle_watches; ++i) server->WatchIdle(traffic_.IdlePrefix(i), revision_);
     }
     phase_ = Phase::kWarmingUp;
     start_ns_ = now;
@@ -176,6 +190,7 @@ class KubernetesRun {
       ++sent_;
       if (write->kind == kClusterEvents && ++lease_events_ == kEventsPerLease) RenewLease(now);
       Send(server, *write);
+      if (mix_.writes_per_read != 0 && sent_ % mix_.writes_per_read == 0) SendRead(server, *write);
     }
   }
 
@@ -184,7 +199,7 @@ class KubernetesRun {
     if (now >= next_compaction_ns_ && now < end_ns()) Compact();
     if (relist_ns_ == 0 && now >= measure_ns_ + planned_ns_ / 5 * 2) {
       relist_ns_ = now;
-      servers_[kRelistingServer]->Relist(kPods, [this](const SimulatedApiServer::ListResult& list) {
+      servers_[kRelistingServer]->Relist(kPods, mix_.page_keys, [this](const SimulatedApiServer::ListResult& list) {
         list_ = list;
         checker_.SkipUpTo(kRelistingServer, kPods, list.revision);
       });
@@ -225,6 +240,20 @@ class KubernetesRun {
                                            [this, write](const auto& response) { OnWrite(write, response); });
   }
 
+  // The read has the kind and the planned time of `beside`. Nobody reads single events.
+  void SendRead(SimulatedApiServer& server, const ObjectWrite& beside) {
+    const std::optional<ObjectRead> read = traffic_.NextRead(beside.kind == kClusterEvents ? kPods : beside.kind);
+    if (!read) return;
+    etcdserverpb::RangeRequest request;
+    request.set_key(read->key);
+    server.Call<etcdserverpb::RangeResponse>(
+        client::path::kRange, request.SerializeAsString(),
+        [this, read = *read, planned_ns = beside.planned_ns](const auto& response) {
+          Check(traffic_.CheckRead(read, response));
+          if (planned_ns >= measure_ns_) reads_.Record(planned_ns - measure_ns_, net::Reactor::NowNs() - planned_ns);
+        });
+  }
+
   void OnWrite(const ObjectWrite& write, const etcdserverpb::TxnResponse& response) {
     Check(traffic_.Finish(write, response));
     const Revision revision = response.header().revision();
@@ -248,9 +277,10 @@ class KubernetesRun {
     if (change.stamp < measure_ns_ || change.stamp > now) return;  // A deletion has no stamp.
     // An API server serves nobody until its cache has caught up, so that time is reported separately.
     if (watcher == kRelistingServer && kind == kPods && relist_ns_ != 0 && !report_.relist_seconds) {
-      if (now - change.stamp >= kLagLimitNs) return;
+      if (now - change.stamp >= BacklogTracker::kPromptNs) return;
       report_.relist_seconds = NsToSeconds(now - relist_ns_);
     }
+    backlogs_.at(watcher * kResourceKinds.size() + kind).Record(change.stamp, now - change.stamp);
     lag_.Record(change.stamp - measure_ns_, now - change.stamp);
   }
 
@@ -281,6 +311,7 @@ class KubernetesRun {
   }
 
   const KubernetesOptions& options_;
+  const TrafficMix mix_ = options_.light_mix ? kLightMix : kApiServerMix;
   const std::uint64_t planned_ns_;
   std::uint64_t duration_ns_;  // Starts as planned_ns_, and grows while the list has not caught up.
   boost::asio::io_context context_{1};
@@ -288,8 +319,11 @@ class KubernetesRun {
   boost::asio::steady_timer timer_;
   KubernetesTraffic traffic_;
   EventChecker checker_;
-  LatencyObjective writes_{kWriteLimitNs};
-  LatencyObjective lag_{kLagLimitNs};
+  LatencyObjective writes_{mix_.call_limit_ns};
+  LatencyObjective reads_{mix_.call_limit_ns};
+  LatencyObjective lag_{mix_.lag_limit_ns};
+  // One for each watch. Watch lag counts from the write's planned time, so it also shows a backlog of writes.
+  std::array<BacklogTracker, EventChecker::kWatchers * kResourceKinds.size()> backlogs_;
   UsageWindow usage_;
   KubernetesReport report_;
   SimulatedApiServer::ListResult list_;

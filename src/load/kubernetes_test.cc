@@ -75,6 +75,33 @@ TEST_F(KubernetesTrafficTest, WritesHaveTheDocumentedRatesAndKeepTheNumberOfPods
   EXPECT_EQ(store_.objects.size(), 1'100U + 594);  // Six of the events were stale.
 }
 
+TEST_F(KubernetesTrafficTest, ReadMustReturnTheAcknowledgedVersion) {
+  const ObjectWrite write = NextWrite();
+  const mvccpb::KeyValue before = store_.objects.at(write.change.key);
+  ASSERT_TRUE(Send(write).ok());
+  const ObjectRead read = traffic_.NextRead(write.kind).value_or(ObjectRead());
+  const auto accepts = [&](mvccpb::KeyValue found) {
+    found.set_key(write.change.key);
+    etcdserverpb::RangeResponse response;
+    *response.add_kvs() = found;
+    return traffic_.CheckRead(read, response).ok();
+  };
+  EXPECT_TRUE(accepts(store_.objects.at(write.change.key)));
+  EXPECT_FALSE(accepts(before));
+  EXPECT_FALSE(traffic_.CheckRead(read, {}).ok());
+}
+
+TEST(KubernetesBacklogTest, QueueBelowTheLimitCountsUntilItDrains) {
+  BacklogTracker tracker;
+  for (std::uint64_t second = 100; second <= 110; ++second) {
+    EXPECT_FALSE(tracker.HasBacklog());
+    tracker.Record(second * kSecond, kSecond / 2);
+  }
+  EXPECT_TRUE(tracker.HasBacklog());
+  tracker.Record(111 * kSecond, kMillisecond);
+  EXPECT_FALSE(tracker.HasBacklog());
+}
+
 TEST_F(KubernetesTrafficTest, WrongResponsesAndDamagedValuesAreDetected) {
   ObjectWrite write = NextWrite();
   EXPECT_FALSE(traffic_.Finish(write, {}).ok());

@@ -117,6 +117,25 @@ std::optional<ObjectWrite> KubernetesTraffic::NextWrite(std::uint64_t start_ns) 
   return write;
 }
 
+std::optional<ObjectRead> KubernetesTraffic::NextRead(ResourceKind kind) const {
+  if (kinds_.at(kind).idle.empty()) return std::nullopt;
+  const Object& object = kinds_.at(kind).idle.back();
+  return ObjectRead{kind, MakeWrite(kind, object, 0).change.key, object.revision, object.stamp};
+}
+
+// Each object rests for ten seconds between writes, and a pod for minutes. So a slow read may see a newer version, but
+// it times out before the object is deleted.
+Status KubernetesTraffic::CheckRead(const ObjectRead& read, const etcdserverpb::RangeResponse& response) const {
+  if (response.kvs_size() != 1) return Status::DataLoss("a read missed an object");
+  const mvccpb::KeyValue& found = response.kvs(0);
+  const std::uint64_t stamp = StampOf(found.value());
+  const bool is_current = found.mod_revision() == read.revision
+                              ? stamp == read.stamp
+                              : found.mod_revision() > read.revision && stamp > read.stamp;
+  if (is_current && found.key() == read.key && IsIntact(read.kind, found.value())) return {};
+  return Status::DataLoss("a read returned a stale or wrong object");
+}
+
 std::string KubernetesTraffic::Encode(const ObjectWrite& write, std::int64_t lease) const {
   const ObjectChange& change = write.change;
   etcdserverpb::TxnRequest txn;

@@ -45,6 +45,14 @@ struct ObjectWrite {
   ObjectChange change;
 };
 
+// A linearizable read, and the version of its object that had been acknowledged before it began.
+struct ObjectRead {
+  ResourceKind kind = kNodeLeases;
+  std::string key;
+  Revision revision = 0;
+  std::uint64_t stamp = 0;
+};
+
 class KubernetesTraffic {
  public:
   // All keys start with `prefix`.
@@ -62,9 +70,14 @@ class KubernetesTraffic {
   // Checks the response, and makes the object available for its next write.
   Status Finish(const ObjectWrite& write, const etcdserverpb::TxnResponse& response);
 
+  // Returns a read of the object that was acknowledged last, which a stale member is most likely to get wrong.
+  std::optional<ObjectRead> NextRead(ResourceKind kind) const;
+  Status CheckRead(const ObjectRead& read, const etcdserverpb::RangeResponse& response) const;
+
   // Returns whether `value` is exactly what a write with its stamp contained.
   bool IsIntact(ResourceKind kind, std::string_view value) const;
   std::string PrefixOf(ResourceKind kind) const;
+  std::string IdlePrefix(std::size_t number) const { return prefix_ + "idle-" + std::to_string(number) + "/"; }
   static std::size_t ValueBytes(ResourceKind kind);
 
  private:

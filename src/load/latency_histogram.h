@@ -58,4 +58,23 @@ class LatencyObjective {
   LatencyHistogram histogram_;
 };
 
+// BacklogTracker notices a queue that does not drain in one ordered stream, even below the limit on its latency. Not
+// thread-safe.
+class BacklogTracker {
+ public:
+  static constexpr std::uint64_t kPromptNs = 100 * kMillisecond;
+
+  void Record(std::uint64_t planned_ns, std::uint64_t latency_ns) {
+    if (latency_ns < kPromptNs || !is_late_) late_since_ns_ = planned_ns;
+    is_late_ = latency_ns >= kPromptNs;
+    last_ns_ = planned_ns;
+  }
+  // Returns true if every item of the last ten seconds was late.
+  bool HasBacklog() const { return last_ns_ >= late_since_ns_ + LatencyObjective::kWindowNs; }
+
+ private:
+  bool is_late_ = false;
+  std::uint64_t late_since_ns_ = 0, last_ns_ = 0;
+};
+
 }  // namespace quorate::cli

@@ -21,10 +21,11 @@ def report_of(load):
 
 def every_event_and_page_is_right_on_three_members():
     with Cluster(3) as cluster:
-        load = start_load(cluster, "--seconds", "3")
-        report = report_of(load)
-        assert (load.returncode, report["failure"]) == (0, ""), report
-        assert report["writes"] == 150 + 5 + 38 + 15, report
+        for flags, reads in (((), 29), (("--light-mix",), 0)):
+            load = start_load(cluster, "--seconds", "3", *flags)
+            report = report_of(load)
+            assert (load.returncode, report["failure"]) == (0, ""), report
+            assert (report["writes"], report["reads"]) == (150 + 5 + 38 + 15, reads), report
         cluster.wait_equal_hashes()
 
 
@@ -43,8 +44,9 @@ def frozen_server_ends_a_run_that_may_stop_early():
         member = cluster.members[0]
         load = start_load(cluster, "--seconds", "900", "--stop-early")
         wait_for("the first event", lambda: member.metric("etcd_debugging_mvcc_keys_total") > 11 * NODES + 1)
+        wait_for("56 watches of each API server", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 3 * 56)
         member.process.send_signal(signal.SIGSTOP)
-        time.sleep(1)  # The writes of this second are a tenth of their window.
+        time.sleep(2)  # The writes of the first second are late, and are a tenth of their window.
         member.process.send_signal(signal.SIGCONT)
         report = report_of(load)
         assert not report["met"] and not report["wrong"] and report["slow_windows"] > 0, report

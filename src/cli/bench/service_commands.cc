@@ -156,6 +156,8 @@ int PrintMeasured(const KubernetesReport& report, bool json) {
     out.Add("writes_per_s", writes_per_s).Add("events", report.events);
     out.Add("write_p50_ms", Milliseconds(report.write_p50_ns)).Add("write_p99_ms", Milliseconds(report.write_p99_ns));
     out.Add("lag_p50_ms", Milliseconds(report.lag_p50_ns)).Add("lag_p99_ms", Milliseconds(report.lag_p99_ns));
+    out.Add("reads", report.reads).Add("read_p99_ms", Milliseconds(report.read_p99_ns));
+    out.Add("ended_with_backlog", report.ended_with_backlog);
     out.Add("windows", report.windows).Add("slow_windows", report.slow_windows);
     if (report.relist_seconds) out.Add("relist_seconds", *report.relist_seconds);
     out.Add("wrong", report.failure.code() == StatusCode::kDataLoss).Add("failure", report.failure.message());
@@ -171,6 +173,8 @@ int PrintMeasured(const KubernetesReport& report, bool json) {
     std::printf("  %.0f writes/s: p50 %.1f ms  p99 %.1f ms; watch lag p50 %.1f ms  p99 %.1f ms\n", writes_per_s,
                 Milliseconds(report.write_p50_ns), Milliseconds(report.write_p99_ns), Milliseconds(report.lag_p50_ns),
                 Milliseconds(report.lag_p99_ns));
+    if (report.reads > 0) std::printf("  reads: p99 %.1f ms\n", Milliseconds(report.read_p99_ns));
+    if (report.ended_with_backlog) std::puts("  a backlog stood throughout the last window");
     if (report.relist_seconds) {
       std::printf("  an API server listed all pods and caught up in %.1f s\n", *report.relist_seconds);
     } else {
@@ -354,10 +358,13 @@ void AddKubernetesLoad(CLI::App& bench, Action* action) {
   add("--seconds", options.seconds, "duration of the measurement", CLI::Range(1.0, 1800.0));
   add("--warmup", options.warmup_seconds, "warm-up time before the measurement", CLI::Range(0.0, 600.0));
   command->add_flag("--stop-early", options.stop_early, "end the run once it can no longer meet the objectives");
+  command->add_flag("--light-mix", options.light_mix,
+                    "omit reads and idle watches, list in pages of 500, and require a p99 of 50 ms for writes and 100 "
+                    "ms for watch lag in 99 % of the windows");
   command->footer(
       "Writes 110 MB per 1,000 nodes below bench/ and COMPACTS THE WHOLE STORE, so use a\n"
-      "server whose data is disposable. The objectives are a write p99 under 50 ms and\n"
-      "a watch lag p99 under 100 ms in 99 % of the ten-second windows. A short run is\n"
+      "server whose data is disposable. Writes, reads and watch lag need a p99 under\n"
+      "1 s in every ten-second window, and no backlog at the end. A short run is\n"
       "extended, to at most five minutes, until the list of all pods has caught up.\n"
       "Exit status is 1 if a result was wrong, a call failed, or the run fell ten\n"
       "seconds behind. A missed objective alone does not change it.\n"
