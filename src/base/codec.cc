@@ -37,20 +37,31 @@ void Writer::PutOrdered64(std::uint64_t v) {
   AppendFixed(&out_, __builtin_bswap64(v));
 }
 
-void Writer::PutVarint(std::uint64_t v) {
-  if (v < 0x80) return out_.push_back(static_cast<char>(v));
+// This is out of line, so that the common case of one byte needs no stack frame.
+[[gnu::noinline, gnu::flatten]] static void AppendVarint(std::uint64_t v, std::string* out) {
   char raw[10];
   std::size_t size = 0;
   for (; v >= 0x80; v >>= 7) raw[size++] = static_cast<char>(v | 0x80);
   raw[size++] = static_cast<char>(v);
-  out_.append(raw, size);
+  out->append(raw, size);
+}
+
+[[gnu::flatten]] void Writer::PutVarint(std::uint64_t v) {
+  if (v < 0x80 && out_.size() < out_.capacity()) {
+    out_.push_back(static_cast<char>(v));
+  } else {
+    AppendVarint(v, &out_);
+  }
 }
 
 void Writer::PutSigned(std::int64_t v) {
   PutVarint((static_cast<std::uint64_t>(v) << 1) ^ static_cast<std::uint64_t>(v >> 63));
 }
 
-void Writer::PutBytes(std::string_view v) {
+[[gnu::flatten]] void Writer::PutBytes(std::string_view v) {
+  // Without spare capacity, the next small field would copy a large value again.
+  constexpr std::size_t kSpareBytes = 32;
+  if (out_.size() + v.size() >= out_.capacity()) out_.reserve(out_.size() + v.size() + kSpareBytes);
   PutVarint(v.size());
   out_.append(v);
 }
@@ -67,8 +78,10 @@ std::uint64_t Reader::GetOrdered64() {
 
 std::uint64_t Reader::GetLongVarint() {
   std::uint64_t v = 0;
-  int shift = 0;
-  for (std::size_t at = 0; at < in_.size() && shift < 64; ++at, shift += 7) {
+#pragma GCC unroll 10  // Constant shifts halve the cost of a timestamp.
+  for (std::size_t at = 0; at < 10; ++at) {
+    if (at == in_.size()) break;
+    const std::size_t shift = 7 * at;
     const auto byte = static_cast<std::uint8_t>(in_[at]);
     if (shift == 63 && byte > 1) break;  // more than 64 bits
     v |= static_cast<std::uint64_t>(byte & 0x7f) << shift;

@@ -41,6 +41,11 @@ __attribute__((target("sse4.2"))) std::uint32_t ExtendByInstruction(std::uint32_
     data.remove_prefix(sizeof word);
   }
   state = static_cast<std::uint32_t>(wide);
+  if (std::uint32_t word = 0; data.size() >= sizeof word) {
+    std::memcpy(&word, data.data(), sizeof word);
+    state = _mm_crc32_u32(state, word);
+    data.remove_prefix(sizeof word);
+  }
   for (const char c : data) state = _mm_crc32_u8(state, static_cast<std::uint8_t>(c));
   return state;
 }

@@ -311,7 +311,7 @@ std::size_t SizeHint(const CommandBody& body) {
 
 }  // namespace
 
-std::string EncodeCommand(const Command& command, std::uint32_t level) {
+[[gnu::flatten]] std::string EncodeCommand(const Command& command, std::uint32_t level) {
   constexpr std::size_t kOriginBytes = 64;
   Encoder encoder(SizeHint(command.body) + (command.envelope.origin ? kOriginBytes : 0));
   if (level >= kFieldsLevel) {

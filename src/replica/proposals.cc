@@ -8,7 +8,7 @@
 
 namespace quorate::replica {
 
-bool Proposals::Admit(WaitingProposal& proposal) {
+[[gnu::flatten]] bool Proposals::Admit(WaitingProposal& proposal) {
   proposal.bytes = proposal.command.size();
   if (bytes_ + proposal.bytes > bytes_max_) return false;
   bytes_ += proposal.bytes;
@@ -17,7 +17,7 @@ bool Proposals::Admit(WaitingProposal& proposal) {
   return true;
 }
 
-std::optional<WaitingProposal> Proposals::NextWaiting() {
+[[gnu::flatten]] std::optional<WaitingProposal> Proposals::NextWaiting() {
   if (waiting_.empty()) return std::nullopt;
   if (std::exchange(out_of_turn_, false)) std::ranges::sort(waiting_, {}, &WaitingProposal::turn);
   std::optional<WaitingProposal> next(std::move(waiting_.front()));
@@ -25,7 +25,7 @@ std::optional<WaitingProposal> Proposals::NextWaiting() {
   return next;
 }
 
-ProposalId Proposals::MarkSent(WaitingProposal proposal, ReplicaId leader) {
+[[gnu::flatten]] ProposalId Proposals::MarkSent(WaitingProposal proposal, ReplicaId leader) {
   last_id_ = last_id_.Next();
   sent_.emplace(last_id_.value, Sent{std::move(proposal), leader});
   return last_id_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <set>
 #include <utility>
 
@@ -44,8 +45,8 @@ double Usage::Weight() const {
 
 std::string_view PrefixOf(std::string_view key) {
   key = key.substr(0, kKeyBytesMax);
-  const std::size_t slash = key.rfind('/');
-  if (slash != std::string_view::npos && slash > 0) return key.substr(0, slash + 1);
+  const auto* slash = key.empty() ? nullptr : static_cast<const char*>(::memrchr(key.data(), '/', key.size()));
+  if (slash != nullptr && slash != key.data()) return {key.data(), slash + 1};
   return {key.begin(), std::ranges::find_if(key, [](char c) { return c >= '0' && c <= '9'; })};
 }
 

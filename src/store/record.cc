@@ -123,7 +123,7 @@ std::optional<Record> DecodeRecord(const Bytes& encoded) {
   return record;
 }
 
-KeyValue MustDecodePut(const Bytes& encoded) {
+[[gnu::flatten]] KeyValue MustDecodePut(const Bytes& encoded) {
   Record record;
   CHECK(Decode(encoded, &record) && !record.tombstone)
       << "a live key's record of " << encoded.size() << " bytes is not a put";

@@ -359,15 +359,14 @@ Status LoadRevision(const EngineView& view, std::string_view key, Revision* kept
 }
 
 void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* kept) {
-  const auto encode = [](Revision number) {
-    Writer w;
-    w.PutOrdered64(static_cast<std::uint64_t>(number));
-    return std::move(w).Take();
-  };
+  std::array<char, sizeof revision> before, after;
+  StoreOrdered64(static_cast<std::uint64_t>(*kept), before.data());
+  StoreOrdered64(static_cast<std::uint64_t>(revision), after.data());
+  Bytes row = Bytes::Copy({after.data(), after.size()});
   if (*kept == 0) {
-    buffer.Insert(Table::kMeta, std::move(key), Bytes(encode(revision)));
+    buffer.Insert(Table::kMeta, std::move(key), std::move(row));
   } else {
-    buffer.Replace(Table::kMeta, std::move(key), encode(*kept), Bytes(encode(revision)));
+    buffer.Replace(Table::kMeta, std::move(key), {before.data(), before.size()}, std::move(row));
   }
   *kept = revision;
 }

@@ -159,6 +159,13 @@ PackedRecord Pack(const Record& record) {
   if constexpr (requires { record.grants; }) {
     if (HasExtension(record)) return {Record::kKind, EncodeExtendedRow(record)};
   }
+  if constexpr (std::is_same_v<Record, Entry>) {  // A put packs four entries, so one allocation must do for each.
+    constexpr std::size_t kOtherFieldsBytes = 96;
+    Writer row(record.key.size() + record.value.size() + kOtherFieldsBytes);
+    row.Put8(kFieldsRowVersion);
+    EncodeField(record, &row);
+    return {Record::kKind, std::move(row).Take()};
+  }
   return {Record::kKind, EncodeFieldsRow(record)};
 }
 

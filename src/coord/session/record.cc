@@ -12,7 +12,7 @@ constexpr std::uint64_t kMsPerSecond = 1'000;
 
 }  // namespace
 
-std::string EncodeSession(const SessionRecord& session) {
+[[gnu::flatten]] std::string EncodeSession(const SessionRecord& session) {
   Writer w;
   w.Put8(kFormatVersion);
   w.Put8(static_cast<std::uint8_t>(session.kind));

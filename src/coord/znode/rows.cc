@@ -15,7 +15,7 @@ constexpr std::size_t kTypicalHeaderBytes = 48;
 
 }  // namespace
 
-std::string EncodeZnode(const Znode& node) {
+[[gnu::flatten]] std::string EncodeZnode(const Znode& node) {
   const bool changed = node.mzxid != node.czxid || node.mtime != node.ctime || node.version != 0 || node.aversion != 0;
   Writer out(kTypicalHeaderBytes + node.data.size());
   out.Put8(kZnodeFormat | static_cast<std::uint8_t>(node.lifetime) | (node.null_data ? kNullDataBit : 0) |
@@ -38,7 +38,7 @@ std::string EncodeZnode(const Znode& node) {
   return std::move(out).Take();
 }
 
-std::optional<Znode> DecodeZnode(std::string_view row) {
+[[gnu::flatten]] std::optional<Znode> DecodeZnode(std::string_view row) {
   Reader in(row);
   const std::uint8_t head = in.Get8();
   Znode node;

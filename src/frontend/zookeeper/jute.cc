@@ -83,7 +83,7 @@ JuteWriter& JuteWriter::Acl(const coord::Acl& acl) {
   return *this;
 }
 
-JuteWriter& JuteWriter::Stat(const coord::ZnodeStat& stat) {
+[[gnu::flatten]] JuteWriter& JuteWriter::Stat(const coord::ZnodeStat& stat) {
   Long(stat.czxid).Long(stat.mzxid).Long(stat.ctime).Long(stat.mtime);
   Int(stat.version).Int(stat.cversion).Int(stat.aversion);
   return Long(stat.ephemeral_owner).Int(stat.data_length).Int(stat.children).Long(stat.pzxid);

@@ -20,7 +20,7 @@ std::string ChunkHead(std::size_t length) {
 
 }  // namespace
 
-std::string FormatHead(const HttpResponse& response, H1Head how) {
+[[gnu::flatten]] std::string FormatHead(const HttpResponse& response, H1Head how) {
   std::string head;
   head.reserve(255);
   head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");

@@ -179,7 +179,7 @@ void H1Parser::ParseTarget(std::string_view target) {
 }
 
 // Section 5: parses a header or trailer line. A line that starts with whitespace continues the previous field.
-void H1Parser::ParseField(std::string_view line) {
+[[gnu::flatten]] void H1Parser::ParseField(std::string_view line) {
   const bool in_head = state_ == State::kFields;
   if (line.empty()) {
     if (in_head) return EndHead();

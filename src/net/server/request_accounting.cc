@@ -6,7 +6,7 @@
 
 namespace quorate::net {
 
-void DescribeHttpRequest(const HttpRequest& http, requests::Request* request) {
+[[gnu::flatten]] void DescribeHttpRequest(const HttpRequest& http, requests::Request* request) {
   // Any other path could hold a secret, so only the frontend that knows its route describes it.
   static constexpr auto kPages =
       std::to_array<std::string_view>({"/health", "/livez", "/readyz", "/version", "/metrics", "/vitals",

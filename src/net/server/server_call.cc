@@ -423,7 +423,7 @@ void ServerCallImpl::SendPart(std::string&& part, std::size_t bytes_after) {
   Submit(output_.size() - before);
 }
 
-void ServerCallImpl::BeginMessage(std::size_t bytes) {
+[[gnu::flatten]] void ServerCallImpl::BeginMessage(std::size_t bytes) {
   if (method_ != nullptr) ++method_->messages_sent;
   output_.Push(MessagePrefix(bytes));
 }
@@ -556,7 +556,7 @@ ssize_t ServerCallImpl::FillData(std::size_t max_bytes, std::uint32_t* flags) {
   return static_cast<ssize_t>(length);
 }
 
-void ServerCallImpl::WriteData(std::string& out, std::size_t length) {
+[[gnu::flatten]] void ServerCallImpl::WriteData(std::string& out, std::size_t length) {
   output_.PopInto(out, length);
   session_.TakeOutput(length);
   session_.excess_bytes_ -= std::min(length, session_.excess_bytes_);
