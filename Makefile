@@ -74,7 +74,7 @@ test-full: packages-build packages-test packages-databases packages-fuzz package
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full $(PART)
 
 test test-full: packages-monitoring packages-newest-peers
-test-full: packages-kubernetes
+test-full: packages-kubernetes packages-valgrind
 
 test-sanitize: packages-build packages-test packages-databases packages-npm packages-peers
 	@tools/run-tests --sanitize $(PART)
@@ -101,6 +101,8 @@ bench: build packages-newest-peers packages-failures
 	@bench/spaces.py
 	@bench/cross_space.py
 	@bench/sites.py
+	@bench/round_trips.py
+	@bench/scale.py
 	@bench/cores.py
 	@bench/floods.py floods
 	@bench/undo.py

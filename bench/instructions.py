@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""Counts the instructions that one member executes for a request, in all threads, and compares them with bench/instructions.json.
+
+    bench/instructions.py [REQUEST...] [--record] [--keep FOLDER]
+
+The member runs under callgrind. It is stopped while each of 64 connections sends one request, so the size of its batches does not depend on the
+machine's speed. The kernel's instructions are not counted. QUORATE_BINARY selects another build, and --keep saves the profiles.
+Exit status: 1 if a count differs from its record by more than the tolerance. After an intended change, run --record.
+"""
+import argparse
+import json
+import pathlib
+import platform
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from typing import Any
+
+sys.dont_write_bytecode = True
+from harness import http2  # noqa: E402
+from harness.bench import servers  # noqa: E402
+from harness.cluster import free_ports, wait_for  # noqa: E402
+from harness.zookeeper import wire as zk  # noqa: E402
+
+RECORD = pathlib.Path(__file__).with_suffix(".json")
+CONNECTIONS, KEYS = 64, 1024
+ROUNDS = 313  # The storage engine writes a batch every 20,000 records.
+TOLERANCE = 0.05
+FLUSH_SECONDS = 1
+
+
+def key_of(number: int) -> bytes:
+    return b"key-%012d" % (number % KEYS)
+
+
+def value_of(number: int) -> bytes:
+    return b"%0100d" % number
+
+
+class EtcdPut:
+    port, path = "etcd", "/etcdserverpb.KV/Put"
+
+    def __init__(self, address: str) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", int(address.split(":")[1])), servers.PATIENCE_SECONDS)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket.sendall(http2.PREFACE + http2.EMPTY_SETTINGS)
+        self.input, self.stream = self.socket.makefile("rb"), -1
+
+    def message(self, number: int) -> bytes:
+        return b"\x0a\x10" + key_of(number) + b"\x12\x64" + value_of(number)
+
+    def send(self, number: int) -> None:
+        """Like a real client, adds the header fields to HPACK's table once, and then sends only their indexes."""
+        self.stream += 2
+        fields = {":path": self.path, ":authority": "localhost", "te": "trailers", "content-type": "application/grpc"}
+        head = b"".join(b"\x40" + http2.literal(*field)[1:] for field in fields.items()) if self.stream == 1 else b"\xc1\xc0\xbf\xbe"
+        message = self.message(number)
+        self.socket.sendall(http2.frame(http2.HEADERS, http2.END_HEADERS, self.stream, b"\x83\x86" + head)  # POST and http.
+                            + http2.frame(http2.DATA, http2.END_STREAM, self.stream, struct.pack(">BI", 0, len(message)) + message))
+
+    def receive(self) -> bytes:
+        body = b""
+        while True:
+            length, kind, flags, _ = struct.unpack(">IBBI", b"\0" + self.input.read(9))
+            payload = self.input.read(length)
+            body += payload if kind == http2.DATA else b""
+            if kind == http2.HEADERS and flags & http2.END_STREAM:
+                assert body, "the call has failed"
+                return body
+
+
+class EtcdGet(EtcdPut):
+    path = "/etcdserverpb.KV/Range"
+
+    def message(self, number: int) -> bytes:
+        return b"\x0a\x10" + key_of(number)
+
+    def receive(self) -> bytes:
+        body = super().receive()
+        assert b"key-" in body, "the key is missing"
+        return body
+
+
+class ZooKeeperWrite:
+    port = "zookeeper"
+
+    def __init__(self, address: str) -> None:
+        self.connection = zk.Connection(address, timeout_ms=40_000)
+
+    def send(self, number: int) -> None:
+        self.connection.send((zk.create if number < KEYS else zk.set_data)(b"/" + key_of(number), value_of(number)))
+
+    def receive(self) -> None:
+        assert not self.connection.reply().error
+
+
+class ConsulWrite:
+    port = "consul"
+
+    def __init__(self, address: str) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", int(address.split(":")[1])), servers.PATIENCE_SECONDS)
+
+    def send(self, number: int) -> None:
+        self.socket.sendall(b"PUT /v1/kv/%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n%s" % (key_of(number), value_of(number)))
+
+    def receive(self) -> None:
+        assert self.socket.recv(4096).endswith(b"true")
+
+
+# ZooKeeper's sessions would expire during a later count.
+REQUESTS = {"put": EtcdPut, "get": EtcdGet, "consul": ConsulWrite, "zookeeper": ZooKeeperWrite}
+
+
+def run_rounds(server: "subprocess.Popen[bytes]", clients: list[Any], first: int, requests: int) -> None:
+    for start in range(first, first + requests, CONNECTIONS):
+        server.send_signal(signal.SIGSTOP)
+        try:
+            for number, client in enumerate(clients, start):
+                client.send(number)
+        finally:
+            server.send_signal(signal.SIGCONT)
+        for client in clients:
+            client.receive()
+    time.sleep(FLUSH_SECONDS)  # The storage engine's work belongs to these requests.
+
+
+def count(names: list[str], directory: pathlib.Path) -> dict[str, int]:
+    addresses = {name: f"127.0.0.1:{port}" for name, port in zip(("zookeeper", "consul"), free_ports(2))}
+
+    def command(cluster: Any, i: int) -> list[str]:
+        return ["valgrind", "--tool=callgrind", "--callgrind-out-file=profile", *servers.quorate_command(cluster, i),
+                "--reactors", "0", "--listen-consul", addresses["consul"], "--listen-zookeeper", addresses["zookeeper"],
+                "--zookeeper", "maxClientCnxns=0"]
+
+    counts = {}
+    with servers.Cluster("Quorate", 1, directory / "data", command) as cluster:
+        server, addresses["etcd"] = cluster.processes[0], cluster.clients[0]
+        wait_for("the feature level", lambda: zk.Connection(addresses["zookeeper"])).close()
+        run_rounds(server, [EtcdPut(addresses["etcd"]) for _ in range(CONNECTIONS)], 0, KEYS)
+        for dump, name in enumerate(names, 1):
+            kind: Any = REQUESTS[name]
+            clients = [kind(addresses[kind.port]) for _ in range(CONNECTIONS)]
+            run_rounds(server, clients, 0, KEYS)
+            subprocess.run(["callgrind_control", "--zero", str(server.pid)], check=True, capture_output=True)
+            run_rounds(server, clients, KEYS, ROUNDS * CONNECTIONS)
+            subprocess.run(["callgrind_control", "--dump", str(server.pid)], check=True, capture_output=True)
+            profile = (cluster.directory / f"profile.{dump}").rename(directory / f"{name}.callgrind")
+            counts[name] = round(int(profile.read_text().rpartition("totals:")[2]) / (ROUNDS * CONNECTIONS))
+    return counts
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("requests", nargs="*", metavar="REQUEST", help=", ".join(REQUESTS))
+    parser.add_argument("--record", action="store_true")
+    parser.add_argument("--keep", metavar="FOLDER")
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
+        counts = count(arguments.requests or list(REQUESTS), pathlib.Path(directory))
+        if arguments.keep:
+            shutil.copytree(directory, arguments.keep, ignore=shutil.ignore_patterns("data"), dirs_exist_ok=True)
+    records = json.loads(RECORD.read_text())
+    recorded = records.setdefault(platform.machine(), {})
+    if arguments.record:
+        recorded.update(counts)
+        RECORD.write_text(json.dumps(records, indent=2) + "\n")
+    changed = [name for name in counts if abs(counts[name] - recorded.get(name, 0)) > TOLERANCE * recorded.get(name, 0)]
+    for name in counts:
+        print(f"{'FAILED' if name in changed else 'ok':6} {name}: {counts[name]:,} instructions; the record is {recorded.get(name, 0):,}")
+    sys.exit(1 if changed else 0)
+
+
+if __name__ == "__main__":
+    main()
