@@ -18,8 +18,8 @@ using LineAndBody = std::pair<std::string, std::string>;
 // The token may write everything except the service "db" and the node "other".
 class LaggingMember {
  public:
-  static constexpr char kId[] = "00000000-0000-0000-0000-000000000001",
-                        kSecret[] = "00000000-0000-0000-0000-000000000002";
+  static constexpr char kId[] = "a0000000-0000-0000-0000-000000000001",
+                        kSecret[] = "a0000000-0000-0000-0000-000000000002";
 
   explicit LaggingMember(std::uint32_t level = kAclConditionLevel) : server_(level) {
     Change(
