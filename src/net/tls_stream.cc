@@ -1,5 +1,7 @@
 #include "net/tls_stream.h"
 
+#include <sys/socket.h>
+
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <utility>
@@ -15,11 +17,20 @@ constexpr std::string_view kSpeakTls =
     "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
     "Client sent an HTTP request to an HTTPS server.\n";
 
+constexpr std::size_t kRecordBytes = 16 << 10;
+
 class Wire final : public TlsWire {
  public:
   explicit Wire(Stream& stream) : stream_(stream) {}
   Outcome Read(std::span<char> into) override { return Translate(stream_.Read(into)); }
-  Outcome Write(std::string_view from) override { return Translate(stream_.Write(from)); }
+  Outcome Write(std::string_view from) override {
+    if (more_follows_ && stream_.socket() >= 0) {
+      const ssize_t sent = ::send(stream_.socket(), from.data(), from.size(), MSG_NOSIGNAL | MSG_MORE);
+      if (sent > 0) return {State::kOk, static_cast<std::size_t>(sent)};
+    }
+    return Translate(stream_.Write(from));  // After a failed send, the stream must see the error too.
+  }
+  void set_more_follows(bool more) { more_follows_ = more; }
 
  private:
   static Outcome Translate(const IoResult& result) {
@@ -35,6 +46,7 @@ class Wire final : public TlsWire {
   }
 
   Stream& stream_;
+  bool more_follows_ = false;
 };
 
 }  // namespace
@@ -71,7 +83,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
   IoResult Write(std::string_view from) {
     if (over()) return {IoResult::State::kClosed, 0};
     if (!session_->established()) return {IoResult::State::kWouldBlock, 0};
-    const TlsSession::Outcome put = session_->Write(from);
+    const TlsSession::Outcome put = WriteRecords(from);
     if (put.state == TlsSession::State::kWantRead)
       return {IoResult::State::kClosed, put.bytes};  // there is no such case
     return Translate(put);
@@ -136,6 +148,19 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
 
  private:
   bool over() const { return closed_ || !session_->failure().empty(); }
+
+  // OpenSSL writes each record separately. The kernel joins all records up to the last one, which saves packets and
+  // wakes the client only once.
+  TlsSession::Outcome WriteRecords(std::string_view from) {
+    if (from.size() <= kRecordBytes) return session_->Write(from);
+    const std::size_t last_record = (from.size() - 1) / kRecordBytes * kRecordBytes;
+    wire_.set_more_follows(true);
+    const TlsSession::Outcome first = session_->Write(from.substr(0, last_record));
+    wire_.set_more_follows(false);
+    if (first.state != TlsSession::State::kOk) return first;
+    const TlsSession::Outcome last = session_->Write(from.substr(last_record));
+    return {last.state, first.bytes + last.bytes};
+  }
 
   static IoResult Translate(const TlsSession::Outcome& outcome) {
     switch (outcome.state) {
