@@ -33,9 +33,10 @@ struct SnapshotSender::Transfer {
   bool accepted = false;
   std::uint64_t accepted_at_ns = 0;  // the first time; 0 = not yet
   bool reading = false;
-  std::uint64_t sent = 0;  // offset of the next frame
-  std::uint64_t kept = 0;  // at the receiver
-  bool finished = false;   // the last frame was sent
+  std::uint64_t sent = 0;                // offset of the next frame
+  std::uint64_t sent_before_rewind = 0;  // Frames up to here may still be acknowledged.
+  std::uint64_t kept = 0;                // at the receiver
+  bool finished = false;                 // the last frame was sent
   SnapshotWindow window{0, 0};
   SnapshotStream::Piece piece;
   std::uint64_t heard_at_ns = 0;
@@ -161,6 +162,7 @@ void SnapshotSender::OnMessage(ReplicaId from, const SnapshotAccept& message) {
   if (message.offset > transfer->source->stream->reached()) return End(from, false);
   transfer->accepted = true;
   if (transfer->accepted_at_ns == 0) transfer->accepted_at_ns = transfer->heard_at_ns;
+  transfer->sent_before_rewind = std::max(transfer->sent_before_rewind, transfer->sent);
   transfer->sent = message.offset;
   transfer->kept = message.offset;
   transfer->finished = false;
@@ -184,7 +186,8 @@ void SnapshotSender::OnMessage(ReplicaId from, const SnapshotProgress& message) 
   if (transfer == nullptr) return;
   // Whole and durable there, be it from a former transfer of the same snapshot, of which nothing is sent again.
   if (message.done) return End(from, true);
-  if (message.offset > transfer->sent) return;
+  if (message.offset > std::max(transfer->sent, transfer->sent_before_rewind)) return;
+  transfer->sent = std::max(transfer->sent, message.offset);
   transfer->kept = std::max(transfer->kept, message.offset);
   transfer->window.OnAcknowledged(message.offset, transfer->heard_at_ns);
   Pump(from);

@@ -112,6 +112,13 @@ TEST_F(SnapshotSenderTest, AcceptResumesAtAnyOffsetThatWasReached) {
   EXPECT_EQ(Accept(545), "2 failed 1");
 }
 
+TEST_F(SnapshotSenderTest, FramesFromBeforeARepeatedAcceptCanStillBeAcknowledged) {
+  Send();
+  Accept(0);
+  sender_->OnMessage(kTwo, SnapshotAccept{1, 0});
+  EXPECT_EQ(Keep(150), "2 data 150-250, 2 data 250-300");
+}
+
 TEST_F(SnapshotSenderTest, AtMostOnePieceIsSentPerTurnOfTheLoop) {
   Send();
   Accept(0);
