@@ -70,8 +70,7 @@ std::uint32_t Crc32c(std::string_view data) {
 
 std::uint32_t ExtendCrc32c(std::uint32_t crc, std::string_view data) {
 #if defined(__x86_64__)
-  static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0;
-  if (has_instruction) return ~ExtendByInstruction(~crc, data);
+  if (__builtin_cpu_supports("sse4.2") != 0) return ~ExtendByInstruction(~crc, data);
 #elif defined(__aarch64__)
   static const bool has_instruction = (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;  // Optional in ARMv8.0.
   if (has_instruction) return ~ExtendByInstruction(~crc, data);

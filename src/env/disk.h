@@ -66,6 +66,8 @@ class Disk {
   }
   virtual Status Lock(
       const std::string& path) = 0;  // exclusive until this Disk is destroyed; says who when it is taken
+  // Like Remove, for a large file that nobody reads any more. Its space may become free only gradually.
+  virtual Status RemoveBulk(const std::string& path) { return Remove(path); }
 };
 
 }  // namespace quorate::env

@@ -192,6 +192,24 @@ TEST(PosixDisk, WritesThatWaitAreDoneBeforeTheDiskGoes) {
   std::filesystem::remove_all(root);
 }
 
+TEST(PosixDisk, RemovedBulkFileShrinksUnlessItHasAHardLink) {
+  constexpr std::uint64_t kSize = 40 << 20;
+  for (const bool linked : {false, true}) {
+    const std::string root = MakeTemporaryDirectory();
+    QueueExecutor executor;
+    std::unique_ptr<PosixDisk> disk = std::move(*PosixDisk::Open(root, executor));
+    ASSERT_TRUE((*disk->CreateBulk("f"))->Truncate(kSize).ok());
+    const int fd = ::open((root + "/f").c_str(), O_RDONLY);
+    if (linked) std::filesystem::create_hard_link(root + "/f", root + "/kept");
+    EXPECT_TRUE(disk->RemoveBulk("f").ok());
+    EXPECT_EQ(disk->RemoveBulk("f").code(), StatusCode::kNotFound);
+    disk.reset();
+    EXPECT_EQ(::lseek(fd, 0, SEEK_END) == kSize, linked);
+    ::close(fd);
+    std::filesystem::remove_all(root);
+  }
+}
+
 class MemoryDiskTest : public testing::Test {
  protected:
   std::unique_ptr<File> MustCreate(const std::string& path) {

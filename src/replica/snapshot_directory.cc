@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "replica/snapshot_hasher.h"
 
 namespace quorate::replica {
 namespace {
@@ -17,6 +18,7 @@ constexpr std::string_view kWholeSuffix = ".snap";
 constexpr std::string_view kPartSuffix = ".part";
 constexpr std::string_view kGoneSuffix = ".gone";
 constexpr std::uint64_t kLargeBytes = 32 << 20;
+constexpr std::uint64_t kHashBacklogBytesMax = 4 << 20;
 constexpr std::uint64_t kReadBytes = 256 << 10;
 constexpr std::uint64_t kHeaderReadBytes = 64 << 10;
 
@@ -39,6 +41,11 @@ std::optional<std::uint64_t> ParseName(GroupId group, std::string_view name, std
   return id;
 }
 
+SnapshotExpectation WithoutDigest(SnapshotExpectation expected) {
+  expected.verify_digest = false;
+  return expected;
+}
+
 // Reads the file in pieces, one a turn of the loop, and waits for the sink in between.
 class Load final : public SnapshotLoad {
  public:
@@ -49,7 +56,8 @@ class Load final : public SnapshotLoad {
         path_(SnapshotPath(id, expected.group.value_or(GroupId(1)))),
         machine_(machine),
         done_(std::move(done)),
-        reader_(expected),
+        reader_(WithoutDigest(expected)),
+        verifies_digest_(expected.verify_digest),
         alive_(std::make_shared<const bool>(true)) {}
 
   void Begin() {
@@ -73,6 +81,10 @@ class Load final : public SnapshotLoad {
     executor_.Post(Guarded(std::move(task)));
   }
 
+  void AfterHashing(std::uint64_t backlog_bytes, const std::function<void()>& task) {
+    hasher_.WhenBacklogIsAtMost(backlog_bytes, [this, task] { Later(task); });
+  }
+
   Status Open() {
     Result<std::unique_ptr<env::File>> file = disk_.Open(path_);
     if (!file.ok()) return file.status();
@@ -92,21 +104,31 @@ class Load final : public SnapshotLoad {
       CHECK(sink_ != nullptr);
       sink_->Add(std::move(rows), Guarded([this](const Status& status) {
                    if (!status.ok()) return End(status);
-                   Later([this] { Step(); });
+                   AfterHashing(kHashBacklogBytesMax, [this] { Step(); });
                  }));
     } else if (reader_.complete() && reader_.offset() == size_) {
-      sink_->Finish(reader_.header()->state_hash, Guarded([this](const Status& status) { End(status); }));
+      AfterHashing(0, [this] { Finish(); });
     } else {
-      Later([this] { Step(); });
+      AfterHashing(kHashBacklogBytesMax, [this] { Step(); });
     }
+  }
+
+  void Finish() {
+    if (verifies_digest_ && hasher_.Digest() != reader_.digest()) {
+      End(Status::DataLoss(path_ + ": " + WrongSnapshotDigest(size_ - kSnapshotDigestBytes).message()));
+      return;
+    }
+    sink_->Finish(reader_.header()->state_hash, Guarded([this](const Status& status) { End(status); }));
   }
 
   Status ReadPiece() {
     if (reader_.offset() == size_) return reader_.Finish();
-    const Result<std::string> piece = file_->Read(reader_.offset(), std::min(kReadBytes, size_ - reader_.offset()));
-    if (!piece.ok()) return piece.status();
-    if (piece->empty()) return Status::DataLoss(path_ + " has become shorter");
-    const Status added = reader_.Add(*piece);
+    const std::uint64_t left = size_ - reader_.offset();
+    ASSIGN_OR_RETURN(std::string read, file_->Read(reader_.offset(), std::min(kReadBytes, left)));
+    if (read.empty()) return Status::DataLoss(path_ + " has become shorter");
+    const Bytes piece(std::move(read));
+    if (verifies_digest_ && left > kSnapshotDigestBytes) hasher_.Add(piece.Slice(0, left - kSnapshotDigestBytes));
+    const Status added = reader_.Add(piece.view());
     return added.ok() ? added : Status(added.code(), path_ + ": " + added.message());
   }
 
@@ -126,6 +148,8 @@ class Load final : public SnapshotLoad {
   StateMachine& machine_;
   std::function<void(Result<SnapshotHeader>)> done_;
   SnapshotReader reader_;
+  const bool verifies_digest_;
+  SnapshotHasher hasher_{&disk_, executor_};
   std::unique_ptr<env::File> file_;
   std::uint64_t size_ = 0;
   std::unique_ptr<SnapshotSink> sink_;
@@ -174,7 +198,7 @@ Status RemoveSnapshotFile(env::Disk& disk, const std::string& path) {
   }
   const std::string gone = path + std::string(kGoneSuffix);  // another one may get the name before the bytes are gone
   RETURN_IF_ERROR(disk.Rename(path, gone));
-  disk.InBackground([&disk, gone] { return disk.Remove(gone); },
+  disk.InBackground([&disk, gone] { return disk.RemoveBulk(gone); },
                     [](const Status& removed) {
                       if (!removed.ok()) LogWarn("a snapshot that is not needed any more stays: " + removed.message());
                     });

@@ -22,14 +22,15 @@ constexpr std::uint32_t kHeaderBytesMax = 1 << 20;
 constexpr std::uint32_t kChunkBodyBytesMax = 256 << 20;  // one row of the largest request, with room to spare
 constexpr std::size_t kEndBodyBytesMin = 16;             // count of rows, length of the file
 
-std::string SealChunk(ChunkType type, std::string_view body) {
-  Writer w(kChunkHeaderBytes + body.size());
+constexpr std::size_t kRowOverheadBytes = 32;  // An upper bound, which includes the header of a chunk.
+
+std::string EncodeChunkHeader(ChunkType type, std::string_view body) {
+  Writer w;
   w.PutRaw(kChunkMagic);
   w.Put8(kChunkVersion);
   w.Put8(type);
   w.Put32(static_cast<std::uint32_t>(body.size()));
   w.Put32(ExtendCrc32c(Crc32c(w.str()), body));
-  w.PutRaw(body);
   return std::move(w).Take();
 }
 
@@ -78,20 +79,24 @@ std::string EncodeSnapshotHeader(const SnapshotHeader& header) {
 }
 
 std::string EncodeSnapshotRows(const std::vector<SnapshotRow>& rows) {
-  std::string out;
-  Writer body(kSnapshotChunkBytes);
+  const auto size_of = [](const SnapshotRow& row) { return row.key.size() + row.value.size() + kRowOverheadBytes; };
+  std::size_t capacity = 0;
+  for (const SnapshotRow& row : rows) capacity += size_of(row);
+  Writer out(capacity);
+  std::size_t chunk_at = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const SnapshotRow& row = rows[i];
-    body.Put8(row.table);
-    body.PutBytes(row.key);
-    body.PutBytes(row.value.view());
+    if (out.size() == chunk_at) out.mutable_str()->resize(chunk_at + kChunkHeaderBytes);
+    out.Put8(row.table);
+    out.PutBytes(row.key);
+    out.PutBytes(row.value.view());
     const bool last = i + 1 == rows.size();
-    const std::size_t next = last ? 0 : rows[i + 1].key.size() + rows[i + 1].value.size() + 32;
-    if (!last && body.size() + next + kChunkHeaderBytes <= kSnapshotChunkBytes) continue;
-    out = std::move(out) + SealChunk(kRows, body.str());  // The first chunk is moved, not copied.
-    body.mutable_str()->clear();
+    if (!last && out.size() - chunk_at + size_of(rows[i + 1]) <= kSnapshotChunkBytes) continue;
+    const std::string_view body = std::string_view(out.str()).substr(chunk_at + kChunkHeaderBytes);
+    out.mutable_str()->replace(chunk_at, kChunkHeaderBytes, EncodeChunkHeader(kRows, body));
+    chunk_at = out.size();
   }
-  return out;
+  return std::move(out).Take();
 }
 
 std::string SnapshotWriter::Rows(const std::vector<SnapshotRow>& rows) {
@@ -110,7 +115,7 @@ std::string EncodeSnapshotEnd(std::uint64_t rows, std::uint64_t size) {
   body.Put64(rows);
   body.Put64(bare + padding + kSnapshotDigestBytes);
   body.PutRaw(std::string(padding, '\0'));
-  return SealChunk(kEnd, body.str());
+  return EncodeChunkHeader(kEnd, body.str()) + body.str();
 }
 
 std::string SnapshotWriter::End() {

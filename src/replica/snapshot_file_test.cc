@@ -472,6 +472,14 @@ TEST_F(SnapshotDirectoryTest, ALargeFileLosesItsNameAtOnceAndItsBytesInTheBackgr
   EXPECT_FALSE(disk_.Exists(part));
 }
 
+TEST_F(SnapshotDirectoryTest, FileWithWrongDigestIsNotInstalled) {
+  std::string file = MakeFile(MakeRows(2000, 400));
+  file.back() ^= 1;
+  disk_.Install(SnapshotPath(77), file);
+  EXPECT_THAT(LoadIt(77).status().message(), HasSubstr("SHA-256"));
+  EXPECT_NE(machine_.hash, MakeHeader().state_hash);
+}
+
 TEST_F(SnapshotDirectoryTest, RemovingAFileTwiceSucceeds) {
   disk_.Install(SnapshotPath(7), "rows");
   ASSERT_TRUE(RemoveSnapshotFile(disk_, SnapshotPath(7)).ok());

@@ -133,7 +133,7 @@ std::string NewToken(const RestoreOptions& options, const SourceState& old, Revi
 
 Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const SourceState& old, Revision bump,
                  const std::vector<SnapshotRow>& spaces, RestoreReport* report) {
-  Result<std::unique_ptr<env::File>> file = disk.Create(replica::SnapshotPath(header.meta.id, header.group));
+  Result<std::unique_ptr<env::File>> file = disk.CreateBulk(replica::SnapshotPath(header.meta.id, header.group));
   if (!file.ok()) return file.status();
   ContentCounts contents;
   SourceState counted = old;

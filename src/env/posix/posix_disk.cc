@@ -122,7 +122,10 @@ class PosixFile final : public File {
   }
 
   Status Write(std::uint64_t offset, std::string_view data) override {
-    return WriteFully(file_->fd(), path_, offset, data);
+    RETURN_IF_ERROR(WriteFully(file_->fd(), path_, offset, data));
+    // This only starts the write-back, so that the next Sync has little left to do. That Sync reports any error.
+    if (is_bulk_) ::sync_file_range(file_->fd(), static_cast<off_t>(offset), 0, SYNC_FILE_RANGE_WRITE);
+    return Status::Ok();
   }
   Status Sync() override { return SyncData(file_->fd(), path_); }
 
@@ -194,6 +197,16 @@ class PosixFile final : public File {
   const bool is_bulk_;  // Its writes stay out of the log's statistics.
 };
 
+// Freeing many blocks at once stalls all syncs on the file system, especially if it discards them. So a removed file
+// shrinks in steps. Closing the file frees the rest, also after an error.
+void Shrink(LogThread& thread, const std::shared_ptr<Descriptor>& file, off_t size) {
+  constexpr off_t kStepBytes = 8 << 20;
+  if (size <= kStepBytes) return;
+  thread.Add([&thread, file, rest = size - kStepBytes] {
+    if (::ftruncate(file->fd(), rest) == 0 && ::fdatasync(file->fd()) == 0) Shrink(thread, file, rest);
+  });
+}
+
 // What an earlier Lock wrote into the file.
 std::string HolderOf(int fd) {
   char text[32] = {};
@@ -260,6 +273,18 @@ Status PosixDisk::Rename(const std::string& from, const std::string& to) {
 
 Status PosixDisk::Remove(const std::string& path) {
   if (::unlink(FullPath(path).c_str()) != 0) return FileFailure(FullPath(path), "cannot remove", errno);
+  return Status::Ok();
+}
+
+Status PosixDisk::RemoveBulk(const std::string& path) {
+  const int fd = Retry([&] { return ::open(FullPath(path).c_str(), O_WRONLY | O_CLOEXEC); });
+  if (fd < 0) return Remove(path);
+  const auto file = std::make_shared<Descriptor>(fd);
+  RETURN_IF_ERROR(Remove(path));
+  // The file may shrink only if no name leads to it, neither a hard link nor its old name after a crash.
+  RETURN_IF_ERROR(SyncDirectory(std::filesystem::path(path).parent_path()));
+  struct stat info {};
+  if (::fstat(fd, &info) == 0 && info.st_nlink == 0) Shrink(bulk_thread_, file, info.st_size);
   return Status::Ok();
 }
 

@@ -42,6 +42,7 @@ class PosixDisk final : public Disk {
   bool Exists(const std::string& path) const override;
   Status Rename(const std::string& from, const std::string& to) override;
   Status Remove(const std::string& path) override;
+  Status RemoveBulk(const std::string& path) override;
   Status CreateDirectory(const std::string& path) override;
   Status SyncDirectory(const std::string& path) override;
   void InBackground(std::function<Status()> work, std::function<void(Status)> done) override;
