@@ -11,10 +11,11 @@ import struct
 import subprocess
 import urllib.error
 
-from harness.cluster import QUORATE, Cluster, run, wait_for
+from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
 from harness.formats import spaces, znodes
 from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,
                                         feature_level, read_state, rows, text)
+from harness.sites import consul
 
 HERE = pathlib.Path(__file__).resolve().parent
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
@@ -230,6 +231,17 @@ def rate_limits_are_restored_and_enforced():
         wait_for("a refusal", lambda: "too many requests" in cluster.etcdctl("put", "k", "v" * 100, check=False).stderr)
 
 
+def consul_writes_with_acl_conditions_are_replayed():
+    """The directory has no keyspace. If this build computed a condition differently, it would skip an acknowledged write."""
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "acl-condition-1.tar.xz")], check=True)
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        cluster.members[0].start("--listen-consul", address, "--consul", "acl.enabled=true")
+        assert wait_for("the key", lambda: consul(address, "kv/k?raw&token=root")) == "v"
+        instance, = consul(address, "health/service/web?token=root")
+        assert (instance["Service"]["Port"], instance["Checks"][0]["Output"]) == (2, "2"), instance
+
+
 def a_standby_of_an_earlier_build_is_opened_and_promoted():
     with Cluster(1, protocol="raft", start=False) as cluster:
         member = cluster.members[0]
@@ -290,7 +302,7 @@ if __name__ == "__main__":
          a_snapshot_file_is_restored, records_of_several_models_are_restored_and_given_on,
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
-         rate_limits_are_restored_and_enforced,
+         rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])
