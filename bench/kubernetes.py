@@ -76,6 +76,8 @@ def started(arguments: argparse.Namespace, directory: pathlib.Path) -> Iterator[
     def etcd(cluster: Any, i: int) -> list[str]:
         plain = f"http://{cluster.clients[i]}"
         words = [urls[i] if word == plain else word.replace("http://", "https://") for word in servers.etcd_command(cluster, i)]
+        if os.geteuid() == 0:  # If the kernel evicts etcd's database, a compaction reads it back page by page and blocks all writes.
+            words.append("--experimental-memory-mlock")
         # etcd has no memory budget. With these variables, it collects garbage only when its heap reaches Quorate's budget.
         return ["env", "GOGC=off", f"GOMEMLIMIT={arguments.memory}", "ionice", "-c2", "-n0", *words, *common,
                 "--listen-client-http-urls", plain, "--snapshot-count", "10000"]
