@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/time_units.h"
-#include "replica/snapshot_window.h"
+#include "env/send_window.h"
 
 namespace quorate::replica {
 namespace {
@@ -37,7 +37,7 @@ struct SnapshotSender::Transfer {
   std::uint64_t sent_before_rewind = 0;  // Frames up to here may still be acknowledged.
   std::uint64_t kept = 0;                // at the receiver
   bool finished = false;                 // the last frame was sent
-  SnapshotWindow window{0, 0};
+  env::SendWindow window{0, 0};
   SnapshotStream::Piece piece;
   std::uint64_t heard_at_ns = 0;
   std::uint64_t fails_at_ns = 0;
@@ -167,7 +167,7 @@ void SnapshotSender::OnMessage(ReplicaId from, const SnapshotAccept& message) {
   transfer->kept = message.offset;
   transfer->finished = false;
   transfer->piece = {};
-  transfer->window = SnapshotWindow(options_.window_bytes, options_.frame_bytes);
+  transfer->window = env::SendWindow(options_.window_bytes, options_.frame_bytes);
   if (message.offset != 0) transfer->window.OnResumed();
   Pump(from);
 }

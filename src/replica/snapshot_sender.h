@@ -6,7 +6,7 @@
 //
 // Invariants:
 //  1. Every Send is answered by exactly one OnSnapshotSent of that member, unless it came from SnapshotWanted.
-//  2. SnapshotWindow limits the bytes on their way to a member, so that consensus messages do not wait behind a
+//  2. SendWindow limits the bytes on their way to a member, so that consensus messages do not wait behind a
 //  snapshot. Over any second, no more than rate_bytes (and one frame) are sent to all together.
 //  3. A source stays pinned for keep_ns after its last use. A member that comes back within that time gets the rest
 //  from the offset it has; one that needs a snapshot meanwhile shares the source.

@@ -22,10 +22,10 @@ class LaggingMember {
                         kSecret[] = "a0000000-0000-0000-0000-000000000002";
 
   explicit LaggingMember(std::uint32_t level = kAclConditionLevel) : server_(level) {
-    Change(
-        {"PUT acl/policy",
-         R"({"Name": "p", "Rules": "key_prefix \"\" {policy = \"write\"} event_prefix \"\" {policy = \"write\"} )"
-         R"(session \"n1\" {policy = \"write\"} node \"n1\" {policy = \"write\"} node \"n2\" {policy = \"write\"} service \"web\" {policy = \"write\"}"})"});
+    Change({"PUT acl/policy",
+            R"({"Name": "p", "Rules": "key_prefix \"\" {policy = \"write\"} event_prefix \"\" {policy = \"write\"} )"
+            R"(session \"n1\" {policy = \"write\"} node \"n1\" {policy = \"write\"} )"
+            R"(node \"n2\" {policy = \"write\"} service \"web\" {policy = \"write\"}"})"});
     Change(CreateToken());
     Change({"PUT agent/service/register",
             R"({"ID": "s", "Name": "web", "Check": {"CheckID": "c", "TTL": "1h", "Status": "passing"}})"});

@@ -1,12 +1,12 @@
-#include "replica/snapshot_window.h"
+#include "env/send_window.h"
 
 #include <algorithm>
 
 #include "base/time_units.h"
 
-namespace quorate::replica {
+namespace quorate::env {
 
-void SnapshotWindow::OnAcknowledged(std::uint64_t offset, std::uint64_t now_ns) {
+void SendWindow::OnAcknowledged(std::uint64_t offset, std::uint64_t now_ns) {
   constexpr std::uint64_t kInitialQueueMaxNs = 50 * kMillisecond;
   for (; !frames_.empty() && frames_.front().end_offset <= offset; frames_.pop_front()) {
     const Frame& frame = frames_.front();
@@ -20,4 +20,4 @@ void SnapshotWindow::OnAcknowledged(std::uint64_t offset, std::uint64_t now_ns) 
   }
 }
 
-}  // namespace quorate::replica
+}  // namespace quorate::env

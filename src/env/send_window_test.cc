@@ -1,4 +1,4 @@
-#include "replica/snapshot_window.h"
+#include "env/send_window.h"
 
 #include <gtest/gtest.h>
 
@@ -8,11 +8,11 @@
 
 #include "base/time_units.h"
 
-namespace quorate::replica {
+namespace quorate::env {
 namespace {
 
 // A heartbeat that is sent with a frame waits as long as that frame does. The times are those of a model.
-TEST(SnapshotWindowTest, FillsEachLinkAndKeepsItsQueueShort) {
+TEST(SendWindowTest, FillsEachLinkAndKeepsItsQueueShort) {
   constexpr std::uint64_t kFrameBytes = 64 << 10, kWarmUpNs = 5 * kSecond;
   for (const std::uint64_t round_trip_ns :
        {kMillisecond / 5, 10 * kMillisecond, 80 * kMillisecond, 200 * kMillisecond}) {
@@ -20,7 +20,7 @@ TEST(SnapshotWindowTest, FillsEachLinkAndKeepsItsQueueShort) {
       SCOPED_TRACE(testing::Message() << round_trip_ns << " ns, " << bytes_per_second << " bytes/s");
       const std::uint64_t frame_ns = kFrameBytes * kSecond / bytes_per_second;
       const std::uint64_t queue_max_ns = std::max(round_trip_ns / 4, 50 * kMillisecond) + 3 * frame_ns;
-      SnapshotWindow window(8 * kFrameBytes, kFrameBytes);
+      SendWindow window(8 * kFrameBytes, kFrameBytes);
       std::deque<std::uint64_t> acknowledgements_ns;
       for (std::uint64_t now_ns = 0, link_free_ns = 0, sent = 0, kept = 0; now_ns < 2 * kWarmUpNs;) {
         while (sent + kFrameBytes <= kept + window.bytes()) {
@@ -43,4 +43,4 @@ TEST(SnapshotWindowTest, FillsEachLinkAndKeepsItsQueueShort) {
 }
 
 }  // namespace
-}  // namespace quorate::replica
+}  // namespace quorate::env

@@ -1,4 +1,4 @@
-// SnapshotWindow decides how many bytes of a snapshot may be unacknowledged. It has no clock. Not thread-safe.
+// SendWindow decides how many bytes of a transfer, such as a snapshot, may be unacknowledged. Not thread-safe.
 //
 // A window below the link's bandwidth times its round trip leaves the link idle. Every byte above that waits in a
 // queue, and delays the heartbeats and log entries that share the link.
@@ -12,11 +12,11 @@
 #include <cstdint>
 #include <deque>
 
-namespace quorate::replica {
+namespace quorate::env {
 
-class SnapshotWindow {
+class SendWindow {
  public:
-  SnapshotWindow(std::uint64_t initial_bytes, std::uint64_t frame_bytes)
+  SendWindow(std::uint64_t initial_bytes, std::uint64_t frame_bytes)
       : initial_bytes_(initial_bytes), frame_bytes_(frame_bytes), bytes_(initial_bytes) {}
 
   // The receiver may still buffer the window of an interrupted transfer, so little is added until it answers.
@@ -37,4 +37,4 @@ class SnapshotWindow {
   std::deque<Frame> frames_;
 };
 
-}  // namespace quorate::replica
+}  // namespace quorate::env
