@@ -179,7 +179,9 @@ Status SnapshotReader::Parse() {
         break;
       case Stage::kComplete:
         if (begin_ == buffer_.size()) return Status::Ok();
-        return Damaged(parsed_offset(), "there is something behind the end");
+        return Damaged(parsed_offset(),
+                       "there is something behind the end. If this is a backup of several spaces, its last bytes are "
+                       "damaged or missing");
     }
     if (!parsed.ok()) return parsed.status();
     if (!*parsed) return Status::Ok();

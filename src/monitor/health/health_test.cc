@@ -29,6 +29,12 @@ struct DiagnosisTest : ::testing::Test {
   std::vector<HealthReport> reports = HealthyMembers(3);
 };
 
+TEST_F(DiagnosisTest, OnlyMemberThatWaitsForASnapshotIsAdvisedToRestore) {
+  reports = HealthyMembers(1);
+  reports[0].installing = true;
+  EXPECT_NE(AdvisedCommands().find("snapshot restore"), std::string::npos);
+}
+
 TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(CheckName(Check::kJournal), CheckNames().back());
   HealthReport& n1 = reports[0];

@@ -107,6 +107,12 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
          member.name,
          Concat(member.name, " is loading a snapshot from the leader, and serves no reads until it has finished"),
          {{"Wait, and do not stop another member meanwhile; the leader's --snapshot-rate limits the speed"}}});
+    if (member.leader == member.id) {
+      out->back().fixes.push_back(
+          {"This member is the leader itself. If its log names a damaged snapshot, and no other member has the data, "
+           "restore a backup into an empty data directory",
+           "quorate snapshot restore --help"});
+    }
   } else if (member.lag_seconds >= kBehindSeconds && member.degradation.reason.empty()) {
     out->push_back(
         {Severity::kWarning,
