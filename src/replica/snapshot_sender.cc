@@ -262,7 +262,12 @@ bool SnapshotSender::SendFrame(ReplicaId to, Transfer& transfer) {
                     transfer.piece.bytes.Slice(transfer.sent - transfer.piece.offset, bytes)};
   transfer.sent += bytes;
   transfer.finished = last;
-  transfer.window.OnSent(transfer.sent, transfer.sent - transfer.kept, clock_.MonotonicNs());
+  // The acknowledgement of an earlier copy would make the round trip look too short (Karn's algorithm).
+  const bool copy_may_be_in_flight = transfer.sent <= transfer.sent_before_rewind &&
+                                     transfer.sent + options_.window_bytes_max > transfer.sent_before_rewind;
+  if (!copy_may_be_in_flight) {
+    transfer.window.OnSent(transfer.sent, transfer.sent - transfer.kept, clock_.MonotonicNs());
+  }
   status_.bytes_sent += bytes;
   host_.SendSnapshotMessage(to, std::move(data));
   return true;
