@@ -23,6 +23,11 @@ void LogThread::Add(std::function<void()> job) {
   wake_.notify_one();
 }
 
+bool LogThread::IsEnding() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return ending_;
+}
+
 void LogThread::Run() {
   std::vector<std::function<void()>> taken;
   for (;;) {

@@ -21,6 +21,7 @@ class LogThread {
   LogThread& operator=(const LogThread&) = delete;
 
   void Add(std::function<void()> job);
+  bool IsEnding();  // Lets a job that adds its own successor stop.
 
  private:
   void Run();

@@ -198,10 +198,10 @@ class PosixFile final : public File {
 };
 
 // Freeing many blocks at once stalls all syncs on the file system, especially if it discards them. So a removed file
-// shrinks in steps. Closing the file frees the rest, also after an error.
+// shrinks in steps. Closing the file frees the rest, also after an error or at shutdown.
 void Shrink(LogThread& thread, const std::shared_ptr<Descriptor>& file, off_t size) {
   constexpr off_t kStepBytes = 8 << 20;
-  if (size <= kStepBytes) return;
+  if (size <= kStepBytes || thread.IsEnding()) return;
   thread.Add([&thread, file, rest = size - kStepBytes] {
     if (::ftruncate(file->fd(), rest) == 0 && ::fdatasync(file->fd()) == 0) Shrink(thread, file, rest);
   });
