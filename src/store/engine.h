@@ -162,7 +162,7 @@ struct EngineStats {
 class EngineInstall {
  public:
   virtual ~EngineInstall() = default;
-  // Ascending by (table, key) over all calls. One call at a time.
+  // Ascending by (table, key) over all calls. One call at a time. A failure may be reported only by a later call.
   virtual void Add(std::vector<TableWrite> rows, std::function<void(Status)> done) = 0;
   // Durable and in the place of the old state, in one step. `rows` are further small ones.
   virtual void Finish(std::vector<TableWrite> rows, std::function<void(Status)> done) = 0;
