@@ -3,7 +3,7 @@
 
     bench/round_trips.py [--protocols raft,paxos,zab] [--no-write]
 
-A count is the median latency in a quiet cluster, divided by the round trip between sites, and rounded to a half. The leader is in site a.
+A count is the median of five latencies in a quiet cluster, divided by the round trip between sites, and rounded to a half. The leader is in site a.
 Where the protocols differ, a cell has one count for each. QUORATE_BINARY selects another build.
 """
 import argparse
@@ -24,9 +24,10 @@ from harness.sites import SitesCluster, consul  # noqa: E402
 from harness.spaces import b64  # noqa: E402
 from harness.zookeeper import wire as zk  # noqa: E402
 
-ROUND_TRIP_SECONDS, SAMPLES = 0.08, 5
+ROUND_TRIP_SECONDS = 0.2  # With less, a slow sync of the shared disk looks like half a round trip.
+SAMPLES = 5
 LAYOUTS = {"3": "aaa", "2 + 1": "aab", "1 + 1 + 1": "abc", "2 + 2 + 1": "aabbc"}
-FLAGS = ("--election-timeout", "800ms", "--consul", "acl.enabled=true", "--consul", "acl.default_policy=deny", "--consul", "acl.tokens.master=root")
+FLAGS = ("--election-timeout", "2s", "--consul", "acl.enabled=true", "--consul", "acl.default_policy=deny", "--consul", "acl.tokens.master=root")
 
 
 def round_trips(operation: Callable[[], object], before: Callable[[], object] = lambda: None) -> str:
