@@ -191,7 +191,8 @@ Status Journal::WriteToFile() {
   if (file.bytes == 0)
     buffer_.insert(0, FormatLine({.type = Line::Type::kHeader, .time_ms = file.last_ms, .scope = options_.scope}));
   if (Status written = open_file_->Write(file.bytes, buffer_); !written.ok()) {
-    if (!open_file_->Truncate(file.bytes).ok()) open_file_ = nullptr;
+    // Without the sync, a power loss could join sectors of this write and of the next into a well-formed, wrong line.
+    if (!open_file_->Truncate(file.bytes).ok() || !open_file_->Sync().ok()) open_file_ = nullptr;
     return written;
   }
   file.bytes += buffer_.size();

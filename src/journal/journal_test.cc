@@ -92,6 +92,22 @@ TEST_F(JournalTest, EachKindOfLossIsAMarkedGap) {
   }
 }
 
+TEST_F(JournalTest, PowerLossBringsBackNoBytesOfAFailedWrite) {
+  for (int round = 0; round < 20; ++round) {
+    Apply(1);
+    Wait(0);
+    ASSERT_TRUE(disk_.SyncDirectory("").ok() && disk_.SyncDirectory("journal").ok());
+    const std::size_t good_bytes = disk_.Content(NewestFile()).size();
+    disk_.SetCapacity(disk_.used() + 2'000);
+    Apply(20);
+    Wait(0);
+    disk_.SetCapacity(0);
+    disk_.Crash(env::Survival::kTornSectors);
+    EXPECT_LE(disk_.Content(NewestFile()).size(), good_bytes);
+    Start();
+  }
+}
+
 TEST_F(JournalTest, FullQueueDropsAndCountsLines) {
   options_.queue_bytes_max = 1'000;
   Start();
