@@ -47,7 +47,9 @@ def create_spaces(cluster: typing.Any, numbers: range) -> None:
     for number in numbers:
         cluster.call("spaces/create", {"name": f"s{number}", "copies": 3})
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda number: cluster.put(f"s{number}", "k", "v"), numbers))
+        puts = [pool.submit(cluster.put, f"s{number}", "k", "v") for number in numbers]
+    for put in puts:
+        put.result()
     wait_for("the spaces", lambda: all(space["state"] == "serving" for space in cluster.spaces()))
 
 

@@ -41,7 +41,7 @@ TEST_F(PaxosReadRequest, OfALearnerNeedsARound) {
   options.initial.learners = Ids({4});
   Replica one(options);
   const Ballot ballot = one.Lead({2});
-  EXPECT_FALSE(Request(one, 4, ballot));
+  ASSERT_FALSE(Request(one, 4, ballot));
   one.Answer(2, ballot, 0);
   EXPECT_NE(one.Last<ReadReply>(4), nullptr);
 }
