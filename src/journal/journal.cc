@@ -193,6 +193,8 @@ Status Journal::WriteToFile() {
   if (Status written = open_file_->Write(file.bytes, buffer_); !written.ok()) {
     // Without the sync, a power loss could join sectors of this write and of the next into a well-formed, wrong line.
     if (!open_file_->Truncate(file.bytes).ok() || !open_file_->Sync().ok()) open_file_ = nullptr;
+    // Empty files never reach the size limit, so a failing disk would collect one for each attempt.
+    if (open_file_ == nullptr && file.bytes == 0 && disk_.Remove(file.path).ok()) files_.pop_back();
     return written;
   }
   file.bytes += buffer_.size();

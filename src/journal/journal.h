@@ -3,7 +3,7 @@
 // The journal must never delay apply, so it can lose lines: when its disk is slow or full, in a crash, and to rotation.
 // It also never sees the entries that a snapshot replaces. One rule makes all of these visible: each line names the
 // index of the space's previous line, and so vouches only for the entries between the two. An entry that no line
-// covers lies in a gap. The files therefore need no sync, which could delay that of the log. For readers that follow
+// covers lies in a gap. So only a failed write needs a sync, which could delay that of the log. For readers that follow
 // the files, the journal adds a line of the type "gap" when it notices one.
 //
 // Observe and stats may be called on any thread. The other methods block, and only one thread may call them.

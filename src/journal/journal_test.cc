@@ -108,6 +108,23 @@ TEST_F(JournalTest, PowerLossBringsBackNoBytesOfAFailedWrite) {
   }
 }
 
+TEST_F(JournalTest, FailingWritesAndSyncsLeaveNoEmptyFiles) {
+  Apply(1);
+  Wait(0);
+  std::string file = NewestFile();
+  for (char number = '1'; number <= '5'; ++number) {
+    file[file.find('-') - 1] = number;
+    disk_.FailWrites(file, 1, Status::Internal("I/O error"));
+    disk_.FailSyncs(file, 1, Status::Internal("I/O error"));
+    Apply(1);
+    Wait(0);
+  }
+  EXPECT_EQ(disk_.List("journal")->size(), 1u);
+  Apply(1);
+  Wait(0);
+  EXPECT_EQ(Coverage(), "r?????r");
+}
+
 TEST_F(JournalTest, FullQueueDropsAndCountsLines) {
   options_.queue_bytes_max = 1'000;
   Start();
