@@ -119,6 +119,20 @@ TEST_F(SnapshotSenderTest, FramesFromBeforeARepeatedAcceptCanStillBeAcknowledged
   EXPECT_EQ(Keep(150), "2 data 150-250, 2 data 250-300");
 }
 
+TEST_F(SnapshotSenderTest, EarlyAcknowledgementOfARepeatedFrameDoesNotKeepTheWindowSmall) {
+  options_.frame_bytes = 10;
+  options_.window_bytes = 40;
+  options_.window_bytes_max = 1000;
+  Restart();
+  Send();
+  Accept(0);
+  Step(200 * kMillisecond);
+  Accept(0);
+  Keep(40);
+  Step(200 * kMillisecond);
+  EXPECT_TRUE(Keep(80).ends_with("2 data 130-140"));
+}
+
 TEST_F(SnapshotSenderTest, AtMostOnePieceIsSentPerTurnOfTheLoop) {
   Send();
   Accept(0);
