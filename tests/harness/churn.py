@@ -25,7 +25,7 @@ PROTOCOLS = ("raft", "paxos", "zab")
 
 def call_once(node, space, method, **fields):
     """Makes one call and closes the connection. Otherwise a failed call's traceback would keep it open until garbage collection."""
-    client = SpaceClient(node.etcd, space)
+    client = SpaceClient(node.etcd, space, node.cluster.grpc_credentials)
     with client.channel:
         return client.call(method, **fields)
 
@@ -57,7 +57,7 @@ class Churn:
         node = rng.choice(self.cluster.members)
         endpoint = (f"{node.host}:{self.ports[name]}", None) if rng.random() < 0.5 else (node.etcd, name)
         if endpoint not in self.clients:
-            self.clients.setdefault(endpoint, SpaceClient(*endpoint, timeout=3))  # Another thread may have been faster.
+            self.clients.setdefault(endpoint, SpaceClient(*endpoint, self.cluster.grpc_credentials, timeout=3))  # Another thread may be faster.
         return self.clients[endpoint]
 
     def former_ids(self, history):

@@ -205,7 +205,7 @@ class Member:
         self.process.wait(timeout=PATIENCE_SECONDS)
 
     def healthy(self):
-        with urllib.request.urlopen(f"http://{self.etcd}/health", timeout=10) as answer:
+        with urllib.request.urlopen(f"{self.cluster.scheme}://{self.etcd}/health", timeout=10, context=self.cluster.tls_context) as answer:
             return json.load(answer).get("health") == "true"
 
     def status(self):
@@ -233,6 +233,8 @@ class Member:
 
 class Cluster:
     """`with Cluster(3) as cluster:` starts it and waits until it is healthy; everything is killed and removed at the end."""
+
+    scheme, tls_context, grpc_credentials = "http", None, None  # A subclass whose ports use TLS overrides these.
 
     def __init__(self, size, protocol=PROTOCOL, start=True, flags=(), proxies=False, port_block=None):
         self.size, self.protocol, self.start_all, self.flags = size, protocol, start, flags

@@ -55,9 +55,9 @@ class SpacesCluster(Cluster):
     def call(self, path, body=None, space=None, at=None, headers=None):
         """Calls the JSON gateway, and returns the parsed response. Raises CommandFailed on an HTTP error."""
         headers = {**(headers or {}), **({"quorate-space": space} if space else {})}
-        request = urllib.request.Request(f"http://{(at or self.running()[0]).etcd}/v3/{path}", json.dumps(body or {}).encode(), headers)
+        request = urllib.request.Request(f"{self.scheme}://{(at or self.running()[0]).etcd}/v3/{path}", json.dumps(body or {}).encode(), headers)
         try:
-            with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
+            with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS, context=self.tls_context) as answer:
                 return json.load(answer)
         except urllib.error.HTTPError as error:
             raise CommandFailed(f"{path}: {error.read().decode(errors='replace')}") from None
@@ -99,7 +99,7 @@ class SpacesCluster(Cluster):
         """Adds a node and starts it. If `former` is a dropped node, the new node reuses its name and addresses."""
         member = former or Member(self, len(self.members), free_ports(3))
         self.assign_address(member)
-        url = f"http://{member.advertised}"
+        url = f"{self.scheme}://{member.advertised}"
 
         def add():
             """An earlier attempt may have taken effect although it timed out."""

@@ -6,6 +6,7 @@ got in the way. `finish` runs when the faults have ended, and checks that the cl
 import base64
 import collections
 import contextlib
+import functools
 import http.client
 import itertools
 import signal
@@ -18,6 +19,7 @@ from harness.consul import api as consul
 from harness.history import REGISTERS, History
 from harness.spaces import b64
 from harness.zookeeper import wire
+from soak_cluster import USER
 
 UNANSWERED = (CommandFailed, OSError, http.client.HTTPException)
 TIMEOUT_SECONDS = 10
@@ -71,12 +73,13 @@ class ZooKeeperClient(RegisterClient):
     def __init__(self, cluster, history):
         super().__init__(cluster, history)
         self.connection, self.session, self.ephemeral, self.zxid, self.versions = None, None, None, 0, {}
+        self.wrap = functools.partial(cluster.tls_context.wrap_socket, server_hostname="localhost")
         self.last_write = 0  # When the session's last acknowledged write was sent.
 
     def connect(self, node):
         address = self.cluster.address(node, self.space, "zookeeper")
         try:
-            self.connection = wire.Connection(address, self.session, 1000 * SESSION_SECONDS, self.zxid, timeout=TIMEOUT_SECONDS)
+            self.connection = wire.Connection(address, self.session, 1000 * SESSION_SECONDS, self.zxid, wrap=self.wrap, timeout=TIMEOUT_SECONDS)
         except wire.Expired:
             assert time.monotonic() >= self.last_write + SESSION_SECONDS, f"{self.space}: a session has expired early"
             self.session = self.ephemeral = None
@@ -149,7 +152,7 @@ class ZooKeeperClient(RegisterClient):
 
     def finish(self):
         def ephemerals():
-            with wire.Connection(self.cluster.address(self.cluster.members[0], self.space, "zookeeper")) as self.connection:
+            with wire.Connection(self.cluster.address(self.cluster.members[0], self.space, "zookeeper"), wrap=self.wrap) as self.connection:
                 self.checked_read()
                 return self.call(wire.get_children("/sessions"))
         wait_for(f"the ZooKeeper sessions of {self.space} to expire", lambda: not ephemerals())
@@ -161,7 +164,7 @@ class ConsulClient(RegisterClient):
     address = None
 
     def call(self, method, path, body=None, *expected_codes):
-        with consul.Connection(self.address, timeout=TIMEOUT_SECONDS) as connection:
+        with consul.Connection(self.address, self.cluster.consul_tokens[self.space], TIMEOUT_SECONDS, self.cluster.tls_context) as connection:
             answer = connection.call(method, path, body)
         if answer.code >= 500 or answer.code == 429:
             raise CommandFailed(answer.text)
@@ -217,8 +220,10 @@ class LockClient:
         wait_for("the guard", lambda: cluster.call("locks/guard", {"name": "counter", "prefix": b64("guarded/")}, space))
 
     def step(self, rng):
+        login = self.cluster.call("auth/authenticate", USER, self.space, rng.choice(self.cluster.members))["token"]
+
         def call(path, body, **headers):
-            return self.cluster.call(path, body, self.space, rng.choice(self.cluster.members), headers)
+            return self.cluster.call(path, body, self.space, rng.choice(self.cluster.members), {"Authorization": login, **headers})
 
         def write(count):
             request = {"key": b64("guarded/counter"), "value": b64(f"{count} {token}"), "prev_kv": True}

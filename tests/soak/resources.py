@@ -20,6 +20,19 @@ def mib_below(folder, skip=()):
     return total / MIB
 
 
+def breakdown(process):
+    """Returns the parts of a process's memory and descriptors, which show what grows."""
+    targets = []
+    for descriptor in (process / "fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            targets.append(os.readlink(descriptor))
+    status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
+    return {"heap MiB": int(status["RssAnon"].split()[0]) / 1024,
+            "program MiB": int(status["RssFile"].split()[0]) / 1024,
+            "sockets": sum(target.startswith("socket:") for target in targets),
+            "table files": sum(".sst" in target for target in targets)}
+
+
 def sample(nodes):
     """Measures the process of the first node, which is never restarted, and the largest data directory.
 
@@ -30,7 +43,8 @@ def sample(nodes):
             "descriptors": len(os.listdir(process / "fd")),
             "threads": len(os.listdir(process / "task")),
             "log MiB": max(mib_below(node.data_dir / "wal") for node in nodes),
-            "disk MiB": max(mib_below(node.data_dir, skip=("wal", "deleted")) for node in nodes)}
+            "disk MiB": max(mib_below(node.data_dir, skip=("wal", "deleted")) for node in nodes),
+            **breakdown(process)}
 
 
 def quarters(samples, resource):
@@ -47,5 +61,5 @@ def growing(samples):
 
 def table(samples):
     rows = [f"{resource:14}" + "".join(f"{median:8.0f}" for median in quarters(samples, resource)) +
-            f"{max(one[resource] for one in samples):8.0f}" for resource in SLACK]
+            f"{max(one[resource] for one in samples):8.0f}" for resource in samples[0]]
     return "\n".join([f"{'quarter':14}" + "".join(f"{heading:>8}" for heading in (1, 2, 3, 4, "peak")), *rows])

@@ -1,14 +1,22 @@
-"""Provides the cluster of the soak test: five nodes whose links can be cut and whose disks can be filled, and two SQL databases."""
+"""Provides the cluster of the soak test: five secured nodes whose links and disks can fail, and two SQL databases."""
+import os
+import ssl
+import subprocess
+
+import grpc
+
 from harness import databases
 from harness.bank import SPACES, Bank
-from harness.cluster import Member, free_ports
+from harness.cluster import QUORATE, Member, free_ports, wait_for
+from harness.consul import api as consul
 from harness.failing_calls import Faults
 from harness.sites import SitesCluster
 from harness.space_client import WITH_WORKERS
 
 # The limits are small, so that the caches and the log reach them early in a run.
-LIMITS = ("--memory", "64MiB", "--log-keep", "4MiB", "--auto-compaction-retention", "1m")
+LIMITS = ("--memory", "64MiB", "--log-keep", "4MiB", "--auto-compaction-retention", "1m", "--journal", "all", "--journal-size", "2MiB")
 SHARED_SPACES = ["default", *SPACES]  # These last for the whole run, and serve all three client protocols.
+USER = {"name": "app", "password": "secret"}  # Has a rate limit in each shared space.
 
 
 class SoakCluster(SitesCluster, Bank):
@@ -16,6 +24,10 @@ class SoakCluster(SitesCluster, Bank):
 
     def __init__(self):
         super().__init__("abcde", round_trip_ms=0, flags=LIMITS)
+        self.create_certificates()
+        self.secure(self)
+        self.flags += ("--consul", "acl.enabled=true,acl.default_policy=deny")
+        self.consul_tokens = {}
         self.directory.chmod(0o755)  # PostgreSQL runs as another user.
         self.databases = [databases.Postgres(self.directory), databases.MariaDb(self.directory)]
         for database in self.databases:
@@ -31,11 +43,28 @@ class SoakCluster(SitesCluster, Bank):
         self.cut()
         super().__exit__(*how)
 
+    def create_certificates(self):
+        """All commands that the test runs later present the certificate of root."""
+        self.tls_folder = self.directory / "tls"
+        hosts = ",".join(f"127.0.0.{number}" for number in range(1, 10))
+        subprocess.run([QUORATE, "tls", "init", f"node={hosts}", "--dir", self.tls_folder], check=True, capture_output=True)
+        for name, file in (("CACERT", "ca.crt"), ("CERT", "clients/root.crt"), ("KEY", "clients/root.key")):
+            os.environ[f"QUORATE_{name}"] = os.environ[f"ETCDCTL_{name}"] = str(self.tls_folder / file)
+
+    def secure(self, cluster):
+        """Makes the nodes of `cluster` require credentials, and its clients act as root."""
+        ca, key, certificate = (self.tls_folder / file for file in ("ca.crt", "clients/root.key", "clients/root.crt"))
+        cluster.flags += ("--require-auth", "--tls-dir", str(self.tls_folder / "members/node"))
+        cluster.scheme, cluster.tls_context = "https", ssl.create_default_context(cafile=ca)
+        cluster.tls_context.load_cert_chain(certificate, key)
+        cluster.grpc_credentials = grpc.ssl_channel_credentials(ca.read_bytes(), key.read_bytes(), certificate.read_bytes())
+
     def place(self, member, zone, role):
         super().place(member, zone, role)
-        member.disk = Faults()
-        member.own_variables = member.disk.environment
-        member.own_flags = ("--zone", zone, "--listen-zookeeper", member.zookeeper, "--listen-consul", member.consul)
+        member.faults = Faults()
+        member.own_variables = member.faults.environment
+        zookeeper = f"secureClientPortAddress={member.host},secureClientPort={member.zookeeper.rpartition(':')[2]}"
+        member.own_flags = ("--zone", zone, "--zookeeper", zookeeper, "--listen-consul", member.consul)
 
     @staticmethod
     def start(member):
@@ -52,6 +81,18 @@ class SoakCluster(SitesCluster, Bank):
         super().open_spaces()
         for (space, protocol), port in self.space_ports.items():
             self.quorate("space", "update", space, f"--listen-{protocol}", f":{port}")
+        for space in SHARED_SPACES:
+            for command in ("user add root --no-password", "user add {name}:{password}".format(**USER), "role add app", "user grant-role app app",
+                            "role grant-permission app readwrite counter h", "auth enable"):
+                self.quorate(*command.split(), "--space", space)
+            self.quorate("limit", "set", space, "--caller", USER["name"], "--requests", 10)
+            self.consul_tokens[space] = wait_for("Consul's first token", lambda: self.bootstrap_acls(space))
+        self.quorate("limit", "set", "eu", "--requests", 30)
+
+    def bootstrap_acls(self, space):
+        with consul.Connection(self.address(self.members[0], space, "consul"), tls_context=self.tls_context) as connection:
+            answer = connection.call("PUT", "acl/bootstrap")
+        return answer.code == 200 and answer.json["SecretID"]
 
     def address(self, node, space, protocol):
         """Returns the address at which `node` serves `space` to the clients of "zookeeper" or "consul"."""

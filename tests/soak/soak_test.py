@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import time
 
+from harness import degraded
 from harness.bank import SPACES
 from harness.churn import Churn
 from harness.cluster import QUORATE, ROOT, Ports, run, wait_for
@@ -79,6 +80,7 @@ class Soak(Churn):
         floor = history.newest
         self.command("snapshot", "save", file, "--all-spaces")
         with SpacesCluster(1, start=False, port_block=self.restore_ports) as restored:
+            self.cluster.secure(restored)
             node = restored.members[0]
             node.etcd = node.etcd.replace(node.host, "127.0.0.9")  # The ports of the spaces are taken at the other addresses.
             subprocess.run([QUORATE, "snapshot", "restore", file, "--name", node.name, "--data-dir", node.data_dir,
@@ -88,6 +90,11 @@ class Soak(Churn):
             registers = self.read_registers(history.name, node).kvs
         newest = max((register.mod_revision for register in registers), default=0)
         history.record_read(0, max(floor, newest), registers)
+
+    def inspect(self):
+        """Reads the journals and the usage tables of all nodes."""
+        self.command("history", "guarded/", "--prefix", "--space", self.rng.choice(SHARED_SPACES))
+        self.command("top", "--once")
 
     def check_histories(self):
         """Finds a violation soon after it happened, and forgets all but the ids of the spaces that have ended."""
@@ -106,7 +113,7 @@ class Soak(Churn):
 
     def steps(self):
         return [*super().steps(), self.move_a_shared_space, self.move_a_shared_space, self.restore_the_cluster, self.check_histories,
-                self.check_nodes]
+                self.check_nodes, self.inspect]
 
     # ---- faults
 
@@ -124,12 +131,23 @@ class Soak(Churn):
     def fill_a_disk(self, rng):
         node, call, seconds = rng.choice(self.cluster.members), rng.choice(("write", "write", "sync", "allocate")), rng.choice((1, 4, 8))
         self.log(f"no space for {call} on {node.name} for {seconds} s")
-        node.disk.fail(call, errno.ENOSPC, f"{node.data_dir}/")
+        node.faults.fail(call, errno.ENOSPC, f"{node.data_dir}/")
         time.sleep(seconds)
-        node.disk.heal()
+        node.faults.heal()
         assert node.process.poll() is None, f"{node.name} has exited because of a full disk"
         wait_for(f"{node.name} to recover from a full disk", node.healthy)
-        self.counts["full disks"] += node.disk.hits() > 0
+        self.counts["full disks"] += node.faults.hits() > 0
+
+    def hang_a_disk(self, rng):
+        """The fault lasts long enough for the node to step aside."""
+        node, seconds = rng.choice(self.cluster.members), rng.choice((3, 8, 20))
+        hang = rng.choice((degraded.hang_syncs, degraded.freeze_volume, degraded.hang_flushes))
+        self.log(f"{hang.__name__} on {node.name} for {seconds} s")
+        hang(node)
+        time.sleep(seconds)
+        node.faults.heal()
+        wait_for(f"{node.name} to recover from a hung disk", node.healthy)
+        self.counts["hung disks"] += node.faults.hits() > 0
 
     def kill_a_majority(self, rng):
         nodes = rng.sample(self.cluster.members[1:], rng.choice((3, 4)))
@@ -150,13 +168,16 @@ class Soak(Churn):
         self.counts["kills of a database"] += 1
 
     def faults(self):
-        return [self.interrupt_a_node] * 5 + [self.partition] * 3 + [self.fill_a_disk] * 2 + [self.kill_a_majority, self.kill_a_database]
+        return [*[self.interrupt_a_node] * 5, *[self.partition] * 3, *[self.fill_a_disk, self.hang_a_disk] * 2, self.kill_a_majority,
+                self.kill_a_database]
 
     # ---- the end
 
     def check_live_spaces(self):
         super().check_live_spaces()
-        assert self.counts["full disks"] or SECONDS < LEVELLING_SECONDS, "no call has met a full disk"
+        for fault in ("full disks", "hung disks"):
+            assert self.counts[fault] or SECONDS < LEVELLING_SECONDS, f"no call has met {fault}"
+        assert self.cluster.members[0].metric('quorate_notable_requests_total{kind="over-limit"}'), "no request has met a limit"
         for client in self.other_clients:
             if isinstance(client, clients.RegisterClient):
                 for node in self.cluster.members:

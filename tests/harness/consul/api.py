@@ -40,8 +40,12 @@ def encoded(text):
 class Connection:
     """One HTTP connection. Paths are relative to /v1/ unless they start with a slash. A body other than bytes or a string is sent as JSON."""
 
-    def __init__(self, address, token=None, timeout=TIMEOUT_SECONDS):
-        self.http, self.token = http.client.HTTPConnection(address, timeout=timeout), token
+    def __init__(self, address, token=None, timeout=TIMEOUT_SECONDS, tls_context=None):
+        self.token = token
+        if tls_context:
+            self.http = http.client.HTTPSConnection(address, timeout=timeout, context=tls_context)
+        else:
+            self.http = http.client.HTTPConnection(address, timeout=timeout)
 
     def __enter__(self):
         return self
