@@ -20,7 +20,7 @@ from harness.sites import consul
 HERE = pathlib.Path(__file__).resolve().parent
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
 WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab", "level-7-raft", "level-10-raft",
-         "level-11-raft")
+         "level-11-raft", "level-12-raft")
 
 
 def check(cluster, expected):
