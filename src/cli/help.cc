@@ -5,6 +5,7 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_join.h"
@@ -31,6 +32,21 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Data", " history undo snapshot import make-mirror "},
     {"Security", " auth user role tls "},
     {"Measure and test", " check bench sim "},
+};
+
+// The commands that a new user needs. --help-all lists all of them.
+constexpr std::pair<const char*, const char*> kCommonCommands[] = {
+    {"serve", "Run one node."},
+    {"put, get, del", "Write, read and delete keys."},
+    {"watch", "Print changes as they happen."},
+    {"lease", "Make keys expire unless they are renewed."},
+    {"locks", "Take locks with fencing tokens."},
+    {"status, doctor", "Show the members; find problems and their fixes."},
+    {"top", "Show which clients cause the load."},
+    {"history, undo", "Find a wrong change, and take it back."},
+    {"snapshot", "Back up and restore."},
+    {"member, space", "Manage members and independent keyspaces."},
+    {"tls, auth, user", "Secure the cluster."},
 };
 
 // Wraps `text` at kHelpWidth. The first line starts at `column`, and later lines are indented by `indent`.
@@ -124,8 +140,13 @@ class HelpFormatter final : public CLI::FormatterBase {
     const bool root = app->get_parent() == nullptr;
     std::string text =
         WrapText(WithProgramName(app->get_description()), 0, 0) + "Usage: " + CommandUsageLine(*app) + "\n";
+    if (root && mode == CLI::AppFormatMode::All) {
+      return text + "\nCommands:\n" + CommandGroupsText(*app) +
+             "\nDrop-in replacements: etcd, etcdctl, etcdutl, consul\n";
+    }
     if (root) {
-      text += "\nCommands:\n" + CommandGroupsText(*app);
+      text += "\nCommon commands:\n";
+      for (const auto& [names, purpose] : kCommonCommands) text += HelpRow(names, purpose);
     } else {
       for (const CLI::Option* argument : PositionalArguments(*app)) {
         if (!argument->get_description().empty())
@@ -145,6 +166,17 @@ class HelpFormatter final : public CLI::FormatterBase {
 
 std::shared_ptr<CLI::FormatterBase> MakeHelpFormatter() {
   return std::make_shared<HelpFormatter>();
+}
+
+void DescribeTopPage(CLI::App& root) {
+  root.set_help_all_flag("--help-all", "list all commands");
+  root.footer(
+      "Start here:\n"
+      "  quorate demo            See failover, fencing and transactions.\n"
+      "  quorate local           Run three nodes on this machine.\n"
+      "  quorate COMMAND --help  Explain a command.\n"
+      "  quorate --help-all      List all commands.\n"
+      "  quorate man | man -l -  Read about every command and flag.");
 }
 
 }  // namespace quorate::cli

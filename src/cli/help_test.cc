@@ -20,6 +20,7 @@ struct HelpTest : ::testing::Test {
     app.name("quorate");
     app.formatter(MakeHelpFormatter());
     AddCommands(app, &action, &tail);
+    DescribeTopPage(app);
   }
   static std::vector<std::string> Lines(const std::string& text) {
     std::vector<std::string> lines;
@@ -33,9 +34,19 @@ struct HelpTest : ::testing::Test {
   std::vector<std::string> tail;
 };
 
-TEST_F(HelpTest, TopLevelHelpFitsOneScreenAndListsEveryCommand) {
-  const std::string help = app.help();
-  EXPECT_LE(Lines(help).size(), 17u) << help << "with seven lines below it, a screen";
+TEST_F(HelpTest, TopPageFitsOneScreenAndIsTheOnlyOneThatSaysWhereToStart) {
+  EXPECT_LE(Lines(app.help()).size(), 23u);
+  for (const std::string& line : Lines(app.help())) EXPECT_LE(line.size(), 80u) << line;
+  for (std::vector<const CLI::App*> pending{&app}; !pending.empty();) {
+    const CLI::App* const command = pending.back();
+    pending.pop_back();
+    for (const CLI::App* inner : command->get_subcommands({})) pending.push_back(inner);
+    EXPECT_EQ(command->help().find("Start here") != std::string::npos, command == &app) << command->get_name();
+  }
+}
+
+TEST_F(HelpTest, HelpAllListsEveryCommand) {
+  const std::string help = app.help("", CLI::AppFormatMode::All);
   for (const std::string& line : Lines(help)) EXPECT_LE(line.size(), 80u) << line;
   std::string words = help;
   std::replace(words.begin(), words.end(), ',', ' ');

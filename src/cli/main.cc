@@ -37,6 +37,12 @@ std::string Meant(const CLI::App& app) {
   if (unknown.empty()) return {};
   const std::string word = unknown.front().substr(0, unknown.front().find('='));
   if (IsServeCommand(app) && word.starts_with("-")) return server::SuggestFlag(word, "--");
+  if (app.get_parent() == nullptr && word == "backup")
+    return "To back up the cluster, run `quorate snapshot save --to FOLDER`.";
+  if (app.get_parent() == nullptr && word == "restore") {
+    return "To restore a cluster from a backup, run `quorate snapshot restore FILE`.\n"
+           "For one space, run `quorate space restore`. For deleted keys, run `quorate undo`.";
+  }
   std::vector<std::string> known;
   if (!word.starts_with("-")) {
     known = CommandsOf(app);
@@ -83,17 +89,10 @@ int Main(int argc, char** argv) {
   app.require_subcommand(0, 1);
   app.failure_message(Explain);
   app.formatter(MakeHelpFormatter());
-  app.footer(
-      "Start here:\n"
-      "  quorate demo                 see failover, fencing and transactions at work\n"
-      "  quorate local                run a three-node cluster on this machine\n"
-      "  quorate serve                run one node on 127.0.0.1:2379, data in ./quorate.data\n"
-      "  quorate put greeting hello   then: quorate get greeting\n"
-      "Help: `quorate COMMAND --help`, or `quorate man | man -l -` for the manual.\n"
-      "Drop-in replacements: quorate etcd, quorate etcdctl, quorate etcdutl, quorate consul");
   Action action;
   std::vector<std::string> tail;  // a command to run: the words behind `--`
   AddCommands(app, &action, &tail);
+  DescribeTopPage(app);
   SetProgramName(path, CommandsOf(app));
   try {
     std::vector<std::string> words = ArrangeWords(app, {argv + 1, argv + argc}, &tail);

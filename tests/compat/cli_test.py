@@ -429,6 +429,7 @@ def shells_complete(target):
 
 def a_refused_word_is_told_with_its_command(target):
     for words, told in ((["put"], "quorate put: KEY is required"), (["member", "add"], "quorate member add: NAME is required"),
+                        (["backup"], "snapshot save --to"), (["restore", "a.snap"], "snapshot restore FILE"),
                         (["frob"], "not expected: frob"), (["get", "k", "--limitt", "3"], "not expected: --limitt")):
         done = subprocess.run([QUORATE, *words], capture_output=True, text=True)
         assert done.returncode == 2 and told in done.stderr and "--help` explains it" in done.stderr and not done.stdout, done
@@ -436,7 +437,7 @@ def a_refused_word_is_told_with_its_command(target):
 
 def the_manual_page_has_every_command(target):
     page = subprocess.run([QUORATE, "man"], capture_output=True, text=True).stdout
-    listed = subprocess.run([QUORATE, "--help"], capture_output=True, text=True).stdout.split("\nCommands:\n")[1].split("\n\n")[0]
+    listed = subprocess.run([QUORATE, "--help-all"], capture_output=True, text=True).stdout.split("\nCommands:\n")[1].split("\n\n")[0]
     commands = [name for line in listed.splitlines() for name in re.findall("[a-z-]+", line[26:])]
     assert len(commands) > 15, commands
     for command in commands:

@@ -153,7 +153,9 @@ int RunElect(const ElectArguments& arguments) {
 
 void AddLock(CLI::App& app, Action* action, const std::vector<std::string>* tail) {
   const auto arguments = std::make_shared<LockArguments>();
-  CLI::App* lock = app.add_subcommand("lock", "Hold a lock until Ctrl-C, or while a command runs.");
+  CLI::App* lock = app.add_subcommand("lock",
+                                      "Hold an advisory lock, as etcdctl does. It is not fenced: use `quorate locks "
+                                      "run`, unless you share the lock with etcd's clients.");
   lock->add_option("NAME", arguments->name, "lock name")->required();
   lock->add_option("--ttl", arguments->ttl_seconds, "seconds until an unresponsive holder loses the lock")
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{9'000'000'000}))

@@ -339,7 +339,8 @@ void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tai
   AddLockHolderCommands(commands, tail);
   AddLockOperatorCommands(commands);
   locks->footer(
-      "These locks are separate from the etcd locks of `quorate lock`.\n"
+      "Use these locks for new work. `quorate lock` is a separate mechanism without\n"
+      "fencing. Use it only to share a lock with etcdctl or etcd's libraries.\n"
       "Examples:\n"
       "  quorate locks guard billing billing/\n"
       "  quorate locks run billing -- sh -c 'quorate put billing/total 12 --fence \"$QUORATE_FENCING_TOKEN\"'");
