@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/str_join.h"
@@ -24,6 +25,7 @@ namespace {
 
 struct EndpointArguments : ConnectionArguments {
   bool cluster = false;
+  double wait_seconds = 0;
   std::int64_t revision = 0;
 };
 
@@ -100,10 +102,16 @@ int Health(const EndpointArguments& arguments) {
   Table table({"ENDPOINT", "HEALTH", "TOOK", "ERROR"});
   std::string etcd_json;
   const Format format = FormatOf(arguments);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::duration<double>(arguments.wait_seconds);
   const int exit =
       AskEach("endpoint health", arguments, [&](const client::Endpoint& endpoint, client::EtcdClient& client) {
-        const auto begun = std::chrono::steady_clock::now();
-        const Status health = CheckHealth(client);
+        auto begun = std::chrono::steady_clock::now();
+        Status health = CheckHealth(client);
+        while (!health.ok() && std::chrono::steady_clock::now() < deadline) {
+          std::this_thread::sleep_for(std::chrono::milliseconds(100));
+          begun = std::chrono::steady_clock::now();
+          health = CheckHealth(client);
+        }
         const std::string took = FormatLatency(std::chrono::steady_clock::now() - begun);
         if (format == Format::kLines || format == Format::kEtcdJson) {
           JsonObject line;
@@ -265,7 +273,10 @@ void AddEndpoint(CLI::App& app, Action* action) {
   const auto arguments = std::make_shared<EndpointArguments>();
   AddOne(*endpoint, action, "health", "Check that each endpoint serves a linearizable read and has no alarm.", Health,
          arguments)
-      ->footer("Exit status 1 when an endpoint is not healthy.");
+      ->footer("Exit status 1 when an endpoint is not healthy.")
+      ->add_option("--wait", arguments->wait_seconds, "keep trying for this long, for example while a node starts")
+      ->check(CLI::Range(0.0, 86400.0))
+      ->excludes("--cluster");  // The member list has no address for a node that has yet to start.
   AddOne(*endpoint, action, "status", "Show each endpoint's version, leader, term, revision and size.", ShowStatus,
          arguments)
       ->footer(
