@@ -92,6 +92,12 @@ void AddAuth(CLI::App& app, Action* action) {
   Add(auth, "enable", "Enable authentication. The user root must exist.", action, Enable);
   Add(auth, "disable", "Disable authentication, giving every client full access.", action, Disable);
   Add(auth, "status", "Show whether authentication is enabled, and the auth revision.", action, ShowStatus);
+  Add(auth, "console", "Print the web console's address, and create a login for it.", action, RunAuthConsole);
+  auth->get_subcommand("console")->footer(
+      "Run this as root of the space. It gives the user console-admin the role root and\n"
+      "a new password. With --require-auth, it also enables users. In a space that is\n"
+      "open to anyone, it changes nothing.\n"
+      "To revoke the login, run: quorate user delete console-admin");
 }
 
 }  // namespace quorate::cli

@@ -12,6 +12,9 @@ namespace quorate::cli {
 // As etcdctl: a root without its role is given it. Who enabled auth before has no say here: the server judges.
 Status EnableAuth(client::EtcdClient& client);
 
+// Prints the console's URL and, if the space needs one, a new login. Returns the exit status.
+int RunAuthConsole(const ConnectionArguments& arguments);
+
 // Asks, and shows the answer as etcdctl does when --write-out wants the whole message, or hands it to `print`; says on
 // standard error what went wrong. `command` is what was typed.
 template <class Answer, class Print>
