@@ -8,11 +8,13 @@ The cases share one cluster and one browser. The space `shop` has its only repli
 import concurrent.futures
 import contextlib
 import json
+import subprocess
 import urllib.parse
 import urllib.request
 
 from console_page import ConsolePage, require_chromium
-from harness.cluster import CommandFailed, free_ports, run, wait_for
+from harness.cluster import QUORATE, CommandFailed, free_ports, run, wait_for
+from harness.degraded import http
 from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import wire as zk
 
@@ -58,6 +60,53 @@ def keys_form_a_tree_with_paging_search_and_live_updates():
     page.press("Enter")
     page.lists("Keys", ["z/needle"])
     assert page.run("location.hash") == "#/data?space=shop&ledger=shown&folder=tree/&search=eed"
+
+
+def listings_show_counts_and_sizes_in_each_model():
+    with zookeeper() as session:
+        session.all_ok([zk.create("/sizes"), zk.create("/sizes/f")])
+        for name, value in (("f/1", "ab"), ("f/2", "abc"), ("k", "x" * 2048)):
+            cluster.put("shop", f"sizes/{name}", value)
+            consul("PUT", f"kv/sizes/{name}", value)
+            session.ok(zk.create(f"/sizes/{name}", value.encode()))
+    for model, folder in (("zookeeper", ["2 children", "0 B"]), ("consul", ["2 keys", "5 B"]), ("", ["2 keys", ""])):
+        page.open(f"#/data?space=shop&model={model}&folder=sizes/")
+        wait_for(f"the sizes of {model}", lambda: page.rows("Keys") == [["f/", *folder], ["k", "", "2.0 KiB"]])
+    cluster.put("shop", "sizes/k", "x")
+    wait_for("the new size", lambda: page.rows("Keys")[1][2] == "1 B")
+
+
+def consul_listing_continues_after_a_folder_at_the_end_of_a_page():
+    names = [f"k{number:02}" for number in range(99)]
+    for name in (*names, "m/1", "m/2", "z"):
+        consul("PUT", f"kv/paged/{name}")
+    page.open("#/data?space=shop&model=consul&folder=paged/")
+    page.lists("Keys", [*names, "m/"])
+    page.activate("Next page")
+    page.lists("Keys", ["z"])
+
+
+def a_key_far_down_the_list_opens_in_sight():
+    put_all([f"long/k{number:03}" for number in range(100)])
+    page.open("#/data?space=shop&folder=long/")
+    for width, name in ((360, "k050"), (1280, "k090")):
+        page.call("Emulation.setDeviceMetricsOverride", width=width, height=860, deviceScaleFactor=1, mobile=False)
+        page.activate(name)
+        page.shows(name, "#entry h2")
+        assert 0 <= page.run("document.getElementById('value').getBoundingClientRect().top") < 800, width
+    assert page.run("scrollY") > 860, "on a wide screen, the list keeps its position"
+
+
+def a_search_says_that_nothing_matches_only_if_it_has_seen_all_names():
+    put_all([f"hay/{number}" for number in range(50_001)] + ["hay/needle"])
+    page.open("#/data?space=shop&folder=hay/&search=needle")
+    page.shows("There are more on the next page")
+    assert "No name matches" not in page.text()
+    page.activate("Next page")
+    page.lists("Keys", ["needle"])
+    cluster.call("kv/deleterange", {"key": b64("hay/"), "range_end": b64("hay0")}, "shop")
+    page.activate("First page")
+    page.shows("No name matches.")
 
 
 def check_create_edit_and_delete(model, key, read, write):
@@ -205,9 +254,11 @@ def consuls_ui_leads_to_services_with_their_checks():
             "Node": f"host{number}", "Address": f"10.0.0.{number}", "Service": {"ID": f"web{number}", "Service": "web", "Port": 80, "Tags": ["v2"]},
             "Check": {"Name": "http", "ServiceID": f"web{number}", "Status": status, "Output": f"{status}: {MARKUP}"}})
     consul("PUT", "catalog/register", {"Node": "dead", "Address": "10.0.0.9", "Service": {"Service": "db"}, "Check": {"Name": "alive"}})
+    consul("PUT", "catalog/register", {"Node": "well", "Address": "10.0.0.8", "Service": {"Service": "api"}})
     with ConsolePage(f"http://127.0.0.1:{CONSUL_PORT}/ui/") as bound:
-        wait_for("the service on the failing node", lambda: ["db", "1 not passing", ""] in bound.rows("Services"))
-        wait_for("the service", lambda: ["web", "1 not passing", "v2"] in bound.rows("Services"))
+        critical = [["db", "critical", "0 of 1", ""], ["web", "critical", "1 of 2", "v2"]]
+        wait_for("the critical services first", lambda: bound.rows("Services")[:3] == [*critical, ["api", "passing", "1 of 1", ""]])
+        bound.check_view("service-list")
         assert bound.run("location.port") == str(OWN_PORT) and "Spaces" not in bound.text("nav")
         bound.activate("web")
         bound.lists("Instances", ["web1", "web0"])
@@ -216,11 +267,19 @@ def consuls_ui_leads_to_services_with_their_checks():
         bound.check_view("services")
         bound.activate("host0")
         bound.lists("Instances", ["web0"])
+        bound.check_view("node")
         bound.activate("Nodes")
         wait_for("the node", lambda: ["host1", "1 not passing", "10.0.0.1"] in bound.rows("Nodes"))
+        bound.check_view("node-list")
         bound.activate("Overview")
         bound.shows("The space shop")
         assert not bound.rows("Members") and bound.errors == [], bound.errors
+
+
+def the_root_of_each_port_leads_a_browser_to_the_console_and_no_other_client():
+    for address in (cluster.members[0].etcd, f"127.0.0.1:{OWN_PORT}", f"127.0.0.1:{CONSUL_PORT}"):
+        assert "<title>Quorate" in http(f"http://{address}/", headers={"Accept": "text/html,*/*"})[1], address
+        assert "<title>" not in http(f"http://{address}/")[1], address
 
 
 def acquire(name, lease):
@@ -318,6 +377,54 @@ def with_users_the_console_asks_for_a_login():
     assert page.text("#login") == "Logged in as root" and page.run("document.cookie + localStorage.length + sessionStorage.length") == "00"
 
 
+def a_view_links_to_the_other_members_when_its_member_is_down():
+    page.open("#/locks")
+    cluster.members[0].kill()
+    page.shows("This member does not answer", "#outage")
+    page.check_view("outage")
+    assert page.run("Array.from(document.querySelectorAll('#outage a'), link => link.href)") == [f"http://{cluster.members[1].etcd}/console/#/locks"]
+
+
+def after_the_secure_setup_one_command_gets_a_browser_in():
+    assert "needs no login" in cluster.quorate("auth", "console").stdout and not cluster.call("auth/status").get("enabled")
+    with SpacesCluster(2, start=False) as secure:
+        tls = secure.directory / "tls"
+        subprocess.run([QUORATE, "tls", "init", "n1=127.0.0.1,127.0.0.2", "--dir", tls], check=True, capture_output=True)
+        secure.flags = ("--tls-dir", tls / "members/n1", "--bcrypt-cost", "4")
+        secure.members[0].start("--require-auth")
+        secure.members[1].start()
+
+        def as_root(*words):
+            return secure.quorate(*words, "--cacert", tls / "ca.crt", "--cert", tls / "clients/root.crt", "--key", tls / "clients/root.key").stdout
+        wait_for("both addresses", lambda: secure.members[1].etcd in as_root("member", "list"))
+        try:
+            raise AssertionError(as_root("auth", "console"))
+        except CommandFailed as refusal:
+            assert "n2 is unreachable, or lacks --require-auth" in str(refusal), refusal
+        secure.members[1].kill()
+        secure.members[1].start("--require-auth")
+        as_root("endpoint", "health", "--wait", "2m")
+        wait_for("a space", lambda: as_root("space", "create", "tenant"))
+        assert secure.quorate("auth", "console", "--cacert", tls / "ca.crt", check=False).returncode == 1
+        with ConsolePage("about:blank") as browser:
+            browser.call("Security.setIgnoreCertificateErrors", ignore=True)
+            for space in ("default", "tenant"):
+                as_root("put", f"of-{space}", "x", "--space", space)
+                old = json.loads(as_root("auth", "console", "--json", "--space", space))
+                new = json.loads(as_root("auth", "console", "--json", "--space", space, "--user", "{user}:{password}".format(**old)))
+                browser.call("Page.navigate", url=new["url"])
+                wait_for("the space", lambda: browser.run("document.getElementById('space')?.value") == space)
+                browser.activate("Data")
+                browser.shows("Log in to see this")
+                browser.activate("Log in")
+                browser.fill(user=old["user"], password=old["password"])
+                browser.press("Enter")
+                browser.shows("authentication failed", "dialog [role=alert]")
+                browser.fill(password=new["password"])
+                browser.press("Enter")
+                browser.lists("Keys", [f"of-{space}"])
+
+
 def no_script_has_failed():
     assert page.script_errors() == [], page.script_errors()
 
@@ -335,4 +442,9 @@ if __name__ == "__main__":
                  deleted_key_shows_who_deleted_it_and_its_last_value,
                  consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
                  spaces_show_replicas_zones_quotas_and_moves,
-                 clients_show_the_prefixes_in_use_as_text, with_users_the_console_asks_for_a_login, no_script_has_failed])
+                 clients_show_the_prefixes_in_use_as_text, listings_show_counts_and_sizes_in_each_model,
+                 consul_listing_continues_after_a_folder_at_the_end_of_a_page, a_key_far_down_the_list_opens_in_sight,
+                 a_search_says_that_nothing_matches_only_if_it_has_seen_all_names,
+                 the_root_of_each_port_leads_a_browser_to_the_console_and_no_other_client, with_users_the_console_asks_for_a_login,
+                 after_the_secure_setup_one_command_gets_a_browser_in, a_view_links_to_the_other_members_when_its_member_is_down,
+                 no_script_has_failed])

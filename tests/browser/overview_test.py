@@ -82,6 +82,7 @@ def the_overview_shows_members_traffic_and_failures():
             page.check_view("no-quorum")
             leader.kill()
             page.shows("does not answer", "#state")
+            assert page.run("document.querySelectorAll('#outage a').length") == 2
             assert len(page.rows("Members")) == 3, "the last report stays on the page"
 
 

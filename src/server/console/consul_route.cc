@@ -17,7 +17,8 @@ constexpr std::size_t kConsulResponseBytesMax = 32 << 20;
 constexpr std::array<std::string_view, 4> kReadablePaths = {"/v1/kv/", "/v1/catalog/", "/v1/health/",
                                                             "/v1/session/list"};
 // A list of the allowed parameters excludes blocking queries, recursive deletes and tokens in the URL.
-constexpr std::array<std::string_view, 5> kAllowedParameters = {"keys", "limit", "after", "cas", "flags"};
+constexpr std::array<std::string_view, 7> kAllowedParameters = {"keys",  "separator", "sizes", "limit",
+                                                                "after", "cas",       "flags"};
 
 bool IsAllowed(const net::HttpRequest& request) {
   const std::string_view target = request.target;

@@ -139,7 +139,10 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
     out.Object().Array("znodes");
     std::optional<std::string> path = Next(tree, after_.empty() ? path_ : after_);
     for (std::size_t count = 0, bytes = 0; path && count < limit_ && bytes < kPagePathBytesMax; ++count) {
-      out.Object().Text("path", *path).Number("children", tree.ChildrenOf(*path).size()).End();
+      out.Object().Text("path", *path).Number("children", tree.ChildrenOf(*path).size());
+      const std::optional<coord::Znode> node = tree.Find(*path);
+      if (node && Allows(tree, node, AclEntry::kRead)) out.Number("bytes", node->data.size());
+      out.End();
       bytes += path->size();
       path = Next(tree, *path);
     }

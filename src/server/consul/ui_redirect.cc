@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "net/http/browser_request.h"
 #include "net/http/host_header.h"
 #include "node/config/admin_access.h"
 #include "node/config/reserved_ports.h"
@@ -44,7 +45,9 @@ net::HttpFilter UiRedirectFilter(const ServeConfig& config, std::string space,
                                  std::function<std::vector<coord::SpacePort>()> space_ports) {
   return [&config, space = std::move(space), space_ports = std::move(space_ports)](const net::HttpRequest& request,
                                                                                    bool) -> net::HttpFilterResult {
-    if (request.method != "GET" || (request.target != "/ui" && !request.target.starts_with("/ui/"))) return {};
+    const bool wants_ui =
+        request.target == "/ui" || request.target.starts_with("/ui/") || net::IsBrowserAtRoot(request);
+    if (request.method != "GET" || !wants_ui) return {};
     std::optional<ClientAddress> address =
         ConsoleAddress(config, space, space_ports ? space_ports() : std::vector<coord::SpacePort>());
     if (!address) {

@@ -6,6 +6,7 @@
 #include "coord/auth/certificate_scope.h"
 #include "frontend/etcd/gateway.h"
 #include "frontend/etcd/http/gateway_call.h"
+#include "net/http/browser_request.h"
 #include "net/http/host_header.h"
 #include "node/config/admin_access.h"
 #include "server/console/browser_policy.h"
@@ -57,6 +58,8 @@ net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
         if (!encrypted && !http.hosts.empty() &&
             !http.hosts.contains(net::HostWithoutPort(HeaderOrEmpty(request, "host")))) {
           result.refusal = PlainText(421, "the Host header was unrecognized: add it to --host-whitelist, or use TLS\n");
+        } else if (!has_status_page && !gateway_refusal && net::IsBrowserAtRoot(request)) {
+          result.refusal = net::HttpResponse{.status = 307, .headers = {{"Location", "/console/"}}};
         } else if (for_console) {
           result.refusal = gateway_refusal ? gateway_refusal : browser_policy.Check(request, encrypted);
         } else if (gateway_refusal && frontend::etcd::Gateway::IsPath(request.target)) {

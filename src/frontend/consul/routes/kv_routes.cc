@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/hex.h"
+#include "coord/backend.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
 
@@ -25,9 +26,15 @@ Status CheckExclusiveFlags(const Request& request, std::initializer_list<const c
   return BadRequest("Conflicting flags: " + conflicting);
 }
 
+struct PageItem {
+  std::string_view name;  // A key, cut after the separator.
+  const Entry* entry = nullptr;
+  std::uint64_t keys = 0, value_bytes = 0;  // Of all readable keys that have this name.
+};
+
 struct Page {
-  std::vector<std::pair<std::string_view, const Entry*>> items;  // Each name is a key, cut after the separator.
-  std::string_view last;                                         // The last key covered, or empty on the final page.
+  std::vector<PageItem> items;
+  std::string_view last;  // The last key covered, or empty on the final page.
 };
 
 Page PageOf(const Call& call, const std::string& from, std::string_view separator, std::uint64_t limit) {
@@ -38,10 +45,12 @@ Page PageOf(const Call& call, const std::string& from, std::string_view separato
     std::string_view name = entry.key;
     const std::size_t cut = separator.empty() ? name.npos : FindSubstring(name, separator, prefix.size());
     if (cut != name.npos) name = name.substr(0, cut + separator.size());
-    if (page.items.empty() || page.items.back().first != name) {
+    if (page.items.empty() || page.items.back().name != name) {
       if (limit != 0 && page.items.size() == limit) return page;
-      page.items.emplace_back(name, &entry);
+      page.items.push_back({name, &entry});
     }
+    ++page.items.back().keys;
+    page.items.back().value_bytes += entry.value.size();
     page.last = entry.key;
   }
   page.last = {};
@@ -55,6 +64,7 @@ Status ListKeys(Call& call) {
   std::uint64_t limit = 0;
   RETURN_IF_ERROR(ParseNumberParameter(request, "limit", &limit));
   const bool keys_only = request.Has("keys");
+  const bool with_sizes = keys_only && request.Has("sizes");
   const std::string from = request.Has("after") ? request["after"] + '\0' : "";
   Page page;
   Index index = 0;
@@ -68,11 +78,13 @@ Status ListKeys(Call& call) {
   if (limit != 0) call.AddHeader("X-Quorate-Space-Id", Hex(call.api.group().backend.cluster().cluster.value));
   if (page.items.empty() && !(keys_only && request.name.empty())) return call.Send(404);
   if (!page.last.empty()) call.AddHeader("X-Quorate-After", EscapeUrl(page.last));
-  return call.RenderArray(std::move(page.items), [keys_only](Output& out, const auto& item) {
-    if (keys_only) {
-      out.Text({}, item.first);
+  return call.RenderArray(std::move(page.items), [keys_only, with_sizes](Output& out, const PageItem& item) {
+    if (with_sizes) {
+      out.Object().Text("Key", item.name).Number("Count", item.keys).Number("Bytes", item.value_bytes).End();
+    } else if (keys_only) {
+      out.Text({}, item.name);
     } else {
-      WriteJson(out, *item.second);
+      WriteJson(out, *item.entry);
     }
   });
 }

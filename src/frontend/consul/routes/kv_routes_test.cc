@@ -61,6 +61,17 @@ TEST_F(ConsulKvRoutesTest, PageHasItsOwnIndexAndNamesItsLastKeyUnlessItIsFinal) 
   EXPECT_EQ(page("limit=2&separator=/"), (Strings{R"(["a","b/"])", "b/2/y", "14"}));
 }
 
+TEST_F(ConsulKvRoutesTest, SizesCoverOnlyTheKeysThatTheTokenMayRead) {
+  for (const char* line : {"PUT kv/s/f/1", "PUT kv/s/f/2", "PUT kv/s/f/hidden", "PUT kv/s/k"})
+    ExpectResponses(server, {{line, "abc", "200 true"}});
+  const std::string token =
+      AddTokenWithRules(server, "t", R"(key_prefix "s" { policy = "read" } key "s/f/hidden" { policy = "deny" })");
+  ExpectResponses(server,
+                  {{"GET kv/s/?keys&separator=/&sizes", "",
+                    R"(200 [{"Key":"s/f/","Count":2,"Bytes":6},{"Key":"s/k","Count":1,"Bytes":3}])"}},
+                  token);
+}
+
 TEST_F(ConsulKvRoutesTest, EmptyListIsNotFoundExceptForTheKeyNamesOfTheRoot) {
   ExpectResponses(server, {{"DELETE kv/?recurse", "", "200 true"},
                            {"GET kv/?keys", "", "200 []"},

@@ -5,8 +5,8 @@
 const TIMEOUT_MS = 15_000;
 const UNIMPLEMENTED = 12, UNAUTHENTICATED = 16;  // gRPC's status codes.
 
-/** What this port offers. `problem` says why it serves no data, and is empty if it does. */
-export const port = {isAdmin: location.pathname === "/", boundSpace: "", problem: ""};
+/** What this port offers. `problem` says why it serves no data, and is empty if it does. `isDown` reflects the last request. */
+export const port = {isAdmin: location.pathname === "/", boundSpace: "", problem: "", isDown: false};
 
 /** @type {Map<string, Credentials>} */
 const credentialsBySpace = new Map();
@@ -34,8 +34,10 @@ export class ApiError extends Error {
 /** @param {string} path @param {RequestInit} options @returns {Promise<any>} */
 export async function fetchJson(path, options = {}) {
   const response = await fetch(path, {...options, signal: AbortSignal.timeout(TIMEOUT_MS)}).catch(cause => {
+    port.isDown = true;
     throw new Error("The request to this member failed or timed out", {cause});
   });
+  port.isDown = false;
   const text = await response.text();
   if (response.ok) return JSON.parse(text);
   const error = text.startsWith("{") ? JSON.parse(text) : {message: text.trim()};

@@ -1,6 +1,6 @@
 // Shows who changed a key, as in `quorate history`. The key may have been deleted.
 import {credentials, gateway} from "./api.js";
-import {h, messageOf, note, styled, table} from "./dom.js";
+import {h, messageOf, note, table} from "./dom.js";
 import {count, time} from "./format.js";
 
 /** @typedef {import("./route.js").Route} Route */
@@ -42,7 +42,7 @@ async function load(route) {
 
 /** @param {any} change */
 const changeRow = ({time_ms, revision, caller, address, operation, key = "", end, count: keys, detail}) => [
-  time(time_ms), revision, styled("mono", caller ?? "-"), address ?? "-",
+  time(time_ms), revision, caller ?? "-", address ?? "-",
   [operation, end && `of ${count(keys)} keys from ${key}`, detail && `(${detail})`].filter(Boolean).join(" ")];
 
 /** @param {Route} route @param {string} version That of the key, or empty if the key does not exist. */

@@ -2,7 +2,7 @@
 import {label} from "./bytes.js";
 import {button, h, loadSection, note, styled, table} from "./dom.js";
 import {entryPane, openCreateDialog} from "./entry.js";
-import {count} from "./format.js";
+import {count, size} from "./format.js";
 import {consulStore, etcdStore, znodeStore} from "./stores.js";
 
 /** @typedef {import("./route.js").Route} Route */
@@ -60,7 +60,10 @@ async function loadPage(route, store, folder) {
   const id = route.with({key: "", revision: "", changes: ""}).url, stamp = await store.stamp?.(folder), start = performance.now();
   if (last?.id === id && (start < last.reuseUntil || (stamp && stamp === last.stamp))) return last.page;
   const text = route.get("search"), after = route.get("after");
-  const page = text ? search(store, folder, after, text) : store.list(folder, after).then(found => ({...found, searched: 0}));
+  const page = (text ? search(store, folder, after, text) : store.list(folder, after)).then(async found => {
+    await store.measure?.(found.items);
+    return {searched: 0, ...found};
+  });
   const loading = last = {id, stamp, page, reuseUntil: Infinity};
   try {
     return await page;
@@ -75,14 +78,18 @@ async function loadPage(route, store, folder) {
 /** @param {Route} route @param {Store} store @param {string} folder */
 async function listing(route, store, folder) {
   const text = route.get("search"), page = await loadPage(route, store, folder);
-  const start = folder.lastIndexOf("/") + 1;
+  const start = folder.lastIndexOf("/") + 1, [one, many] = store.root ? ["child", "children"] : ["key", "keys"];
   const rows = page.items.map(item => {
     const target = route.with({key: item.key, revision: "", ...item.folder ? {folder: item.folder, after: ""} : {}});
     const path = item.folder ?? item.key ?? "";
-    return [styled("mono", target.link(label(path.slice(start) || path), item.key === route.get("key")))];
+    return [styled("mono", target.link(label(path.slice(start) || path), item.key === route.get("key"))),
+      item.folder && item.count !== undefined && `${count(item.count)} ${item.count === 1 ? one : many}`,
+      item.bytes !== undefined && size(item.bytes)];
   });
+  const isWhole = page.next === null && !route.get("after");
+  const noMatch = isWhole ? "No name matches." : "There is no match on this page.";
   return [
-    table("Keys", ["name"], rows, text ? "No name matches." : "This folder is empty."),
+    table("Keys", ["name", "contains", "size"], rows, text ? noMatch : "This folder is empty."),
     text && note(`Searched ${count(page.searched)} names${page.next === null ? "." : ". There are more on the next page."}`),
     route.pager(page.next),
   ];
@@ -94,6 +101,7 @@ export async function dataView(route) {
   // A folder of znodes is a whole path. In the other models, it may be any prefix.
   const folder = store.root ? `/${route.get("folder")}/`.replace(/\/+/g, "/") : route.get("folder");
   const [keys, entry] = await Promise.all([loadSection("Keys", () => listing(route, store, folder)), entryPane(route, store)]);
+  entry.id = "entry";
   // The controls stay if the listing fails, because a user may be allowed to read only another folder.
   keys.firstElementChild?.after(
     route.form("Show", {folder: store.root ? "Folder" : "Folder or prefix", search: "Search names below it"}),

@@ -7,7 +7,7 @@ import {note} from "./dom.js";
 export function openLogin(space) {
   const content = [
     note("Root of the space sees all of its data. Anyone else sees what each protocol's credentials allow. " +
-      "Fill in what you have, or nothing to log out."),
+      "Fill in what you have, or nothing to log out. If you have only root's certificate, run: quorate auth console"),
     field("User", input("user", {autocomplete: "username"})),
     field("Password", input("password", {type: "password", autocomplete: "current-password"})),
     field("Consul ACL token", input("consulToken", {type: "password"})),

@@ -7,6 +7,7 @@ import {dataView} from "./data.js";
 import {byId, h, messageOf, note, patch, section} from "./dom.js";
 import {locksView} from "./locks.js";
 import {loginLabel, openLogin} from "./login.js";
+import {loadMembers, outageNotice} from "./members.js";
 import {overview} from "./overview.js";
 import {Route} from "./route.js";
 import {servicesView} from "./services.js";
@@ -26,6 +27,7 @@ const IDLE_FACTOR = 4;
 
 const spaceInput = /** @type {HTMLInputElement} */ (byId("space"));
 let paused = false, lastRefresh = 0, timer = 0, shownView = "";
+let shownRoute = new Route("", {});
 
 /** @param {Route} route */
 function updateHeader(route) {
@@ -51,6 +53,14 @@ async function render(route) {
   return view.render(route).catch(error => [section(view.title, h("p", {class: "warning"}, messageOf(error)))]);
 }
 
+/** Scrolls to what a navigation has changed: a new listing, or the entry, which a phone shows below it. @param {Route} route */
+function reveal(route) {
+  const changed = (/** @type {string} */ name) => route.get(name) !== shownRoute.get(name);
+  if (route.view === shownRoute.view && (changed("folder") || changed("after"))) scrollTo(0, 0);
+  else if (route.get("key") && changed("key")) document.getElementById("entry")?.scrollIntoView({block: "nearest"});
+  shownRoute = route;
+}
+
 async function refresh() {
   const number = ++lastRefresh, route = Route.current(), start = performance.now();
   clearTimeout(timer);
@@ -61,6 +71,9 @@ async function refresh() {
   const content = await render(route);
   if (number !== lastRefresh) return;
   patch(byId("view"), content);
+  patch(byId("outage"), outageNotice());
+  reveal(route);
+  loadMembers(route.space);
   byId("view").ariaBusy = "false";
   const waitMs = Math.max(VIEWS.get(route.view)?.intervalMs ?? 60_000, IDLE_FACTOR * (performance.now() - start));
   timer = setTimeout(refreshIfWatched, waitMs);

@@ -2,6 +2,7 @@
 import {ApiError, consoleRoute, fetchJson, gateway, nameOf, port} from "./api.js";
 import {h, loadSection, messageOf, note, section, styled, table} from "./dom.js";
 import {count, duration, hexId, size} from "./format.js";
+import {rememberMembers} from "./members.js";
 import {plot} from "./plot.js";
 
 /** @type {{content: Node[], time: Date} | undefined} What the member last reported, apart from the verdict. */
@@ -128,6 +129,7 @@ export async function overview({space}) {
   if (port.boundSpace) return spaceOverview(space);
   try {
     const {status, vitals} = await fetchStatus(space);
+    rememberMembers(vitals[0].seats.map((/** @type {any} */ {id, name, client_url}) => ({id, name, urls: [client_url]})), vitals[0].id);
     const content = [members(vitals, status.health.findings), plots(status.seconds), thisMember(status)];
     if (space && !port.problem) content.splice(1, 0, await contents(space));
     if (status.transactions) content.push(databases(status.transactions));

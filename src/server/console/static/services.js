@@ -7,12 +7,17 @@ import {count} from "./format.js";
 /** @typedef {import("./route.js").Route} Route */
 /** @typedef {{Node: string, Name: string, Status: string, Output: string, ServiceName: string, ServiceID: string}} Check */
 
-const FAILING_NODES_MAX = 50;  // The list of services needs one request for each.
+const FAILING_NODES_MAX = 50;  // Sorting the services needs one request for each.
 
 /** @param {Route} route @param {"service" | "node"} kind @param {string} name */
 const link = (route, kind, name) => route.to("services", {[kind]: fromText(name)}).link(name);
 /** @param {Check[]} checks */
 const worst = checks => ["critical", "warning"].find(status => checks.some(check => check.Status === status)) ?? "passing";
+/** Sorts by health, and keeps the order otherwise. @template T @param {T[]} items @param {(item: T) => Check[]} checksOf */
+function criticalFirst(items, checksOf) {
+  const statuses = items.map(item => worst(checksOf(item)));
+  return ["critical", "warning", "passing"].flatMap(status => items.filter((_, at) => statuses[at] === status));
+}
 /** @param {Check[]} checks */
 const health = checks => styled(worst(checks), worst(checks));
 /** @param {{Address: string, Port: number}} service @param {string} nodeAddress */
@@ -36,21 +41,29 @@ async function serviceList(route) {
     const found = await consul(route.space, `catalog/node/${escapeUrl(fromText(node))}`);
     return /** @type {const} */ ([node, Object.values(found?.Services ?? {}).map(service => service.Service)]);
   })));
-  const [names, pager] = route.page(Object.keys(services), name => name);
-  const rows = names.map(name => {
-    const own = failing.filter(check => check.ServiceID ? check.ServiceName === name : servicesOnNode.get(check.Node)?.includes(name));
-    const unknown = own.length === 0 && failingNodes.length > FAILING_NODES_MAX;
-    return [link(route, "service", name), unknown ? styled("warning", "many nodes fail: open the service") : summary(own), services[name].join(", ")];
-  });
+  const failingOf = (/** @type {string} */ name) =>
+    failing.filter(check => check.ServiceID ? check.ServiceName === name : servicesOnNode.get(check.Node)?.includes(name));
+  const [names, pager] = route.page(criticalFirst(Object.keys(services), failingOf), name => name);
+  const shown = await Promise.all(names.map(async name => {
+    /** @type {{Checks: Check[]}[] | null} A name that has no URL, or too many instances, must not spoil the list. */
+    const instances = await consul(route.space, `health/service/${escapeUrl(fromText(name))}`).catch(() => null);
+    return {name, instances, checks: instances?.flatMap(one => one.Checks) ?? failingOf(name)};
+  }));
+  const rows = criticalFirst(shown, service => service.checks).map(({name, instances, checks}) => [
+    link(route, "service", name), health(checks),
+    instances ? `${count(instances.filter(one => worst(one.Checks) === "passing").length)} of ${count(instances.length)}` : "not known",
+    services[name].join(", ")]);
   return section("Services", route.form("Search", {search: "Name"}),
-    table("Services", ["service", "checks", "tags"], rows, "No service is visible."), pager);
+    table("Services", ["service", "worst check", "healthy", "tags"], rows, "No service is visible."),
+    failingNodes.length > FAILING_NODES_MAX && note("Many nodes fail, so other pages may have critical services too."), pager);
 }
 
 /** @param {Route} route */
 async function nodeList(route) {
   const [all, failing] = await Promise.all([consul(route.space, "catalog/nodes"), failingChecks(route)]);
-  const [nodes, pager] = route.page(/** @type {any[]} */ (all), node => node.Node);
-  const rows = nodes.map(node => [link(route, "node", node.Node), summary(failing.filter(check => check.Node === node.Node)), node.Address]);
+  const failingOf = (/** @type {any} */ node) => failing.filter(check => check.Node === node.Node);
+  const [nodes, pager] = route.page(criticalFirst(all, failingOf), node => node.Node);
+  const rows = nodes.map(node => [link(route, "node", node.Node), summary(failingOf(node)), node.Address]);
   return section("Nodes", route.form("Search", {search: "Name"}),
     table("Nodes", ["node", "checks", "address"], rows, "No node is visible."), pager);
 }
@@ -59,8 +72,7 @@ async function nodeList(route) {
 async function servicePage(route) {
   /** @type {any[]} */
   const all = await consul(route.space, `health/service/${escapeUrl(route.get("service"))}`);
-  const failingFirst = all.sort((a, b) => Number(worst(a.Checks) === "passing") - Number(worst(b.Checks) === "passing"));
-  const [instances, pager] = route.page(failingFirst, one => `${one.Service.ID} ${one.Node.Node}`);
+  const [instances, pager] = route.page(criticalFirst(all, one => one.Checks), one => `${one.Service.ID} ${one.Node.Node}`);
   const rows = instances.map(({Node, Service, Checks}) => [Service.ID, health(Checks), link(route, "node", Node.Node),
     address(Service, Node.Address), (Service.Tags ?? []).join(", "), checkList(Checks)]);
   return section(`Service ${route.text("service")}`, note(`Instances: ${count(all.length)}`), route.form("Search", {search: "Instance or node"}),

@@ -49,10 +49,10 @@ export async function spacesView(route) {
     space.settings.name, nodesWith(space, "leader", "follower", "leaving"), nodesWith(space, "arriving") || "none at the moment"]);
   return [
     section("Spaces", note(`Spaces: ${count(all.length)}. Those with a problem come first.`), route.form("Search", {search: "Name"}),
-      table("Spaces", ["space", "state", "requests per second", "size", "leader", "replicas (zone)", "protocol"],
+      table("Spaces", ["space", "state", "requests/s", "size", "leader", "replicas (zone)", "protocol"],
         shown.map(space => spaceRow(route, space, zones))), pager),
     section("Moves in progress", table("Moves", ["space", "now on", "arriving on"], moves.slice(0, MOVES_SHOWN))),
-    section("Nodes", note("These figures leave out the space default, which is on every node."), table("Nodes", ["node", "zone", "role", "state", "replicas", "leaders", "size", "requests per second"], nodes.map(node => [
+    section("Nodes", note("These figures leave out the space default, which is on every node."), table("Nodes", ["node", "zone", "role", "state", "replicas", "leaders", "size", "requests/s"], nodes.map(node => [
       node.name, node.zone, node.role, styled(node.state === "up" ? undefined : "warning", node.state),
       count(node.copies), count(node.leaders), size(node.size_bytes), count(node.load)]))),
   ];

@@ -13,13 +13,20 @@ import {hexId, time} from "./format.js";
  * @property {string} [flags] Consul's flags, which a write must repeat.
  * @property {string} [earlier] The revision at which to read the previous version, if there is one.
  *
- * @typedef {{key?: string, folder?: string}} Item A znode can be both.
+ * @typedef {object} Item A key or a folder. A znode can be both.
+ * @property {string} [key]
+ * @property {string} [folder]
+ * @property {number} [count] The keys below the folder, or the znode's children.
+ * @property {number} [bytes] The size of the value, or of all values in a folder of Consul's keys.
+ * @property {string} [id] Identifies an etcd key's value among all spaces and revisions.
+ *
  * @typedef {{items: Item[], next: string | null}} Page `next` is the position after which the next page starts.
  *
  * @typedef {object} Store
  * @property {string} root The folder that contains everything.
  * @property {(folder: string, after: string) => Promise<Page>} list Lists the items directly in `folder`.
  * @property {(folder: string, after: string) => Promise<Page>} scan Lists the keys anywhere below `folder`.
+ * @property {(items: Item[]) => Promise<void>} [measure] Adds the counts and sizes that the listing lacks.
  * @property {(folder: string) => Promise<string>} [stamp] Returns a text that differs after any change.
  * @property {(key: string, revision?: string) => Promise<Entry | null>} get
  * @property {(key: string, value: string) => Promise<void>} create
@@ -28,6 +35,7 @@ import {hexId, time} from "./format.js";
  */
 
 const PAGE_ITEMS = 100, SCAN_KEYS = 1000;
+const MEASURED_AT_ONCE = 6, MEASURED_BYTES_MAX = 16 << 20;
 const LEDGER = "quorate/dtx/";
 // Appended to a folder, this is a position after nearly all of the folder's keys.
 const FOLDER_END = "\xff".repeat(8);
@@ -55,11 +63,11 @@ async function listFlat(scan, prefix, after) {
   let end = after;  // The position after the last item.
   while (next !== null) {
     const page = await scan(prefix, next, items.length ? SCAN_KEYS : PAGE_ITEMS + 1);
-    for (const {key = ""} of page.items) {
+    for (const {key = "", id} of page.items) {
       const folder = key.slice(0, key.indexOf("/", prefix.length) + 1);
       if (folder && folder === items.at(-1)?.folder) continue;
       if (items.length === PAGE_ITEMS) return {items, next: end};
-      items.push(folder ? {folder} : {key});
+      items.push(folder ? {folder} : {key, id});
       end = folder ? folder + FOLDER_END : key;
     }
     next = page.next !== null && end > page.next ? end : page.next;
@@ -73,17 +81,46 @@ function prefixEnd(prefix) {
   return stem ? stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1) : "\0";
 }
 
+/** @type {Map<string | undefined, number | undefined>} The sizes on the last page, by the id of the item. */
+let knownSizes = new Map();
+
+/**
+ * etcd's API reveals a value's size only with the value, so this reads each new value once, up to a limit for the page.
+ * @param {string} space @param {Item[]} items
+ */
+async function measureEtcdItems(space, items) {
+  let bytesRead = 0;
+  /** @param {Item} item */
+  async function measure(item) {
+    item.bytes = knownSizes.get(item.id);
+    if (item.folder) {
+      const range = {key: btoa(item.folder), range_end: btoa(prefixEnd(item.folder)), count_only: true, serializable: true};
+      item.count = Number((await gateway(space, "kv/range", range)).count ?? 0);
+    } else if (item.bytes === undefined && bytesRead < MEASURED_BYTES_MAX) {
+      const {kvs} = await gateway(space, "kv/range", {key: btoa(item.key ?? ""), serializable: true});
+      item.bytes = kvs && atob(kvs[0].value ?? "").length;
+      bytesRead += item.bytes ?? 0;
+    }
+  }
+  // A rate limit may refuse these requests. The names are useful without them.
+  for (let at = 0; at < items.length; at += MEASURED_AT_ONCE) {
+    const results = await Promise.allSettled(items.slice(at, at + MEASURED_AT_ONCE).map(measure));
+    if (results.some(result => result.status === "rejected")) break;
+  }
+  knownSizes = new Map(items.map(item => [item.id, item.bytes]));
+}
+
 /** @param {string} space @param {boolean} showLedger @returns {Store} */
 export function etcdStore(space, showLedger) {
   /** @param {string} prefix @param {string} after */
   async function scan(prefix, after, limit = SCAN_KEYS) {
     const range = {key: btoa(after ? after + "\0" : prefix || "\0"), range_end: btoa(prefixEnd(prefix))};
-    const {kvs = [], more} = await gateway(space, "kv/range", {...range, limit, keys_only: true});
-    /** @type {string[]} */
-    const keys = kvs.map((/** @type {any} */ kv) => atob(kv.key));
-    const hidden = (/** @type {string} */ key) => !showLedger && key.startsWith(LEDGER), last = keys.at(-1) ?? "";
+    const {header, kvs = [], more} = await gateway(space, "kv/range", {...range, limit, keys_only: true});
+    /** @type {{key: string, id: string}[]} */
+    const items = kvs.map((/** @type {any} */ kv) => ({key: atob(kv.key), id: `${header.cluster_id} ${kv.mod_revision} ${kv.key}`}));
+    const hidden = (/** @type {string} */ key) => !showLedger && key.startsWith(LEDGER), last = items.at(-1)?.key ?? "";
     const next = hidden(last) && last < LEDGER + FOLDER_END ? LEDGER + FOLDER_END : last;
-    return {items: keys.filter(key => !hidden(key)).map(key => ({key})), next: more ? next : null};
+    return {items: items.filter(({key}) => !hidden(key)), next: more ? next : null};
   }
   /** A mod revision of 0 means that the key does not exist. @param {string} key @param {string} revision @param {object} op */
   async function writeIf(key, revision, op) {
@@ -91,7 +128,7 @@ export function etcdStore(space, showLedger) {
     expect((await gateway(space, "kv/txn", {compare, success: [op]})).succeeded, revision === "0" ? EXISTS : CHANGED);
   }
   return {
-    root: "", scan, list: (folder, after) => listFlat(scan, folder, after),
+    root: "", scan, list: (folder, after) => listFlat(scan, folder, after), measure: items => measureEtcdItems(space, items),
     async stamp(folder) {
       const {header} = await gateway(space, "kv/range", {key: btoa(folder || "\0"), count_only: true});
       return `${header.cluster_id} ${header.revision}`;
@@ -115,11 +152,18 @@ export function etcdStore(space, showLedger) {
 /** @param {string} space @returns {Store} */
 export function consulStore(space) {
   /** @param {string} prefix @param {string} after */
-  async function scan(prefix, after, limit = SCAN_KEYS) {
-    const target = `kv/${escapeUrl(prefix)}?keys&limit=${limit}${after && `&after=${escapeUrl(after)}`}`;
-    /** @type {string[]} */
-    const keys = (await consul(space, target) ?? []).map(fromText);
-    return {items: keys.map(key => ({key})), next: keys.length === limit ? keys[limit - 1] : null};
+  async function list(prefix, after, recursive = false) {
+    const limit = recursive ? SCAN_KEYS : PAGE_ITEMS;
+    const query = `keys&sizes&limit=${limit + 1}${recursive ? "" : "&separator=/"}${after && `&after=${escapeUrl(after)}`}`;
+    /** @type {{Key: string, Count: number, Bytes: number}[]} */
+    const found = await consul(space, `kv/${escapeUrl(prefix)}?${query}`) ?? [];
+    /** @type {Item[]} */
+    const items = found.slice(0, limit).map(({Key, Count, Bytes}) => {
+      const name = fromText(Key), isFolder = !recursive && name.includes("/", prefix.length);
+      return {[isFolder ? "folder" : "key"]: name, count: Count, bytes: Bytes};
+    });
+    const last = items[limit - 1];
+    return {items, next: found.length > limit ? last.key ?? last.folder + FOLDER_END : null};
   }
   /** @param {string} method @param {{key: string, version: string, flags?: string}} entry */
   async function writeIf(method, {key, version, flags = "0"}, value = "") {
@@ -127,7 +171,7 @@ export function consulStore(space) {
     expect(written?.trim() === "true", version === "0" ? EXISTS : CHANGED);
   }
   return {
-    root: "", scan, list: (folder, after) => listFlat(scan, folder, after),
+    root: "", list, scan: (folder, after) => list(folder, after, true),
     async get(key) {
       const json = await consulText(space, `kv/${escapeUrl(key)}`);
       if (json === null) return null;
@@ -159,8 +203,8 @@ export function znodeStore(space) {
     const path = pathOf(folder.replace(/(.)\/$/, "$1"));
     const page = await znodes(space, "list", {path, after: pathOf(after), recursive, limit: recursive ? SCAN_KEYS : PAGE_ITEMS});
     /** @type {Item[]} */
-    const items = page.znodes.map((/** @type {any} */ {path, children}) =>
-      ({key: fromText(path), folder: children && !recursive ? fromText(path) + "/" : undefined}));
+    const items = page.znodes.map((/** @type {any} */ {path, children, bytes}) =>
+      ({key: fromText(path), folder: children && !recursive ? fromText(path) + "/" : undefined, count: children, bytes}));
     return {items, next: page.more ? items.at(-1)?.key ?? null : null};
   }
   const permissions = (/** @type {number} */ bits) => [..."rwcda"].filter((_, at) => bits & 1 << at).join("");
