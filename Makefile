@@ -107,6 +107,7 @@ bench: build packages-newest-peers packages-failures
 	@bench/floods.py floods
 	@bench/undo.py
 	@bench/failures.py --write
+	@bench/summary.py
 
 fuzz: packages-build packages-fuzz
 	@tools/fuzz $(if $(FUZZ_SECONDS),--seconds $(FUZZ_SECONDS))

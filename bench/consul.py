@@ -162,7 +162,7 @@ def table(nodes: int, directory: pathlib.Path, rows: list[str], options: argpars
             q, c = locks.medians(options.rounds, *(functools.partial(wrk, one, request, options.seconds) for one in clusters))
             cells = " | ".join(f"{one.rate:,.0f} ({one.cpu_us:,.1f} us)" for one in (q, c))
             ratios = f"{q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f})"
-            yield f"| {title}, {CONNECTIONS} connections, per second (CPU per operation) | {cells} | {ratios} |"
+            yield f"| {title}, {CONNECTIONS} connections | {cells} | {ratios} |"
     for row in (row for row in rows if row in ONCE and nodes == 1):
         (title, measure), figures = ONCE[row], []
         for cluster in both(row):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares cross-space transactions with a put and with classic two-phase commit, and writes the tables in docs/guide/transactions.md.
+"""Compares cross-space transactions with a put and classic two-phase commit, and writes the tables in docs/reference/performance.md.
 
     bench/cross_space.py [--seconds S] [--rounds N] [--no-write]
 
@@ -70,12 +70,11 @@ def tables(cluster: typing.Any, seconds: float, rounds: int) -> typing.Iterator[
     loads = [load for clients in (1, MANY) for load in (put(clients), *(transaction(count, clients, KINDS[kind]) for count, kind in rows))]
     measured = [{load: bench(load) for load in (*loads, alone, contended)} for _ in range(rounds)]
     put_ms, puts = median(put(1), "p50_ms"), median(put(MANY))
-    yield f"| spaces | | one client: median latency | ratio to a put | {MANY} clients: per second | share of the put rate |"
-    yield "|---|---|---|---|---|---|"
-    yield f"| 1 | a plain put | {put_ms:.2f} ms | | {puts:,.0f} | |"
+    yield f"| spaces | | one client: latency, in puts | {MANY} clients: share of the put rate |"
+    yield "|---|---|---|---|"
     for count, kind in rows:
         ms, rate = median(transaction(count, 1, KINDS[kind]), "p50_ms"), median(transaction(count, MANY, KINDS[kind]))
-        yield f"| {count} | {kind} | {ms:.2f} ms | {ms / put_ms:.1f} | {rate:,.0f} | {rate / puts:.1%} |"
+        yield f"| {count} | {kind} | {ms / put_ms:.1f} | {rate / puts:.1%} |"
     yield (f"\nTransfers between ten accounts in three spaces, by `Transact`: one client makes {median(alone):,.0f} a second; {MANY} make "
            f"{median(contended):,.0f}, which is {median(contended) / median(alone):.2f} times that.")
 
@@ -84,7 +83,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/guide/transactions.md")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/reference/performance.md")
     arguments = parser.parse_args()
     with (tempfile.TemporaryDirectory(prefix="bench-across-", dir=servers.ROOT / "build") as folder,
           servers.Cluster("Quorate", 3, pathlib.Path(folder) / "quorate", servers.quorate_command) as cluster):
@@ -96,7 +95,6 @@ def main() -> int:
             *tables(cluster, arguments.seconds, arguments.rounds)])
     print(text)
     if not arguments.no_write:
-        servers.PAGE = servers.ROOT / "docs/guide/transactions.md"
         servers.write_section("<!-- cross-space: written by bench/cross_space.py -->", "<!-- end of cross-space -->", text)
     return 0
 

@@ -71,7 +71,7 @@ def table(ours: consul.Datacenter, theirs: consul.Datacenter, options: argparse.
     for kind in ("A", "SRV"):
         q, c = locks.medians(options.rounds, *(functools.partial(dnsperf, one, kind, options.seconds) for one in (ours, theirs)))
         cells = " | ".join(f"{one.rate:,.0f} ({one.cpu_us:,.1f} us)" for one in (q, c))
-        yield f"| {kind} answers per second (CPU per operation) | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |"
+        yield f"| {kind} answers | {cells} | {q.rate / c.rate:.2f} ({q.cpu_us / c.cpu_us:.2f}) |"
 
 
 def main() -> None:

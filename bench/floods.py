@@ -122,7 +122,7 @@ def flood_lines(seconds: float) -> Iterator[str]:
         same, other = [*(f"{p99:,.1f}" for p99 in quiet.p99_ms), ""][:2]
         return f"| {title} | {server} | {rate:,.0f} | {same} | {other} | {quiet.lost} |"
 
-    yield f"`bench/floods.py floods --seconds {seconds:g}`, {datetime.date.today()}, commit {servers.commit()}, {servers.machine()}.\n"
+    yield f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/floods.py floods --seconds {seconds:g}`. {servers.machine()}.\n"
     yield "| flood in flight | server | flood, requests/s | quiet p99, ms | the same in another space | leases and sessions lost |"
     yield "|---|---|--:|--:|--:|--:|"
     for title, flood in {"none": "", **FLOODS}.items():

@@ -125,10 +125,12 @@ def measure(clusters, arguments):
         medians = [sorted(rounds[name], key=lambda report: report["ops_per_s"])[len(rounds[name]) // 2] for name in names]
         wrong = wrong or not all(report["good"] for name in names for report in rounds[name])
         title = f"{op}, {conns} connection{'s' if conns > 1 else ''}"
-        row(f"{title}: ops/s", [report["ops_per_s"] for report in medians])
+        best_rate = max(report["ops_per_s"] for report in medians)
+        counted(f"{title}: relative rate", [report["ops_per_s"] / best_rate for report in medians])
         row(f"{title}: p99 ms", [report["p99_ms"] for report in medians], 2, True)
         counted(f"{title}: messages per operation", [report["messages_per_op"] for report in medians])
-        counted(f"{title}: syncs per operation", [report["syncs_per_op"] for report in medians], 3)
+        if op == "put":
+            counted(f"{title}: syncs per operation", [report["syncs_per_op"] for report in medians], 3)
     gaps = [[failover_gap(cluster) for _ in range(FAILOVERS)] for cluster in clusters]
     wrong = wrong or not all(good for of_one in gaps for _, good in of_one)
     row("failover: ms without an acknowledgement, leader killed", [statistics.median(gap for gap, _ in of_one) for of_one in gaps], 0, True)

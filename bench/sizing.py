@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the memory that a member needs for each key, revision, thread, watch and client. docs/guide/operate.md has the figures.
+"""Measures the memory that a member needs for each key, revision, thread, watch and client. See docs/reference/performance.md.
 
 Each measurement starts a new member. Keys and revisions are measured in the key index, and everything else in resident memory.
 """

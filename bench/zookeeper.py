@@ -88,7 +88,7 @@ def rates(bench: Bench, program: pathlib.Path, loads: dict[str, tuple[object, ..
         for title, words in loads.items():
             q, z = locks.medians(bench.options.rounds, *(functools.partial(locks.recipe, program, ensemble, bench.options.seconds, *words)
                                                          for ensemble in (quorate, zookeeper)))
-            yield f"| {title}, per second (CPU per operation) | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
+            yield f"| {title} | {cell(q)} | {cell(z)} | {q.rate / z.rate:.2f} ({q.cpu_us / z.cpu_us:.2f}) |"
 
 
 def cell(figure: locks.Figure) -> str:

@@ -21,9 +21,10 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
   install(FILES ${described}/_quorate DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT program)
   install(FILES ${described}/quorate.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d COMPONENT program)
   # The program names pages as docs/..., and the pages link to deploy/ and proto/, so these keep their relative places.
-  install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
+  install(FILES README.md CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
   install(DIRECTORY docs deploy proto DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program PATTERN CMakeLists.txt EXCLUDE
           PATTERN generate EXCLUDE)
+  install(FILES clients/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/clients COMPONENT program)
   foreach(language cpp python go java)
     install(FILES clients/${language}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/clients/${language} COMPONENT program)
   endforeach()

@@ -29,13 +29,13 @@ std::string FlagTablesMarkdown() {
     const std::string_view title = server::FlagGroupTitle(spec.group);
     if (title.empty()) continue;
     if (title != group) {
-      out.append("\n### ").append(title).append("\n\n| key | value | default | default unit | variable | meaning |\n");
-      out += "|---|---|---|---|---|---|\n";
+      out.append("\n### ").append(title).append("\n\n| key | value | default | default unit | meaning |\n");
+      out += "|---|---|---|---|---|\n";
       group = title;
     }
     const std::string_view value = spec.kind == server::FlagKind::kSwitch ? "true or false" : spec.value_name;
     out += "|" + MarkdownCell(spec.name, "`") + MarkdownCell(value) + MarkdownCell(spec.default_value, "`") +
-           MarkdownCell(spec.unit) + MarkdownCell(EnvVariableName(spec.name), "`") + MarkdownCell(spec.help) + "\n";
+           MarkdownCell(spec.unit) + MarkdownCell(spec.help) + "\n";
   }
   return out + "\n";
 }

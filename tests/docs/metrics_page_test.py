@@ -89,12 +89,17 @@ def render(families, on_space_port):
     for title, pattern, introduction in SECTIONS:
         names = [name for name in rest if re.match(pattern, name)]
         rest = [name for name in rest if name not in names]
-        lines += ["", f"## {title}", "", introduction, "", "| Series | Type | Labels | Meaning |", "|---|---|---|---|"]
+        lines += ["", f"## {title}", "", introduction, ""]
+        if title.endswith("'s names"):
+            lines += ["The `# HELP` lines of `/metrics` describe them:", "",
+                      ",\n".join(f"`{name}`{'†' * (name in on_space_port)}" for name in names) + "."]
+            continue
+        lines += ["| Series and labels | Type | Meaning |", "|---|---|---|"]
         for name in names:
             family = families[name]
-            labels = ", ".join(f"`{label}`" for label in sorted(family.labels))
+            labels = "{" + ",".join(sorted(family.labels)) + "}" if family.labels else ""
             meaning = family.meaning[0].upper() + family.meaning[1:].rstrip(".")
-            lines.append(f"| `{name}`{' †' * (name in on_space_port)} | {family.kind} | {labels} | {meaning} |")
+            lines.append(f"| `{name}{labels}`{' †' * (name in on_space_port)} | {family.kind} | {meaning} |")
     return "\n".join(lines) + "\n"
 
 

@@ -6,10 +6,11 @@ Usage: pages_test.py [case...]. QUORATE_PAGES=README.md,docs/guide/operate.md ru
 
 The language tag of a code block determines how it is checked:
 - `console` blocks are run. All blocks of a page share one bash in an empty folder, with `quorate` and etcdctl in PATH and a three-node
-  cluster like that of `quorate local`. A line `$ COMMAND` is executed, and a trailing backslash continues it. The lines below it are the
-  expected output, in which `...` matches any text, or any number of lines if it stands alone. 127.0.0.1:PORT is mapped to a port that the
-  test owns, and PID-OF-n1 is replaced by that node's process id. Standard output and standard error are merged, and consecutive blanks
-  count as one.
+  cluster like that of `make run`. A line `$ COMMAND` is executed, and a trailing backslash or a here-document continues it.
+  The lines below it are the expected output, in which `...` matches any text, or any number of lines if it stands alone.
+  127.0.0.1:PORT is mapped to a port that the test owns, and PID-OF-n1 is replaced by that node's process id.
+  Standard output and standard error are merged, and consecutive blanks count as one.
+  Each command runs once, right after the previous one, so a page must do its own waiting.
 - `sh` blocks are not run, because they need root, other machines or Ctrl-C. Each `quorate` flag and make target in them must exist.
 
 The first column of docs/guide/troubleshoot.md lists error messages, with `...` for the variable parts. The fixed parts of each message must
@@ -23,12 +24,11 @@ import re
 import shlex
 import signal
 import subprocess
-import time
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run
 
-PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")), *sorted(ROOT.glob("clients/*/README.md"))]
-READS = re.compile(r"(quorate|etcdctl) (get|doctor|status|member list|endpoint|alarm list)\b|curl |grep ")
+PAGES = [page for pattern in ("*.md", "docs/**/*.md", "clients/*.md", "clients/*/README.md", "src/**/*.md", "tests/*.md", "tests/scenarios/*.md")
+         for page in sorted(ROOT.glob(pattern))]
 
 
 def blocks(page, language):
@@ -48,6 +48,10 @@ def can_mount():
     return subprocess.run("unshare -rm mount -t tmpfs none /tmp", shell=True, capture_output=True).returncode == 0
 
 
+def is_unfinished(command):
+    return command.endswith("\\") or ("<<'EOF'" in command and not command.endswith("\nEOF"))
+
+
 def commands(page, language):
     """Yields (location, command, expected output) for each line that starts with `$ `. In a block without one, every line is a command."""
     for first, lines in blocks(page, language):
@@ -57,7 +61,7 @@ def commands(page, language):
             continue
         found = []
         for number, line in enumerate(lines, first):
-            if found and found[-1][1].endswith("\\") and not found[-1][2]:
+            if found and is_unfinished(found[-1][1]) and not found[-1][2]:
                 found[-1][1] += "\n" + line
             elif line.startswith("$ ") or (not typed and line.strip()):
                 found.append([f"{page.relative_to(ROOT)}:{number}", line.removeprefix("$ "), []])
@@ -148,7 +152,7 @@ def problems_of(command):
         return []
     command_words = subcommand_of(words[1:])
     if command_words is None:
-        return [] if words[1:2] == ["--version"] else [f"there is no such command: {' '.join(words[:3])}"]
+        return [] if words[1:2] in (["--version"], ["--help"]) else [f"there is no such command: {' '.join(words[:3])}"]
     own = words[1:words.index("--")] if "--" in words else words[1:]
     own = own[:next((at for at, word in enumerate(own) if word in ("|", ">", "2>", "&", "&&", ";")), len(own))]
     flags = [word.partition("=")[0] for word in own if re.match(r"--[a-z]", word)]
@@ -213,7 +217,8 @@ def run_page(page):
     typed = list(commands(page, "console"))
     if not typed:
         return
-    with Cluster(3) as cluster:
+    # The long timeouts keep a busy machine from causing elections and errors.
+    with Cluster(3, start=False, flags=("--journal", "all", "--election-timeout", "1s")) as cluster:
         ports = {}
         for at, member in enumerate(cluster.members):
             for offset, address in enumerate((member.etcd, member.peer, member.admin)):
@@ -228,10 +233,15 @@ def run_page(page):
             text = re.sub(r"PID-OF-n(\d)", lambda match: str(cluster.members[int(match[1]) - 1].process.pid), text)
             return re.sub(r"(?<=127\.0\.0\.1:)\d+", port, text)
 
+        for at, member in enumerate(cluster.members):
+            member.start(*localize(f"--listen-zookeeper 127.0.0.1:{2181 + 10 * at} --listen-consul 127.0.0.1:{8500 + 10 * at}").split())
+        cluster.wait_for_locks()
+
         folder, programs = cluster.directory / "page", cluster.directory / "programs"
         folder.mkdir()
         programs.mkdir()
         (folder / "quorate.local").symlink_to(cluster.directory)
+        (folder / "clients").symlink_to(ROOT / "clients")
         (programs / "quorate").symlink_to(pathlib.Path(QUORATE).resolve())
         # etcdctl refuses a flag whose variable is set as well.
         (programs / "etcdctl").write_text(f'''#!/bin/sh
@@ -240,18 +250,13 @@ exec {pathlib.Path(ETCDCTL).resolve()} "$@"
 ''')
         (programs / "etcdctl").chmod(0o755)
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("QUORATE_", "ETCD"))}
-        shell = Shell(folder, {**kept, "PATH": f"{programs}:{kept['PATH']}", "ETCDCTL_API": "3", "QUORATE_ENDPOINTS": cluster.members[0].etcd})
+        shell = Shell(folder, {**kept, "PATH": f"{programs}:{kept['PATH']}", "ETCDCTL_API": "3", "QUORATE_ENDPOINTS": cluster.members[0].etcd,
+                               "QUORATE_COMMAND_TIMEOUT": "30s"})
         try:
             for place, command, expected in typed:
-                until = time.monotonic() + PATIENCE_SECONDS
                 wanted = localize("\n".join(expected)).splitlines()
-                while True:
-                    output, status = shell.type(localize(command))
-                    good = matches(wanted, output) and (status == 0 or expected)
-                    # Retry failed commands and reads: the leader may have just been killed, or a server may still be starting.
-                    if good or not (status or READS.search(command)) or time.monotonic() > until:
-                        break
-                    time.sleep(0.2)
+                output, status = shell.type(localize(command))
+                good = matches(wanted, output) and (status == 0 or expected)
                 assert good, f"{place}: {command}\nprints (exit status {status})\n{output}instead of\n" + "\n".join(wanted)
         finally:
             shell.close()
@@ -259,8 +264,13 @@ exec {pathlib.Path(ETCDCTL).resolve()} "$@"
 
 def console_blocks_print_the_documented_output():
     named = os.environ.get("QUORATE_PAGES")
+    wrong = []
     for page in [ROOT / name for name in named.split(",")] if named else PAGES:
-        run_page(page)
+        try:
+            run_page(page)
+        except AssertionError as error:
+            wrong.append(str(error))
+    assert not wrong, "\n" + "\n\n".join(wrong)
 
 
 # ---- messages

@@ -137,7 +137,7 @@ def a_backup_counts_only_if_its_program_succeeds():
 
 
 def the_manuals_encrypted_backup_restores():
-    section = (ROOT / "docs/guide/operate.md").read_text().split("\n### Encryption and object storage\n")[1]
+    section = (ROOT / "docs/guide/backups.md").read_text().split("\n### Encryption and object storage\n")[1]
     with Cluster(1) as cluster:
         cluster.etcdctl("put", "k", "a secret")
         done = shell(re.search(r"```sh\n(.*?)```", section, re.DOTALL)[1], cluster)

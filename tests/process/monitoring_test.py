@@ -84,7 +84,7 @@ def the_shipped_rules_and_dashboard_match_their_generator():
         for name in ("rules.yml", "dashboard.json"):
             assert (SHIPPED / name).read_text() == (pathlib.Path(folder) / name).read_text(), "run deploy/monitoring/generate"
     call(PROGRAMS / "promtool", "check", "config", SHIPPED / "prometheus.yml")
-    assert set(re.findall(r"`Quorate([A-Z]\w+)`", (ROOT / "docs/guide/monitor.md").read_text())) == set(SEVERITIES)
+    assert set(re.findall(r"`Quorate([A-Z]\w+)`", (ROOT / "docs/reference/checks.md").read_text())) == set(SEVERITIES)
 
 
 def routine_maintenance_fires_no_alert_but_outages_do():

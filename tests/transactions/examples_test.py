@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the C++, JavaScript and Python examples of docs/guide/transactions.md unchanged, and tests the C++ client library.
+"""Runs the C++, JavaScript and Python examples of clients/README.md unchanged, and tests the C++ client library.
 
 Transactions must be atomic, even if the client is killed.
 
@@ -26,7 +26,7 @@ ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("QUORATE_BUILD", pathlib.Path(QUORATE).parent))
 WORK = ROOT / "build/transactions" / pathlib.Path(sys.argv[0]).stem  # Suites run in parallel, so each has its own directory.
 COMPILE_SECONDS = 600  # Long enough for a busy machine.
-PAGE = (ROOT / "docs/guide/transactions.md").read_text()
+PAGE = (ROOT / "clients/README.md").read_text()
 
 
 def example(language):

@@ -1,5 +1,5 @@
-// Functions that parse names in Consul's DNS domain, and reverse names. docs/guide/discovery.md describes the grammar.
-// They may be called on any thread.
+// Functions that parse names in Consul's DNS domain, and reverse names. docs/reference/discovery.md describes the
+// grammar. They may be called on any thread.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Settings holds the values of `--dns KEY=VALUE`. docs/guide/discovery.md describes them.
+// Settings holds the values of `--dns KEY=VALUE`. docs/reference/discovery.md describes them.
 #pragma once
 
 #include <cstdint>

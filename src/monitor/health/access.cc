@@ -37,7 +37,7 @@ struct Grant {
 Remedy EnableUsersRemedy(const std::string& space) {
   const std::string space_flag = space.empty() ? "" : " --space " + space;
   return {Concat("Enable users in ", space.empty() ? "default" : "each of these spaces",
-                 ", or close the ports that expose it (docs/guide/access.md)"),
+                 ", or close the ports that expose it (docs/guide/security.md)"),
           Concat("quorate user add root", space_flag, " && quorate auth enable", space_flag)};
 }
 
@@ -65,7 +65,7 @@ Grant GrantForZooKeeper(const Port& port, const SpaceAccess& space) {
   return {"anyone can read and write all znodes",
           0,
           kZnodes | kZnodePaths,
-          {"Set ACLs on the znodes and leave skipACL off, or require authentication (docs/guide/access.md)"}};
+          {"Set ACLs on the znodes and leave skipACL off, or require authentication (docs/guide/security.md)"}};
 }
 
 Grant GrantForConsul(const Port& port, const SpaceAccess& space) {
@@ -97,7 +97,7 @@ Grant GrantForPeerPort(const Port& port) {
   return {"anyone can pose as a member, and so read and change everything",
           0,
           kAllAssets,
-          {"Give the members --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (docs/guide/access.md)"}};
+          {"Give the members --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (docs/guide/security.md)"}};
 }
 
 std::optional<Grant> GrantForPort(const Port& port, const SpaceAccess& space, bool anyone_is_root) {

@@ -85,7 +85,7 @@ Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir) 
 }
 
 Remedy BackupRemedy(const std::string& folder) {
-  return {"Keep this running on a machine that hosts no member (docs/guide/operate.md)",
+  return {"Keep this running on a machine that hosts no member (docs/guide/backups.md)",
           Concat("quorate snapshot save --to ", ShellQuote(folder, "FOLDER"), " --every 1h --keep 24")};
 }
 

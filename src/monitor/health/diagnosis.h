@@ -2,7 +2,8 @@
 // The functions are pure, and take the current time from the reports. The checks of spaces need the space table, and
 // are in server/services/space_checks.h.
 //
-// docs/guide/monitor.md lists the checks and their thresholds. The alerts in deploy/monitoring use the same thresholds.
+// docs/reference/checks.md lists the checks and their thresholds. The alerts in deploy/monitoring use the same
+// thresholds.
 //
 // Invariant: no remedy that can lose writes is suggested while a majority is known to be running.
 #pragma once

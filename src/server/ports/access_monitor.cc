@@ -187,7 +187,7 @@ void AccessMonitor::LogNewFindings() {
     if (logged.contains(finding.details)) continue;
     std::string line = "access to " + finding.message;
     for (const std::string& detail : finding.details) line.append("; ").append(detail);
-    warning ? LogWarn(line + " (docs/guide/access.md)") : LogInfo(line);
+    warning ? LogWarn(line + " (docs/guide/security.md)") : LogInfo(line);
   }
 }
 

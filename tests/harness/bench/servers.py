@@ -252,7 +252,15 @@ def without_targets(text):
 
 
 def write_section(begin, end, text):
-    """Puts `text` between two marks of docs/reference/performance.md."""
+    """Puts `text` between two marks of docs/reference/performance.md.
+
+    A first paragraph with the date, commit and machine goes to measurements.json, and the page keeps only its command.
+    """
+    if origin := re.match(r"Measured [^`\n]*(`[^`]*`).*", text):
+        file = ROOT / "docs/reference/measurements.json"
+        section = begin.removeprefix("<!-- ").partition(":")[0]
+        file.write_text(json.dumps({**json.loads(file.read_text()), section: origin[0]}, indent=1) + "\n")
+        text = origin[1] + text[origin.end():]
     before, rest = PAGE.read_text().split(begin, 1)
     PAGE.write_text(f"{before}{begin}\n\n{without_targets(text)}\n\n{end}{rest.split(end, 1)[1]}")
 

@@ -1,4 +1,4 @@
-"""Recipes that run in the background until they or their client are closed. docs/guide/clients.md states their guarantees."""
+"""Recipes that run in the background until they or their client are closed. clients/README.md states their guarantees."""
 import asyncio
 import contextlib
 import contextvars

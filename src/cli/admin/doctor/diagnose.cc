@@ -188,7 +188,7 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
     case LocalMember::State::kDamaged:
       return make_finding(Concat(report.data_dir, " is damaged: ", local.error),
                           {replace,
-                           {"Otherwise, restore a backup (docs/guide/operate.md). Verify the backup first",
+                           {"Otherwise, restore a backup (docs/guide/backups.md). Verify the backup first",
                             "quorate snapshot verify FILE"}});
     case LocalMember::State::kRolledBack:
       return make_finding(

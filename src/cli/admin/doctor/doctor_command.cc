@@ -177,7 +177,7 @@ void AddDoctor(CLI::App& app, Action* action) {
       "member is given, the command reads /etc/quorate/quorate.toml if it exists. It\n"
       "changes nothing.\n"
       "Exit status: 0 healthy, 1 warning, 2 critical or no member reachable.\n"
-      "The checks are described in docs/guide/monitor.md.\n"
+      "The checks are described in docs/reference/checks.md.\n"
       "Examples:\n"
       "  quorate doctor --endpoints 10.0.0.1:2379 --backups /backup/quorate\n"
       "  quorate doctor --data-dir /var/lib/quorate");

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/etcd_version.h"
 #include "base/version.h"
@@ -72,7 +74,8 @@ std::string EtcdFlagsPage() {
   std::string page =
       "# etcd's flags\n\n"
       "This page lists every flag of etcd 3.4, 3.5 and 3.6, and what it does when Quorate is started as `etcd` or "
-      "`quorate etcd`. [etcd.md](etcd.md) explains that mode.\n\n"
+      "`quorate etcd`. [etcd.md](etcd.md) explains that mode. Parentheses name the versions of a flag that not all "
+      "have.\n\n"
       "\"The same\" means that the flag works as in etcd, and that `quorate serve` has an equivalent flag. A flag that "
       "has no effect is accepted, and a warning is logged if its value is not etcd's default. A refused flag makes the "
       "server exit with status 1, and the error says what to do instead. Use environment variables for the settings "
@@ -81,13 +84,23 @@ std::string EtcdFlagsPage() {
       "`QUORATE_REQUIRE_AUTH`, `QUORATE_ETCD_VERSION`, `QUORATE_DRAIN_TIMEOUT`, `QUORATE_DISK_STALL_TIMEOUT` "
       "([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
-    page += "\n## " + std::string(group.title) + "\n\n| flag | etcd | in Quorate |\n|---|---|---|\n";
+    page += "\n## " + std::string(group.title) + "\n\n| Flags | In Quorate |\n|---|---|\n";
+    std::vector<std::pair<std::string, std::string>> rows;  // An effect, and all flags that have it.
     for (const EtcdOption& option : group.options) {
       const bool same = option.effect == EtcdEffect::kServeFlag;
       const std::string note(option.help.empty() ? "" : "; " + std::string(option.help));
-      page += "| `--" + std::string(option.name) + "` | " + std::string(option.versions) + " | " +
-              (same ? "the same" + note : DescribeEtcdOption(option)) + " |\n";
+      const std::string effect = same ? "the same" + note : DescribeEtcdOption(option);
+      std::string flag = "`--" + std::string(option.name) + "`";
+      if (option.versions != "3.4 3.5 3.6") flag += " (" + std::string(option.versions) + ")";
+      const auto row = std::ranges::find(rows, effect, &std::pair<std::string, std::string>::first);
+      if (row == rows.end()) {
+        rows.emplace_back(effect, flag);
+      } else {
+        row->second += ", " + flag;
+      }
     }
+    for (const auto& [effect, flags] : rows)
+      page.append("| ").append(flags).append(" | ").append(effect).append(" |\n");
   }
   return page;
 }
