@@ -42,7 +42,9 @@ Status CheckAllNodesRequireAuth(const ConnectionArguments& arguments) {
   ConnectionArguments in_default = arguments;
   in_default.space.clear();
   ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(in_default));
-  ASSIGN_OR_RETURN(const etcdserverpb::MemberListResponse list, client->MemberList({}));
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(true);
+  ASSIGN_OR_RETURN(const etcdserverpb::MemberListResponse list, client->MemberList(request));
   for (const etcdserverpb::Member& member : list.members()) {
     if (member.clienturls().empty() || list.members_size() == 1) continue;
     const Result<bool> needs_login = NeedsLogin(arguments, member.clienturls(0));
