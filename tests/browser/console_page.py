@@ -23,6 +23,12 @@ class ConsolePage(Page):
 
     def open(self, fragment):
         self.run(f"location.hash = {json.dumps(fragment)}")
+        self.settle()
+        self.wait_until_loaded()
+
+    def wait_until_loaded(self):
+        """The previous view stays on the screen while the next one loads."""
+        wait_for("the view to load", lambda: self.run("!document.querySelector('#view[aria-busy=true]')"))
 
     def text(self, selector="main"):
         return self.run(f"document.querySelector({json.dumps(selector)})?.innerText ?? ''")
@@ -39,6 +45,7 @@ class ConsolePage(Page):
 
     def activate(self, label):
         """Focuses the link or button with this label, in the dialog if one is open, and presses Enter."""
+        self.wait_until_loaded()
         wait_for(f"the control {label}", lambda: self.run(
             "{ const found = Array.from((document.querySelector('dialog[open]') ?? document).querySelectorAll('a, button'))"
             f".find(control => control.textContent === {json.dumps(label)}); found?.focus(); Boolean(found) }}"))

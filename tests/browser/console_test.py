@@ -73,7 +73,7 @@ def listings_show_counts_and_sizes_in_each_model():
         page.open(f"#/data?space=shop&model={model}&folder=sizes/")
         wait_for(f"the sizes of {model}", lambda: page.rows("Keys") == [["f/", *folder], ["k", "", "2.0 KiB"]])
     cluster.put("shop", "sizes/k", "x")
-    wait_for("the new size", lambda: page.rows("Keys")[1][2] == "1 B")
+    wait_for("the new size", lambda: ["k", "", "1 B"] in page.rows("Keys"))
 
 
 def consul_listing_continues_after_a_folder_at_the_end_of_a_page():
@@ -395,15 +395,16 @@ def after_the_secure_setup_one_command_gets_a_browser_in():
         secure.members[1].start()
 
         def as_root(*words):
-            return secure.quorate(*words, "--cacert", tls / "ca.crt", "--cert", tls / "clients/root.crt", "--key", tls / "clients/root.key").stdout
-        wait_for("both addresses", lambda: secure.members[1].etcd in as_root("member", "list"))
+            return secure.quorate(*words, "--cacert", tls / "ca.crt", "--cert", tls / "clients/root.crt", "--key", tls / "clients/root.key",
+                                  at=secure.members[0]).stdout
+        wait_for("n2 to publish its address", lambda: secure.members[1].etcd in as_root("member", "list"))
         try:
             raise AssertionError(as_root("auth", "console"))
         except CommandFailed as refusal:
             assert "n2 is unreachable, or lacks --require-auth" in str(refusal), refusal
         secure.members[1].kill()
         secure.members[1].start("--require-auth")
-        as_root("endpoint", "health", "--wait", "2m")
+        as_root("upgrade", "check", "--wait", "2m")
         wait_for("a space", lambda: as_root("space", "create", "tenant"))
         assert secure.quorate("auth", "console", "--cacert", tls / "ca.crt", check=False).returncode == 1
         with ConsolePage("about:blank") as browser:
