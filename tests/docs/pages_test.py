@@ -24,6 +24,7 @@ import re
 import shlex
 import signal
 import subprocess
+import threading
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run
 
@@ -186,14 +187,15 @@ class Shell:
         """Runs a command, and returns its output and exit status."""
         self.process.stdin.write(f"{command}\nprintf '\\036%s\\n' $?\n")
         self.process.stdin.flush()
+        watchdog = threading.Timer(PATIENCE_SECONDS, self.close)  # Some examples loop until a condition holds.
+        watchdog.start()
         output = ""
-        while True:
-            line = self.process.stdout.readline()
-            assert line, f"the shell ended: {output}"
+        while "\036" not in output and (line := self.process.stdout.readline()):
             output += line
-            if "\036" in line:
-                output, _, status = output.rpartition("\036")
-                return output, int(status)
+        watchdog.cancel()
+        assert "\036" in output, f"{command}\nhung, or ended the shell: {output}"
+        output, _, status = output.rpartition("\036")
+        return output, int(status)
 
     def close(self):
         with contextlib.suppress(ProcessLookupError):
