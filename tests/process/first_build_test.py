@@ -17,7 +17,7 @@ def execute(*words):
     return subprocess.run([PROGRAM, *words], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
 
-def it_serves_and_has_every_command_of_the_readme():
+def it_serves_and_has_every_command_of_the_first_pages():
     with Cluster(1, start=False) as cluster:
         member, = cluster.members
         member.binary = PROGRAM
@@ -25,7 +25,8 @@ def it_serves_and_has_every_command_of_the_readme():
         cluster.wait_healthy()
         assert execute("put", "greeting", "hello", "--endpoints", member.etcd).returncode == 0
         assert execute("get", "greeting", "--endpoints", member.etcd).stdout == "greeting\nhello\n"
-    commands = set(re.findall(r"(?:^|[`/]|\$ )quorate ([a-z]+)", (ROOT / "README.md").read_text(), re.MULTILINE))
+    text = "".join((ROOT / page).read_text() for page in ("README.md", "docs/guide/tutorial.md", "docs/guide/concepts.md"))
+    commands = set(re.findall(r"(?:^|[`/]|\$ )quorate ([a-z]+)", text, re.MULTILINE))
     assert {"demo", "znode", "doctor"} <= commands, commands
     for command in commands | {"local"}:
         done = execute(command, "--help")
@@ -40,4 +41,4 @@ def a_missing_command_fails_and_says_how_to_get_it():
 
 
 if __name__ == "__main__":
-    run([it_serves_and_has_every_command_of_the_readme, a_missing_command_fails_and_says_how_to_get_it])
+    run([it_serves_and_has_every_command_of_the_first_pages, a_missing_command_fails_and_says_how_to_get_it])
