@@ -98,6 +98,9 @@ endif()
 # Options for tests and for code that no frequent request passes through. Compile time matters there, and -Og compiles faster than -O0.
 # With -Og, the data-flow warnings of g++ 12 are mostly false.
 set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-format-truncation)
+if(CMAKE_CXX_FLAGS MATCHES "-Og")  # The sanitizer presets. With -O1, they take twice as long to build.
+  target_compile_options(quorate_options INTERFACE ${QUORATE_TEST_OPTIONS})
+endif()
 set(QUORATE_TEST_LINK_OPTIONS -fuse-ld=gold)  # The tests link some fifty programs, and gold is the faster linker.
 if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)
