@@ -2,6 +2,7 @@
 """Tests that a node catches up in so many spaces at once that their data does not fit into the queues of its links."""
 import concurrent.futures
 import signal
+import time
 
 from harness.cluster import run, wait_for
 from harness.space_client import SpaceClient
@@ -15,6 +16,18 @@ VALUE = b"v" * 1_000_000
 def for_each(function):
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         return list(pool.map(function, NAMES))
+
+
+def pause_during(node, work):
+    """Pauses the node, so that the queues of its links fill. It reads a little each second, because TCP would otherwise end the links."""
+    node.process.send_signal(signal.SIGSTOP)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        future = pool.submit(work)
+        while concurrent.futures.wait([future], timeout=1).not_done:
+            node.process.send_signal(signal.SIGCONT)
+            time.sleep(0.01)
+            node.process.send_signal(signal.SIGSTOP)
+        future.result()
 
 
 def a_node_that_is_behind_in_many_spaces_catches_up_without_overflowing_a_link():
@@ -37,8 +50,7 @@ def a_node_that_is_behind_in_many_spaces_catches_up_without_overflowing_a_link()
 
         for_each(lambda name: cluster.call("spaces/create", {"name": name, "protocol": ("raft", "paxos", "zab")[int(name[1:]) % 3]}))
         wait_until_quiesced(cluster.members)
-        lagging.process.send_signal(signal.SIGSTOP)  # Its links stay up for a while, so their queues fill.
-        for_each(write)
+        pause_during(lagging, lambda: for_each(write))
         assert sum(member.metric("quorate_spaces_link_congestions_total") for member in others) > 0
         lagging.kill()
         lagging.start()
