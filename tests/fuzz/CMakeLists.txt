@@ -64,7 +64,7 @@ fuzz_rest_of(login frontend/consul/login)
 find_library(CRYPT_STATIC libcrypt.a REQUIRED)
 quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc
-            ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
+            ${CMAKE_SOURCE_DIR}/src/env/send_window.cc ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
 target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
 
 # For the targets that reach into server/, import/ and the spaces.
