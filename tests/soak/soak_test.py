@@ -5,6 +5,7 @@ Usage: soak_test.py [case...]
 QUORATE_SECONDS sets the minimum duration, QUORATE_SEED the random seed, and QUORATE_PROTOCOL the protocol of the system group.
 The nodes' logs and the samples of resources are left in build/soak.
 """
+import concurrent.futures
 import errno
 import functools
 import json
@@ -18,7 +19,7 @@ from harness import degraded
 from harness.bank import SPACES
 from harness.churn import Churn
 from harness.cluster import QUORATE, ROOT, Ports, run, wait_for
-from harness.space_client import WITH_WORKERS
+from harness.space_client import WITH_WORKERS, SpaceClient
 from harness.spaces import SpacesCluster
 import clients
 import resources
@@ -28,6 +29,7 @@ SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 REPORT = ROOT / "build/soak"
 LEVELLING_SECONDS = 1800  # In a shorter run, the caches are still filling.
+OVER_LIMIT = 'quorate_notable_requests_total{kind="over-limit"}'
 BAD_LOG_LINE = re.compile(r"(keyspace was damaged|is quarantined|raising the alarm|the replica of space \S+ cannot be opened(?!.*No space left)).*")
 
 
@@ -96,6 +98,20 @@ class Soak(Churn):
         self.command("history", "guarded/", "--prefix", "--space", self.rng.choice(SHARED_SPACES))
         self.command("top", "--once")
 
+    def exceed_a_limit(self):
+        """Floods `eu` through the first node. On a busy machine, the other clients are too slow to reach a limit."""
+        node = self.cluster.members[0]
+        client = SpaceClient(node.etcd, "eu", self.cluster.grpc_credentials)
+
+        def flood():
+            before = node.metric(OVER_LIMIT)
+            with concurrent.futures.ThreadPoolExecutor(32) as pool:
+                for _ in range(100):
+                    pool.submit(client.call, "KV/Range", key=b"flood", serializable=True)
+            return node.metric(OVER_LIMIT) > before
+        with client.channel:
+            self.wait_despite_faults("a request to meet the limit", flood)
+
     def check_histories(self):
         """Finds a violation soon after it happened, and forgets all but the ids of the spaces that have ended."""
         for history in self.histories:
@@ -113,7 +129,7 @@ class Soak(Churn):
 
     def steps(self):
         return [*super().steps(), self.move_a_shared_space, self.move_a_shared_space, self.restore_the_cluster, self.check_histories,
-                self.check_nodes, self.inspect]
+                self.check_nodes, self.inspect, self.exceed_a_limit]
 
     # ---- faults
 
@@ -177,7 +193,7 @@ class Soak(Churn):
         super().check_live_spaces()
         for fault in ("full disks", "hung disks"):
             assert self.counts[fault] or SECONDS < LEVELLING_SECONDS, f"no call has met {fault}"
-        assert self.cluster.members[0].metric('quorate_notable_requests_total{kind="over-limit"}'), "no request has met a limit"
+        assert self.cluster.members[0].metric(OVER_LIMIT), "no request has met a limit"
         for client in self.other_clients:
             if isinstance(client, clients.RegisterClient):
                 for node in self.cluster.members:
