@@ -238,6 +238,7 @@ def run_page(page):
         for at, member in enumerate(cluster.members):
             member.start(*localize(f"--listen-zookeeper 127.0.0.1:{2181 + 10 * at} --listen-consul 127.0.0.1:{8500 + 10 * at}").split())
         cluster.wait_for_locks()
+        subprocess.run([QUORATE, "upgrade", "check", "--wait", "2m", "--endpoints", cluster.members[0].etcd], check=True, capture_output=True)
 
         folder, programs = cluster.directory / "page", cluster.directory / "programs"
         folder.mkdir()
