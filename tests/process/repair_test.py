@@ -204,6 +204,22 @@ def after_recovery_from_one_survivor_the_others_must_join_as_new_members():
         assert has_key(n2) and quorate_ok("get", "missed", at=[n2]) == ""
 
 
+def a_member_can_be_added_as_soon_as_a_recovered_node_serves():
+    with Cluster(1) as cluster:
+        member = cluster.members[0]
+        second, third = (f"127.0.0.1:{port}" for port in free_ports(2))
+        write_key(cluster)
+        member.kill()
+        recover(member, "--force")
+        member.log.unlink()
+        wait_for_log(member.start(), "this member leads")
+        wait_for_log(member, "is loaded")
+        added = quorate("member", "add", "n2", "--peer", second, at=[member])
+        assert added.returncode == 0, added
+        refused = quorate("member", "add", "n3", "--peer", third, at=[member])
+        assert "not enough started members" in refused.stderr, refused
+
+
 def recover_works_from_the_log_a_snapshot_or_the_keyspace():
     with Cluster(1) as cluster:
         member = cluster.members[0]
@@ -229,4 +245,4 @@ run([peer_host_names_are_resolved_again_after_an_address_change, members_keep_th
      a_wiped_member_rejoins_under_a_new_id_with_its_original_flags, two_wiped_members_form_no_quorum_until_an_original_disk_returns,
      a_wiped_member_that_starts_first_does_not_keep_its_old_id, a_node_with_a_duplicate_name_does_not_replace_a_running_member,
      after_recovery_from_one_survivor_the_others_must_join_as_new_members, recover_works_from_the_log_a_snapshot_or_the_keyspace,
-     recovery_and_replay_report_damage_in_the_newest_segment])
+     a_member_can_be_added_as_soon_as_a_recovered_node_serves, recovery_and_replay_report_damage_in_the_newest_segment])

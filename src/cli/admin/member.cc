@@ -1,12 +1,15 @@
 // `quorate member`: who belongs to the cluster.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -253,6 +256,23 @@ Status SetZoneAndRole(client::EtcdClient& client, const MemberArguments& argumen
   return client.Invoke("/quorate.v1.Spaces/SetPolicy", request, &unused, client::EtcdClient::Effect::kWrite);
 }
 
+// For a moment after a recovery or a restore, a node lists its members as started but has not yet stored them. It
+// refuses to add a member until it has.
+Result<etcdserverpb::MemberAddResponse> AddWhenReady(client::EtcdClient& client,
+                                                     const etcdserverpb::MemberAddRequest& request) {
+  constexpr int kAttempts = 50;
+  constexpr std::chrono::milliseconds kPause(200);
+  const auto has_started = [](const etcdserverpb::Member& member) { return !member.name().empty(); };
+  for (int attempt = 1;; ++attempt) {
+    Result<etcdserverpb::MemberAddResponse> response = client.MemberAdd(request);
+    if (response.ok() || attempt == kAttempts || !response.status().message().ends_with("not enough started members"))
+      return response;
+    const Result<etcdserverpb::MemberListResponse> list = AskMembers(client);
+    if (!list.ok() || !std::all_of(list->members().begin(), list->members().end(), has_started)) return response;
+    std::this_thread::sleep_for(kPause);
+  }
+}
+
 int Add(const MemberArguments& arguments) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
   if (!client.ok()) return FailToRun("member add", client.status().message());
@@ -262,7 +282,7 @@ int Add(const MemberArguments& arguments) {
   if (const Status set = SetZoneAndRole(**client, arguments); !set.ok()) return FailMember("member add", set);
   const Result<coord::NodeRole> role = coord::ParseNodeRole(arguments.role);
   request.set_islearner(arguments.learner || (role.ok() && coord::NeverVotes(*role)));
-  const Result<etcdserverpb::MemberAddResponse> response = (*client)->MemberAdd(request);
+  const Result<etcdserverpb::MemberAddResponse> response = AddWhenReady(**client, request);
   const bool refused = !response.ok() && response.status().code() == StatusCode::kFailedPrecondition;
   if (refused && !arguments.role.empty()) ForgetRole(**client, arguments.name);
   if (!response.ok()) return FailMember("member add", response.status());
