@@ -3,6 +3,7 @@
 import json
 import shutil
 import signal
+import subprocess
 
 from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
 from harness.consul.hosts import Hosts
@@ -263,6 +264,22 @@ def format_2_is_read_with_or_without_checksums():
                 same('"report":{"status":"warning","output":"c2xvdw=="' in (agent.data_dir / "agent.json").read_text(), version != 2)
 
 
+def directories_of_a_server_and_its_agent_at_level_12_are_opened():
+    """Version 0.8.0 wrote them. The server has only its log: a restore in parts, a write, a failed restore, and the agent's join."""
+    with Quorate(start=False, protocol="raft") as servers:
+        server, agent = servers.members[0], Agent(servers, *OFTEN)
+        subprocess.run(["tar", "-C", servers.directory, "-xJf", ROOT / "tests/formats/consul-level-12.tar.xz"], check=True)
+        with agent.started():  # Without a server, the status can only come from agent.reports.
+            same(agent.get("agent/checks").good["service:web"]["Output"], "slow")
+            wait_for("the server", server.start().healthy)
+            same(server.get("kv/?keys").good, ["a", "b", "c", "later"])
+            for key in "abc":
+                same(server.get(f"kv/{key}?raw").text, key * 500_000)
+            compared(server)
+            # The server has recognized the agent's secret, and has found nothing to rewrite.
+            same({name: check["ModifyIndex"] for name, check in checks_of(server, "host").items()}, {"serfHealth": 10, "service:web": 12})
+
+
 def flipped_bit_in_a_stored_file_stops_the_start():
     with Quorate(start=False) as servers:
         agent = Agent(servers, *NO_TARGETS)
@@ -331,7 +348,7 @@ if __name__ == "__main__":
          reinstalled_host_drops_old_services_but_a_live_host_keeps_its_name, agent_repairs_a_catalog_that_was_restored_from_a_backup,
          agent_that_never_reached_a_server_serves_but_accepts_nothing, outage_admits_only_verified_tokens_with_their_own_rights,
          directory_of_format_1_adopts_the_entries_in_the_catalog, format_2_is_read_with_or_without_checksums,
-         flipped_bit_in_a_stored_file_stops_the_start,
+         directories_of_a_server_and_its_agent_at_level_12_are_opened, flipped_bit_in_a_stored_file_stops_the_start,
          agent_leaves_only_on_the_signals_that_it_is_told_to, changes_of_a_token_that_is_denied_after_an_outage_are_undone],
         slow=[agent_of_a_server_owns_all_but_the_entries_of_its_member,
               catalog_tags_win_only_with_tag_override, service_that_was_critical_for_too_long_is_not_restored,

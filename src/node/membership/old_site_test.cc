@@ -33,6 +33,7 @@ TEST(OldSiteTest, AddressIsCalledUntilItIsForgottenAndNeverAfterARestore) {
   coord::PlacementPolicy policy;
   policy.SetZone("n1", "east");
   AddOldAddress(address, ClusterId(UINT64_MAX), &policy);
+  EXPECT_EQ(policy.ZoneOf("[::1]:2380"), "superseded:18446744073709551615");  // Version 0.8.0 stores this.
   EXPECT_EQ(OldAddresses(policy, {ClusterId(UINT64_MAX)}), std::vector{address});
   EXPECT_TRUE(OldAddresses(policy, {}).empty());
   EXPECT_TRUE(ForgetOldAddress(address, &policy));
