@@ -30,9 +30,9 @@ def descriptors(node):
 
 
 def files(node):
-    """Lists the node's files, except those of the store and the log, and the snapshots that are kept for a day after a deletion."""
+    """Lists the node's files, except those of the store, the log and the journal, and the snapshots that are kept for a day after a deletion."""
     found = [str(path.relative_to(node.data_dir)) for path in node.data_dir.rglob("*") if path.is_file()]
-    return {name for name in found if not re.fullmatch(r"keyspace/db/[^/]+|wal/\d+\.segment|deleted/.*\.snap", name)}
+    return {name for name in found if not re.fullmatch(r"keyspace/db/[^/]+|wal/\d+\.segment|journal/[^/]+\.jsonl|deleted/.*\.snap", name)}
 
 
 def check_no_leaks(cluster, first_descriptors, first_files):
