@@ -229,7 +229,7 @@ class LockClient:
             request = {"key": b64("guarded/counter"), "value": b64(f"{count} {token}"), "prev_kv": True}
             return call("kv/put", request, **{"quorate-fence": str(token)}).get("prev_kv")
 
-        ttl_ms = rng.choice((1000, 1000, 5000))  # On a busy machine, the short one always ends before the write.
+        ttl_ms = rng.choice((1000, 1000, 5000))  # On a busy machine, the short one often ends before the write.
         ticket = call("locks/acquire", {"name": "counter", "ttl_ms": ttl_ms, "wait_ms": 3000})["ticket"]
         token, ticket = int(ticket["token"]), {field: ticket[field] for field in ("name", "ticket", "session")}
         seen = call("kv/range", {"key": b64("guarded/counter")}).get("kvs", [None])[0]
