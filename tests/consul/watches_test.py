@@ -34,6 +34,8 @@ def handlers_of_all_types_get_the_same_input_as_in_consul():
         def compare():
             for i, watch in enumerate(WATCHES):
                 ours, theirs = ([comparable(value) for _, value in agent.calls(str(i))[-1:]] for agent in agents)
+                if watch["type"] == "services":  # Consul lists these tags in the random order of a Go map. Quorate sorts them.
+                    theirs = [{name: sorted(tags) for name, tags in services.items()} for services in theirs]
                 if not ours or ours != theirs:
                     raise ValueError(watch, ours, theirs)
             return True
