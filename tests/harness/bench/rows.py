@@ -241,15 +241,13 @@ def leases(bench):
               "The leader paces the expiry in commands of bounded size, so that puts can run between them." + unfinished)
 
 
-def calm_and_attacked(bench, cluster, attackers=16):
-    """p99 of 500 puts a second, from when each was due: alone, and while others read everything again and again."""
-    calm = bench.ask_writes(cluster)
+def writes_during_reads(bench, cluster, attackers=16):
+    """Returns the p99 of 500 puts a second, from when each was due, while other clients repeatedly read all keys."""
     attack = [subprocess.Popen(["nice", "-n", "19", str(QUORATE), "bench", "range", "--endpoints", cluster.clients[0], "--seconds", "3600"],
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for _ in range(attackers)]
     time.sleep(1)
-    before = cluster.resident_mib()
     try:
-        return calm, bench.ask_writes(cluster), cluster.resident_mib() - before
+        return bench.ask_writes(cluster)
     finally:
         for process in attack:
             process.kill()
@@ -257,15 +255,15 @@ def calm_and_attacked(bench, cluster, attackers=16):
 
 
 def neighbour(bench):
-    measured = []
+    calm, attacked, rounds = [], [], range(min(3, bench.rounds))
     for index in range(len(bench.commands)):
         with bench.up(only=index) as clusters:
             bench.ask(clusters[0], "fill", "--keys", 100000, "--key-bytes", 24, "--value-bytes", 100)
-            rounds = [calm_and_attacked(bench, clusters[0]) for _ in range(min(3, bench.rounds))]
-            measured.append([statistics.median(column) for column in zip(*rounds)])
-    calm, attacked, _ = zip(*measured)
+            # The baseline comes first, because a virtual machine's disk can stall in the seconds after the readers are killed.
+            calm.append(statistics.median(bench.ask_writes(clusters[0]) for _ in rounds))
+            attacked.append(statistics.median(writes_during_reads(bench, clusters[0]) for _ in rounds))
     yield Row("500 puts/s while 16 clients at nice 19 repeatedly read all 100,000 keys",
-              [Figure("put p99 alone, ms", list(calm), None, 2), Figure("put p99 meanwhile, ms", list(attacked), Goal(at_most=1), 2),
+              [Figure("put p99 alone, ms", calm, None, 2), Figure("put p99 meanwhile, ms", attacked, Goal(at_most=1), 2),
                Figure("p99 slowdown factor", [after / before for after, before in zip(attacked, calm)], Goal(below=5), 1)],
               "A range is read and encoded 250 keys at a time, one part per event loop iteration.")
 
