@@ -73,7 +73,7 @@ Grant GrantForConsul(const Port& port, const SpaceAccess& space) {
     return {"anyone can do what the anonymous or default token allows", kConsulData | kConsulTokens};
   }
   const std::string capability =
-      Concat("anyone can read and write Consul's keys and catalogue", space.is_default ? ", and remove members" : "");
+      Concat("anyone can read and write Consul's keys and catalog", space.is_default ? ", and remove members" : "");
   const Remedy fix{"Start the members with --consul acl.enabled=true,acl.default_policy=deny"};
   if (port.protection == Port::kAclAllow)
     return {capability + ", but not read tokens", kConsulTokens, kConsulData, fix};

@@ -145,7 +145,7 @@ void CheckRunner::ScanChecks(const coord::consul::Store& store) {
   for (const auto& derived : derived_results_) unreported_.insert(derived.first);
   scheduler_.SetChecks(assigned);
   if (has_targets_ && !had_targets && !probes_enabled_) {
-    LogWarn("the catalogue has HTTP, TCP or gRPC checks; without --check-networks this member runs none of them");
+    LogWarn("the catalog has HTTP, TCP or gRPC checks; without --check-networks this member runs none of them");
   }
 }
 

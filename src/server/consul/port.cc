@@ -150,10 +150,10 @@ class PortImpl final : public Port {
               api_.blocked_count());
     out.Gauge("quorate_consul_keys", "Keys in the Consul KV store.", store.count<coord::consul::Entry>());
     out.Gauge("quorate_consul_sessions", "Consul sessions.", store.count<coord::consul::Session>());
-    out.Gauge("quorate_consul_nodes", "Nodes in the catalogue.", store.count<coord::consul::Node>());
-    out.Gauge("quorate_consul_service_instances", "Service instances in the catalogue.",
+    out.Gauge("quorate_consul_nodes", "Nodes in the catalog.", store.count<coord::consul::Node>());
+    out.Gauge("quorate_consul_service_instances", "Service instances in the catalog.",
               store.count<coord::consul::Service>());
-    out.Gauge("quorate_consul_checks", "Checks in the catalogue.", store.count<coord::consul::Check>());
+    out.Gauge("quorate_consul_checks", "Checks in the catalog.", store.count<coord::consul::Check>());
     out.Gauge("quorate_consul_state_bytes", "Bytes of Consul data that count towards the quota.", store.bytes());
     return out.Take() + checks_.Metrics() + monitor_.Metrics() + reaper_.Metrics() + (dns_ ? dns_->Metrics() : "");
   }

@@ -124,7 +124,7 @@ void AgentReaper::ReapAndSave() {
 
 std::string AgentReaper::Metrics() const {
   Exposition page;
-  page.Gauge("quorate_consul_agents", "Nodes in the catalogue that belong to an agent.", agents_);
+  page.Gauge("quorate_consul_agents", "Nodes in the catalog that belong to an agent.", agents_);
   page.Gauge("quorate_consul_agents_failed", "Agents that have missed their TTL and are not yet reaped.",
              outages_.size());
   page.Counter("quorate_consul_agents_reaped_total", "Nodes of dead agents that this member has deregistered.",
