@@ -134,7 +134,7 @@ def measure(clusters, arguments):
     gaps = [[failover_gap(cluster) for _ in range(FAILOVERS)] for cluster in clusters]
     wrong = wrong or not all(good for of_one in gaps for _, good in of_one)
     row("failover: ms without an acknowledgement, leader killed", [statistics.median(gap for gap, _ in of_one) for of_one in gaps], 0, True)
-    row("restart of all members: ms until healthy", [statistics.median(restart(cluster) for _ in range(RESTARTS)) for cluster in clusters], 0, True)
+    row("restart of all nodes: ms until healthy", [statistics.median(restart(cluster) for _ in range(RESTARTS)) for cluster in clusters], 0, True)
     return rows, wrong
 
 

@@ -65,7 +65,7 @@ def measure(keys: int, level: str) -> list[float]:
 
 
 def undo_lines() -> Iterator[str]:
-    yield (f"{datetime.date.today()}: three members and the client on two cores, with the median of {RUNS} runs. One client writes values of 128 "
+    yield (f"{datetime.date.today()}: three nodes and the client on two cores, with the median of {RUNS} runs. One client writes values of 128 "
            f"bytes in transactions of {KEYS_PER_TRANSACTION}, through the JSON gateway. One request then deletes them all.\n")
     yield "| Keys | Journal | Writing, s | `history`, s | `undo`, s | Both, divided by writing | The commands' peak MiB |"
     yield "|--:|---|--:|--:|--:|--:|--:|"

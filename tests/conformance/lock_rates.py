@@ -39,7 +39,7 @@ def main():
         text = "\n".join([
             f"Measured {datetime.date.today()} at commit {servers.commit()} with `tests/conformance/lock_rates.py`: medians of {ROUNDS} rounds of "
             f"{SECONDS} s, after {WARMUP_SECONDS['java']} s of warm-up for Java. {servers.machine()}.", "",
-            "| members | threads | " + " | ".join(NAMES.values()) + " |", "|---" * (2 + len(NAMES)) + "|",
+            "| nodes | threads | " + " | ".join(NAMES.values()) + " |", "|---" * (2 + len(NAMES)) + "|",
             *(row for nodes in (1, 3) for row in rows(nodes, pathlib.Path(folder)))])
     print(text)
     if sys.argv[1:] != ["--no-write"]:

@@ -270,7 +270,7 @@ def neighbour(bench):
 
 def failover(bench):
     faults = [("kill -9 of the leader", "kill -9 {pid}", 200,
-               "Peers see the closed connection at once. The gap is one election, plus the time for clients to reach a live member."),
+               "Peers see the closed connection at once. The gap is one election, plus the time for clients to reach a live node."),
               ("SIGSTOP of the leader", "kill -STOP {pid}", 800,
                "Peers notice only silence, so they wait for the election timeout of 300 to 600 ms."),
               ("partition of the leader from the others", None, 800, "Peers wait for the election timeout here too.")]
