@@ -16,65 +16,33 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
-option(QUORATE_UNITS "compile a folder's files in a few units (tools/compile_units): a third of the time from nothing" OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # Quorate has no modules, and the scan would preprocess each file once more.
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  # ccache needs this sloppiness for precompiled headers. The depend mode saves it a run of the preprocessor for each unit.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=pch_defines,time_macros
-                                  CCACHE_DEPEND=1 ${CCACHE})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_SOURCE_DIR}/tools/cached-compile)
 endif()
 
-# Finds Abseil, and redirects its targets from Debian's shared libraries to the static ones next to them, so that the server is a single
-# file.
-macro(quorate_find_abseil)
-  find_package(absl REQUIRED)
-  get_directory_property(imported IMPORTED_TARGETS)
-  foreach(target ${imported})
-    get_target_property(type ${target} TYPE)
-    if(target MATCHES "^absl::" AND type STREQUAL "SHARED_LIBRARY")
-      foreach(configuration "" _NONE _RELEASE)
-        get_target_property(library ${target} IMPORTED_LOCATION${configuration})
-        if(library)
-          string(REGEX REPLACE "\\.so(\\.[0-9.]+)?$" ".a" library ${library})
-          set_target_properties(${target} PROPERTIES IMPORTED_LOCATION${configuration} ${library})
-        endif()
-      endforeach()
-    endif()
-  endforeach()
-endmacro()
+include(libraries)
 
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
-
-# Boost 1.81, header-only. tools/install-packages only unpacks it, because installing the package would remove the system's 1.74.
-add_library(quorate_boost INTERFACE)
-target_include_directories(quorate_boost SYSTEM INTERFACE ${CMAKE_SOURCE_DIR}/build/deps/usr/include)
-target_compile_definitions(quorate_boost INTERFACE BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_NO_TS_EXECUTORS)
-target_link_libraries(quorate_boost INTERFACE Threads::Threads)
-
-# OpenSSL is linked statically, so that the server is a single file. Its symbols are hidden, so that they do not clash with the libssl.so
-# that test clients such as gRPC load.
-find_library(OPENSSL_SSL_STATIC libssl.a REQUIRED)
-find_library(OPENSSL_CRYPTO_STATIC libcrypto.a REQUIRED)
-add_library(quorate_openssl INTERFACE)
-target_link_libraries(quorate_openssl INTERFACE ${OPENSSL_SSL_STATIC} ${OPENSSL_CRYPTO_STATIC} dl Threads::Threads)
-target_link_options(quorate_openssl INTERFACE -Wl,--exclude-libs,libssl.a,--exclude-libs,libcrypto.a)  # mold 1.10 hangs on a list.
-
-# gRPC's C++ library, for tests. pkg-config is not used, because it needs half a minute to list gRPC's dependencies.
-find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin)
-find_library(GRPC_CPP_LIBRARY grpc++)
-add_library(quorate_grpc INTERFACE)
-target_link_libraries(quorate_grpc INTERFACE grpc++ grpc gpr absl_synchronization absl_cord)
+if(CMAKE_BUILD_TYPE STREQUAL Release AND QUORATE_HARDENING)
+  include(hardening)
+endif()
 
 add_library(quorate_options INTERFACE)
-target_include_directories(quorate_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
+target_include_directories(quorate_options INTERFACE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/cmake)
+target_include_directories(quorate_options SYSTEM INTERFACE ${QUORATE_LIBRARY_HEADERS})
 target_compile_options(quorate_options INTERFACE -Wall -Wextra
                        # In a unity build, -Wshadow would also report the file-local names of other files.
-                       $<IF:$<BOOL:${QUORATE_UNITS}>,-Wshadow=local,-Wshadow> -Wnon-virtual-dtor -Woverloaded-virtual -Werror
+                       $<IF:$<BOOL:${QUORATE_UNITS}>,-Wshadow=local,-Wshadow> -Wnon-virtual-dtor -Woverloaded-virtual
+                       $<$<BOOL:${QUORATE_WERROR}>:-Werror>
                        # g++ 12 falsely reports overlaps in std::string (GCC bug 105651). clang-tidy does not know -Wno-restrict.
                        -Wno-unknown-warning-option -Wno-restrict
                        -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  # Without timestamps, a precompiled header stays valid after git has rewritten a header with the same contents.
+  target_compile_options(quorate_options INTERFACE "SHELL:-Xclang -fno-pch-timestamp")
+endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
   # Members of both architectures must compute the same results. By default, arm64 has an unsigned char, and rounds a * b + c only once.
   # -Wno-psabi hides notes about compilers before GCC 10.
@@ -101,7 +69,18 @@ set(QUORATE_TEST_OPTIONS -Og -Wno-maybe-uninitialized -Wno-array-bounds -Wno-str
 if(CMAKE_CXX_FLAGS MATCHES "-Og")  # The sanitizer presets. With -O1, they take twice as long to build.
   target_compile_options(quorate_options INTERFACE ${QUORATE_TEST_OPTIONS})
 endif()
-set(QUORATE_TEST_LINK_OPTIONS -fuse-ld=gold)  # The tests link some fifty programs, and gold is the faster linker.
+set(QUORATE_OPTIMIZED_TEST_OPTIONS ${QUORATE_TEST_OPTIONS} -O1)
+if(CMAKE_BUILD_TYPE STREQUAL Dev)  # The preset `dev` optimizes nothing.
+  set(QUORATE_TEST_OPTIONS "")
+  set(QUORATE_OPTIMIZED_TEST_OPTIONS "")
+endif()
+
+# The tests link some fifty programs, and gold is faster than the default linker. Not every system has it.
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=gold QUORATE_HAS_GOLD)
+if(QUORATE_HAS_GOLD AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld")
+  set(QUORATE_TEST_LINK_OPTIONS -fuse-ld=gold)
+endif()
 if(QUORATE_BUGS)
   target_compile_definitions(quorate_options INTERFACE QUORATE_BUGS=1)
 endif()
@@ -112,7 +91,8 @@ function(quorate_precompiled_header name)
   add_library(quorate_precompiled_${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cc)
   target_link_libraries(quorate_precompiled_${name} PRIVATE quorate_options)
   target_compile_options(quorate_precompiled_${name} PRIVATE ${ARGN})
-  target_precompile_headers(quorate_precompiled_${name} PRIVATE ${CMAKE_SOURCE_DIR}/cmake/precompiled/${name}.h)
+  # Without angle brackets, CMake writes an absolute path into a header, and other checkouts get no hits in the compiler cache.
+  target_precompile_headers(quorate_precompiled_${name} PRIVATE <precompiled/${name}.h>)
 endfunction()
 if(NOT QUORATE_UNITS OR QUORATE_FUZZ)  # The `debug` preset has to reveal missing includes.
   set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
@@ -131,6 +111,26 @@ function(quorate_compile_quickly target header)
   target_precompile_headers(${target} REUSE_FROM quorate_precompiled_${header})
 endfunction()
 
+# Sets `out` to those of `files` that were edited since their units in `folder` were made. If there are many, as after a change of branch,
+# compiling each alone would be slow, so all of them count as unedited again.
+function(quorate_edited_files out folder files)
+  set(edited_max 6)
+  set(stamp ${folder}/unedited.stamp)
+  set(edited "")
+  foreach(file ${files})
+    if(${file} IS_NEWER_THAN ${stamp})
+      list(APPEND edited ${file})
+    endif()
+  endforeach()
+
+  list(LENGTH edited count)
+  if(NOT EXISTS ${stamp} OR count GREATER edited_max)
+    file(WRITE ${stamp} "")
+    set(edited "")
+  endif()
+  set(${out} ${edited} PARENT_SCOPE)
+endfunction()
+
 # Sets `out` to the sources to compile: `files` themselves, or their units in a unity build. An optional fourth argument is the include root
 # (default: src). The grouping depends on the names that the files declare, so editing a file reruns CMake.
 function(quorate_units out files name)
@@ -139,10 +139,16 @@ function(quorate_units out files name)
     set(root ${ARGV3})
   endif()
   if(QUORATE_UNITS AND files)
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${files})
-    # Only the folder whose files have changed is grouped again.
     set(folder ${CMAKE_CURRENT_BINARY_DIR}/${name})
-    set(hashes "")
+    if(QUORATE_SPLIT_EDITED)
+      quorate_edited_files(edited ${folder} "${files}")
+    endif()
+    set(grouped ${files})
+    list(REMOVE_ITEM grouped ${edited})
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${grouped})
+
+    # Only the folder whose files have changed is grouped again.
+    set(hashes "${edited}")
     foreach(file ${CMAKE_SOURCE_DIR}/tools/compile_units ${files})
       file(MD5 ${file} hash)
       string(APPEND hashes ${file} ${hash})
@@ -150,12 +156,13 @@ function(quorate_units out files name)
     string(MD5 inputs "${hashes}")
     if(NOT EXISTS ${folder}/${inputs}.grouped)
       file(GLOB outdated ${folder}/*.grouped)
-      execute_process(COMMAND ${CMAKE_SOURCE_DIR}/tools/compile_units ${root} ${folder} ${files}
+      execute_process(COMMAND ${CMAKE_SOURCE_DIR}/tools/compile_units ${root} ${folder} ${files} --without ${edited}
                       OUTPUT_VARIABLE units COMMAND_ERROR_IS_FATAL ANY)
       file(REMOVE ${folder}/${inputs}.grouped ${outdated})
       file(WRITE ${folder}/${inputs}.grouped "${units}")
     endif()
     file(READ ${folder}/${inputs}.grouped files)
+    list(APPEND files ${edited})
   endif()
   set(${out} ${files} PARENT_SCOPE)
 endfunction()
@@ -251,6 +258,9 @@ function(quorate_add_unit_test name)
 endfunction()
 
 function(quorate_tests name)
+  if(NOT QUORATE_TESTS)
+    return()
+  endif()
   cmake_parse_arguments(ARG "OPTIMIZED" "" "DEPS" ${ARGN})
   quorate_sources(files TRUE)
   if(QUORATE_BUGS)
@@ -262,7 +272,7 @@ function(quorate_tests name)
     target_link_libraries(${name}_test PRIVATE quorate_${name} ${ARG_DEPS} gtest gmock gtest_main Threads::Threads)
     target_link_options(${name}_test PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
     if(ARG_OPTIMIZED)
-      target_compile_options(${name}_test PRIVATE ${QUORATE_TEST_OPTIONS} -O1)
+      target_compile_options(${name}_test PRIVATE ${QUORATE_OPTIMIZED_TEST_OPTIONS})
     else()
       quorate_compile_quickly(${name}_test test)
     endif()

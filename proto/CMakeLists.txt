@@ -1,7 +1,5 @@
-# The target quorate_proto holds the C++ code generated from proto/*/*.proto. libprotobuf is linked statically, so that the server is a
-# single file. Include the headers as "etcd/rpc.pb.h".
+# The target quorate_proto holds the C++ code generated from proto/*/*.proto. Include the headers as "etcd/rpc.pb.h".
 find_package(Protobuf REQUIRED)
-find_library(QUORATE_PROTOBUF_ARCHIVE libprotobuf.a REQUIRED)
 
 file(GLOB protos CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/*/*.proto)
 # Each generated file depends on all .proto files. There are few, and this covers every import.
@@ -35,6 +33,6 @@ quorate_compile_quickly(quorate_proto_cold cold)
 add_library(quorate_proto STATIC ${generated} $<TARGET_OBJECTS:quorate_proto_cold>)
 add_dependencies(quorate_proto quorate_protoc)
 target_include_directories(quorate_proto SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR} ${Protobuf_INCLUDE_DIRS})
-target_link_libraries(quorate_proto PUBLIC ${QUORATE_PROTOBUF_ARCHIVE} Threads::Threads)
+target_link_libraries(quorate_proto PUBLIC lib::protobuf Threads::Threads)
 # Disables warnings in generated code.
 target_compile_options(quorate_proto PRIVATE -w)

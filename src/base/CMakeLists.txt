@@ -1,6 +1,6 @@
 quorate_library(base DEPS quorate_openssl)
 target_compile_definitions(quorate_base PRIVATE SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
-target_link_libraries(quorate_base PUBLIC Threads::Threads)
+target_link_libraries(quorate_base PUBLIC Threads::Threads PRIVATE absl::symbolize)
 quorate_tests(base)
 
 # The version is a separate library, so that a new commit recompiles one file and relinks only the programs that use it.

@@ -1,7 +1,5 @@
-find_library(CRYPT_STATIC libcrypt.a REQUIRED)
-find_library(CRYPTO_STATIC libcrypto.a REQUIRED)
 quorate_library(frontend DEPS quorate_base quorate_version quorate_coord quorate_ledger_proto quorate_net quorate_proto)
-target_link_libraries(quorate_frontend PRIVATE ${CRYPT_STATIC} ${CRYPTO_STATIC} dl)
+target_link_libraries(quorate_frontend PRIVATE lib::crypt quorate_openssl)
 quorate_tests(frontend DEPS quorate_host quorate_worker)
 # Runs the same tests with the frontend on a worker thread and the group on another thread. One test is excluded, because a worker reads
 # all requests that have arrived on a stream before the first one is answered.

@@ -1,2 +1,2 @@
-quorate_library(import COLD . DEPS quorate_toolkit)
+quorate_library(import COLD . DEPS quorate_toolkit lib::snappy lib::z)
 quorate_tests(import)

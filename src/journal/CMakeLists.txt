@@ -2,5 +2,5 @@
 quorate_library(journal DEPS quorate_base quorate_env quorate_requests quorate_coord quorate_consul)
 quorate_tests(journal)
 if(TARGET journal_test)
-  target_compile_definitions(journal_test PRIVATE GOLDEN_JOURNAL="${CMAKE_SOURCE_DIR}/tests/formats/journal-1.jsonl")
+  target_compile_definitions(journal_test PRIVATE GOLDEN_JOURNAL="tests/formats/journal-1.jsonl")
 endif()

@@ -1,5 +1,4 @@
-find_library(CRYPTO_STATIC libcrypto.a REQUIRED)
 quorate_library(node COLD . DEPS quorate_host quorate_store_rocksdb quorate_net quorate_frontend quorate_zookeeper quorate_consul quorate_dns
                 quorate_boost)
-target_link_libraries(quorate_node PRIVATE ${CRYPTO_STATIC} dl)
+target_link_libraries(quorate_node PRIVATE quorate_openssl)
 quorate_tests(node)

@@ -1,4 +1,3 @@
-quorate_find_abseil()  # Only Abseil's containers are used, and function signatures use std types.
 quorate_library(store DEPS quorate_base quorate_env absl::btree absl::flat_hash_set absl::hash absl::inlined_vector)
 quorate_tests(store)
 

@@ -18,8 +18,6 @@ set(decoders
     wal/format.cc wal/segment_scan.cc)
 list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
 
-find_library(NGHTTP2_LIBRARY NAMES libnghttp2.a nghttp2 REQUIRED)
-find_library(URING_LIBRARY NAMES liburing.a uring REQUIRED)
 add_library(fuzz_decoders STATIC ${decoders} main.cc)
 set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # Cuts the build time to a third.
 # The file-local names of these files would clash with others in a unity build.
@@ -33,8 +31,8 @@ target_compile_options(fuzz_decoders PUBLIC -fsanitize=fuzzer-no-link,address,un
                        -ffunction-sections -fdata-sections)
 target_compile_definitions(fuzz_decoders PRIVATE SPDLOG_HEADER_ONLY SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
 target_include_directories(fuzz_decoders PUBLIC ${CMAKE_SOURCE_DIR}/tests)
-target_link_libraries(fuzz_decoders PUBLIC quorate_options quorate_proto quorate_boost quorate_openssl ${NGHTTP2_LIBRARY}
-                                           ${URING_LIBRARY})
+target_link_libraries(fuzz_decoders PUBLIC quorate_options quorate_proto quorate_boost quorate_openssl lib::nghttp2
+                                           lib::uring)
 # Without start-stop-gc, the coverage tables keep unused functions, and so need everything that those call.
 target_link_options(fuzz_decoders PUBLIC -fsanitize=fuzzer,address,undefined -Wl,--gc-sections,-z,start-stop-gc)
 
@@ -61,11 +59,9 @@ fuzz_rest_of(host host host/membership)
 fuzz_rest_of(zookeeper frontend/zookeeper)
 fuzz_rest_of(consul frontend/consul frontend/consul/routes)
 fuzz_rest_of(login frontend/consul/login)
-find_library(CRYPT_STATIC libcrypt.a REQUIRED)
-quorate_find_abseil()
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc
             ${CMAKE_SOURCE_DIR}/src/env/send_window.cc ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
-target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector ${CRYPT_STATIC} re2 z)
+target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector lib::crypt re2 z)
 
 # For the targets that reach into server/, import/ and the spaces.
 set(rest_units "")

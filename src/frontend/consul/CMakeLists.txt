@@ -1,8 +1,6 @@
 # A separate library, so that the simulator can run it. It needs only the JSON scanner from etcd's frontend.
-find_library(RE2_STATIC libre2.a REQUIRED)
-find_library(ZLIB_STATIC libz.a REQUIRED)
 quorate_library(consul COLD login/ policy_templates "routes/(acl_|auth_method_|bindings|cluster_|legacy_acl_|login_|templated_policy_)"
-                DEPS quorate_base quorate_env quorate_requests quorate_coord quorate_openssl ${RE2_STATIC} ${ZLIB_STATIC})
+                DEPS quorate_base quorate_env quorate_requests quorate_coord quorate_openssl lib::re2 lib::z)
 if(QUORATE_SIM_ONLY)
   target_sources(quorate_consul PRIVATE ../json/scanner.cc)
 else()

@@ -219,12 +219,14 @@ std::uint64_t RocksFiles::BytesBetween(const std::string& begin, const std::stri
 
 EngineStats RocksFiles::Stats() const {
   EngineStats stats;
+  std::uint64_t cached = 0;
   std::uint64_t tables = 0;
   std::uint64_t memtables = 0;
   db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stats.disk_bytes);
   db_->GetIntProperty(rocksdb::DB::Properties::kEstimateTableReadersMem, &tables);
   db_->GetIntProperty(rocksdb::DB::Properties::kSizeAllMemTables, &memtables);
-  stats.memory_bytes = cache_->GetUsage() + tables + memtables;
+  db_->GetIntProperty(rocksdb::DB::Properties::kBlockCacheUsage, &cached);
+  stats.memory_bytes = cached + tables + memtables;
   return stats;
 }
 
