@@ -175,9 +175,6 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
 // ---- Reads
 
 void MachineBackend::Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) {
-  if (const auto* call = std::get_if<NodeCall>(&query); call != nullptr && call_handlers_.contains(call->method)) {
-    return call_handlers_.at(call->method)(context, *call, WithRevision<std::string>(std::move(done)));
-  }
   if (IsLinearizableMultiKeyRead(query)) {
     // The read may wait for intent locks or for the disk. A transaction that locks one of the keys meanwhile may be
     // committed already, and the read could show a later write to another key without it. Waiting again could starve
@@ -358,10 +355,6 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const Password
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const MayReadQuery& query) {
   RETURN_IF_ERROR(machine().access().CheckRead(identity, query.key, query.end));
   return AnswerBody();
-}
-
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const NodeCall&) {
-  return Status::FailedPrecondition("quorate: this is asked in the space default");
 }
 
 // ---- Locks

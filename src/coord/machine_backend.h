@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,11 +30,6 @@ class MachineBackend : public Backend {
                     std::function<void(Result<Revision>)> created) final;
   void CancelWatch(WatchHandle watch) final { machine().watches().Cancel(watch); }
   void AskProgress(std::vector<WatchHandle> watches, std::function<void(std::optional<Revision>)> done) final;
-
-  // Serves the NodeCall queries of one method. The handler must authorize the caller unless the frontend has done so.
-  using CallHandler =
-      std::function<void(const RequestContext&, const NodeCall& call, std::function<void(Result<std::string>)> done)>;
-  void RegisterCallHandler(NodeMethod method, CallHandler handler) { call_handlers_[method] = std::move(handler); }
 
   virtual Machine& machine() = 0;
   virtual std::vector<MemberInfo> members() const = 0;  // Also valid before the member table exists.
@@ -81,7 +75,6 @@ class MachineBackend : public Backend {
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const MayReadQuery& query);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const SizeQuery& query);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const CancelAwaitTicket& stop);
-  static Result<AnswerBody> EvaluateQuery(const Identity& identity, const NodeCall& unserved);
   std::string PageEndOf(const RangeQuery& query);  // Returns the end of the first page, or "" if the range fits in one.
   using ReadCallback = std::function<void(Result<Answer>)>;
   void ReadNow(const Credential& credential, Query&& query, ReadCallback&& done);
@@ -100,7 +93,6 @@ class MachineBackend : public Backend {
   template <class Response>
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);
 
-  std::map<NodeMethod, CallHandler> call_handlers_;
   bool is_starting_read_ = false;  // A read that ends while this is set has not waited for the disk.
   LifetimeGuard lifetime_;
 };

@@ -22,7 +22,6 @@
 #include "coord/kv/types.h"
 #include "coord/large_variant.h"
 #include "coord/lock/types.h"
-#include "coord/origin.h"
 #include "coord/session/types.h"
 
 namespace quorate::coord {
@@ -88,47 +87,6 @@ struct MayReadQuery {  // std::monostate
   std::string key, end;
 };
 
-// The RPCs that the services of src/server/services/ implement for the whole node. The values are not stored or sent.
-enum class NodeMethod : std::uint8_t {
-  // quorate.v1.Spaces
-  kCreateSpace,
-  kUpdateSpace,
-  kDeleteSpace,
-  kMoveSpace,
-  kSetPolicy,
-  kDescribeSpace,
-  kListSpaces,
-  kBalanceSpaces,
-  kDescribeStandby,
-  kPromoteStandby,
-  // quorate.v1.Backups
-  kPinBackup,
-  kListDeletedSpaces,
-  kReadBackup,
-  kRestoreSpace,
-  kConfirmBackup,
-  // quorate.v1.Transactions
-  kRunTransaction,
-  kPrepareTransaction,
-  kFinishTransaction,
-  kListIntentLocks,
-  // quorate.v1.Traffic
-  kTop,
-  kStorageByPrefix,
-  kDisconnect,
-  kSetLimit,
-  kListLimits,
-  kSetLogLevel,
-  // quorate.v1.Journal
-  kHistory,
-};
-// A request to one of the node's own services rather than to the state (see MachineBackend::RegisterCallHandler).
-struct NodeCall {  // std::string
-  NodeMethod method = NodeMethod::kListSpaces;
-  std::string request;
-  Origin origin = {};
-};
-
 using LeaseIds = std::vector<std::int64_t>;
 using Names = std::vector<std::string>;
 struct StatusInfo {
@@ -145,11 +103,11 @@ struct PasswordInfo {
 
 using QueryKinds = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
                                 StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                                TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, NodeCall, PartQuery>;
+                                TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, PartQuery>;
 using AnswerKinds =
     std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,
-                 LockList, TicketState, std::string, PartReply>;
+                 LockList, TicketState, PartReply>;
 using Query = LargeVariant<QueryKinds>;
 using AnswerBody = LargeVariant<AnswerKinds>;
 struct Answer {

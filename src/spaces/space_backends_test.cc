@@ -371,7 +371,6 @@ TEST_F(SpaceBackendsTest, NameOfADeletedSpaceIsNotResolved) {
 TEST_F(SpaceBackendsTest, RequestsAboutTheWholeClusterAreRefused) {
   EXPECT_THAT(TextOf(Propose(4, a_, coord::RemoveMember()).status()), testing::HasSubstr("members are not changed"));
   EXPECT_THAT(TextOf(Propose(1, a_, coord::RaiseFeatureLevel()).status()), testing::HasSubstr("follows the cluster"));
-  EXPECT_EQ(Read(4, a_, coord::NodeCall()).status().code(), StatusCode::kFailedPrecondition);
 }
 
 TEST_F(SpaceBackendsTest, MemberListHasEveryNodeWithTheUrlsOfTheSpace) {

@@ -5,6 +5,7 @@
 #include "frontend/etcd/cluster/downgrade.h"
 #include "frontend/etcd/cluster/import_znodes.h"
 #include "frontend/etcd/cluster/snapshot_call.h"
+#include "frontend/etcd/common/node_method.h"
 #include "frontend/etcd/kv/range_stream_call.h"
 #include "frontend/etcd/services.h"
 #include "frontend/etcd/spaces/count_call.h"
@@ -28,7 +29,7 @@ template <auto function>
 constexpr UnaryMethod kStateless =
     [](Services& services, std::string_view message, const Reply& reply) { function(services.wiring, message, reply); };
 
-template <coord::NodeMethod method>
+template <NodeMethod method>
 constexpr UnaryMethod kOnNode = [](Services& services, std::string_view message, const Reply& reply) {
   ForwardToNode(method, services.wiring, message, reply);
 };
@@ -193,46 +194,41 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Locks/Break", "locks/break", Rule::kAdmin, kUnary<&Services::locks, &LocksService::Break>},
     {"/quorate.v1.Locks/List", "locks/list", Rule::kUser, kUnary<&Services::locks, &LocksService::List>},
 
-    {"/quorate.v1.Spaces/Create", "spaces/create", Rule::kAdmin, kOnNode<coord::NodeMethod::kCreateSpace>, kOnLearner},
-    {"/quorate.v1.Spaces/Update", "spaces/update", Rule::kAdmin, kOnNode<coord::NodeMethod::kUpdateSpace>, kOnLearner},
-    {"/quorate.v1.Spaces/Delete", "spaces/delete", Rule::kAdmin, kOnNode<coord::NodeMethod::kDeleteSpace>, kOnLearner},
-    {"/quorate.v1.Spaces/Move", "spaces/move", Rule::kAdmin, kOnNode<coord::NodeMethod::kMoveSpace>, kOnLearner},
-    {"/quorate.v1.Spaces/SetPolicy", "spaces/set-policy", Rule::kAdmin, kOnNode<coord::NodeMethod::kSetPolicy>,
-     kOnLearner},
-    {"/quorate.v1.Spaces/Describe", "spaces/describe", Rule::kAdmin, kOnNode<coord::NodeMethod::kDescribeSpace>,
-     kOnLearner},
-    {"/quorate.v1.Spaces/List", "spaces/list", Rule::kAdmin, kOnNode<coord::NodeMethod::kListSpaces>, kOnLearner},
+    {"/quorate.v1.Spaces/Create", "spaces/create", Rule::kAdmin, kOnNode<NodeMethod::kCreateSpace>, kOnLearner},
+    {"/quorate.v1.Spaces/Update", "spaces/update", Rule::kAdmin, kOnNode<NodeMethod::kUpdateSpace>, kOnLearner},
+    {"/quorate.v1.Spaces/Delete", "spaces/delete", Rule::kAdmin, kOnNode<NodeMethod::kDeleteSpace>, kOnLearner},
+    {"/quorate.v1.Spaces/Move", "spaces/move", Rule::kAdmin, kOnNode<NodeMethod::kMoveSpace>, kOnLearner},
+    {"/quorate.v1.Spaces/SetPolicy", "spaces/set-policy", Rule::kAdmin, kOnNode<NodeMethod::kSetPolicy>, kOnLearner},
+    {"/quorate.v1.Spaces/Describe", "spaces/describe", Rule::kAdmin, kOnNode<NodeMethod::kDescribeSpace>, kOnLearner},
+    {"/quorate.v1.Spaces/List", "spaces/list", Rule::kAdmin, kOnNode<NodeMethod::kListSpaces>, kOnLearner},
     {"/quorate.v1.Spaces/Count", "spaces/count", Rule::kUser, kStateless<CountContents>, kOnLearner},
-    {"/quorate.v1.Spaces/Balance", "spaces/balance", Rule::kAdmin, kOnNode<coord::NodeMethod::kBalanceSpaces>,
-     kOnLearner},
+    {"/quorate.v1.Spaces/Balance", "spaces/balance", Rule::kAdmin, kOnNode<NodeMethod::kBalanceSpaces>, kOnLearner},
     {"/quorate.v1.Spaces/DescribeStandby", "spaces/describe-standby", Rule::kAdmin,
-     kOnNode<coord::NodeMethod::kDescribeStandby>, kOnLearner},
-    {"/quorate.v1.Spaces/PromoteStandby", "spaces/promote-standby", Rule::kAdmin,
-     kOnNode<coord::NodeMethod::kPromoteStandby>, kOnLearner},
+     kOnNode<NodeMethod::kDescribeStandby>, kOnLearner},
+    {"/quorate.v1.Spaces/PromoteStandby", "spaces/promote-standby", Rule::kAdmin, kOnNode<NodeMethod::kPromoteStandby>,
+     kOnLearner},
 
-    {"/quorate.v1.Backups/Pin", "backups/pin", Rule::kAdmin, kOnNode<coord::NodeMethod::kPinBackup>, kOnLearner},
-    {"/quorate.v1.Backups/Deleted", "backups/deleted", Rule::kAdmin, kOnNode<coord::NodeMethod::kListDeletedSpaces>,
+    {"/quorate.v1.Backups/Pin", "backups/pin", Rule::kAdmin, kOnNode<NodeMethod::kPinBackup>, kOnLearner},
+    {"/quorate.v1.Backups/Deleted", "backups/deleted", Rule::kAdmin, kOnNode<NodeMethod::kListDeletedSpaces>,
      kOnLearner},
-    {"/quorate.v1.Backups/Read", "backups/read", Rule::kAdmin, kOnNode<coord::NodeMethod::kReadBackup>, kOnLearner},
-    {"/quorate.v1.Backups/Confirm", "backups/confirm", Rule::kAdmin, kOnNode<coord::NodeMethod::kConfirmBackup>,
-     kOnLearner},
-    {"/quorate.v1.Backups/Plant", "backups/plant", Rule::kAdmin, kOnNode<coord::NodeMethod::kRestoreSpace>, kOnLearner},
+    {"/quorate.v1.Backups/Read", "backups/read", Rule::kAdmin, kOnNode<NodeMethod::kReadBackup>, kOnLearner},
+    {"/quorate.v1.Backups/Confirm", "backups/confirm", Rule::kAdmin, kOnNode<NodeMethod::kConfirmBackup>, kOnLearner},
+    {"/quorate.v1.Backups/Plant", "backups/plant", Rule::kAdmin, kOnNode<NodeMethod::kRestoreSpace>, kOnLearner},
 
     {"/quorate.v1.Traffic/Top", "traffic/top", Rule::kAdmin,
-     kStateless<ForwardWithinSpace<v1::TopRequest, coord::NodeMethod::kTop>>, kOnLearner},
+     kStateless<ForwardWithinSpace<v1::TopRequest, NodeMethod::kTop>>, kOnLearner},
     {"/quorate.v1.Traffic/Storage", "traffic/storage", Rule::kAdmin,
-     kStateless<ForwardWithinSpace<v1::TopRequest, coord::NodeMethod::kStorageByPrefix>>, kOnLearner},
+     kStateless<ForwardWithinSpace<v1::TopRequest, NodeMethod::kStorageByPrefix>>, kOnLearner},
     {"/quorate.v1.Traffic/Disconnect", "traffic/disconnect", Rule::kAdmin,
-     kStateless<ForwardWithinSpace<v1::DisconnectRequest, coord::NodeMethod::kDisconnect>>, kOnLearner},
+     kStateless<ForwardWithinSpace<v1::DisconnectRequest, NodeMethod::kDisconnect>>, kOnLearner},
     {"/quorate.v1.Traffic/ListLimits", "traffic/list-limits", Rule::kAdmin,
-     kStateless<ForwardWithinSpace<v1::ListLimitsRequest, coord::NodeMethod::kListLimits>>, kOnLearner},
-    {"/quorate.v1.Traffic/SetLimit", "traffic/set-limit", Rule::kAdmin, kOnNode<coord::NodeMethod::kSetLimit>,
-     kOnLearner},
-    {"/quorate.v1.Traffic/SetLogLevel", "traffic/set-log-level", Rule::kAdmin, kOnNode<coord::NodeMethod::kSetLogLevel>,
+     kStateless<ForwardWithinSpace<v1::ListLimitsRequest, NodeMethod::kListLimits>>, kOnLearner},
+    {"/quorate.v1.Traffic/SetLimit", "traffic/set-limit", Rule::kAdmin, kOnNode<NodeMethod::kSetLimit>, kOnLearner},
+    {"/quorate.v1.Traffic/SetLogLevel", "traffic/set-log-level", Rule::kAdmin, kOnNode<NodeMethod::kSetLogLevel>,
      kOnLearner},
 
     {"/quorate.v1.Journal/History", "journal/history", Rule::kAdmin,
-     kStateless<ForwardWithinSpace<v1::HistoryRequest, coord::NodeMethod::kHistory>>, kOnLearner},
+     kStateless<ForwardWithinSpace<v1::HistoryRequest, NodeMethod::kHistory>>, kOnLearner},
 
     {"/grpc.health.v1.Health/Check", "", Rule::kAnyone, AnswerHealthCheck, kOnLearner | kPassive},
     {"/grpc.health.v1.Health/Watch", "", Rule::kAnyone, kStandard<OpenHealthWatch>, kOnLearner | kPassive | kOpenEnded},

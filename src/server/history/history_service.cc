@@ -5,6 +5,7 @@
 
 #include "coord/errors.h"
 #include "coord/space/errors.h"
+#include "frontend/etcd/common/node_method.h"
 #include "quorate/journal.pb.h"
 #include "requests/request.h"
 #include "spaces/forwarding/wire_codec.h"
@@ -110,12 +111,11 @@ Result<std::string> MergeReplies(const NodeRelay::Replies& replies, const journa
 
 }  // namespace
 
-HistoryService::HistoryService(spaces::SpaceManager& manager, JournalThread* journal)
+HistoryService::HistoryService(NodeCallDispatcher& calls, spaces::SpaceManager& manager, JournalThread* journal)
     : manager_(manager),
       journal_(journal),
       relay_(manager.context(), spaces::Channel::kHistory, std::bind_front(&HistoryService::ReadLocalPage, this)) {
-  RegisterCallHandler<v1::HistoryRequest>(manager.context().system_group.backend(), coord::NodeMethod::kHistory,
-                                          std::bind_front(&HistoryService::History, this));
+  calls.Register<v1::HistoryRequest>(NodeMethod::kHistory, std::bind_front(&HistoryService::History, this));
 }
 
 void HistoryService::Tick() {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "server/history/journal_thread.h"
-#include "server/services/call_handler.h"
+#include "server/services/node_call_dispatcher.h"
 #include "server/services/node_relay.h"
 #include "spaces/manager/space_manager.h"
 
@@ -20,7 +20,7 @@ namespace quorate::server {
 class HistoryService {
  public:
   // `journal` is null if this node keeps none.
-  HistoryService(spaces::SpaceManager& manager, JournalThread* journal);
+  HistoryService(NodeCallDispatcher& calls, spaces::SpaceManager& manager, JournalThread* journal);
 
   void Tick();  // Call about every 100 ms.
 

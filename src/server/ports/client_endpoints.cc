@@ -72,9 +72,9 @@ Status ClientEndpoints::Bind() {
 Status ClientEndpoints::Open(Dependencies deps) {
   deps_.emplace(std::move(deps));
   requests_.queue.SetElectionTimeout(config_.election_ns);
-  top_service_.emplace(deps_->spaces.manager(), requests_);
-  history_service_.emplace(deps_->spaces.manager(), deps_->journal);
-  traffic_settings_.emplace(config_.name, deps_->spaces.manager(), requests_.queue);
+  top_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), requests_);
+  history_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->journal);
+  traffic_settings_.emplace(deps_->spaces.calls(), config_.name, deps_->spaces.manager(), requests_.queue);
   StartFrontends();
   if (quarantined()) return Status::Ok();
   RETURN_IF_ERROR(OpenZooKeeper());
@@ -191,8 +191,9 @@ void ClientEndpoints::StartFrontends() {
   frontend_options.auth.certificate_names = config_.etcd_tls.enabled();
   frontend_options.auth.required = config_.require_auth;
   frontend_options.auth.jwt = std::move(jwt_keys_);
-  cross_space_service_.emplace(deps_->spaces.manager(), deps_->spaces.backends(), deps_->spaces.transactions(),
-                               frontend_options);
+  frontend_options.node = &deps_->spaces.calls();
+  cross_space_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->spaces.backends(),
+                               deps_->spaces.transactions(), frontend_options);
   const auto record_backup = [this] { backup_wall_ns_ = clock_.WallNs(); };
   backend_.emplace(
       deps_->host.backend(), [this] { return machine().spaces().all().empty(); }, record_backup);

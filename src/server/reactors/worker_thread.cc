@@ -9,7 +9,9 @@
 namespace quorate::server {
 namespace {
 
-frontend::etcd::Options WithShortcuts(frontend::etcd::Options options, worker::FastPath& shortcuts) {
+frontend::etcd::Options OptionsOfWorker(frontend::etcd::Options options, worker::FastPath& shortcuts,
+                                        frontend::etcd::NodeBackend& node) {
+  options.node = &node;
   options.shortcuts = &shortcuts;
   return options;
 }
@@ -20,13 +22,14 @@ WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::
                            net::HttpService& main_http, SpaceRegistry& registry, const frontend::etcd::Options& options,
                            requests::NodeContext& requests)
     : main_http_(main_http),
+      main_node_(*options.node),
       gate_(requests, executor_),
       // The listener is destroyed before the frontend, so this hook must not use it after Stop.
       backend_(hub, executor_,
                {[this] { return serving_ ? listener_.metrics().bytes.received : 0; },
                 [this](bool paused) { reactor_.HoldReading(paused); }}),
-      frontend_(backend_, executor_, random_, WithShortcuts(options, backend_)),
-      space_router_(frontend_, {backend_, executor_, random_, WithShortcuts(options, backend_)}, registry,
+      frontend_(backend_, executor_, random_, OptionsOfWorker(options, backend_, *this)),
+      space_router_(frontend_, {backend_, executor_, random_, OptionsOfWorker(options, backend_, *this)}, registry,
                     &backend_.bridge(), number),
       listener_(reactor_, port.limits(), &space_router_, this) {
   reactor_.gate = &gate_;
@@ -64,6 +67,11 @@ void WorkerThread::Handle(const net::HttpRequest& request, std::function<void(ne
   http_calls_.Start(
       {.method = request.method, .target = request.target, .body = {}, .certificate_name = request.certificate_name},
       std::move(done), [this](auto& call) { main_http_.Handle(call.request, call.ReplyCallback()); });
+}
+
+void WorkerThread::Call(frontend::etcd::NodeCall call, Done done) {
+  node_calls_.Start(std::move(call), std::move(done),
+                    [this](auto& pending) { main_node_.Call(std::move(pending.request), pending.ReplyCallback()); });
 }
 
 std::unique_ptr<net::HttpHandler> WorkerThread::OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) {

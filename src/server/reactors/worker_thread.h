@@ -1,6 +1,7 @@
 // WorkerThread serves a share of the etcd port's connections on its own thread. It handles sockets, TLS, HTTP and gRPC,
 // and runs its own etcd frontend over a worker::WorkerBackend. It forwards plain HTTP requests about the node (/health,
-// /metrics, /version) to the main thread. Busy spaces are offloaded to it (spaces/offload/space_scheduler.h).
+// /metrics, /version) and the calls of the node's services to the main thread. Busy spaces are offloaded to it
+// (spaces/offload/space_scheduler.h).
 //
 // Call the public methods on the main thread. Between Start and Stop, all other state belongs to the worker thread.
 #pragma once
@@ -13,6 +14,7 @@
 
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
+#include "frontend/etcd/common/node_backend.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "net/server/listener.h"
 #include "requests/request_gate.h"
@@ -21,7 +23,7 @@
 
 namespace quorate::server {
 
-class WorkerThread final : private net::HttpService {
+class WorkerThread final : private net::HttpService, private frontend::etcd::NodeBackend {
  public:
   // `port` accepts the connections and passes some of them to this worker. `main_http` answers the forwarded HTTP
   // requests. Workers are numbered from 1.
@@ -40,8 +42,10 @@ class WorkerThread final : private net::HttpService {
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override;
   std::unique_ptr<net::HttpHandler> OpenHttp(net::HttpRequest& request, net::HttpExchange& exchange) override;
   std::optional<net::HttpHeaders> AcceptWebSocket(const net::HttpRequest& request) override;
+  void Call(frontend::etcd::NodeCall call, Done done) override;
 
   net::HttpService& main_http_;
+  frontend::etcd::NodeBackend& main_node_;
   env::AsioExecutor executor_;
   env::OsRandom random_;
   requests::RequestGate gate_;
@@ -49,6 +53,7 @@ class WorkerThread final : private net::HttpService {
   bool serving_ = true;
   worker::WorkerBackend backend_;
   worker::PendingCalls<net::HttpRequest, net::HttpResponse> http_calls_{backend_.bridge()};
+  worker::PendingCalls<frontend::etcd::NodeCall, Result<frontend::etcd::NodeResponse>> node_calls_{backend_.bridge()};
   frontend::etcd::EtcdFrontend frontend_;
   SpaceRouter space_router_;
   net::Listener listener_;

@@ -112,7 +112,6 @@ void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceReg
   coord::Backend* backend = handle_ == nullptr ? &wiring.backend : handle_->access.backend.get();
   if (handle_ != nullptr) {
     wiring.options.space = handle_->group;
-    wiring.options.node = &wiring.backend;
     wiring.options.requests = handle_->requests;
     wiring.options.shortcuts = &handle_->access.fast_path;
   }

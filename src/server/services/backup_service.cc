@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/time_units.h"
+#include "frontend/etcd/common/node_method.h"
 #include "server/services/backup_pins.h"
-#include "server/services/call_handler.h"
 #include "server/services/deleted_spaces.h"
 #include "server/services/node_relay.h"
 #include "server/services/space_messages.h"
@@ -65,18 +65,18 @@ ReplicaId BestSource(const coord::Space& space, NodeId self, const spaces::Repor
 
 class BackupServiceImpl final : public BackupService {
  public:
-  BackupServiceImpl(spaces::SpaceManager& manager, const SpaceAdminService& space_service,
+  BackupServiceImpl(NodeCallDispatcher& calls, spaces::SpaceManager& manager, const SpaceAdminService& space_service,
                     spaces::TransactionManager& transactions)
       : manager_(manager),
         space_context_(manager.context()),
         space_service_(space_service),
         transactions_(transactions) {
-    RegisterHandler(coord::NodeMethod::kPinBackup, &BackupServiceImpl::Pin);
-    RegisterHandler(coord::NodeMethod::kListDeletedSpaces, &BackupServiceImpl::ListDeleted);
-    RegisterHandler(coord::NodeMethod::kReadBackup, &BackupServiceImpl::Read);
-    RegisterCallHandler<v1::PlantRequest>(space_context_.system_group.backend(), coord::NodeMethod::kRestoreSpace,
-                                          std::bind_front(&BackupServiceImpl::Restore, this));
-    RegisterHandler(coord::NodeMethod::kConfirmBackup, &BackupServiceImpl::Confirm);
+    calls.Register<v1::PinRequest>(NodeMethod::kPinBackup, std::bind_front(&BackupServiceImpl::Pin, this));
+    calls.Register<v1::DeletedRequest>(NodeMethod::kListDeletedSpaces,
+                                       std::bind_front(&BackupServiceImpl::ListDeleted, this));
+    calls.Register<v1::ReadPartRequest>(NodeMethod::kReadBackup, std::bind_front(&BackupServiceImpl::Read, this));
+    calls.Register<v1::PlantRequest>(NodeMethod::kRestoreSpace, std::bind_front(&BackupServiceImpl::Restore, this));
+    calls.Register<v1::ConfirmRequest>(NodeMethod::kConfirmBackup, std::bind_front(&BackupServiceImpl::Confirm, this));
   }
 
   void SaveFinalSnapshot(spaces::Replica& replica, spaces::Done done) override {
@@ -97,19 +97,9 @@ class BackupServiceImpl final : public BackupService {
   enum MessageType : NodeRelay::MessageType { kPin = 2, kRenew = 3, kRead = 4, kListDeleted = 5, kUnpin = 6 };
   using Context = coord::RequestContext;
 
-  template <class Request>
-  void RegisterHandler(coord::NodeMethod method,
-                       void (BackupServiceImpl::*handler)(const Context&, const Request&, const ReplyFn&)) {
-    space_context_.system_group.backend().RegisterCallHandler(
-        method, [this, handler](const Context& context, const coord::NodeCall& call, const ReplyFn& done) {
-          Request request;
-          request.ParseFromString(call.request) ? (this->*handler)(context, request, done) : done(MalformedCall());
-        });
-  }
-
   // ---- On the node that the client called
 
-  void Pin(const Context& context, const v1::PinRequest& request, const ReplyFn& reply) {
+  void Pin(const v1::PinRequest& request, const ReplyFn& reply, const Context& context) {
     // The wait ends before the call's deadline, so that the client learns which transaction blocks the backup.
     const std::uint64_t now_ns = space_context_.now_ns();
     const std::uint64_t left_ns =
@@ -242,7 +232,7 @@ class BackupServiceImpl final : public BackupService {
       relay_.SendRequest(node.id, type, EncodePartRequest(part), [](const Result<std::string>&) {});
   }
 
-  void Read(const Context&, const v1::ReadPartRequest& request, const ReplyFn& reply) {
+  void Read(const v1::ReadPartRequest& request, const ReplyFn& reply) {
     const v1::BackupPart& part = request.part();
     if (part.pin() != 0 && pin_renewed_ns_.emplace(part.pin(), space_context_.now_ns()).second)
       Broadcast(MessageType::kRenew, part);
@@ -255,12 +245,12 @@ class BackupServiceImpl final : public BackupService {
     relay_.SendRequest(NodeId(part.node_id()), MessageType::kRead, request.SerializeAsString(), forward);
   }
 
-  void Confirm(const Context&, const v1::ConfirmRequest&, const ReplyFn& reply) {
+  void Confirm(const v1::ConfirmRequest&, const ReplyFn& reply) {
     on_full_backup_();
     reply(std::string());
   }
 
-  void ListDeleted(const Context&, const v1::DeletedRequest&, const ReplyFn& reply) {
+  void ListDeleted(const v1::DeletedRequest&, const ReplyFn& reply) {
     const spaces::Nodes nodes = ReachableNodes();
     const auto merged = std::make_shared<v1::BackupParts>();
     const spaces::Done node_done =
@@ -346,10 +336,10 @@ class BackupServiceImpl final : public BackupService {
 
 }  // namespace
 
-std::unique_ptr<BackupService> BackupService::Make(spaces::SpaceManager& manager,
+std::unique_ptr<BackupService> BackupService::Make(NodeCallDispatcher& calls, spaces::SpaceManager& manager,
                                                    const SpaceAdminService& space_service,
                                                    spaces::TransactionManager& transactions) {
-  return std::make_unique<BackupServiceImpl>(manager, space_service, transactions);
+  return std::make_unique<BackupServiceImpl>(calls, manager, space_service, transactions);
 }
 
 }  // namespace quorate::server

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 
+#include "server/services/node_call_dispatcher.h"
 #include "server/services/space_admin_service.h"
 #include "spaces/manager/space_manager.h"
 #include "spaces/txn/transaction_manager.h"
@@ -15,7 +16,8 @@ namespace quorate::server {
 
 class BackupService {
  public:
-  static std::unique_ptr<BackupService> Make(spaces::SpaceManager& manager, const SpaceAdminService& space_service,
+  static std::unique_ptr<BackupService> Make(NodeCallDispatcher& calls, spaces::SpaceManager& manager,
+                                             const SpaceAdminService& space_service,
                                              spaces::TransactionManager& transactions);
   virtual ~BackupService() = default;
 

@@ -7,8 +7,8 @@
 #include "base/time_units.h"
 #include "coord/space/errors.h"
 #include "coord/txn/messages.h"
+#include "frontend/etcd/common/node_method.h"
 #include "frontend/etcd/services.h"
-#include "frontend/etcd/transactions/cross_space_calls.h"
 #include "monitor/metrics/exposition.h"
 #include "server/services/cross_space_messages.h"
 #include "server/services/response_size.h"
@@ -32,7 +32,7 @@ struct CrossSpaceRpc {
   bool bound_to_space = false;
   std::string certificate;
   std::uint64_t reserved_bytes = 0;
-  std::function<void(Result<std::string>)> reply;
+  NodeCallDispatcher::Done reply;
   std::vector<NamedGroup> spaces = {};  // The spaces that the request names.
   std::size_t resolved_count = 0;
   google::protobuf::RepeatedPtrField<v1::Part> parts = {};
@@ -53,17 +53,17 @@ Result<txn::LedgerEntryId> ParseRecordName(const CrossSpaceRpc& call, const std:
 
 class CrossSpaceService::Impl {
  public:
-  Impl(spaces::SpaceManager& manager, coord::SpaceProvider& spaces, spaces::TransactionManager& transactions,
-       const frontend::etcd::Options& frontend_options)
+  Impl(NodeCallDispatcher& calls, spaces::SpaceManager& manager, coord::SpaceProvider& spaces,
+       spaces::TransactionManager& transactions, const frontend::etcd::Options& frontend_options)
       : manager_(manager),
         spaces_(spaces),
         transactions_(transactions),
         wiring_{manager.context().system_group.backend(), manager.context().node.executor, manager.context().random,
                 frontend_options} {
-    RegisterHandler(coord::NodeMethod::kRunTransaction, &Impl::Run);
-    RegisterHandler(coord::NodeMethod::kPrepareTransaction, &Impl::Prepare);
-    RegisterHandler(coord::NodeMethod::kFinishTransaction, &Impl::Finish);
-    RegisterHandler(coord::NodeMethod::kListIntentLocks, &Impl::ListHeld);
+    RegisterHandler(calls, NodeMethod::kRunTransaction, &Impl::Run);
+    RegisterHandler(calls, NodeMethod::kPrepareTransaction, &Impl::Prepare);
+    RegisterHandler(calls, NodeMethod::kFinishTransaction, &Impl::Finish);
+    RegisterHandler(calls, NodeMethod::kListIntentLocks, &Impl::ListHeld);
   }
   const spaces::TransactionCounts& counts() const { return transactions_.counts(); }
 
@@ -71,22 +71,24 @@ class CrossSpaceService::Impl {
   using Call = std::shared_ptr<CrossSpaceRpc>;
 
   template <class Request>
-  void RegisterHandler(coord::NodeMethod method, void (Impl::*handler)(Request&, const Call&)) {
-    const auto dispatch = [this, handler](const coord::RequestContext& context, const coord::NodeCall& call,
-                                          std::function<void(Result<std::string>)> done) {
-      const frontend::etcd::CrossSpaceCall decoded = frontend::etcd::DecodeCrossSpaceCall(call.request);
-      const coord::Space* row = manager_.context().table().Find(decoded.origin_space);
-      if (row == nullptr && decoded.origin_space != coord::kSystemGroup) return done(coord::errors::SpaceDeleted());
-      Request request;
-      if (!request.ParseFromArray(decoded.message.data(), static_cast<int>(decoded.message.size()))) {
-        return done(frontend::etcd::MalformedRequest(request.GetTypeName()));
+  void RegisterHandler(NodeCallDispatcher& calls, NodeMethod method, void (Impl::*handler)(Request&, const Call&)) {
+    calls.RegisterRaw(method, [this, handler](NodeCall call, NodeCallDispatcher::Done done) {
+      const coord::Space* row = manager_.context().table().Find(call.space);
+      if (row == nullptr && call.space != coord::kSystemGroup) {
+        done(coord::errors::SpaceDeleted());
+        return;
       }
-      NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, decoded.origin_space};
+      Request request;
+      if (!request.ParseFromString(call.request)) {
+        done(frontend::etcd::MalformedRequest(request.GetTypeName()));
+        return;
+      }
+
+      NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, call.space};
       (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{
-                                    context, call.origin, std::move(own_space), decoded.confined,
-                                    std::string(decoded.certificate), decoded.reserved_bytes, std::move(done)}));
-    };
-    manager_.context().system_group.backend().RegisterCallHandler(method, dispatch);
+                                    std::move(call.context), std::move(call.origin), std::move(own_space),
+                                    call.confined, std::move(call.certificate), call.reserved_bytes, std::move(done)}));
+    });
   }
 
   void Run(v1::RunRequest& request, const Call& call) {
@@ -118,7 +120,7 @@ class CrossSpaceService::Impl {
         if (!outcome.ok()) return call->reply(outcome.status());
         v1::FinishResponse response;
         response.set_outcome(static_cast<v1::Outcome>(*outcome));
-        call->reply(response.SerializeAsString());
+        call->reply(NodeResponse{response.SerializeAsString()});
       });
     });
   }
@@ -135,7 +137,7 @@ class CrossSpaceService::Impl {
                            proto.set_asked(NameOfNode(nodes, part.coordinator));
                          }
                          for (const std::string& space : held.unreachable_spaces) response.add_unheard(space);
-                         call->reply(response.SerializeAsString());
+                         call->reply(NodeResponse{response.SerializeAsString()});
                        });
   }
 
@@ -210,8 +212,11 @@ class CrossSpaceService::Impl {
                           std::min(transaction.deadline_ns, manager_.context().now_ns() + kSizeEstimateTimeoutNs),
                           lifetime_.Guard([call, next = std::move(next)](const Result<std::uint64_t>& bytes) {
                             if (!bytes.ok()) return call->reply(bytes.status());
-                            *bytes > kUnreservedBytesMax ? call->reply(frontend::etcd::EncodeCapacityRequest(*bytes))
-                                                         : next();
+                            if (*bytes > kUnreservedBytesMax) {
+                              call->reply(NodeResponse{.message = {}, .bytes_to_reserve = *bytes});
+                            } else {
+                              next();
+                            }
                           }));
   }
 
@@ -233,7 +238,7 @@ class CrossSpaceService::Impl {
     return [call, bytes_max = manager_.context().system_group.machine().answer_bytes_max()](
                Result<txn::TransactionResult> result) {
       if (!result.ok()) return call->reply(result.status());
-      call->reply(EncodeRunAnswer(*std::move(result), call->spaces, bytes_max));
+      call->reply(ToNodeResponse(EncodeRunAnswer(*std::move(result), call->spaces, bytes_max)));
     };
   }
 
@@ -245,10 +250,10 @@ class CrossSpaceService::Impl {
   LifetimeGuard lifetime_;
 };
 
-CrossSpaceService::CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces,
-                                     spaces::TransactionManager& transactions,
+CrossSpaceService::CrossSpaceService(NodeCallDispatcher& calls, spaces::SpaceManager& manager,
+                                     coord::SpaceProvider& spaces, spaces::TransactionManager& transactions,
                                      const frontend::etcd::Options& frontend_options)
-    : impl_(std::make_unique<Impl>(manager, spaces, transactions, frontend_options)) {}
+    : impl_(std::make_unique<Impl>(calls, manager, spaces, transactions, frontend_options)) {}
 
 CrossSpaceService::~CrossSpaceService() = default;
 

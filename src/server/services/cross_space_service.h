@@ -8,6 +8,8 @@
 
 #include <memory>
 
+#include "server/services/node_call_dispatcher.h"
+
 namespace quorate::coord {
 class SpaceProvider;
 }
@@ -27,7 +29,7 @@ namespace quorate::server {
 class CrossSpaceService {
  public:
   // `frontend_options` supplies the request limits and the token type.
-  CrossSpaceService(spaces::SpaceManager& manager, coord::SpaceProvider& spaces,
+  CrossSpaceService(NodeCallDispatcher& calls, spaces::SpaceManager& manager, coord::SpaceProvider& spaces,
                     spaces::TransactionManager& transactions, const frontend::etcd::Options& frontend_options);
   ~CrossSpaceService();
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "coord/space/errors.h"
+#include "frontend/etcd/common/node_method.h"
 #include "node/config/reserved_ports.h"
 #include "node/membership/old_site.h"
-#include "server/services/call_handler.h"
 #include "server/services/space_messages.h"
 #include "server/services/space_overrides.h"
 #include "spaces/placement/balance.h"
@@ -75,22 +75,23 @@ bool ChangesOnlyLeaderZones(v1::SpaceRequest request) {
 
 }  // namespace
 
-SpaceAdminService::SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager)
+SpaceAdminService::SpaceAdminService(NodeCallDispatcher& calls, const ServeConfig& config,
+                                     spaces::SpaceManager& manager)
     : config_(config), manager_(manager) {
-  RegisterHandler(coord::NodeMethod::kCreateSpace, &SpaceAdminService::Create);
-  RegisterHandler(coord::NodeMethod::kUpdateSpace, &SpaceAdminService::Update);
-  RegisterHandler(coord::NodeMethod::kDeleteSpace, &SpaceAdminService::Delete);
-  RegisterHandler(coord::NodeMethod::kMoveSpace, &SpaceAdminService::Move);
-  RegisterHandler(coord::NodeMethod::kSetPolicy, &SpaceAdminService::SetPolicy);
-  RegisterHandler(coord::NodeMethod::kDescribeSpace, &SpaceAdminService::Describe);
-  RegisterHandler(coord::NodeMethod::kListSpaces, &SpaceAdminService::List);
-  RegisterHandler(coord::NodeMethod::kBalanceSpaces, &SpaceAdminService::Balance);
+  RegisterHandler(calls, NodeMethod::kCreateSpace, &SpaceAdminService::Create);
+  RegisterHandler(calls, NodeMethod::kUpdateSpace, &SpaceAdminService::Update);
+  RegisterHandler(calls, NodeMethod::kDeleteSpace, &SpaceAdminService::Delete);
+  RegisterHandler(calls, NodeMethod::kMoveSpace, &SpaceAdminService::Move);
+  RegisterHandler(calls, NodeMethod::kSetPolicy, &SpaceAdminService::SetPolicy);
+  RegisterHandler(calls, NodeMethod::kDescribeSpace, &SpaceAdminService::Describe);
+  RegisterHandler(calls, NodeMethod::kListSpaces, &SpaceAdminService::List);
+  RegisterHandler(calls, NodeMethod::kBalanceSpaces, &SpaceAdminService::Balance);
 }
 
 template <class Request, class... Rest>
-void SpaceAdminService::RegisterHandler(coord::NodeMethod method,
+void SpaceAdminService::RegisterHandler(NodeCallDispatcher& calls, NodeMethod method,
                                         void (SpaceAdminService::*handler)(const Request&, Rest...)) {
-  RegisterCallHandler<Request>(manager_.context().system_group.backend(), method, std::bind_front(handler, this));
+  calls.Register<Request>(method, std::bind_front(handler, this));
 }
 
 Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request) const {

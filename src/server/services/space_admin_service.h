@@ -8,6 +8,7 @@
 #include <string>
 
 #include "node/config/config.h"
+#include "server/services/node_call_dispatcher.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::v1 {
@@ -22,7 +23,7 @@ namespace quorate::server {
 
 class SpaceAdminService {
  public:
-  SpaceAdminService(const ServeConfig& config, spaces::SpaceManager& manager);
+  SpaceAdminService(NodeCallDispatcher& calls, const ServeConfig& config, spaces::SpaceManager& manager);
 
   // Builds the table row for a new space. The protocol and the quota default to this node's settings.
   Result<coord::Space> NewSpace(const v1::SpaceRequest& request) const;
@@ -32,7 +33,8 @@ class SpaceAdminService {
  private:
   using ReplyFn = std::function<void(Result<std::string>)>;
   template <class Request, class... Rest>
-  void RegisterHandler(coord::NodeMethod method, void (SpaceAdminService::*handler)(const Request&, Rest...));
+  void RegisterHandler(NodeCallDispatcher& calls, NodeMethod method,
+                       void (SpaceAdminService::*handler)(const Request&, Rest...));
 
   void Create(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin);
   void Update(const v1::SpaceRequest& request, const ReplyFn& reply, const coord::Origin& origin);

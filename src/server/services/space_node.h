@@ -8,6 +8,7 @@
 #include "server/services/backup_service.h"
 #include "server/services/integrity_guard.h"
 #include "server/services/ledger_scanner.h"
+#include "server/services/node_call_dispatcher.h"
 #include "server/services/site_seeder.h"
 #include "server/services/space_admin_service.h"
 #include "server/services/space_overview.h"
@@ -36,6 +37,7 @@ class SpaceNode {
 
   Status Open();  // Opens the replicas that the log lists, and restores their quarantines. Blocks.
   void Tick();    // Call about every 100 ms.
+  NodeCallDispatcher& calls() { return calls_; }
   spaces::SpaceManager& manager() { return manager_; }
   spaces::SpaceBackends& backends() { return backends_; }
   spaces::TransactionManager& transactions() { return transactions_; }
@@ -46,16 +48,17 @@ class SpaceNode {
 
  private:
   const Dependencies deps_;
+  NodeCallDispatcher calls_;
   spaces::SpaceManager manager_;
   spaces::SpaceBackends backends_{manager_};
   spaces::TransactionManager transactions_{manager_, backends_};
   SpaceOverview overview_{manager_};
   IntegrityGuard integrity_{manager_, deps_.restart};
   LedgerScanner ledgers_{manager_};
-  SpaceAdminService service_{deps_.config, manager_};
+  SpaceAdminService service_{calls_, deps_.config, manager_};
   SiteSeeder site_seeder_{deps_.config, manager_};
-  StandbyService standby_{deps_.config, manager_, deps_.promotion, [this] { deps_.restart({}); }};
-  const std::unique_ptr<BackupService> backups_ = BackupService::Make(manager_, service_, transactions_);
+  StandbyService standby_{calls_, deps_.config, manager_, deps_.promotion, [this] { deps_.restart({}); }};
+  const std::unique_ptr<BackupService> backups_ = BackupService::Make(calls_, manager_, service_, transactions_);
 };
 
 }  // namespace quorate::server

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "frontend/etcd/common/node_method.h"
 #include "server/services/space_messages.h"
 
 namespace quorate::server {
@@ -28,14 +29,13 @@ void PromotionState::RunPending() {
   last = *std::move(report);
 }
 
-StandbyService::StandbyService(const ServeConfig& config, spaces::SpaceManager& manager, PromotionState& state,
-                               std::function<void()> restart)
+StandbyService::StandbyService(NodeCallDispatcher& calls, const ServeConfig& config, spaces::SpaceManager& manager,
+                               PromotionState& state, std::function<void()> restart)
     : config_(config), manager_(manager), state_(state), restart_(std::move(restart)) {
-  host::GroupBackend& backend = context_.system_group.backend();
-  RegisterCallHandler<v1::DescribeStandbyRequest>(backend, coord::NodeMethod::kDescribeStandby,
-                                                  std::bind_front(&StandbyService::Describe, this));
-  RegisterCallHandler<v1::PromoteStandbyRequest>(backend, coord::NodeMethod::kPromoteStandby,
-                                                 std::bind_front(&StandbyService::StartPromotion, this));
+  calls.Register<v1::DescribeStandbyRequest>(NodeMethod::kDescribeStandby,
+                                             std::bind_front(&StandbyService::Describe, this));
+  calls.Register<v1::PromoteStandbyRequest>(NodeMethod::kPromoteStandby,
+                                            std::bind_front(&StandbyService::StartPromotion, this));
 }
 
 void StandbyService::Describe(const v1::DescribeStandbyRequest&, const CallReply& reply) {

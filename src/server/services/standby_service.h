@@ -10,7 +10,7 @@
 #include "backup/restore/promote.h"
 #include "base/lifetime_guard.h"
 #include "node/config/config.h"
-#include "server/services/call_handler.h"
+#include "server/services/node_call_dispatcher.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::server {
@@ -26,8 +26,8 @@ struct PromotionState {
 
 class StandbyService {
  public:
-  StandbyService(const ServeConfig& config, spaces::SpaceManager& manager, PromotionState& state,
-                 std::function<void()> restart);
+  StandbyService(NodeCallDispatcher& calls, const ServeConfig& config, spaces::SpaceManager& manager,
+                 PromotionState& state, std::function<void()> restart);
 
  private:
   void Describe(const v1::DescribeStandbyRequest& request, const CallReply& reply);

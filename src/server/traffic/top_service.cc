@@ -7,6 +7,7 @@
 #include "base/limits/log_topics.h"
 #include "coord/errors.h"
 #include "coord/space/errors.h"
+#include "frontend/etcd/common/node_method.h"
 #include "server/traffic/usage_messages.h"
 
 namespace quorate::server {
@@ -29,17 +30,14 @@ struct TopService::StorageScan {
   std::string next_key = {};
 };
 
-TopService::TopService(spaces::SpaceManager& manager, requests::NodeContext& requests)
+TopService::TopService(NodeCallDispatcher& calls, spaces::SpaceManager& manager, requests::NodeContext& requests)
     : manager_(manager),
       context_(manager.context()),
       requests_(requests),
       relay_(context_, spaces::Channel::kTraffic, std::bind_front(&TopService::OnRelayedRequest, this)) {
-  coord::MachineBackend& backend = context_.system_group.backend();
-  RegisterCallHandler<v1::TopRequest>(backend, coord::NodeMethod::kTop, std::bind_front(&TopService::Top, this));
-  RegisterCallHandler<v1::TopRequest>(backend, coord::NodeMethod::kStorageByPrefix,
-                                      std::bind_front(&TopService::Storage, this));
-  RegisterCallHandler<v1::DisconnectRequest>(backend, coord::NodeMethod::kDisconnect,
-                                             std::bind_front(&TopService::Disconnect, this));
+  calls.Register<v1::TopRequest>(NodeMethod::kTop, std::bind_front(&TopService::Top, this));
+  calls.Register<v1::TopRequest>(NodeMethod::kStorageByPrefix, std::bind_front(&TopService::Storage, this));
+  calls.Register<v1::DisconnectRequest>(NodeMethod::kDisconnect, std::bind_front(&TopService::Disconnect, this));
 }
 
 void TopService::Tick() {

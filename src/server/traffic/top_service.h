@@ -11,7 +11,7 @@
 
 #include "base/lifetime_guard.h"
 #include "requests/request_gate.h"
-#include "server/services/call_handler.h"
+#include "server/services/node_call_dispatcher.h"
 #include "server/services/node_relay.h"
 #include "spaces/manager/space_manager.h"
 
@@ -24,7 +24,7 @@ namespace quorate::server {
 
 class TopService {
  public:
-  TopService(spaces::SpaceManager& manager, requests::NodeContext& requests);
+  TopService(NodeCallDispatcher& calls, spaces::SpaceManager& manager, requests::NodeContext& requests);
 
   void Tick();  // Call about every 100 ms.
 

@@ -7,6 +7,7 @@
 
 #include "base/log_setup.h"
 #include "coord/space/errors.h"
+#include "frontend/etcd/common/node_method.h"
 #include "net/ip_address.h"
 #include "quorate/traffic.pb.h"
 #include "requests/request.h"
@@ -55,8 +56,8 @@ Result<std::string> ChangeLogLevel(const std::string& member_name, const v1::Log
 
 }  // namespace
 
-TrafficSettings::TrafficSettings(const std::string& member_name, spaces::SpaceManager& manager,
-                                 requests::AdmissionQueue& queue)
+TrafficSettings::TrafficSettings(NodeCallDispatcher& calls, const std::string& member_name,
+                                 spaces::SpaceManager& manager, requests::AdmissionQueue& queue)
     : manager_(manager), queue_(queue) {
   const auto set_limit = [this](const v1::RateLimit& request, const CallReply& reply, const coord::Origin& origin) {
     const auto change = [this, request](coord::PlacementPolicy& policy, const spaces::Nodes&) {
@@ -77,10 +78,9 @@ TrafficSettings::TrafficSettings(const std::string& member_name, spaces::SpaceMa
   const auto set_log_level = [member_name](const v1::LogLevelRequest& request, const CallReply& reply) {
     reply(ChangeLogLevel(member_name, request));
   };
-  coord::MachineBackend& backend = manager.context().system_group.backend();
-  RegisterCallHandler<v1::RateLimit>(backend, coord::NodeMethod::kSetLimit, set_limit);
-  RegisterCallHandler<v1::ListLimitsRequest>(backend, coord::NodeMethod::kListLimits, list_limits);
-  RegisterCallHandler<v1::LogLevelRequest>(backend, coord::NodeMethod::kSetLogLevel, set_log_level);
+  calls.Register<v1::RateLimit>(NodeMethod::kSetLimit, set_limit);
+  calls.Register<v1::ListLimitsRequest>(NodeMethod::kListLimits, list_limits);
+  calls.Register<v1::LogLevelRequest>(NodeMethod::kSetLogLevel, set_log_level);
   Tick();
 }
 

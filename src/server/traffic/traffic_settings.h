@@ -10,14 +10,15 @@
 #include <utility>
 
 #include "requests/admission_queue.h"
-#include "server/services/call_handler.h"
+#include "server/services/node_call_dispatcher.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::server {
 
 class TrafficSettings {
  public:
-  TrafficSettings(const std::string& member_name, spaces::SpaceManager& manager, requests::AdmissionQueue& queue);
+  TrafficSettings(NodeCallDispatcher& calls, const std::string& member_name, spaces::SpaceManager& manager,
+                  requests::AdmissionQueue& queue);
 
   void Tick();  // Call about every 100 ms.
 

@@ -149,9 +149,6 @@ void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) 
 
 void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query,
                         std::function<void(Result<coord::Answer>)> done) {
-  if (IsOneOf<coord::NodeCall>(query)) {
-    return done(Status::FailedPrecondition("quorate: this concerns the whole fleet: ask through the space default"));
-  }
   if (IsOneOf<coord::MembersQuery>(query)) return ListMembers(std::move(done));
   if (IsOneOf<coord::AwaitTicket>(query)) return AwaitLockTicket(context, query, std::move(done));
   if (const auto* stop = std::get_if<coord::CancelAwaitTicket>(&query)) {

@@ -276,12 +276,14 @@ static void Serialize(WireCodec& wire, coord::AwaitTicket& query) {
 static void Serialize(WireCodec& wire, coord::CancelAwaitTicket& query) {
   wire(query.ticket, query.listener);
 }
-static void Serialize(WireCodec& wire, coord::NodeCall&) {
-  wire.Require(false);  // A NodeCall is never forwarded.
-}
 
+// A query's tag is its position in QueryKinds, except that the released format skips one number.
 void Serialize(WireCodec& wire, coord::Query& query) {
-  Serialize<>(wire, query);
+  constexpr std::size_t kUnusedTag = 18;
+  std::size_t tag = query.index() < kUnusedTag ? query.index() : query.index() + 1;
+  wire(tag);
+  wire.Require(tag != kUnusedTag);
+  SerializeAlternative(wire, tag < kUnusedTag ? tag : tag - 1, query);
 }
 
 void Serialize(WireCodec& wire, coord::Answer& answer) {
@@ -315,7 +317,6 @@ template <> struct AnswerTypeOf<coord::TokenQuery> : TypeTag<coord::TokenInfo> {
 template <> struct AnswerTypeOf<coord::LocksQuery> : TypeTag<coord::LockList> {};
 template <> struct AnswerTypeOf<coord::AwaitTicket> : TypeTag<coord::TicketState> {};
 template <> struct AnswerTypeOf<coord::CancelAwaitTicket> : TypeTag<std::monostate> {};
-template <> struct AnswerTypeOf<coord::NodeCall> : TypeTag<std::string> {};
 template <> struct AnswerTypeOf<coord::PartQuery> : TypeTag<coord::PartReply> {};
 // clang-format on
 

@@ -157,9 +157,10 @@ TEST(WireCodecTest, ReasonsKeepTheirNumbers) {
 }
 
 TEST(WireCodecTest, RejectsInvalidQueriesAndDeepNesting) {
-  for (coord::Query query :
-       {coord::Query(coord::TxnQuery{{{}, {coord::PutRequest()}, {}}}), coord::Query(coord::NodeCall())}) {
-    const Bytes message(Encode(query));
+  coord::Query query = coord::TxnQuery{{{}, {coord::PutRequest()}, {}}};
+  const std::string unused_tag = Unhex("120101");
+  for (const std::string& bytes : {Encode(query), unused_tag}) {
+    const Bytes message(bytes);
     EXPECT_FALSE(WireCodec(message).Get(&query));
   }
   std::string nested = "00";

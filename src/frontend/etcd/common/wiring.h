@@ -22,6 +22,7 @@
 namespace quorate::frontend::etcd {
 
 class JwtKeys;
+class NodeBackend;
 
 struct AuthOptions {
   std::shared_ptr<const JwtKeys> jwt;  // null: simple tokens
@@ -50,9 +51,9 @@ struct Options {
   AuthOptions auth = {};
   GroupId space{1};
   std::string space_name = "default";
-  bool bound = false;                     // its clients reach no other space
-  coord::Backend* node = nullptr;         // of default, by which transactions reach the node; null: its own
-  worker::FastPath* shortcuts = nullptr;  // of a backend whose group is in another thread
+  bool bound = false;                                   // its clients reach no other space
+  NodeBackend* node = nullptr;                          // If null, the RPCs of the node's services are refused.
+  worker::FastPath* shortcuts = nullptr;                // of a backend whose group is in another thread
   std::shared_ptr<RequestCounters> requests = nullptr;  // null: requests are not counted
   // That are being read, by all frontends that have a copy of these options.
   std::shared_ptr<std::atomic<std::size_t>> long_ranges = std::make_shared<std::atomic<std::size_t>>(0);

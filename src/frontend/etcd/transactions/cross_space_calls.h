@@ -5,28 +5,12 @@
 // Runs on the frontend's thread.
 #pragma once
 
-#include <cstdint>
-#include <memory>
-#include <string>
 #include <string_view>
 
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
-
-struct CrossSpaceCall {
-  GroupId origin_space;          // The space of the RPC, in which its token is valid.
-  bool confined = false;         // If set, the call may reach no other space.
-  std::string_view certificate;  // The client certificate's common name, if certificates identify users.
-  std::string_view message;
-  std::uint64_t reserved_bytes = 0;  // Reserved on the connection for the response.
-};
-// The result points into `node_call`.
-CrossSpaceCall DecodeCrossSpaceCall(std::string_view node_call);
-// Encodes the reply that the node sends instead of running a request with a large response. The frontend then reserves
-// `bytes` on the connection and sends the request again.
-std::string EncodeCapacityRequest(std::uint64_t bytes);
 
 // Run needs no permission of its own, because each space authorizes its part with that part's credential.
 void RunCrossSpace(const Wiring& wiring, std::string_view message, const Reply& reply);
