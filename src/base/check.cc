@@ -8,7 +8,15 @@
 namespace quorate {
 namespace {
 void (*failure_hook)(const std::string& words) = nullptr;
+void (*failure_printer)(const char* text) = [](const char* text) {
+  std::fprintf(stderr, "%s\n", text);
+  std::fflush(stderr);
+};
 }  // namespace
+
+void SetCheckFailurePrinter(void (*printer)(const char* text)) {
+  failure_printer = printer;
+}
 
 void SetCheckFailureHook(void (*hook)(const std::string& words)) {
   failure_hook = hook;
@@ -24,8 +32,7 @@ CheckFailure::CheckFailure(const char* file, int line, const char* condition) {
 
 CheckFailure::~CheckFailure() {
   const std::string text = stream_.str();
-  std::fprintf(stderr, "%s\n", text.c_str());
-  std::fflush(stderr);
+  failure_printer(text.c_str());
   if (failure_hook != nullptr) {
     // A CHECK that fails in the hook does not come back to it.
     auto* const hook = failure_hook;

@@ -9,4 +9,8 @@ namespace quorate {
 // may end the process itself. Thread rule: set before any thread starts.
 void SetCheckFailureHook(void (*hook)(const std::string& words));
 
+// Replaces the function that prints a failed CHECK to standard error. `text` stays valid until the process ends. Call
+// this before any thread starts.
+void SetCheckFailurePrinter(void (*printer)(const char* text));
+
 }  // namespace quorate

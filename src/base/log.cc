@@ -3,6 +3,7 @@
 #include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <cstdlib>
@@ -63,6 +64,8 @@ spdlog::logger& Logger() {
 
 std::atomic<LogLevel> current_log_level = LogLevel::kInfo;
 std::atomic<BackgroundWriter*> background_writer = nullptr;  // Only a process that calls SetUpLog has one.
+// The last list is never freed, because the process may crash while it exits.
+std::atomic<const std::vector<LogDescriptor>*> log_descriptors = nullptr;
 
 void StartBackgroundWriter() {
   if (background_writer != nullptr) return;
@@ -85,12 +88,12 @@ spdlog::level::level_enum ToSpdlog(LogLevel level) {
   return spdlog::level::err;
 }
 
-Result<spdlog::sink_ptr> OpenOutput(const std::string& output, const LogSetup& setup) {
+Result<LogOutput> OpenOutput(const std::string& output, const LogSetup& setup) {
   // Not as files: what systemd connects cannot be opened by its name.
   if (output == "stderr" || output == "/dev/stderr")
-    return spdlog::sink_ptr(std::make_shared<spdlog::sinks::stderr_sink_mt>());
+    return LogOutput{std::make_shared<spdlog::sinks::stderr_sink_mt>(), STDERR_FILENO};
   if (output == "stdout" || output == "/dev/stdout")
-    return spdlog::sink_ptr(std::make_shared<spdlog::sinks::stdout_sink_mt>());
+    return LogOutput{std::make_shared<spdlog::sinks::stdout_sink_mt>(), STDOUT_FILENO};
   return output == kJournalOutput ? OpenJournal(setup.journal_socket) : OpenLogFile(output, setup.rotation);
 }
 
@@ -98,18 +101,28 @@ Result<spdlog::sink_ptr> OpenOutput(const std::string& output, const LogSetup& s
 
 Status SetUpLog(const LogSetup& setup) {
   std::vector<spdlog::sink_ptr> sinks;
-  for (const std::string& output : setup.outputs) {
-    Result<spdlog::sink_ptr> sink = OpenOutput(output, setup);
-    if (!sink.ok()) return sink.status();
-    sinks.push_back(*std::move(sink));
+  std::vector<LogDescriptor> descriptors;
+  const LogDescriptor::Format format = setup.json ? LogDescriptor::kJson : LogDescriptor::kText;
+  for (const std::string& name : setup.outputs) {
+    ASSIGN_OR_RETURN(LogOutput output, OpenOutput(name, setup));
+    sinks.push_back(std::move(output.sink));
+    descriptors.push_back({output.fd, name == kJournalOutput ? LogDescriptor::kJournal : format});
   }
+
   FlushLog();
+  delete log_descriptors.exchange(new std::vector(std::move(descriptors)));
   Logger().sinks() = std::move(sinks);
   Logger().set_formatter(LineFormat(setup.json));
   Logger().flush_on(spdlog::level::trace);  // standard output may be a pipe
   SetLogLevel(setup.level);
   StartBackgroundWriter();
   return Status::Ok();
+}
+
+std::span<const LogDescriptor> LogDescriptors() {
+  const std::vector<LogDescriptor>* const descriptors = log_descriptors;
+  if (descriptors == nullptr) return {};
+  return *descriptors;
 }
 
 void FlushLog() {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,5 +38,14 @@ Status SetUpLog(const LogSetup& setup);
 // Waits up to two seconds for the lines that a slow output has not taken yet. It also runs when the process exits.
 void FlushLog();
 LogLevel CurrentLogLevel();
+
+// One output of the log, for crash reports, which cannot use the logger.
+struct LogDescriptor {
+  enum Format : std::uint8_t { kText, kJson, kJournal };
+  int fd = -1;
+  Format format = kText;
+};
+// Returns the outputs that SetUpLog has opened. A signal handler may call this.
+std::span<const LogDescriptor> LogDescriptors();
 
 }  // namespace quorate

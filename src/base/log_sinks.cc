@@ -159,7 +159,7 @@ Status CannotOpen(const std::string& what) {
 
 }  // namespace
 
-Result<spdlog::sink_ptr> OpenLogFile(const std::string& path, const LogRotation& rotation) {
+Result<LogOutput> OpenLogFile(const std::string& path, const LogRotation& rotation) {
   const std::size_t count = reopened_count;
   if (count == kFilesMax) return Status::InvalidArgument("at most " + std::to_string(kFilesMax) + " files");
   const int fd = ::open(path.c_str(), kFileFlags, kFileMode);
@@ -170,10 +170,10 @@ Result<spdlog::sink_ptr> OpenLogFile(const std::string& path, const LogRotation&
   reopen.sa_handler = ReopenFiles;
   reopen.sa_flags = SA_RESTART;
   ::sigaction(SIGHUP, &reopen, nullptr);
-  return spdlog::sink_ptr(std::make_shared<FileSink>(fd, path, rotation));
+  return LogOutput{std::make_shared<FileSink>(fd, path, rotation), fd};
 }
 
-Result<spdlog::sink_ptr> OpenJournal(const std::string& socket) {
+Result<LogOutput> OpenJournal(const std::string& socket) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (socket.size() >= sizeof address.sun_path)
@@ -186,7 +186,7 @@ Result<spdlog::sink_ptr> OpenJournal(const std::string& socket) {
     ::close(fd);
     return status;
   }
-  return spdlog::sink_ptr(std::make_shared<JournalSink>(fd));
+  return LogOutput{std::make_shared<JournalSink>(fd), fd};
 }
 
 BackgroundWriter::BackgroundWriter(std::function<void(std::size_t)> on_dropped) : on_dropped_(std::move(on_dropped)) {

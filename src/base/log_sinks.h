@@ -17,11 +17,16 @@
 
 namespace quorate {
 
+struct LogOutput {
+  spdlog::sink_ptr sink;
+  int fd = -1;  // Stays open as long as the sink exists.
+};
+
 // Returns a sink that appends each line to the file with a single write. SIGHUP reopens the path.
-Result<spdlog::sink_ptr> OpenLogFile(const std::string& path, const LogRotation& rotation);
+Result<LogOutput> OpenLogFile(const std::string& path, const LogRotation& rotation);
 
 // Returns a sink that uses the journal's native protocol, which preserves the log level.
-Result<spdlog::sink_ptr> OpenJournal(const std::string& socket);
+Result<LogOutput> OpenJournal(const std::string& socket);
 
 // BackgroundWriter runs the writes of the process's log on a thread of its own.
 //

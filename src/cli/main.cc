@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "base/closest_match.h"
+#include "base/crash/crash_report.h"
+#include "base/version.h"
 #include "cli/commands.h"
 #include "cli/consul_compat/consul_main.h"
 #include "cli/etcd_compat/etcd/etcd_main.h"
@@ -78,12 +80,16 @@ constexpr std::array kOtherNames = {OtherName{"etcd", EtcdMain}, OtherName{"etcd
 
 int Main(int argc, char** argv) {
   const std::string_view path = argc > 0 ? argv[0] : "quorate";
+  // The simulator runs seeds in child processes, and reads their failed CHECKs as findings.
+  const bool simulates = argc > 1 && std::string_view(argv[1]) == "sim";
+  if (!simulates) EnableCrashReports("quorate " + VersionAndCommit());
+
   for (const OtherName& other : kOtherNames) {
     if (path.substr(path.rfind('/') + 1) == other.name) return other.main(argc, argv);
     if (argc > 1 && argv[1] == other.name) return other.main(argc - 1, argv + 1);
   }
   // The simulator reads its own flags: it is also an executable without the rest.
-  if (argc > 1 && std::string_view(argv[1]) == "sim") return sim::SimMain(argc - 1, argv + 1);
+  if (simulates) return sim::SimMain(argc - 1, argv + 1);
   CLI::App app{"Quorate: one coordination server for the clients of etcd, ZooKeeper and Consul."};
   app.name("quorate");
   app.require_subcommand(0, 1);

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "base/closest_match.h"
+#include "base/crash/crash_report.h"
 #include "cli/admin/commands.h"
 #include "node/config/config.h"
 #include "server/node.h"
@@ -56,6 +57,7 @@ void AddEnvVariables(const CLI::App& command, std::set<std::string>* variables) 
 // A misspelt variable is otherwise ignored silently. Variables that any command of `program` reads are not reported.
 void WarnAboutUnknownVariables(const CLI::App& program) {
   std::set<std::string> known{"QUORATE_FENCING_TOKEN", "QUORATE_LOCK_THREAD"};  // `quorate locks run` sets these.
+  known.insert(kCrashLogVariable);
   AddEnvVariables(program, &known);
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) known.insert(EnvVariableName(spec.name));
   for (char** entry = environ; *entry != nullptr; ++entry) {

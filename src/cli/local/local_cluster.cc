@@ -18,6 +18,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "base/crash/crash_report.h"
 #include "base/text.h"
 #include "cli/common/action.h"
 #include "toolkit/blocking_http.h"
@@ -156,7 +157,9 @@ void LocalCluster::Spawn(LocalNode* node) const {
   for (std::string& word : node->command) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   for (char** variable = environ; *variable != nullptr; ++variable) {
-    if (!options_.disposable || !std::string_view(*variable).starts_with("QUORATE_")) variables.push_back(*variable);
+    const std::string_view entry = *variable;
+    const bool is_setting = entry.starts_with("QUORATE_") && !entry.starts_with(kCrashLogVariable);
+    if (!options_.disposable || !is_setting) variables.push_back(*variable);
   }
   variables.push_back(nullptr);
   const std::string log_path = LogPath(*node);

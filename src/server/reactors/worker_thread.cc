@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/crash/crash_report.h"
 #include "server/reactors/arena.h"
 
 namespace quorate::server {
@@ -39,6 +40,7 @@ WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::
 std::thread::native_handle_type WorkerThread::Start(const std::string& name) {
   thread_ = std::thread([this, name] {
     ::pthread_setname_np(::pthread_self(), name.c_str());
+    ReportStackOverflowsOfThisThread();
     UseDedicatedArena(executor_);
     executor_.Run();
   });

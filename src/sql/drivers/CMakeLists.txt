@@ -8,7 +8,7 @@ if(LIBPQ_FOUND AND LIBMARIADB_FOUND)
   add_executable(quorate-drivers ${units})
   quorate_compile_quickly(quorate-drivers cold)
   target_include_directories(quorate-drivers PRIVATE ${CMAKE_SOURCE_DIR}/include)
-  target_link_libraries(quorate-drivers PRIVATE quorate_options quorate_sql_steps PkgConfig::LIBPQ PkgConfig::LIBMARIADB)
+  target_link_libraries(quorate-drivers PRIVATE quorate_options quorate_version quorate_sql_steps PkgConfig::LIBPQ PkgConfig::LIBMARIADB)
   set_target_properties(quorate-drivers PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
   # Built on request only.

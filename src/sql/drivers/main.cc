@@ -12,6 +12,8 @@
 #include <string>
 #include <utility>
 
+#include "base/crash/crash_report.h"
+#include "base/version.h"
 #include "client/etcd_client.h"
 #include "env/posix/tls_context.h"
 #include "sql/drivers/recovery_runner.h"
@@ -127,5 +129,6 @@ int Main(int argc, char** argv) {
 }  // namespace quorate::drivers
 
 int main(int argc, char** argv) {
+  quorate::EnableCrashReports("quorate-drivers " + quorate::VersionAndCommit());
   return quorate::drivers::Main(argc, argv);
 }

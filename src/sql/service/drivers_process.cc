@@ -171,7 +171,12 @@ void DriversProcess::OnOutputClosed() {
 }
 
 bool DriversProcess::HasExited() {
-  const pid_t waited = waitpid(pid_, nullptr, WNOHANG);
+  int status = 0;
+  const pid_t waited = waitpid(pid_, &status, WNOHANG);
+  if (waited == pid_ && !stopped_) {
+    LogWarn(WIFSIGNALED(status) ? "quorate-drivers was killed by signal " + std::to_string(WTERMSIG(status))
+                                : "quorate-drivers exited with status " + std::to_string(WEXITSTATUS(status)));
+  }
   return waited == pid_ || (waited < 0 && errno == ECHILD);  // ECHILD if SIGCHLD is ignored.
 }
 

@@ -7,6 +7,7 @@
 #include <future>
 
 #include "backup/restore/rebuild_report.h"
+#include "base/crash/crash_report.h"
 #include "base/log.h"
 #include "base/time_units.h"
 #include "cli/etcd_compat/etcd/etcd_member.h"
@@ -30,7 +31,8 @@ void PrintCheckWarning(const std::string& warning) {
 void WarnAboutUnreadVariables(const EtcdSettings& settings, const std::vector<std::string>& environment) {
   for (const std::string& line : environment) {
     const std::string name = line.substr(0, line.find('='));
-    if (name == server::etcd_switch::kTrustVariable || name == server::kAcceptLossVariable) continue;
+    if (name == server::etcd_switch::kTrustVariable || name == server::kAcceptLossVariable || name == kCrashLogVariable)
+      continue;
     const bool was_read = std::ranges::any_of(settings.origins, [&](const auto& one) { return one.second == name; });
     if (name.starts_with("QUORATE_") && !was_read && line != name + "=")
       PrintCheckWarning(name + " is not a setting of a member with etcd's flags, and is ignored");
