@@ -73,7 +73,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::Open(const RocksOptions& options
   std::unique_ptr<RocksFiles> files(new RocksFiles(options.directory));
   RETURN_IF_ERROR(files->OpenDb(options));
   RETURN_IF_ERROR(files->CheckFormat());
-  files->merger_.emplace(*files->db_);
+  files->merger_.emplace(*files->db_, files->gate_);
   return files;
 }
 
@@ -183,13 +183,27 @@ Status RocksFiles::CheckFormat() {
   return incoming.TakeIn();
 }
 
-Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
+rocksdb::Status RocksFiles::Ingest(const std::vector<std::string>& paths) {
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.failed_move_fall_back_to_copy = false;
   options.write_global_seqno = false;
+  const auto ingest = [&] { return db_->IngestExternalFile(paths, options); };
+  if (!kIngestionNeedsGate || paths.size() == 1) return ingest();
+
+  // The batch waits for the running compaction, so that compaction is not throttled meanwhile.
+  constexpr std::int64_t kUnthrottledBytesPerSecond = std::int64_t{1} << 34;
+  rocksdb::RateLimiter& limiter = *options_.rate_limiter;
+  const std::int64_t usual_rate = limiter.GetBytesPerSecond();
+  limiter.SetBytesPerSecond(kUnthrottledBytesPerSecond);
+  rocksdb::Status status = gate_.Run(*db_, ingest);
+  limiter.SetBytesPerSecond(usual_rate);
+  return status;
+}
+
+Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
   (void)disk_->TakeFailure();
-  const rocksdb::Status status = db_->IngestExternalFile(paths, options);
+  const rocksdb::Status status = Ingest(paths);
   if (status.ok() && merger_) merger_->NoteIngestion();
   if (status.ok() || status.IsCorruption() || !disk_->TakeFailure().ok()) return FromRocksStatus(status);
   return {StatusCode::kAborted, "RocksDB has stopped writing after an earlier failure: " + status.ToString()};

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "store/engine.h"
+#include "store/engine_rocksdb/compaction_gate.h"
 #include "store/engine_rocksdb/group_rows.h"
 #include "store/engine_rocksdb/guarded_file_system.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -55,6 +56,7 @@ class RocksFiles {
   rocksdb::Status Try(const rocksdb::Options& options);
   Status SyncDirectory();
   Status CheckFormat();
+  rocksdb::Status Ingest(const std::vector<std::string>& paths);
 
   const std::string directory_;
   std::shared_ptr<GuardedFileSystem> disk_;
@@ -62,6 +64,7 @@ class RocksFiles {
   rocksdb::Options options_;
   std::shared_ptr<rocksdb::Cache> cache_;
   std::unique_ptr<rocksdb::DB> db_;
+  CompactionGate gate_;
   std::optional<SmallFileMerger> merger_;  // Exists once the database has opened and has the right format.
   std::uint64_t next_file_ = 0;
   bool set_back_ = false;

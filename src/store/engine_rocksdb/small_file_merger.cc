@@ -27,7 +27,8 @@ std::vector<std::vector<std::string>> RunsOfSmallFiles(const rocksdb::LevelMetaD
 
 }  // namespace
 
-SmallFileMerger::SmallFileMerger(rocksdb::DB& db) : db_(db), thread_(1, kMergerNiceness) {}
+SmallFileMerger::SmallFileMerger(rocksdb::DB& db, CompactionGate& gate)
+    : db_(db), gate_(gate), thread_(1, kMergerNiceness) {}
 
 void SmallFileMerger::NoteIngestion() {
   if (++ingestions_ % kIngestionsPerSearch != 0 || search_queued_.exchange(true)) return;
@@ -43,12 +44,9 @@ void SmallFileMerger::MergeRuns() {
   options.compression = rocksdb::kDisableCompressionOption;  // This selects the database's own setting.
   options.output_file_size_limit = db_.GetOptions().target_file_size_base;
   for (const auto& run : RunsOfSmallFiles(last_level, options.output_file_size_limit / kSmallFilesPerFullFile)) {
-    // RocksDB before 7.10 moves a file down from level 0 without checking for a running compaction of that range.
-    if (!db_.PauseBackgroundWork().ok()) return;
     // If a compaction has taken one of the files meanwhile, a later search tries again. RocksDB handles disk errors and
     // damage as it does for its own compactions.
-    db_.CompactFiles(options, run, last_level.level).PermitUncheckedError();
-    db_.ContinueBackgroundWork().PermitUncheckedError();
+    gate_.Run(db_, [&] { return db_.CompactFiles(options, run, last_level.level); }).PermitUncheckedError();
   }
 }
 

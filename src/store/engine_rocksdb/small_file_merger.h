@@ -13,13 +13,14 @@
 #include <atomic>
 #include <cstdint>
 
+#include "store/engine_rocksdb/compaction_gate.h"
 #include "store/engine_rocksdb/work_pool.h"
 
 namespace quorate::store {
 
 class SmallFileMerger {
  public:
-  explicit SmallFileMerger(rocksdb::DB& db);
+  SmallFileMerger(rocksdb::DB& db, CompactionGate& gate);
 
   // Starts a search for small files after every few calls.
   void NoteIngestion();
@@ -28,6 +29,7 @@ class SmallFileMerger {
   void MergeRuns();
 
   rocksdb::DB& db_;
+  CompactionGate& gate_;
   std::uint64_t ingestions_ = 0;
   std::atomic<bool> search_queued_{false};
   WorkPool thread_;  // Declared last, so that its destructor waits for a merge while the other members still exist.
