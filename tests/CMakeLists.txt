@@ -1,6 +1,6 @@
 # The process suites run build/<preset>/quorate. They mostly wait, so several run in parallel. `make test` runs the label `process`, and
 # `make test-full` also runs the label `matrix`. QUORATE_PROTOCOL selects the protocol of a suite's members.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+find_program(Python3_EXECUTABLE python3 HINTS /usr/bin REQUIRED)  # The system's Python has pytest and the client libraries.
 
 # The protocols other than Raft. A suite that is registered with quorate_protocol_command also runs on each of them.
 set(QUORATE_OTHER_PROTOCOLS paxos zab)
@@ -13,6 +13,9 @@ function(quorate_labelled_test name label protocol)
   quorate_add_test(${name} ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 3600
                        ENVIRONMENT "QUORATE_BINARY=$<TARGET_FILE:quorate>;QUORATE_PROTOCOL=${protocol}")
+  if(label STREQUAL matrix)  # The limit for a case stays below the suite's, so that a hang shows its stack trace.
+    set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT PYTEST_TIMEOUT=3400)
+  endif()
   if(name IN_LIST QUORATE_ON_WORKERS)
     set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT QUORATE_REACTORS=3 QUORATE_HOME_CONNECTIONS=0)
   endif()
@@ -70,6 +73,7 @@ set_tests_properties(process.drivers PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(process.flags process/flags_test.py)
 quorate_process_test(process.kubernetes_load process/kubernetes_load_test.py)
 quorate_process_test(process.harness process/harness_test.py)
+quorate_process_test(process.crash_report process/crash_report_test.py)
 quorate_process_test(process.metrics process/metrics_test.py)
 quorate_protocol_test(process.doctor raft process/doctor_test.py)
 quorate_labelled_test(process.doctor_slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/doctor_test.py --slow)

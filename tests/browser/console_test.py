@@ -430,22 +430,28 @@ def no_script_has_failed():
     assert page.script_errors() == [], page.script_errors()
 
 
-if __name__ == "__main__":
-    require_chromium()
+@contextlib.contextmanager
+def shared_cluster():
+    global cluster, page
     with SpacesCluster(2, flags=("--bcrypt-cost", "4", "--snapshot-rate", "1KiB")) as cluster:
         cluster.create("shop", "--on", "n2", "--listen", f":{OWN_PORT}", "--listen-zookeeper", f":{ZOOKEEPER_PORT}",
                        "--listen-consul", f":{CONSUL_PORT}")
         wait_for("Consul's port", lambda: consul("GET", "catalog/nodes"))
         with ConsolePage(f"http://{cluster.members[0].etcd}/console/") as page:
-            run([keys_form_a_tree_with_paging_search_and_live_updates, etcd_edits_never_overwrite_and_keep_the_lease,
-                 an_edit_does_not_overwrite_a_recreated_space,
-                 consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
-                 deleted_key_shows_who_deleted_it_and_its_last_value,
-                 consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
-                 spaces_show_replicas_zones_quotas_and_moves,
-                 clients_show_the_prefixes_in_use_as_text, listings_show_counts_and_sizes_in_each_model,
-                 consul_listing_continues_after_a_folder_at_the_end_of_a_page, a_key_far_down_the_list_opens_in_sight,
-                 a_search_says_that_nothing_matches_only_if_it_has_seen_all_names,
-                 the_root_of_each_port_leads_a_browser_to_the_console_and_no_other_client, with_users_the_console_asks_for_a_login,
-                 after_the_secure_setup_one_command_gets_a_browser_in, a_view_links_to_the_other_members_when_its_member_is_down,
-                 no_script_has_failed])
+            yield
+
+
+if __name__ == "__main__":
+    require_chromium()
+    run([keys_form_a_tree_with_paging_search_and_live_updates, etcd_edits_never_overwrite_and_keep_the_lease,
+         an_edit_does_not_overwrite_a_recreated_space,
+         consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
+         deleted_key_shows_who_deleted_it_and_its_last_value,
+         consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
+         spaces_show_replicas_zones_quotas_and_moves,
+         clients_show_the_prefixes_in_use_as_text, listings_show_counts_and_sizes_in_each_model,
+         consul_listing_continues_after_a_folder_at_the_end_of_a_page, a_key_far_down_the_list_opens_in_sight,
+         a_search_says_that_nothing_matches_only_if_it_has_seen_all_names,
+         the_root_of_each_port_leads_a_browser_to_the_console_and_no_other_client, with_users_the_console_asks_for_a_login,
+         after_the_secure_setup_one_command_gets_a_browser_in, a_view_links_to_the_other_members_when_its_member_is_down,
+         no_script_has_failed], setup=shared_cluster)

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """The trace page of a simulated run, in a real browser: it loads, zooms, shows what is clicked, and leads to a violation.
 
-    tests/browser/trace_page_test.py SIMULATOR [--screenshots FOLDER]
+    tests/browser/trace_page_test.py [SIMULATOR] [--screenshots FOLDER]
 
 SIMULATOR is build/release/quorate or quorate_sim. Exits 77 (ctest: skipped) without a chromium.
 """
+import argparse
 import pathlib
 import shutil
 import subprocess
@@ -12,6 +13,8 @@ import sys
 import tempfile
 
 from chromium import Page
+from harness.cluster import QUORATE
+from harness.suite import named_case, run
 
 
 def simulate(simulator, page, *flags):
@@ -114,15 +117,20 @@ def main():
     if shutil.which("chromium") is None:
         print("skipped: there is no chromium (tools/install-packages browser)")
         return 77
-    shots = pathlib.Path(sys.argv[3]) if len(sys.argv) > 3 and sys.argv[2] == "--screenshots" else None
-    if shots:
-        shots.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory() as folder:
-        a_run_is_shown_and_what_is_clicked_is_told(sys.argv[1], pathlib.Path(folder), shots)
-        a_failed_run_opens_at_its_violation(sys.argv[1], pathlib.Path(folder), shots)
-        held_keys_are_shown_for_both_ways_to_commit(sys.argv[1], pathlib.Path(folder))
-    print("the trace page works")
-    return 0
+    simulator = sys.argv.pop(1) if sys.argv[1:] and "/" in sys.argv[1] else QUORATE
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--screenshots", type=pathlib.Path)
+    options, sys.argv[1:] = parser.parse_known_args()
+    if options.screenshots:
+        options.screenshots.mkdir(parents=True, exist_ok=True)
+
+    def in_new_folder(test, *arguments):
+        with tempfile.TemporaryDirectory() as folder:
+            test(simulator, pathlib.Path(folder), *arguments)
+
+    cases = {a_run_is_shown_and_what_is_clicked_is_told: [options.screenshots], a_failed_run_opens_at_its_violation: [options.screenshots],
+             held_keys_are_shown_for_both_ways_to_commit: []}
+    run([named_case(test.__name__, in_new_folder, test, *arguments) for test, arguments in cases.items()])
 
 
 if __name__ == "__main__":

@@ -11,10 +11,9 @@ import re
 import signal
 import subprocess
 import sys
-import time
 
 from console import Console, wait_for
-from harness.etcd.targets import difference, side_by_side, targets
+from harness.etcd.targets import difference, run_on_targets, side_by_side, start_stopped, targets
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports
 
 
@@ -463,40 +462,25 @@ def play(case, target):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--show", action="store_true", help="print etcdctl's transcript of each case")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
+    arguments, sys.argv[1:] = parser.parse_known_args()
     every = targets(os.environ.get("QUORATE_PROTOCOL", "raft"))
     used = [every["etcd"], every["quorate 1"], every["quorate 3"]]
-    passed = failed = 0
-    try:
-        for case in CASES + OWN:
-            if arguments.cases and case.__name__ not in arguments.cases:
-                continue
-            begun = time.monotonic()
-            try:
-                side_by_side(lambda t: t.start(), [t for t in used if not t.alive()])
-                if case in OWN:
-                    side_by_side(case, used[1:])
-                else:
-                    played = side_by_side(lambda target: play(case, target), used)
-                    if arguments.show:
-                        print(played[used[0]][0])
-                    for tested in used[1:2] if case in ONE_MEMBER else used[1:]:
-                        wrong = difference(("etcdctl", played[used[0]][0]), (tested.name, played[tested][0]))
-                        assert not wrong, wrong
-                        assert played[used[0]][1] == played[tested][1], f"revisions differ on {tested.name}"
-                print(f"ok    {case.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
-                passed += 1
-            except Exception as error:  # noqa: BLE001: a case may fail in any way
-                failed += 1
-                print(f"FAIL  {case.__name__}: {error}", flush=True)
-                for each in used:
-                    each.stop()
-    finally:
-        for each in every.values():
-            each.stop()
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+
+    def check(case):
+        start_stopped(used)
+        if case in OWN:
+            side_by_side(case, used[1:])
+            return
+
+        played = side_by_side(lambda target: play(case, target), used)
+        if arguments.show:
+            print(played[used[0]][0])
+        for tested in used[1:2] if case in ONE_MEMBER else used[1:]:
+            wrong = difference(("etcdctl", played[used[0]][0]), (tested.name, played[tested][0]))
+            assert not wrong, wrong
+            assert played[used[0]][1] == played[tested][1], f"revisions differ on {tested.name}"
+
+    run_on_targets(used, CASES + OWN, check)
 
 
 if __name__ == "__main__":

@@ -14,12 +14,12 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
 import types
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, wait_for
 from harness.etcd.peer import EtcdCluster
-from harness.etcd.targets import QUICK_PASSWORDS, Target, difference, side_by_side
+from harness.etcd.targets import QUICK_PASSWORDS, Target, difference, run_on_targets, side_by_side, start_stopped
+from harness.suite import named_cases
 import auth_cases
 import client_cases
 import kv_cases
@@ -243,40 +243,26 @@ def main():
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--all", action="store_true", help="every case")
     parser.add_argument("--show", action="store_true", help="print the real one's transcript of each case")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
+    arguments, sys.argv[1:] = parser.parse_known_args()
     protocol = os.environ.get("QUORATE_PROTOCOL", "raft")
     targets = [Target(name, lambda: Cluster(arguments.nodes, protocol, flags=QUICK_PASSWORDS), False) for name in ("etcdctl", "Quorate's")]
     cases = OWN + QUICK
-    if arguments.all or arguments.cases:
+    if arguments.all or named_cases():
         more = kv_cases.CASES + live_cases.CASES + auth_cases.CASES + (live_cases.CLUSTER_CASES if arguments.nodes > 1 else [])
         cases += [case for case in more if case not in QUICK and case.__name__ not in LEFT_OUT]
-    failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        program, utility = names_in(pathlib.Path(folder))
-        try:
-            for case in cases:
-                if arguments.cases and case.__name__ not in arguments.cases:
-                    continue
-                begun = time.monotonic()
-                try:
-                    side_by_side(lambda target: target.start(), [target for target in targets if not target.alive()])
-                    if case in OWN:
-                        case(program, utility, targets[0])
-                        targets[0].stop()  # Both clusters restart empty, so that their revisions are equal again.
-                        targets[1].stop()
-                    else:
-                        compare(case, dict(zip(targets, (ETCDCTL, program))), arguments.show)
-                    print(f"ok    {case.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
-                except Exception as error:  # noqa: BLE001: a case may fail in any way
-                    failed += 1
-                    print(f"FAIL  {case.__name__}: {error}", flush=True)
-                    for target in targets:
-                        target.stop()
-        finally:
-            for target in targets:
-                target.stop()
-    sys.exit(1 if failed else 0)
+
+    def check(case):
+        start_stopped(targets)
+        with tempfile.TemporaryDirectory() as folder:
+            program, utility = names_in(pathlib.Path(folder))
+            if case in OWN:
+                case(program, utility, targets[0])
+                targets[0].stop()  # Both clusters restart empty, so that their revisions are equal again.
+                targets[1].stop()
+            else:
+                compare(case, dict(zip(targets, (ETCDCTL, program))), arguments.show)
+
+    run_on_targets(targets, cases, check)
 
 
 if __name__ == "__main__":

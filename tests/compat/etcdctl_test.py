@@ -8,13 +8,12 @@ Usage: etcdctl_test.py [--protocol raft] [--show] [case...]; QUORATE_PROTOCOL na
 import argparse
 import os
 import sys
-import time
 
 import auth_cases
 import kv_cases
 import live_cases
 from console import Console
-from harness.etcd.targets import difference, side_by_side, targets
+from harness.etcd.targets import difference, run_on_targets, side_by_side, start_stopped, targets
 
 
 def play(case, target):
@@ -48,35 +47,20 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--protocol", default=os.environ.get("QUORATE_PROTOCOL", "raft"))
     parser.add_argument("--show", action="store_true", help="print etcd's transcript of each case")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
-    chosen = [case for case in kv_cases.CASES + live_cases.CASES + auth_cases.CASES + live_cases.CLUSTER_CASES
-              if not arguments.cases or case.__name__ in arguments.cases]
+    arguments, sys.argv[1:] = parser.parse_known_args()
     target = targets(arguments.protocol)
-    failed = 0
-    try:
-        for case in chosen:
-            begun = time.monotonic()
-            pairs = [(target["etcd"], target["quorate 1"]), (target["etcd"], target["quorate 3"])]
-            try:
-                if case in live_cases.CLUSTER_CASES:
-                    pairs[1] = (target["etcd 3"], target["quorate 3"])
-                    if not target["etcd 3"].alive():  # it must not be behind the others
-                        for each in target.values():
-                            each.stop()
-                side_by_side(lambda t: t.start(), [t for t in dict.fromkeys(sum(pairs, ())) if not t.alive()])
-                compare(case, pairs, arguments.show)
-                print(f"ok    {case.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
-            except Exception as error:  # noqa: BLE001: a case may fail in any way
-                failed += 1
-                print(f"FAIL  {case.__name__}: {error}", flush=True)
-                for each in target.values():  # the next case begins at equal revisions again
+
+    def check(case):
+        pairs = [(target["etcd"], target["quorate 1"]), (target["etcd"], target["quorate 3"])]
+        if case in live_cases.CLUSTER_CASES:
+            pairs[1] = (target["etcd 3"], target["quorate 3"])
+            if not target["etcd 3"].alive():  # it must not be behind the others
+                for each in target.values():
                     each.stop()
-    finally:
-        for each in target.values():
-            each.stop()
-    print(f"{len(chosen) - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+        start_stopped(dict.fromkeys(sum(pairs, ())))
+        compare(case, pairs, arguments.show)
+
+    run_on_targets(target.values(), kv_cases.CASES + live_cases.CASES + auth_cases.CASES + live_cases.CLUSTER_CASES, check)
 
 
 if __name__ == "__main__":

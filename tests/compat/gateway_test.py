@@ -13,14 +13,13 @@ import os
 import re
 import subprocess
 import sys
-import time
 
 import gateway_cases
 from harness.etcd import websocket
 from console import Session
 from etcdctl_test import compare_played
 from masks import Masker
-from harness.etcd.targets import side_by_side, targets
+from harness.etcd.targets import run_on_targets, side_by_side, start_stopped, targets
 from harness.cluster import PATIENCE_SECONDS, wait_for
 
 GATEWAY_MASKS = [
@@ -244,30 +243,16 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--protocol", default=os.environ.get("QUORATE_PROTOCOL", "raft"))
     parser.add_argument("--show", action="store_true", help="print etcd's transcript of each case")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
+    arguments, sys.argv[1:] = parser.parse_known_args()
     target = targets(arguments.protocol)
     pairs = [(target["etcd"], target["quorate 1"]), (target["etcd"], target["quorate 3"])]
     used = [target["etcd"], target["quorate 1"], target["quorate 3"]]
-    chosen = [case for case in gateway_cases.CASES if not arguments.cases or case.__name__ in arguments.cases]
-    failed = 0
-    try:
-        for case in chosen:
-            begun = time.monotonic()
-            try:
-                side_by_side(lambda t: t.start(), [t for t in used if not t.alive()])
-                compare_played(side_by_side(lambda t: play(case, t), used), pairs, arguments.show)
-                print(f"ok    {case.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
-            except Exception as error:  # noqa: BLE001: a case may fail in any way
-                failed += 1
-                print(f"FAIL  {case.__name__}: {error}", flush=True)
-                for each in used:
-                    each.stop()
-    finally:
-        for each in used:
-            each.stop()
-    print(f"{len(chosen) - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+
+    def check(case):
+        start_stopped(used)
+        compare_played(side_by_side(lambda t: play(case, t), used), pairs, arguments.show)
+
+    run_on_targets(used, gateway_cases.CASES, check)
 
 
 if __name__ == "__main__":

@@ -5,11 +5,12 @@ Usage: grpc_api_test.py --binary build/release/tests/compat/grpc_api [--protocol
 """
 import argparse
 import os
+import re
 import subprocess
 import sys
 
 from harness.cluster import ROOT
-from harness.etcd.targets import difference, side_by_side, targets
+from harness.etcd.targets import difference, run_on_transcripts, targets
 
 # Where Quorate answers as a newer etcd than Debian's 3.4, or deliberately else: there 3 nodes are compared with 1, and `says` must be in the answer.
 DIFFERENCES = {}  # case: (reason, [says...])
@@ -30,18 +31,11 @@ def main():
     parser.add_argument("--binary", default=str(ROOT / "build/release/tests/compat/grpc_api"))
     parser.add_argument("--protocol", default=os.environ.get("QUORATE_PROTOCOL", "raft"))
     parser.add_argument("--show", action="store_true", help="print etcd's transcript")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
+    arguments, sys.argv[1:] = parser.parse_known_args()
     every = targets(arguments.protocol)
     etcd, one, three = (every[name] for name in ("etcd", "quorate 1", "quorate 3"))
-    try:
-        said = side_by_side(lambda target: transcript(arguments.binary, target), [etcd, one, three])
-    finally:
-        for target in every.values():
-            target.stop()
-    chosen = [case for case in said[etcd] if not arguments.cases or case in arguments.cases]
-    failed = 0
-    for case in chosen:
+
+    def check(case, said):
         if arguments.show:
             print(f"== {case}\n{said[etcd][case]}")
         wrong = []
@@ -52,10 +46,11 @@ def main():
         else:
             wrong.append(difference((etcd.name, said[etcd][case]), (one.name, said[one].get(case, ""))))
         wrong.append(difference((one.name, said[one].get(case, "")), (three.name, said[three].get(case, ""))))
-        failed += any(wrong)
-        print(f"FAIL  {case}: " + "\n".join(wrong) if any(wrong) else f"ok    {case}", flush=True)
-    print(f"{len(chosen) - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+        assert not any(wrong), "\n".join(wrong)
+
+    table = (ROOT / "tests/compat/grpc_api.cc").read_text().partition("kCases")[2]
+    names = re.findall(r'\{"(\w+)", \w+\}', table)
+    run_on_transcripts([etcd, one, three], names, lambda target: transcript(arguments.binary, target), check)
 
 
 if __name__ == "__main__":

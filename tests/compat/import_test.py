@@ -56,6 +56,8 @@ class Writes(threading.Thread):
             self.count += 1
 
     def stop(self):
+        count = self.count
+        wait_for("one more write", lambda: self.count > count or not self.is_alive())
         self.ended.set()
         self.join(timeout=PATIENCE_SECONDS)
 

@@ -11,6 +11,7 @@ import time
 
 from harness.cluster import PATIENCE_SECONDS
 from harness.consul.servers import REAL, Consul, datacenter, needs_consul, run
+from harness.suite import named_cases
 import corner_cases
 from comparison import Pair
 from sequences import THEMES, guarded_sequence, sequence, shrink
@@ -118,7 +119,6 @@ def injected_differences_are_detected_and_minimized():
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("tests", nargs="*")
     parser.add_argument("--slow", action="store_true", help="all tests")
     parser.add_argument("--seed", type=int, default=0, help="the first")
     parser.add_argument("--sequences", type=int, default=21, help="of the first test; the others take a share of it")
@@ -126,7 +126,6 @@ if __name__ == "__main__":
     parser.add_argument("--shrink", type=float, default=60, help="seconds that a test may spend on making sequences short")
     parser.add_argument("--patience", type=float, default=PATIENCE_SECONDS, help="seconds after which a blocked query counts as asleep")
     parser.add_argument("--tally", action="store_true", help="print how often each outcome was compared")
-    options = parser.parse_args()
-    sys.argv[1:] = options.tests
+    options, sys.argv[1:] = parser.parse_known_args()
     more = [three_members, responses_match_consul_when_acls_allow_by_default, injected_differences_are_detected_and_minimized]
-    run([one_member, responses_match_consul_when_acls_deny_by_default, *(more if options.slow or options.tests else [])])
+    run([one_member, responses_match_consul_when_acls_deny_by_default, *(more if options.slow or named_cases() else [])])

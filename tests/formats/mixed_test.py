@@ -300,4 +300,5 @@ def tests_for(commit):
 
 
 if __name__ == "__main__":
-    run([case(test, commit, protocol) for commit, protocol in previous() for test in tests_for(commit)])
+    # The first case of a commit also builds that commit.
+    run([case(test, commit, protocol) for commit, protocol in previous() for test in tests_for(commit)], seconds_max=3600)

@@ -1,6 +1,9 @@
 """The Python modules that the suites in tests/, the benchmarks in bench/ and the scripts in tools/ share.
 
-    cluster         starts Quorate processes, waits for conditions, and runs a suite's cases
+    cluster         starts Quorate processes, and waits for conditions
+    suite           declares a suite's cases, which pytest_plugin collects and runs
+    crashes         fails a case during which a process or a thread died
+    load            sends requests in the background of a case
     spaces          a cluster whose nodes have separate addresses, with helpers for spaces
     space_client    a gRPC etcd client for one space
     sites           a cluster whose links can be delayed and cut

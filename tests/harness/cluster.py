@@ -1,5 +1,4 @@
 """Real `quorate serve` processes for the tests: start, kill, restart, wait for a condition. Standard library only."""
-import contextlib
 import functools
 import http.client
 import itertools
@@ -15,10 +14,10 @@ import sys
 import tempfile
 import threading
 import time
-import traceback
 import urllib.request
 
 from harness import sanitizers
+from harness.suite import Skipped, run, select  # noqa: F401: the suites import these from here
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
@@ -35,10 +34,6 @@ PATIENT_ETCDCTL = ("--dial-timeout=30s", "--command-timeout=30s")  # for what mu
 
 class CommandFailed(AssertionError):
     """Ends a test; within wait_for it means "not yet"."""
-
-
-class Skipped(Exception):
-    """Ends a test that cannot run on this machine. `make test` fails unless tests/allowed_skips.txt names the test."""
 
 
 class Ports:
@@ -312,40 +307,3 @@ class Cluster:
 def assert_growth_below(limit_bytes, before, after):
     """Checks a process's resident memory. A sanitizer keeps freed memory and adds its own, so the check is left to ordinary builds."""
     assert SANITIZER_FLAGS or after - before < limit_bytes, f"the process grew from {before:,} to {after:,} bytes"
-
-
-def select(tests, slow):
-    """Returns the tests that the command line may name. The tests in `slow` run only if they are named, or with --slow."""
-    if sys.argv[1:] == ["--slow"]:
-        del sys.argv[1:]
-        return slow
-    return [*tests, *slow] if sys.argv[1:] else tests
-
-
-def run(tests, slow=()):
-    """Runs the test functions given on the command line by name, or all; prints the closing line that CI counts. --list lists them."""
-    if sys.argv[1:] == ["--list"]:
-        print(*(f"case {test.__name__}" for test in tests), sep="\n")
-        sys.exit(0)
-    tests = select(tests, slow)
-    names = [test.__name__ for test in tests]
-    if unknown := [name for name in sys.argv[1:] if name not in names]:
-        sys.exit("\n  ".join([f"no test is called {unknown[0]}; there are:", *names]))
-    wanted = [test for test in tests if len(sys.argv) < 2 or test.__name__ in sys.argv[1:]]
-    passed = failed = 0
-    for test in wanted:
-        begun = time.monotonic()
-        try:
-            with REPORTS.checked() if REPORTS else contextlib.nullcontext():
-                test()
-            passed += 1
-            print(f"ok    {test.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
-        except Skipped as reason:
-            print(f"skip  {test.__name__}: {reason}", flush=True)
-        except Exception as error:  # noqa: BLE001: a test may fail in any way
-            failed += 1
-            print(f"FAIL  {test.__name__}: {type(error).__name__}: {error}", flush=True)
-            for frame in [frame for frame in traceback.extract_tb(error.__traceback__)[1:] if frame.filename.startswith(str(ROOT))]:
-                print(f"      {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}", flush=True)
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)

@@ -4,6 +4,7 @@
 // A negative ERRNO kills the process instead, before call number TIMES.
 // How many did stands as a 64-bit number at offset 2048. failing_calls.py writes it.
 #define _GNU_SOURCE
+#undef _FORTIFY_SOURCE
 #include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
@@ -76,6 +77,18 @@ static int fd_fails(const char *call, int fd) {
   }
 OPEN(open)
 OPEN(open64)
+
+// With _FORTIFY_SOURCE, the compiler replaces some calls by these, which would reach libc directly.
+int __open_2(const char *path, int flags) { return open(path, flags); }
+int __open64_2(const char *path, int flags) { return open64(path, flags); }
+ssize_t __read_chk(int fd, void *to, size_t n, size_t size) {
+  if (n > size) abort();
+  return read(fd, to, n);
+}
+ssize_t __pread_chk(int fd, void *to, size_t n, off_t at, size_t size) {
+  if (n > size) abort();
+  return pread(fd, to, n, at);
+}
 
 #define ON_FD(type, name, call, parameters, arguments)   \
   type name parameters {                                 \

@@ -15,23 +15,12 @@ NO_WORKERS = ("--reactors", "0")
 
 
 @contextlib.contextmanager
-def shared_cluster(cluster):
-    """Keeps one cluster up around `run`. `run` always raises SystemExit, so a zero exit status must not count as a failure."""
-    with cluster:
-        try:
-            yield cluster
-        except SystemExit as end:
-            if end.code:  # Only a failure should print the nodes' logs.
-                raise
-
-
-@contextlib.contextmanager
 def three_nodes(*flags, prepare=lambda cluster: None):
     """Starts three nodes, of which n2 serves all clients on worker threads.
 
     The election timeout is long, so that a busy machine causes no election.
     """
-    with shared_cluster(SpacesCluster(3, start=False, flags=("--bcrypt-cost", "4", "--election-timeout", "2000", *flags))) as cluster:
+    with SpacesCluster(3, start=False, flags=("--bcrypt-cost", "4", "--election-timeout", "2000", *flags)) as cluster:
         prepare(cluster)
         for member in cluster.members:
             member.start(*(WITH_WORKERS if member.name == "n2" else NO_WORKERS))

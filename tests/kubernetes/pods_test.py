@@ -445,6 +445,15 @@ CASES = {"short": SHORT, "mock": [*LONG, pod_killed_during_an_api_request_bootst
                   chart_installs_upgrades_and_serves_every_protocol_with_tls],
          "1.20": [*SHORT, *REAL]}
 
+
+@contextlib.contextmanager
+def control_plane():
+    global plane
+    with tempfile.TemporaryDirectory(prefix="quorate-test-", ignore_cleanup_errors=True) as scratch:
+        plane = RealControlPlane(scratch, which) if real else MockControlPlane(scratch)
+        yield
+
+
 if __name__ == "__main__":
     if len(sys.argv) < 2 or sys.argv[1] not in CASES:
         sys.exit(__doc__)
@@ -454,6 +463,4 @@ if __name__ == "__main__":
     if real and not (KUBECTL.exists() and (PROGRAMS / which).exists()):
         print(f"no Kubernetes {which} in {PROGRAMS} (tools/install-packages kubernetes)")
         sys.exit(77)
-    with tempfile.TemporaryDirectory(prefix="quorate-test-", ignore_cleanup_errors=True) as scratch:
-        plane = RealControlPlane(scratch, which) if real else MockControlPlane(scratch)
-        run(CASES[which])
+    run(CASES[which], setup=control_plane)

@@ -4,6 +4,7 @@ import re
 import unittest
 
 from harness.mutants import mutations
+from harness.suite import run
 
 SOURCE = """
 namespace quorate {
@@ -60,4 +61,4 @@ class MutationsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run([getattr(MutationsTest(), name) for name in unittest.defaultTestLoader.getTestCaseNames(MutationsTest)])

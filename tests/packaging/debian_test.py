@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 
+from harness.suite import run
 from machine import SKIPPED, Machine
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -112,11 +113,7 @@ def the_unit_is_hardened():
         print("skip  the_unit_is_hardened: systemd-analyze is missing")
 
 
-def main():
-    if os.geteuid() != 0:
-        print("skipped: wants root")
-        sys.exit(SKIPPED)
-    the_unit_is_hardened()
+def packages_install_upgrade_and_purge():
     with Machine() as machine, tempfile.TemporaryDirectory() as folder:
         old, new = packages("0.0.9", folder + "/old"), packages("9.9.9", folder + "/new")
         for name in ("old", "new"):
@@ -126,4 +123,7 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    if os.geteuid() != 0:
+        print("skipped: wants root")
+        sys.exit(SKIPPED)
+    run([the_unit_is_hardened, packages_install_upgrade_and_purge])

@@ -17,6 +17,7 @@ import tarfile
 import tempfile
 import time
 
+from harness.suite import run
 from machine import SKIPPED, TIMEOUT_SECONDS, first_process, isolated
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -137,10 +138,7 @@ def consul_image_stands_in_for_the_official_image(folder, config):
     container.stops_on_sigterm()
 
 
-def main():
-    if os.geteuid() != 0:
-        print("skipped: wants root")
-        sys.exit(SKIPPED)
+def each_image_serves_as_a_container():
     with tempfile.TemporaryDirectory(prefix="quorate-image-") as name:
         folder = pathlib.Path(name)
         subprocess.run([ROOT / "tools/make-image", BUILD, folder / "image.tar"], check=True, stdout=subprocess.DEVNULL)
@@ -155,4 +153,7 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    if os.geteuid() != 0:
+        print("skipped: wants root")
+        sys.exit(SKIPPED)
+    run([each_image_serves_as_a_container])

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Tests the harness itself: a sanitizer's report fails a suite, and so does a skip that is not allowed."""
+"""Tests the harness itself: a crash, a dead thread or a sanitizer's report fails a suite, and so does a skip that is not allowed."""
 import json
 import os
 import pathlib
+import re
+import shutil
 import subprocess
 import sys
 import tempfile
 
+import careless_suite
 from harness.cluster import PATIENCE_SECONDS, ROOT, run
 
 FAULTY_PROGRAM = """
@@ -69,5 +72,28 @@ def only_listed_skips_are_allowed():
             assert (done.returncode, "FAIL" in done.stdout) == (0 if allowed else 1, not allowed), (name, code, done)
 
 
+def each_kind_of_unnoticed_failure_fails_its_case_and_keeps_the_logs():
+    done = execute(sys.executable, careless_suite.__file__, "--tb=no", "-rN")
+    results = dict(re.findall(r"^(?:ok|FAIL) +(\w+)(.*?)(?=^ok  |^FAIL  |\Z)", done.stdout, re.MULTILINE | re.DOTALL))
+    assert done.returncode == 1
+    for case in careless_suite.CASES:
+        if case.__doc__:
+            assert case.__doc__ in results[case.__name__], case.__name__
+        else:
+            assert f"ok    {case.__name__}" in done.stdout, results[case.__name__]
+
+    kept = pathlib.Path(re.search(r"the whole logs are in (.*/server_crashes_and_is_restarted)", done.stdout)[1])
+    log, = kept.glob("*n1.log")
+    assert log.read_text().count("is serving") == 2
+    shutil.rmtree(kept.parent)
+
+
+def pytest_selects_a_case_by_name_and_ends_it_at_its_time_limit():
+    done = execute(sys.executable, "-m", "pytest", careless_suite.__file__, "--slow", "-k", "never", "--timeout", "0.5")
+    assert done.returncode == 1
+    assert "Timeout" in done.stdout and "1 failed" in done.stdout
+
+
 if __name__ == "__main__":
-    run([a_report_fails_a_suite_that_ignores_the_process, only_listed_skips_are_allowed])
+    run([a_report_fails_a_suite_that_ignores_the_process, only_listed_skips_are_allowed,
+         pytest_selects_a_case_by_name_and_ends_it_at_its_time_limit, each_kind_of_unnoticed_failure_fails_its_case_and_keeps_the_logs])

@@ -137,6 +137,7 @@ def from_one_to_five_and_back_under_load():
         finally:
             over.set()
         reports = writing.result()
+        assert reports, "the load never ran"
         assert cluster.listed() == ["n1"]
         print(f"      {sum(report['acked'] for report in reports)} writes acknowledged, "
               f"longest gap {max(report['longest_gap_ms'] for report in reports):.0f} ms")

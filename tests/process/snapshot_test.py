@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Snapshots of real processes: saved under load, looked at, restored into a new cluster, replayed to a revision and to a moment."""
 import datetime
+import itertools
 import json
 import shutil
 import signal
 import subprocess
-import threading
 import time
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 from harness.checksums import crc32c
+from harness.load import background_load
 
 BUMP = 1_000_000_000
 
@@ -51,21 +52,9 @@ def a_snapshot_saved_under_load_restores_into_a_new_cluster():
         old.etcdctl("put", "leased", "1", "--lease", lease)
         for i in range(60):
             old.etcdctl("put", f"before{i:03}", "v" * 2000)
-        stop = threading.Event()
-
-        def load():
-            number = 0
-            while not stop.is_set():
-                old.etcdctl("put", f"during{number}", "w")
-                number += 1
-
-        writer = threading.Thread(target=load)
-        writer.start()
-        file = old.directory / "saved.snap"
-        saved = save(old, file)
-        time.sleep(0.3)
-        stop.set()
-        writer.join()
+        file, numbers = old.directory / "saved.snap", itertools.count()
+        with background_load(lambda: old.etcdctl("put", f"during{next(numbers)}", "w")):
+            saved = save(old, file)
         assert saved["bytes"] == file.stat().st_size and not file.with_suffix(".snap.part").exists()
         status = json.loads(quorate("snapshot", "status", file, "--json").stdout)
         assert status["sha256"] == saved["sha256"] and status["revision"] == saved["revision"], (status, saved)

@@ -3,12 +3,11 @@
 
 Usage: layouts_test.py [case...]
 """
-import itertools
 import json
 import socket
-import threading
 
-from harness.cluster import OTHER_PROTOCOLS, CommandFailed, assert_growth_below, free_ports, run, wait_for
+from harness.cluster import OTHER_PROTOCOLS, assert_growth_below, free_ports, run, wait_for
+from harness.load import background_load
 from harness.sites import SitesCluster
 from harness.spaces import b64
 
@@ -27,25 +26,16 @@ def leaders_follow_their_zones_without_failing_a_write():
             cluster.create(protocol, "--protocol", protocol, "--leader-zones", "b")
         cluster.quorate("space", "update", "default", "--leader-zones", "b")
         wait_for("the leaders to be in b", lambda: {cluster.leader_zone(space) for space in spaces} == {"b"})
-        failures, stop = [], threading.Event()
 
         def write():
-            for space in itertools.takewhile(lambda _: not stop.is_set(), itertools.cycle(spaces)):
-                try:
-                    cluster.call("kv/put", {"key": b64("k"), "value": b64("v")}, space, cluster.node("n3"))
-                except CommandFailed as error:
-                    failures.append(error)
+            for space in spaces:
+                cluster.call("kv/put", {"key": b64("k"), "value": b64("v")}, space, cluster.node("n3"))
 
-        writer = threading.Thread(target=write)
-        writer.start()
-        try:
+        with background_load(write):
             for space in spaces:
                 assert "a,c" in cluster.quorate("space", "update", space, "--leader-zones", "a,c").stdout
             wait_for("the leaders to be in a", lambda: {cluster.leader_zone(space) for space in spaces} == {"a"})
-        finally:
-            stop.set()
-            writer.join()
-        assert failures == [], failures
+
         first, others = cluster.node("n1"), cluster.node("n3")
         first.kill()
         wait_for("the second choice", lambda: {cluster.leader_zone(space, others) for space in spaces} == {"c"})

@@ -6,6 +6,7 @@ QUORATE_SECONDS sets the minimum duration, QUORATE_SEED the random seed, and QUO
 The nodes' logs and the samples of resources are left in build/soak.
 """
 import concurrent.futures
+import contextlib
 import errno
 import functools
 import json
@@ -18,7 +19,7 @@ import time
 from harness import degraded
 from harness.bank import SPACES
 from harness.churn import Churn
-from harness.cluster import QUORATE, ROOT, Ports, run, wait_for
+from harness.cluster import QUORATE, ROOT, CommandFailed, Ports, run, wait_for
 from harness.space_client import WITH_WORKERS, SpaceClient
 from harness.spaces import SpacesCluster
 import clients
@@ -106,8 +107,10 @@ class Soak(Churn):
         def flood():
             before = node.metric(OVER_LIMIT)
             with concurrent.futures.ThreadPoolExecutor(32) as pool:
-                for _ in range(100):
-                    pool.submit(client.call, "KV/Range", key=b"flood", serializable=True)
+                reads = [pool.submit(client.call, "KV/Range", key=b"flood", serializable=True) for _ in range(100)]
+            for read in reads:
+                with contextlib.suppress(CommandFailed):  # The limit and the faults refuse some.
+                    read.result()
             return node.metric(OVER_LIMIT) > before
         with client.channel:
             self.wait_despite_faults("a request to meet the limit", flood)

@@ -7,6 +7,7 @@ whether the tool must succeed or must fail, where only one of them is right.
 Usage: bad_copies_test.py [--slow | case...]. Without arguments, `recover` meets every state and the other tools take turns.
 """
 import base64
+import contextlib
 import dataclasses
 import errno
 import json
@@ -21,7 +22,6 @@ import zlib
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, Ports, copy_data_dir, free_ports, run, wait_for
 from harness.failing_calls import KILL, Faults
 from harness.sites import consul
-from harness.space_client import shared_cluster
 from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import wire as zk
 
@@ -342,7 +342,13 @@ for row, directory_state in enumerate(DIRECTORY_STATES):
     for column, other_tool in enumerate(OTHER_TOOLS):
         (QUICK if row == 0 or row % len(OTHER_TOOLS) == column else SLOW).append(case(other_tool, directory_state))
 
-if __name__ == "__main__":
-    with shared_cluster(source := Source()):
+@contextlib.contextmanager
+def shared_cluster():
+    global source
+    with Source() as source:
         source.fill_copies()
-        run(QUICK, slow=SLOW)
+        yield
+
+
+if __name__ == "__main__":
+    run(QUICK, slow=SLOW, setup=shared_cluster)

@@ -170,10 +170,16 @@ def invalid_space_routing_flags_are_refused():
         assert done.returncode == 2 and message in done.stderr, done.stderr
 
 
-if __name__ == "__main__":
+@contextlib.contextmanager
+def shared_cluster():
+    global cluster, n1, n2, n3
     with three_nodes() as cluster:
         n1, n2, n3 = cluster.members
-        run([an_auth_token_is_valid_only_in_its_own_space, a_fencing_token_is_valid_only_in_its_own_space,
-             exceeding_a_quota_raises_the_alarm_only_in_that_space, a_write_flood_and_stalled_watchers_do_not_block_other_spaces,
-             the_tls_server_name_selects_the_space_and_unknown_spaces_are_refused, signed_tokens_and_certificates_are_valid_in_only_one_space,
-             invalid_space_routing_flags_are_refused, benchmarks_log_in_to_each_space])
+        yield
+
+
+if __name__ == "__main__":
+    run([an_auth_token_is_valid_only_in_its_own_space, a_fencing_token_is_valid_only_in_its_own_space,
+         exceeding_a_quota_raises_the_alarm_only_in_that_space, a_write_flood_and_stalled_watchers_do_not_block_other_spaces,
+         the_tls_server_name_selects_the_space_and_unknown_spaces_are_refused, signed_tokens_and_certificates_are_valid_in_only_one_space,
+         invalid_space_routing_flags_are_refused, benchmarks_log_in_to_each_space], setup=shared_cluster)

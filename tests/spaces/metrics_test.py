@@ -3,6 +3,7 @@
 
 n2 serves its clients on worker threads. The spaces have their only replica on n1 unless a test says otherwise.
 """
+import contextlib
 import functools
 import json
 import re
@@ -189,10 +190,16 @@ def open_ports(nodes):
     first.start = functools.partial(first.start, "--listen-zookeeper", f"{first.host}:{ZOOKEEPER}", "--listen-consul", f"{first.host}:{CONSUL}")
 
 
-if __name__ == "__main__":
+@contextlib.contextmanager
+def shared_cluster():
+    global cluster, n1, n2, n3
     with three_nodes(prepare=open_ports) as cluster:
         n1, n2, n3 = cluster.members
-        run([etcd_requests_are_counted_once_on_the_node_that_received_them, zookeeper_and_consul_requests_are_counted_in_every_space,
-             the_status_page_plots_all_spaces_or_one, a_bound_port_serves_the_series_of_its_space_alone,
-             a_deleted_space_loses_its_series_and_a_new_one_of_that_name_starts_at_zero, a_bound_port_reports_that_its_space_is_down,
-             with_users_and_tls_the_client_port_names_no_space])
+        yield
+
+
+if __name__ == "__main__":
+    run([etcd_requests_are_counted_once_on_the_node_that_received_them, zookeeper_and_consul_requests_are_counted_in_every_space,
+         the_status_page_plots_all_spaces_or_one, a_bound_port_serves_the_series_of_its_space_alone,
+         a_deleted_space_loses_its_series_and_a_new_one_of_that_name_starts_at_zero, a_bound_port_reports_that_its_space_is_down,
+         with_users_and_tls_the_client_port_names_no_space], setup=shared_cluster)

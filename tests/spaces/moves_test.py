@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Tests moving replicas while their spaces serve: manually, to a new node, off a dead node, and off a draining node."""
 import contextlib
+import functools
 import http.client
 import itertools
 import subprocess
-import threading
 
 from harness.cluster import QUORATE, CommandFailed, run, wait_for
+from harness.load import background_load
 from harness.spaces import SpacesCluster, b64
 
 
@@ -16,24 +17,18 @@ def continuous_writes(cluster, names):
 
     Afterwards, checks that each space has every acknowledged write at the reported revision, and no data of another space.
     """
-    stop, acknowledged = threading.Event(), {name: {} for name in names}
+    acknowledged = {name: {} for name in names}
 
-    def write():
-        for number, name in enumerate(itertools.cycle(names)):
-            if stop.wait(0.005):
-                return
-            running, key = cluster.running(), b64(f"key{number}")
-            with contextlib.suppress(OSError, CommandFailed, http.client.HTTPException):
-                put = cluster.call("kv/put", {"key": key, "value": b64(name)}, name, running[number // len(names) % len(running)])
-                acknowledged[name][key] = put["header"]["revision"]
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        wait_for("writes in each", lambda: all(acknowledged.values()))
+    def write(name, numbers):
+        running, number = cluster.running(), next(numbers)
+        key = b64(f"key{number}")
+        put = cluster.call("kv/put", {"key": key, "value": b64(name)}, name, running[number % len(running)])
+        acknowledged[name][key] = put["header"]["revision"]
+
+    writers = [functools.partial(write, name, itertools.count()) for name in names]
+    with background_load(*writers, tolerated=(OSError, CommandFailed, http.client.HTTPException), pause_seconds=0.005 * len(names)):
         yield
-    finally:
-        stop.set()
-        writer.join()
+
     for name, at in itertools.product(names, cluster.running()):
         found = wait_for("all keys", lambda: cluster.call("kv/range", {"key": b64("key"), "range_end": b64("kez")}, name, at))["kvs"]
         assert {kv["value"] for kv in found} == {b64(name)}
@@ -68,27 +63,10 @@ def a_large_sole_replica_moves_between_nodes_without_losing_writes():
         assert cluster.get("a", "large0", cluster.members[2]) == "v" * 500_000
 
 
-@contextlib.contextmanager
 def requests_must_succeed(cluster, name):
     """Reads and writes through every node as fast as possible during the block, and asserts that no request fails."""
-    failures, stop = [], threading.Event()
-
-    def send_requests(node, path):
-        while not stop.is_set():
-            try:
-                cluster.call(path, {"key": b64(node.name)}, name, node)
-            except (OSError, CommandFailed) as error:
-                failures.append(f"{path} in {name} at {node.name}: {error}")
-    clients = [threading.Thread(target=send_requests, args=each) for each in itertools.product(cluster.members, ("kv/put", "kv/range"))]
-    for client in clients:
-        client.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        for client in clients:
-            client.join()
-    assert not failures, failures[:5]
+    return background_load(*(functools.partial(cluster.call, path, {"key": b64(node.name)}, name, node)
+                             for node, path in itertools.product(cluster.members, ("kv/put", "kv/range"))))
 
 
 def no_request_fails_while_leaders_and_replicas_move():

@@ -12,7 +12,7 @@ from kazoo.client import KazooClient
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, SANITIZER_FLAGS, free_ports, run, wait_for
 from harness.spaces import SpacesCluster
-from harness.space_client import WITH_WORKERS, WORKERS, SpaceClient, Watch, initialize_space, refused, shared_cluster
+from harness.space_client import WITH_WORKERS, WORKERS, SpaceClient, Watch, initialize_space, refused
 
 PROTOCOLS = ("raft", "paxos", "zab")
 SPACES = [f"s{number}" for number in range(6)]
@@ -221,14 +221,20 @@ def transactions_moves_and_deletions_reclaim_offloaded_spaces():
         check_replicas_agree(name)
 
 
-if __name__ == "__main__":
+@contextlib.contextmanager
+def shared_cluster():
+    global cluster, loads, replica_nodes
     # A request times out after 5 s plus two election timeouts. Under a sanitizer, nodes need longer for a flood.
     election_ms = "15000" if SANITIZER_FLAGS else "1000"
-    with shared_cluster(SpacesCluster(4, flags=(*WITH_WORKERS, "--election-timeout", election_ms))) as cluster, contextlib.ExitStack() as loads:
+    with SpacesCluster(4, flags=(*WITH_WORKERS, "--election-timeout", election_ms)) as cluster, contextlib.ExitStack() as loads:
         replica_nodes = cluster.members[:3]
-        run([connections_follow_an_offloaded_space_and_return_when_it_is_reclaimed, queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space,
-             busy_spaces_are_spread_over_the_worker_threads, the_console_answers_for_an_offloaded_space,
-             offloaded_spaces_serve_keys_watches_leases_and_locks, large_responses_reach_a_node_without_a_replica,
-             quotas_and_backups_work_on_offloaded_spaces, every_write_of_a_flood_to_an_offloaded_space_succeeds,
-             a_space_is_pinned_to_the_main_thread_while_it_has_a_zookeeper_client, offloaded_spaces_survive_paused_killed_and_stopped_nodes,
-             transactions_moves_and_deletions_reclaim_offloaded_spaces])
+        yield
+
+
+if __name__ == "__main__":
+    run([connections_follow_an_offloaded_space_and_return_when_it_is_reclaimed, queued_writes_of_a_stalled_space_do_not_block_an_offloaded_space,
+         busy_spaces_are_spread_over_the_worker_threads, the_console_answers_for_an_offloaded_space,
+         offloaded_spaces_serve_keys_watches_leases_and_locks, large_responses_reach_a_node_without_a_replica,
+         quotas_and_backups_work_on_offloaded_spaces, every_write_of_a_flood_to_an_offloaded_space_succeeds,
+         a_space_is_pinned_to_the_main_thread_while_it_has_a_zookeeper_client, offloaded_spaces_survive_paused_killed_and_stopped_nodes,
+         transactions_moves_and_deletions_reclaim_offloaded_spaces], setup=shared_cluster)

@@ -21,6 +21,7 @@ from kazoo.security import make_acl, make_digest_acl, make_digest_acl_credential
 from harness.cluster import PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
 from harness.consul import dns_wire
 from harness.etcd.websocket import WebSocket
+from harness.load import background_load
 from harness.spaces import b64
 from harness.space_client import NO_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
 
@@ -160,24 +161,20 @@ def watches_and_lock_waits_continue_while_the_replica_moves():
     clients = [SpaceClient(node.etcd, "moving") for node in cluster.members]
     quiet = [Watch(client, key=b"quiet") for client in clients]
     held = cluster.call("locks/acquire", {"name": "l", "ttl_ms": 600_000}, "moving")["ticket"]
-    stop = threading.Event()
 
     def write():
-        while not stop.wait(0.005):
-            revision = random.choice(clients).put(b"busy")
-            assert wait_for("a get", lambda: random.choice(clients).call("KV/Range", key=b"busy")).kvs[0].mod_revision >= revision
-    with concurrent.futures.ThreadPoolExecutor(4) as pool, contextlib.ExitStack() as cleanup:
-        cleanup.callback(stop.set)
+        revision = random.choice(clients).put(b"busy")
+        assert wait_for("a get", lambda: random.choice(clients).call("KV/Range", key=b"busy")).kvs[0].mod_revision >= revision
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
         waits = [pool.submit(cluster.call, "locks/acquire", {"name": "l", "mode": "SHARED", "ttl_ms": 600_000}, "moving", node)
                  for node in cluster.members]
         wait_for("three to wait", lambda: len(cluster.call("locks/list", {"name": "l"}, "moving")["locks"][0].get("waiters", [])) == 3)
         first = [clients[0].put(b"busy") for _ in range(3)][-1]
         clients[0].call("KV/Compact", "Compaction", revision=first)  # Compacts past the start revision of the quiet watches.
         busy = [Watch(client, key=b"busy", start_revision=first) for client in clients]
-        writer = pool.submit(write)
-        move("moving", "n2")
-        stop.set()
-        writer.result()
+        with background_load(write, pause_seconds=0.005):
+            move("moving", "n2")
         last = clients[2].put(b"busy")
         assert [watch.revisions_until(last) for watch in busy] == [list(range(first, last + 1))] * 3
         assert not any(wait.done() for wait in waits)
@@ -281,15 +278,21 @@ def nodes_stop_cleanly_with_clients_in_their_spaces():
     assert [node.process.wait(PATIENCE_SECONDS) for node in cluster.members] == [0] * len(clients)
 
 
-if __name__ == "__main__":
+@contextlib.contextmanager
+def shared_cluster():
+    global cluster, n1, n2, n3
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
     super_user = "DigestAuthenticationProvider.superDigest=" + make_digest_acl_credential("super", "secret")
     with three_nodes("--zookeeper", super_user, prepare=bind_by_flags) as cluster:
         n1, n2, n3 = cluster.members
-        run([etcdctl_sees_a_space_as_a_separate_etcd_at_every_node, a_port_leads_to_its_space_and_no_other,
-             a_busy_port_is_retried_and_closes_when_its_space_is_deleted, a_port_of_the_node_itself_is_refused,
-             websocket_and_quorate_clients_select_a_space_by_name, watches_and_lock_waits_continue_while_the_replica_moves,
-             kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica, consul_and_dns_requests_work_at_a_node_without_a_replica,
-             zookeeper_super_user_has_no_privileges_in_a_space,
-             invalid_space_names_and_random_bytes_do_not_disrupt_service, a_watch_outlives_the_node_that_served_it,
-             nodes_stop_cleanly_with_clients_in_their_spaces])
+        yield
+
+
+if __name__ == "__main__":
+    run([etcdctl_sees_a_space_as_a_separate_etcd_at_every_node, a_port_leads_to_its_space_and_no_other,
+         a_busy_port_is_retried_and_closes_when_its_space_is_deleted, a_port_of_the_node_itself_is_refused,
+         websocket_and_quorate_clients_select_a_space_by_name, watches_and_lock_waits_continue_while_the_replica_moves,
+         kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica, consul_and_dns_requests_work_at_a_node_without_a_replica,
+         zookeeper_super_user_has_no_privileges_in_a_space,
+         invalid_space_names_and_random_bytes_do_not_disrupt_service, a_watch_outlives_the_node_that_served_it,
+         nodes_stop_cleanly_with_clients_in_their_spaces], setup=shared_cluster)

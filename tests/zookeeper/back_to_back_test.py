@@ -128,7 +128,6 @@ def injected_differences_are_detected_and_minimized():
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("tests", nargs="*")
     parser.add_argument("--version", default="3.8", choices=["3.8", "3.9"], help="the ZooKeeper to compare with")
     parser.add_argument("--seed", type=int, default=0, help="the first")
     parser.add_argument("--go-on", action="store_true", help="show a sample of each kind of difference")
@@ -136,7 +135,6 @@ if __name__ == "__main__":
     parser.add_argument("--without", action="append", default=[], choices=FAMILIES, help="leave a family of calls out")
     parser.add_argument("--patience", type=float, default=PATIENCE_SECONDS, help="seconds after which a reply counts as missing")
     parser.add_argument("--tally", action="store_true", help="print how often each outcome was compared")
-    options = parser.parse_args()
-    sys.argv[1:] = options.tests
+    options, sys.argv[1:] = parser.parse_known_args()
     run([initial_tree_matches_zookeeper, single_node_matches_zookeeper_with_ttl_nodes_and_hard_quotas,
          three_nodes_match_zookeeper_with_default_settings, injected_differences_are_detected_and_minimized])

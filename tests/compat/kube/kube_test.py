@@ -18,7 +18,7 @@ except ImportError:
     sys.exit(77)
 
 from apiserver import ApiServer, rpc, wait_until
-from harness.etcd.targets import difference, side_by_side, targets
+from harness.etcd.targets import difference, run_on_targets, side_by_side, start_stopped, targets
 
 
 def create_update_and_delete_by_mod_revision(k):
@@ -325,36 +325,20 @@ def play(case, target):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--show", action="store_true", help="print etcd's transcript")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
+    arguments, sys.argv[1:] = parser.parse_known_args()
     every = targets(os.environ.get("QUORATE_PROTOCOL", "raft"))
     used = [every["etcd"], every["quorate 1"], every["quorate 3"]]
-    passed = failed = 0
-    try:
-        for case in CASES:
-            if arguments.cases and case.__name__ not in arguments.cases:
-                continue
-            begun = time.monotonic()
-            try:
-                side_by_side(lambda target: target.start(), [target for target in used if not target.alive()])
-                played = side_by_side(lambda target: play(case, target), used)
-                if arguments.show:
-                    print(played[used[0]])
-                for tested in used[1:]:
-                    wrong = difference((used[0].name, played[used[0]]), (tested.name, played[tested]))
-                    assert not wrong, wrong
-                print(f"ok    {case.__name__} ({time.monotonic() - begun:.1f} s)", flush=True)
-                passed += 1
-            except Exception as error:  # noqa: BLE001: a case may fail in any way
-                failed += 1
-                print(f"FAIL  {case.__name__}: {error}", flush=True)
-                for target in used:  # the next case begins at equal revisions again
-                    target.stop()
-    finally:
-        for target in every.values():
-            target.stop()
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+
+    def check(case):
+        start_stopped(used)
+        played = side_by_side(lambda target: play(case, target), used)
+        if arguments.show:
+            print(played[used[0]])
+        for tested in used[1:]:
+            wrong = difference((used[0].name, played[used[0]]), (tested.name, played[tested]))
+            assert not wrong, wrong
+
+    run_on_targets(used, CASES, check)
 
 
 if __name__ == "__main__":

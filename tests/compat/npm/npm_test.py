@@ -7,11 +7,13 @@ Usage: npm_test.py [--show] [case...]
 import argparse
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
-from harness.etcd.targets import difference, side_by_side, targets
+from harness.etcd.targets import difference, run_on_transcripts, targets
 from harness.npm import INSTALLED, install
+from harness.suite import named_cases
 
 HERE = pathlib.Path(__file__).resolve().parent
 RUN_SECONDS = 300
@@ -31,29 +33,25 @@ def transcript(target, cases):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--show", action="store_true", help="print etcd's transcript")
-    parser.add_argument("cases", nargs="*")
-    arguments = parser.parse_args()
+    arguments, sys.argv[1:] = parser.parse_known_args()
     if not install():
         print("the etcd3 client cannot be installed")
         sys.exit(77)
     every = targets(os.environ.get("QUORATE_PROTOCOL", "raft"))
     used = [every["etcd"], every["quorate 1"], every["quorate 3"]]
-    try:
-        said = side_by_side(lambda target: transcript(target, arguments.cases), used)
-    finally:
-        for target in every.values():
-            target.stop()
-    failed = 0
-    for case, expected in said[used[0]].items():
+
+    def check(case, said):
+        expected = said[used[0]][case]
         if arguments.show:
             print(f"== {case}\n{expected}")
         wrong = [difference((used[0].name, expected), (tested.name, said[tested].get(case, ""))) for tested in used[1:]]
         if "the case fails:" in expected:
             wrong.append(f"it fails on etcd: {expected}")
-        failed += any(wrong)
-        print(f"FAIL  {case}: " + "\n".join(wrong) if any(wrong) else f"ok    {case}", flush=True)
-    print(f"{len(said[used[0]]) - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+        assert not any(wrong), "\n".join(wrong)
+
+    names = re.findall(r"^  async (\w+)\(client\)", (HERE / "client.js").read_text(), re.MULTILINE)
+    chosen = named_cases()
+    run_on_transcripts(used, names, lambda target: transcript(target, chosen), check)
 
 
 if __name__ == "__main__":

@@ -1,9 +1,11 @@
 """The servers that are compared: Quorate and the real etcd, on 1 and on 3 nodes; shared by the suites of tests/compat."""
+import contextlib
 import difflib
 import threading
 
 from harness.cluster import Cluster, wait_for
 from harness.etcd.peer import EtcdCluster
+from harness.suite import named_case, run
 
 QUICK_PASSWORDS = ("--bcrypt-cost", "4")
 DIFFERENCE_LINES_MAX = 120
@@ -57,6 +59,51 @@ def side_by_side(work, items):
     if failures:
         raise AssertionError("\n".join(f"on {item.name}: {type(error).__name__}: {error}" for item, error in failures.items()))
     return results
+
+
+def start_stopped(servers):
+    side_by_side(Target.start, [target for target in servers if not target.alive()])
+
+
+def run_on_targets(servers, cases, check):
+    """Runs check(case) as a case of the suite for each of `cases`. They share `servers`, which are stopped at the end."""
+    def stop():
+        for target in servers:
+            target.stop()
+
+    def run_case(case):
+        try:
+            check(case)
+        except BaseException:
+            stop()  # The next case begins at equal revisions again.
+            raise
+
+    @contextlib.contextmanager
+    def stopped_at_end():
+        yield
+        stop()
+
+    run([named_case(case.__name__, run_case, case) for case in cases], setup=stopped_at_end)
+
+
+def run_on_transcripts(servers, names, transcript, check):
+    """For a client program that plays all of its cases in one run. transcript(target) returns {name: output}.
+
+    Each of `names` becomes a case of the suite, which calls check(name, {target: transcript}).
+    """
+    transcripts = {}
+
+    @contextlib.contextmanager
+    def played():
+        try:
+            transcripts.update(side_by_side(transcript, servers))
+        finally:
+            for target in servers:
+                target.stop()
+        assert set(transcripts[servers[0]]) <= set(names), "the program plays cases that the suite does not compare"
+        yield
+
+    run([named_case(name, check, name, transcripts) for name in names], setup=played)
 
 
 def difference(reference, tested):
