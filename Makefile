@@ -1,17 +1,22 @@
-# The commands of this project. `make run` and `make test` work on a fresh Debian 12 with git and make, as root.
-.PHONY: help build run install package image package-arm64 package-clients test test-ci check format bench test-sanitize test-full test-parts fuzz sim-long soak clean
+# The commands of this project. `make run` and `make test` work on a fresh Debian 12 or 13 with git and make, as root.
+.PHONY: help build dev run install package image package-arm64 package-clients test test-ci check format bench test-sanitize test-full test-parts fuzz sim-long soak clean
 MAKEFLAGS += --no-print-directory
+
+# The presets read two variables. WERROR=ON turns warnings into errors. PORTABLE=ON links a program that runs on other systems too, which
+# needs Debian 12. These targets make, test or measure the program that is shipped.
+package image bench test-ci test-full: export PORTABLE = ON
 
 help:
 	@echo "make build          build/release/quorate and quorate-drivers"
+	@echo "make dev            the fastest build, in build/dev, and compile_commands.json for editors; TARGET=wal_test: one target"
 	@echo "make run            build, then a three-node cluster on this machine that serves etcd, ZooKeeper, Consul and DNS"
 	@echo "make install        the program, its manual page, completions and the C++ library, below /usr/local or PREFIX"
 	@echo "make package        Debian packages, a tar file of the programs, and checksums, in build/packages"
 	@echo "make image          the container images, in build/packages; needs no docker"
 	@echo "make package-arm64  cross-build the packages and the images for arm64, in build/packages/arm64"
 	@echo "make package-clients  the packages of the Python, Go and Java libraries, in build/packages/clients"
-	@echo "make test           unit tests, the simulator and real processes (docs/dev/testing.md)"
-	@echo "make test-ci        the seeded bugs, and lint of all new code; CI runs it after make test"
+	@echo "make test           unit tests, some seeds, and real processes for the main features (docs/dev/testing.md)"
+	@echo "make test-ci        the other suites, the seeded bugs, and lint of all new code; CI runs it after make test"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
 	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes the tables in docs/reference"
@@ -30,8 +35,13 @@ build: packages-build
 	@cmake --preset release $(CMAKE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
 	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/release quorate quorate-drivers
 
-# A cluster needs neither the simulator nor the extras (src/cli/without_extras.cc), so `make run` links them only after `make build`.
-run: CMAKE_OPTIONS = $(if $(wildcard build/release/src/sim/libquorate_sim.a),,-DQUORATE_WITH_SIM=OFF -DQUORATE_WITH_EXTRAS=OFF)
+dev: packages-build packages-dev packages-test
+	@cmake --preset dev >build/configure-dev.log || { cat build/configure-dev.log; exit 1; }
+	@tools/compile-database build/dev >compile_commands.json
+	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/dev quorate_protoc $(or $(TARGET),quorate)
+
+# A cluster does not need the simulator, so `make run` links it only after `make build` has compiled it.
+run: CMAKE_OPTIONS = $(if $(wildcard build/release/src/sim/libquorate_sim.a),,-DQUORATE_WITH_SIM=OFF)
 run: build
 	@build/release/quorate local --all-protocols
 
@@ -56,24 +66,24 @@ package-arm64: packages-build packages-arm64
 package-clients: packages-client-packages
 	@tools/make-client-packages
 
-test test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
-test test-full bench: packages-clients
+test-ci test-full test-sanitize: packages-zookeeper packages-zookeeper-clients
+test-ci test-full bench: packages-clients
 test-full: packages-client-packages packages-arm64
 test-full: packages-zookeeper-users packages-zookeeper-3.9 packages-chdb
-test test-full test-sanitize bench: packages-consul
-test test-full test-sanitize bench: packages-dns
+test-ci test-full test-sanitize bench: packages-consul
+test-ci test-full test-sanitize bench: packages-dns
 test-full: packages-consul-users packages-consul-acl-users packages-traefik packages-resolvers
 
-test: packages-build packages-test packages-databases packages-browser packages-npm packages-peers packages-image
+test: packages-build packages-test packages-databases packages-peers
 	@tools/run-tests
 
-test-ci: packages-build packages-test packages-check packages-npm
+test-ci: packages-build packages-test packages-databases packages-check packages-browser packages-npm packages-peers packages-image
 	@tools/run-tests --ci $(PART)
 
 test-full: packages-build packages-test packages-databases packages-fuzz packages-check packages-browser packages-npm packages-peers packages-image
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full $(PART)
 
-test test-full: packages-monitoring packages-newest-peers
+test-ci test-full: packages-monitoring packages-newest-peers
 test-full: packages-kubernetes packages-valgrind
 
 test-sanitize: packages-build packages-test packages-databases packages-npm packages-peers
@@ -120,4 +130,4 @@ soak: build packages-test packages-databases packages-peers
 	@QUORATE_SECONDS=$(or $(SECONDS),7200) tests/soak/soak_test.py
 
 clean:
-	@rm -rf build/release build/debug build/asan build/tsan build/bugs build/fuzz
+	@rm -rf build/release build/dev build/debug build/asan build/tsan build/bugs build/fuzz

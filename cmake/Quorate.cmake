@@ -257,6 +257,8 @@ function(quorate_add_unit_test name)
   set_tests_properties(${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 endfunction()
 
+add_custom_target(unit_tests)  # Builds every unit test, and none of the programs in tests/.
+
 function(quorate_tests name)
   if(NOT QUORATE_TESTS)
     return()
@@ -269,6 +271,7 @@ function(quorate_tests name)
   quorate_units(sources "${files}" test_units)
   if(sources)
     add_executable(${name}_test ${sources})
+    add_dependencies(unit_tests ${name}_test)
     target_link_libraries(${name}_test PRIVATE quorate_${name} ${ARG_DEPS} gtest gmock gtest_main Threads::Threads)
     target_link_options(${name}_test PRIVATE ${QUORATE_TEST_LINK_OPTIONS})
     if(ARG_OPTIMIZED)

@@ -3,6 +3,13 @@
 # Each library becomes a target lib::NAME. It is the system's shared library, or with QUORATE_PORTABLE its static archive. That option
 # changes only what is linked, so switching it compiles almost nothing again.
 find_package(Threads REQUIRED)
+
+cmake_host_system_information(RESULT release QUERY DISTRIB_VERSION_CODENAME)
+if(QUORATE_PORTABLE AND NOT release STREQUAL bookworm)
+  message(FATAL_ERROR "Portable programs, packages and images must be built on Debian 12, because the static archives of newer systems need "
+                      "a newer glibc. `make build` and `make install` work here.")
+endif()
+
 set(missing "")
 set(QUORATE_LIBRARY_HEADERS "")
 

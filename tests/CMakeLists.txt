@@ -1,5 +1,6 @@
-# The process suites run build/<preset>/quorate. They mostly wait, so several run in parallel. `make test` runs the label `process`, and
-# `make test-full` also runs the label `matrix`. QUORATE_PROTOCOL selects the protocol of a suite's members.
+# The process suites run build/<preset>/quorate. They mostly wait, so several run in parallel. `make test` runs the label `quick`,
+# `make test-ci` the rest of the label `process`, and `make test-full` also the label `matrix`.
+# QUORATE_PROTOCOL selects the protocol of a suite's members.
 find_program(Python3_EXECUTABLE python3 HINTS /usr/bin REQUIRED)  # The system's Python has pytest and the client libraries.
 
 # The protocols other than Raft. A suite that is registered with quorate_protocol_command also runs on each of them.
@@ -9,10 +10,18 @@ set(QUORATE_OTHER_PROTOCOLS paxos zab)
 set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_back.paxos process.snapshot compat.grpc.zab compat.kube.zab
                        spaces.limits)
 
+# The suites of `make test`, which cover each main feature and client protocol. They must pass on Debian 12 and 13, and may need only what
+# that target installs: no browser, no JDK, and no package of another release.
+set(QUORATE_QUICK_SUITES
+    )
+
 function(quorate_labelled_test name label protocol)
   quorate_add_test(${name} ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 3600
                        ENVIRONMENT "QUORATE_BINARY=$<TARGET_FILE:quorate>;QUORATE_PROTOCOL=${protocol}")
+  if(name IN_LIST QUORATE_QUICK_SUITES)
+    set_property(TEST ${name} APPEND PROPERTY LABELS quick)
+  endif()
   if(label STREQUAL matrix)  # The limit for a case stays below the suite's, so that a hang shows its stack trace.
     set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT PYTEST_TIMEOUT=3400)
   endif()
@@ -25,21 +34,21 @@ function(quorate_process_test name script)
   quorate_labelled_test(${name} process raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
 endfunction()
 
-# Registers a command once per protocol. Raft and the protocol `in_make_test` get the label `process`, and the others get `matrix`. To save
-# time, pass raft: `make test` then runs the command only on Raft.
-function(quorate_protocol_command name in_make_test)
+# Registers a command once per protocol. Raft and the protocol `in_ci` get the label `process`, and the others get `matrix`. To save
+# time, pass raft: CI then runs the command only on Raft.
+function(quorate_protocol_command name in_ci)
   quorate_labelled_test(${name} process raft ${ARGN})
   foreach(protocol ${QUORATE_OTHER_PROTOCOLS})
     set(label matrix)
-    if(protocol STREQUAL in_make_test)
+    if(protocol STREQUAL in_ci)
       set(label process)
     endif()
     quorate_labelled_test(${name}.${protocol} ${label} ${protocol} ${ARGN})
   endforeach()
 endfunction()
 
-function(quorate_protocol_test name in_make_test script)
-  quorate_protocol_command(${name} ${in_make_test} ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+function(quorate_protocol_test name in_ci script)
+  quorate_protocol_command(${name} ${in_ci} ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
 endfunction()
 
 quorate_protocol_test(process.kill paxos process/kill_test.py)
@@ -87,6 +96,7 @@ quorate_process_test(process.reactors process/reactors_test.py)
 quorate_process_test(process.tls process/tls_test.py)
 quorate_process_test(process.tls_command process/tls_command_test.py)
 quorate_process_test(process.local process/local_test.py)
+quorate_process_test(process.build process/build_test.py)
 quorate_process_test(process.tools process/tools_test.py)
 quorate_add_test(docs.api_reference ${CMAKE_SOURCE_DIR}/tools/api-reference --check)
 quorate_process_test(docs.pages docs/pages_test.py)

@@ -48,6 +48,10 @@ if(QUORATE_PORTABLE)
   endif()
 endif()
 
+# Never built. It puts the files that only some builds link into every compilation database.
+add_library(quorate_optional_sources OBJECT EXCLUDE_FROM_ALL arc4random.cc without_sim.cc)
+target_link_libraries(quorate_optional_sources PRIVATE quorate_options)
+
 # Built on request only.
 add_executable(echo_server EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/bench/echo_server.cc)
 target_link_libraries(echo_server PRIVATE quorate_net quorate_proto)

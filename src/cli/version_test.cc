@@ -1,5 +1,6 @@
 #include "base/version.h"
 
+#include <dlfcn.h>
 #include <gtest/gtest.h>
 
 #include <CLI/CLI.hpp>
@@ -32,7 +33,15 @@ TEST(Version, OutputStartsWithEtcdctlLinesThenQuorateVersion) {
 
 TEST(Licenses, IncludeNoticesOfLinkedLibraries) {
   const std::string text = Licenses();
-  for (const char* part : {"Apache License", "librocksdb-dev", "Boost Software License", "GNU LESSER GENERAL PUBLIC"}) {
+  EXPECT_NE(text.find("Apache License"), std::string::npos);
+
+  // Only a portable build has the libraries linked in.
+  const bool links_shared_libraries = ::dlsym(RTLD_NEXT, "rocksdb_open") != nullptr;
+  if (links_shared_libraries) {
+    EXPECT_NE(text.find("built with the libraries of its system"), std::string::npos);
+    return;
+  }
+  for (const char* part : {"librocksdb-dev", "Boost Software License", "GNU LESSER GENERAL PUBLIC"}) {
     EXPECT_NE(text.find(part), std::string::npos) << part;
   }
 }

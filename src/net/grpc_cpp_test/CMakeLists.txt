@@ -18,4 +18,5 @@ target_include_directories(net_grpc_cpp_test SYSTEM PRIVATE ${CMAKE_CURRENT_BINA
 target_link_libraries(net_grpc_cpp_test PRIVATE quorate_net quorate_grpc protobuf::libprotobuf gtest gtest_main)
 target_compile_options(net_grpc_cpp_test PRIVATE ${QUORATE_TEST_OPTIONS})
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w")
+add_dependencies(unit_tests net_grpc_cpp_test)
 quorate_add_test(net_grpc_cpp net_grpc_cpp_test)
