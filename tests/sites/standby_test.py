@@ -188,6 +188,19 @@ def a_standby_with_users_and_tls_is_promoted_on_its_own_machine():
         assert wait_for("a read", lambda: quorate("get", "k", "--space", "tenant", at=standby)) == "k\nv\n"
 
 
+def a_standby_that_restarts_without_a_leader_reports_its_space_as_unconfirmed():
+    with SitesCluster("a", flags=PATIENT) as cluster:
+        standby = cluster.add("b", "standby")
+        wait_for("a bound on the staleness", lambda: "staleness_ms" in status(cluster, standby)["replicas"][0])
+        assert standby.metric("quorate_standby_spaces_unconfirmed") == 0
+
+        cluster.node("n1").kill()
+        standby.kill()
+        cluster.start(standby)
+
+        wait_for("the space to count as unconfirmed", lambda: standby.metric("quorate_standby_spaces_unconfirmed") == 1)
+
+
 if __name__ == "__main__":
     run([a_promoted_standby_takes_over_and_fences_the_old_site, a_transaction_is_whole_after_a_promotion_or_is_reported,
-         a_standby_with_users_and_tls_is_promoted_on_its_own_machine])
+         a_standby_with_users_and_tls_is_promoted_on_its_own_machine, a_standby_that_restarts_without_a_leader_reports_its_space_as_unconfirmed])

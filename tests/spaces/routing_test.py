@@ -270,6 +270,26 @@ def a_watch_outlives_the_node_that_served_it():
     assert watch.revisions_until(last) == list(range(watch.created.header.revision + 1, last + 1)) and last > first
 
 
+def a_dead_node_turns_critical_in_the_consul_catalog_of_a_space():
+    port, = create("health", "n1,n2,n3", "--listen-consul")
+
+    def nodes_in(state):
+        with urllib.request.urlopen(f"http://{n1.host}:{port}/v1/health/state/{state}", timeout=PATIENCE_SECONDS) as response:
+            return [check["Node"] for check in json.load(response)]
+
+    wait_for("n3 to pass its check", lambda: "n3" in nodes_in("passing"))
+
+    n3.kill()
+    try:
+        wait_for("n3 to turn critical", lambda: "n3" in nodes_in("critical"))
+    finally:
+        n3.start(*NO_WORKERS)  # The later cases share the cluster.
+        wait_for("all nodes to reach each other",
+                 lambda: all(node["state"] == "up" for at in cluster.members for node in cluster.call("spaces/list", at=at)["nodes"]))
+
+    wait_for("n3 to pass again", lambda: "n3" in nodes_in("passing"))
+
+
 def nodes_stop_cleanly_with_clients_in_their_spaces():
     port, = create("last", "n3", "--listen-zookeeper")
     clients = [(Watch(SpaceClient(node.etcd, "last"), key=b"k"), socket.create_connection((node.host, port))) for node in cluster.members]
@@ -295,4 +315,4 @@ if __name__ == "__main__":
          kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica, consul_and_dns_requests_work_at_a_node_without_a_replica,
          zookeeper_super_user_has_no_privileges_in_a_space,
          invalid_space_names_and_random_bytes_do_not_disrupt_service, a_watch_outlives_the_node_that_served_it,
-         nodes_stop_cleanly_with_clients_in_their_spaces], setup=shared_cluster)
+         a_dead_node_turns_critical_in_the_consul_catalog_of_a_space, nodes_stop_cleanly_with_clients_in_their_spaces], setup=shared_cluster)

@@ -15,6 +15,7 @@
 
 #include "backup/etcd/buckets.h"
 #include "backup/etcd/download.h"
+#include "backup/etcd/key_history_hash.h"
 #include "backup/etcd/pages.h"
 #include "backup/etcd/state.h"
 #include "base/codec.h"
@@ -197,6 +198,37 @@ TEST_F(EtcdFileTest, ARecordThatCannotBeReadIsNamedByItsKind) {
     EXPECT_EQ(status.code(), StatusCode::kDataLoss) << what;
     EXPECT_NE(status.message().find(what), std::string::npos) << status.message();
   }
+}
+
+TEST_F(EtcdFileTest, DownloadFailsIfTheRowOfAUserIsDamaged) {
+  Fill(3);
+  const std::shared_ptr<replica::SnapshotSource> source = machine_->OpenSnapshot();
+  Rows rows = machine_.Rows(*source);
+  const auto user = std::ranges::find(rows, static_cast<std::uint8_t>(Table::kUser), &replica::SnapshotRow::table);
+  ASSERT_NE(user, rows.end());
+  user->value = Bytes("\xff\xff\xff");
+
+  EtcdFileDownload download(std::make_shared<RowsSource>(rows, *source, machine_.executor()), nullptr);
+  Status status;
+  download.Next([&](const Result<coord::SnapshotDownload::Piece>& piece) { status = piece.status(); });
+  machine_.Settle();
+
+  EXPECT_EQ(status.code(), StatusCode::kDataLoss);
+}
+
+TEST_F(EtcdFileTest, FilesThatDifferInTheirLastWriteHaveDifferentHashes) {
+  const auto hash_of_saved_file = [this] {
+    const std::unique_ptr<EtcdFileReader> file = EtcdFileReader::Open(Write(Save())).value();
+    return HashKeyHistory(*file, /*revision=*/0).value();
+  };
+  Put("key", "old");
+  const KeyHistoryHash before = hash_of_saved_file();
+
+  Put("key", "new");
+  const KeyHistoryHash after = hash_of_saved_file();
+
+  EXPECT_NE(after.hash, before.hash);
+  EXPECT_EQ(after.revision, machine_->revision());
 }
 
 // As bbolt writes it: FNV-1a, of 64 bits, over the 56 bytes before it.

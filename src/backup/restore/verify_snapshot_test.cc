@@ -58,6 +58,35 @@ class SnapshotLoadingTest : public ::testing::Test {
     return path;
   }
 
+  // Returns the path of a data directory whose log has no-ops up to the snapshot's index, and then `command`.
+  std::string SaveLogEndingWith(const std::string& command) {
+    consensus::WriteBatch batch;
+    batch.seq = PersistSeq(1);
+    for (LogIndex index(1); index <= source_->applied().Next(); index = index.Next()) {
+      consensus::Entry entry;
+      entry.index = index;
+      entry.ballot = {1, ReplicaId(1)};
+      if (index > source_->applied()) {
+        entry.kind = consensus::EntryKind::kCommand;
+        entry.payload = Bytes::Copy(command);
+      }
+      batch.ops.emplace_back(consensus::PutEntry{entry});
+    }
+
+    std::string directory = scratch_.path() + "/old";
+    env::QueueExecutor executor;
+    const std::unique_ptr<env::PosixDisk> disk = env::PosixDisk::Open(directory, executor).value();
+    wal::LogOptions log_options;
+    log_options.identity = {ClusterId(7), ReplicaId(1)};
+    const std::unique_ptr<wal::Log> log = wal::Log::Open(*disk, executor, log_options).value();
+
+    bool durable = false;
+    log->Submit(GroupId(1), std::move(batch), [&] { durable = true; });
+    EXPECT_TRUE(executor.RunUntil([&] { return durable; }));
+    EXPECT_TRUE(log->Close().ok());
+    return directory;
+  }
+
   const ScratchDirectory scratch_{::testing::TempDir() + "/snapshot-loading-" + std::to_string(::getpid())};
   coord::MachineHarness source_;
   std::vector<replica::SnapshotRow> rows_;
@@ -95,36 +124,25 @@ TEST_F(SnapshotLoadingTest, ReplayMachineWalksEachInstalledRowOnce) {
 TEST_F(SnapshotLoadingTest, RestoreRangeIncludesWritesAfterALogPrefixThatTheSnapshotCovers) {
   RestoreOptions options;
   options.file = SaveSnapshot();
-  options.from_data_dirs = {scratch_.path() + "/old"};
   coord::Command put;
   put.body = coord::MachineHarness::MakePut("d", "written after the snapshot");
-  consensus::WriteBatch batch;
-  batch.seq = PersistSeq(1);
-  for (LogIndex index(1); index <= source_->applied().Next(); index = index.Next()) {
-    consensus::Entry entry;
-    entry.index = index;
-    entry.ballot = {1, ReplicaId(1)};
-    if (index > source_->applied()) {
-      entry.kind = consensus::EntryKind::kCommand;
-      entry.payload = Bytes(coord::EncodeCommand(put));
-    }
-    batch.ops.emplace_back(consensus::PutEntry{entry});
-  }
-  {
-    env::QueueExecutor executor;
-    const std::unique_ptr<env::PosixDisk> disk = env::PosixDisk::Open(options.from_data_dirs[0], executor).value();
-    wal::LogOptions log_options;
-    log_options.identity = {ClusterId(7), ReplicaId(1)};
-    const std::unique_ptr<wal::Log> log = wal::Log::Open(*disk, executor, log_options).value();
-    bool durable = false;
-    log->Submit(GroupId(1), std::move(batch), [&] { durable = true; });
-    ASSERT_TRUE(executor.RunUntil([&] { return durable; }));
-    ASSERT_TRUE(log->Close().ok());
-  }
+  options.from_data_dirs = {SaveLogEndingWith(coord::EncodeCommand(put))};
+
   const Result<RestoreRange> range = ShowRestoreRange(options, scratch_.path() + "/range");
   ASSERT_TRUE(range.ok()) << range.status().message();
   EXPECT_EQ(range->from_revision, source_->revision());
   EXPECT_EQ(range->to_revision, source_->revision() + 1);
+}
+
+TEST_F(SnapshotLoadingTest, ReplayFailsIfTheLogHasACommandThatThisBuildCannotApply) {
+  ReplayStores stores(scratch_.path() + "/stores");
+  const std::string newer_command = "\xff";  // The first byte is the version of the format.
+  const auto reader = DataDirectoryReader::Open(SaveLogEndingWith(newer_command), stores, /*is_locked=*/false);
+  ASSERT_TRUE(reader.ok()) << reader.status().message();
+
+  const Result<RebuiltSpace> space = (*reader)->LoadEarlier(DefaultSpaceRow(), /*backup=*/nullptr, {});
+
+  EXPECT_FALSE(space.ok()) << "the state lacks the last write";
 }
 
 TEST_F(SnapshotLoadingTest, ReadingADataDirectoryFailsIfItsKeyspaceCannotBeCopied) {

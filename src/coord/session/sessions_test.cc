@@ -71,6 +71,27 @@ TEST_F(LeaseTest, AGrantTakesNoRevisionAndShortTtlsAreRaisedToTheMinimum) {
   EXPECT_EQ(std::get<LeaseGrantResponse>(m_.Apply(LeaseGrantRequest{8, -5}).body).ttl, 2);
 }
 
+// The leader pauses its clock while the group cannot commit, because no client can renew a lease then.
+TEST_F(LeaseTest, LeaseKeepsItsKeysForAsLongAsTheClockWasPaused) {
+  const auto run_periodic_tasks_at = [this](std::uint64_t now_ns) {
+    m_.time_ns = now_ns;
+    for (Command& command : m_->Due(now_ns)) m_.Apply(std::move(command.body));
+  };
+  ASSERT_TRUE(Grant(7, 10).ok());
+  m_.Put("key", "value", 7);
+  const std::uint64_t start_ns = m_.time_ns;
+  m_->OnLeadership(Leads(true), start_ns);
+  run_periodic_tasks_at(start_ns);
+
+  m_->PauseClock(start_ns, kMinute);
+
+  run_periodic_tasks_at(start_ns + kMinute);
+  EXPECT_EQ(m_.Value("key"), "value");
+
+  run_periodic_tasks_at(start_ns + 2 * kMinute);
+  EXPECT_THAT(m_->Leases(), IsEmpty());
+}
+
 TEST_F(LeaseTest, GrantRefusesATakenIdAndATtlThatIsTooLarge) {
   EXPECT_TRUE(Grant(7, 9'000'000'000).ok());
   EXPECT_EQ(Grant(7, 60), Status::FailedPrecondition("etcdserver: lease already exists"));

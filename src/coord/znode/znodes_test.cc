@@ -175,6 +175,28 @@ TEST(ZnodesTest, ImportKeepsCountersAndSessionsAndRaisesRevision) {
   EXPECT_FALSE(znodes.Apply(ImportZnodes{true, {}, {}, {}}).status.ok());
 }
 
+TEST(ZnodesTest, ImportedTreesThatDifferOnlyInDataHaveDifferentDigests) {
+  const auto digest_with = [](const char* data) {
+    ZnodeHarness znodes(false);
+    const ImportedZnode node{"/a", data, false, {}, Lifetime::kPersistent, 0, {}};
+    EXPECT_TRUE(znodes.Apply(ImportZnodes{true, {}, {node}, {}}).status.ok());
+    return std::get<ZnodesChanged>(znodes.Apply(ImportZnodes{}).body).count;
+  };
+
+  EXPECT_EQ(digest_with("one"), digest_with("one"));
+  EXPECT_NE(digest_with("one"), digest_with("two"));
+}
+
+TEST(ZnodesTest, ImportedZnodeWithoutUpdatesKeepsItsModificationTime) {
+  ZnodeHarness znodes(false);
+  const ImportedZnode node{"/a", "", false, {}, Lifetime::kPersistent, 0, {.ctime = 1'000, .mtime = 2'000}};
+
+  ASSERT_TRUE(znodes.Apply(ImportZnodes{true, {}, {node}, {}}).status.ok());
+  znodes.Reopen();
+
+  EXPECT_EQ(znodes.tree().Find("/a").value_or(Znode()).mtime, node.stat.mtime);
+}
+
 TEST(ZnodesTest, ImportNeedsAFinalZxidInRangeBeforeItAddsSessions) {
   constexpr Revision kMax = Revision{1} << 62;
   for (const Revision zxid : {Revision{-1}, Revision{0}, Revision{1}, kMax, kMax + 1}) {

@@ -37,6 +37,14 @@ TEST_F(ZooCfgFileTest, ObserverJoinsTheClusterAndVoterBootstrapsIt) {
   EXPECT_EQ(observer.join, "true");
 }
 
+TEST_F(ZooCfgFileTest, ObserverIsNotAmongTheInitialVoters) {
+  const Result<ServeConfig> config = Validate(FlagsOfServer(1));
+  ASSERT_TRUE(config.ok()) << config.status().message();
+
+  ASSERT_EQ(config->members.size(), 1U);
+  EXPECT_EQ(config->members.front().name, config->name);
+}
+
 TEST_F(ZooCfgFileTest, ClientPortThatContradictsTheServerLineIsRejected) {
   ServeFlags flags = FlagsOfServer(1, "clientPort=2999\n");
   const Result<Properties> properties = LoadProperties(&flags);

@@ -17,6 +17,8 @@
 #include "env/memory_disk.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "env/posix/tls_testing.h"
+#include "node/config/zookeeper/ensemble_settings.h"
 #include "node/directory/lineage.h"
 
 // Tests DataDirectory: the format of the file "lives", first starts, rejoining, and the directories that it refuses.
@@ -138,6 +140,29 @@ TEST(DataDirectory, RefusedJoinWritesNoClusterFile) {
   EXPECT_EQ(DataDirectory::Open(disk, random, &config, [&](ServeConfig*) { return refusal; }).status(), refusal);
   EXPECT_FALSE(disk.Exists("cluster"));
   EXPECT_TRUE(DataDirectory::Open(disk, random, &config, [](ServeConfig*) { return Status::Ok(); }).ok());
+}
+
+// A new ensemble would acknowledge writes that the real one never sees.
+TEST(DataDirectory, RemovedZooKeeperServerWithAnEmptyDirectoryJoinsInsteadOfFoundingAnEnsemble) {
+  env::TestFolder folder;
+  ServeFlags flags;
+  flags.zoo_cfg = folder.File("zoo.cfg");
+  std::ofstream(folder.File("myid")) << "1\n";
+  std::ofstream(flags.zoo_cfg) << "dataDir=" << folder.File(".") << "\n"
+                               << "reconfigEnabled=true\n"
+                               << "dynamicConfigFile=" << folder.File("servers") << "\n";
+  std::ofstream(folder.File("servers")) << zookeeper::kRemovedServerComment << "\n"
+                                        << "server.1=127.0.0.1:2888:3888;127.0.0.1:2181\n"
+                                        << "server.2=127.0.0.1:2889:3889:participant;127.0.0.1:2182\n";
+  Result<ServeConfig> config = Validate(flags);
+  ASSERT_TRUE(config.ok()) << config.status().message();
+
+  env::OsRandom random;
+  env::ManualExecutor executor;
+  env::MemoryDisk disk(executor, 1);
+  ASSERT_TRUE(DataDirectory::Open(disk, random, &*config, [](ServeConfig*) { return Status::Ok(); }).ok());
+
+  EXPECT_TRUE(config->join.has_value());
 }
 
 TEST(DataDirectory, RolledBackMemberRejoinsAtTheNextStart) {

@@ -31,6 +31,7 @@ class OptionalTlsSocketTest : public ::testing::Test {
     const auto socket = std::make_shared<Socket>(reactor_, std::make_unique<ScriptedStream>(server_end_), closing_);
     socket->OfferTls(tls_);
     socket->Serve(port_.service);
+    socket_ = socket;
   }
   void TearDown() override {
     server_end_.input_ended = true;
@@ -65,6 +66,7 @@ class OptionalTlsSocketTest : public ::testing::Test {
   boost::asio::io_context context_{1};
   net::Reactor reactor_{context_};
   ScriptedStream::State server_end_, client_end_;
+  std::weak_ptr<Socket> socket_;
   Socket::ClosingStreams closing_;
   frontend::zookeeper::TestPort port_;
 };
@@ -100,6 +102,26 @@ TEST_F(OptionalTlsSocketTest, TlsClientGetsASession) {
   EXPECT_FALSE(client->handshaking());
   EXPECT_EQ(client->failure(), "");
   ExpectSessionOpens(*client);
+  client->Close();
+}
+
+TEST_F(OptionalTlsSocketTest, TlsClientWithoutARequiredCertificateGetsNoSession) {
+  socket_.lock()->RequireCertificateOfDefault();
+  env::TlsOptions options;
+  options.skip_verify = true;
+  const auto tls = env::TlsContext::Open(options);
+  ASSERT_TRUE(tls.ok()) << tls.status().message();
+  const auto client = net::TlsStream::Dial(reactor_, std::make_unique<ScriptedStream>(client_end_), **tls, "localhost");
+  client->WaitWritable(std::make_shared<IgnoredEvents>());
+  Deliver();
+
+  const std::string request = frontend::zookeeper::ConnectFrame();
+  ASSERT_EQ(client->Write(request).bytes, request.size());
+  Deliver();
+
+  std::array<char, 256> response{};
+  EXPECT_EQ(client->Read(response).bytes, 0U);
+  EXPECT_TRUE(port_.service.connections().empty());
   client->Close();
 }
 
