@@ -30,7 +30,7 @@ def each_fatal_signal_logs_the_version_and_a_stack_trace():
             crash(cluster.members[0], how)
             report = whole_report(cluster.members[0].log)
             assert len(re.findall(rf"quorate {version}.* crashed: {how.name}", report)) == 1
-            assert re.search(r"#\d+ \+0x\w+ quorate::", report)
+            assert re.search(r"at \+0x\w+ quorate::", report)
 
 
 def a_json_log_file_gets_the_report_as_json():

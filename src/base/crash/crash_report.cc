@@ -45,7 +45,7 @@ constexpr std::array<FatalSignal, 7> kFatalSignals{{{SIGSEGV, "SIGSEGV"},
 
 constexpr std::chrono::milliseconds kReporterWaitMax(500);
 constexpr unsigned kReporterSecondsMax = 10;
-constexpr int kFramesMax = 64;
+constexpr std::size_t kFramesMax = 64;
 constexpr std::size_t kReportLineBytesMax = 2048;
 constexpr std::size_t kSignalStackBytes = 128 << 10;
 
@@ -99,33 +99,51 @@ void WriteReportLine(LogDescriptor output, std::initializer_list<std::string_vie
   [[maybe_unused]] const ssize_t written = ::write(output.fd, line.data(), static_cast<std::size_t>(length));
 }
 
-struct StackWalk {
-  LogDescriptor output;
-  int frames_written = 0;
+struct StackTrace {
+  std::array<std::uintptr_t, kFramesMax> addresses{};
+  std::size_t size = 0;
 };
 
-_Unwind_Reason_Code WriteStackFrame(_Unwind_Context* frame, void* argument) {
-  StackWalk& walk = *static_cast<StackWalk*>(argument);
+_Unwind_Reason_Code AddStackFrame(_Unwind_Context* frame, void* argument) {
+  StackTrace& trace = *static_cast<StackTrace*>(argument);
   int interrupted = 0;
-  std::uintptr_t address = _Unwind_GetIPInfo(frame, &interrupted);
-  const bool in_handler = walk.frames_written == 0 && interrupted == 0;
+  const std::uintptr_t address = _Unwind_GetIPInfo(frame, &interrupted);
+  const bool in_handler = trace.size == 0 && interrupted == 0;
   if (in_handler || address == 0) return _URC_NO_REASON;
-  if (interrupted == 0) --address;  // A return address may already belong to the next function.
 
-  ReportText function{};
-  // NOLINTNEXTLINE(performance-no-int-to-ptr): The unwinder gives addresses as integers.
-  const bool named = absl::Symbolize(reinterpret_cast<const void*>(address), function.data(), kReportLineBytesMax);
+  // A return address may already belong to the next function.
+  trace.addresses[trace.size++] = interrupted != 0 ? address : address - 1;
+  return trace.size < kFramesMax ? _URC_NO_REASON : _URC_END_OF_STACK;
+}
 
-  // The program is loaded at a random address, so only an offset can be looked up later.
+// The program is loaded at a random address, so its frames are given as offsets, which addr2line can look up.
+std::array<char, 24> FormatCodeAddress(std::uintptr_t address) {
   const auto start = reinterpret_cast<std::uintptr_t>(&__executable_start);
   const bool in_program = address >= start && address < reinterpret_cast<std::uintptr_t>(&etext);
-  std::array<char, 64> place{};
-  std::snprintf(place.data(), place.size(), "  #%d %s0x%zx ", walk.frames_written, in_program ? "+" : "",
-                in_program ? address - start : address);
+  std::array<char, 24> text{};
+  std::snprintf(text.data(), text.size(), " %s0x%zx", in_program ? "+" : "", in_program ? address - start : address);
+  return text;
+}
 
-  WriteReportLine(walk.output, {place.data(), named ? function.data() : "(unknown)"});
-  ++walk.frames_written;
-  return walk.frames_written < kFramesMax ? _URC_NO_REASON : _URC_END_OF_STACK;
+void WriteStackTrace(LogDescriptor output) {
+  // The unwind tables also cover libraries that have no frame pointers, such as libc and RocksDB.
+  StackTrace trace;
+  _Unwind_Backtrace(AddStackFrame, &trace);
+  const std::span addresses(trace.addresses.data(), trace.size);
+
+  // Finding a name takes milliseconds, and a busy container may end before the last. So all addresses come first.
+  ReportText list{};
+  std::size_t size = 0;
+  for (const std::uintptr_t address : addresses)
+    size += std::string_view(FormatCodeAddress(address).data()).copy(&list[size], list.size() - 1 - size);
+  WriteReportLine(output, {"stack:", list.data()});
+
+  for (const std::uintptr_t address : addresses) {
+    ReportText function{};
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): The unwinder gives addresses as integers.
+    const bool named = absl::Symbolize(reinterpret_cast<const void*>(address), function.data(), kReportLineBytesMax);
+    WriteReportLine(output, {"  at", FormatCodeAddress(address).data(), " ", named ? function.data() : "(unknown)"});
+  }
 }
 
 // A negative descriptor stands for the file that kCrashLogVariable names.
@@ -133,10 +151,7 @@ void WriteCrashReport(LogDescriptor output, const char* cause) {
   if (output.fd < 0) output.fd = ::open(crash_log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
   WriteReportLine(output, {reported_program.data(), " crashed: ", cause});
   if (abort_reason != nullptr) WriteReportLine(output, {abort_reason});
-
-  // The unwind tables also cover libraries that have no frame pointers, such as libc and RocksDB.
-  StackWalk walk{output};
-  _Unwind_Backtrace(WriteStackFrame, &walk);
+  WriteStackTrace(output);
   WriteReportLine(output, {"to report this crash, see docs/guide/troubleshoot.md"});
 }
 
