@@ -3,8 +3,7 @@
 // - SmallFileMerger's merges. RocksDB before 7.10 moves a file down from level 0 without checking for a running
 //   compaction of that range.
 // - From RocksDB 7.10 on, an ingestion of several files. RocksDB chooses each file's level by that file's own range,
-// and
-//   so avoids running compactions. But it then registers all files of a level as one range, and RegisterCompaction
+//   and so avoids running compactions. But it then registers all files of a level as one range, and RegisterCompaction
 //   asserts that no compaction overlaps that range. A compaction in the gap between two files, such as one of old
 //   values between a batch's records and its values, harms no data but fails the assertion. Debian builds RocksDB with
 //   assertions. The files cannot be ingested one by one, because a batch must become durable atomically.

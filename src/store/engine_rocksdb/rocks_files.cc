@@ -191,11 +191,12 @@ rocksdb::Status RocksFiles::Ingest(const std::vector<std::string>& paths) {
   const auto ingest = [&] { return db_->IngestExternalFile(paths, options); };
   if (!kIngestionNeedsGate || paths.size() == 1) return ingest();
 
-  // The batch waits for the running compaction, so that compaction is not throttled meanwhile.
-  constexpr std::int64_t kUnthrottledBytesPerSecond = std::int64_t{1} << 34;
+  // The batch waits for the running compaction, so that compaction may write faster meanwhile. The factor is small,
+  // because the limiter keeps up to 100 ms of unused allowance for later compactions.
+  constexpr std::int64_t kUrgentRateFactor = 4;
   rocksdb::RateLimiter& limiter = *options_.rate_limiter;
   const std::int64_t usual_rate = limiter.GetBytesPerSecond();
-  limiter.SetBytesPerSecond(kUnthrottledBytesPerSecond);
+  limiter.SetBytesPerSecond(kUrgentRateFactor * usual_rate);
   rocksdb::Status status = gate_.Run(*db_, ingest);
   limiter.SetBytesPerSecond(usual_rate);
   return status;
