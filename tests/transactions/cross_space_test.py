@@ -307,6 +307,7 @@ def a_part_without_rights_is_refused_before_anything_is_logged():
                 refused(bank.retry("dtx/prepare", {"id": name, "parts": parts[:1]}, headers=stranger, at=member), "permission denied")
             return applied() == before
         wait_for("refusals that log nothing", nothing_is_logged)
+        refused(bank.transact(part("default", put("k", 1)), headers={"Authorization": "bad.1"}), "invalid auth token")
         assert bank.transact(part("open", put("k", 1)), part("closed", put("ann/k", 1), token=ann))["succeeded"]
 
 

@@ -125,8 +125,8 @@ TEST_F(AuthMatrixTest, WithAWrongTokenNothingIsAnswered) {
                                    std::string("abcdefghijklmnop.-1"), std::string(10'000, '.')}) {
     for (const std::string& path : EtcdFrontend::Methods()) {
       const std::string said = Said(path, token);
-      if (RuleOf(path) == Rule::kAnyone &&
-          path != "/quorate.v1.Transactions/Run") {  // needs no token, but no wrong one
+      // The node checks the tokens of Transactions/Run (tests/transactions/cross_space_test.py).
+      if (RuleOf(path) == Rule::kAnyone) {
         EXPECT_TRUE(NeedsNobody(said)) << path << said;
       } else {
         EXPECT_EQ(said, kBadToken) << path << " with " << token;
