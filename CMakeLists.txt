@@ -45,6 +45,10 @@ if(NOT QUORATE_SIM_ONLY)
     add_subdirectory(tests)
   endif()
   include(install)
+  add_custom_target(programs DEPENDS quorate)
+  if(TARGET quorate-drivers)  # It needs the databases' client libraries.
+    add_dependencies(programs quorate-drivers)
+  endif()
 endif()
 
 # Fails the build if an #include violates the layering.

@@ -4,7 +4,9 @@ MAKEFLAGS += --no-print-directory
 
 # The presets read two variables. WERROR=ON turns warnings into errors. PORTABLE=ON links a program that runs on other systems too, which
 # needs Debian 12. These targets make, test or measure the program that is shipped.
-package image bench test-ci test-full: export PORTABLE = ON
+ifneq ($(filter package image bench test-ci test-full,$(MAKECMDGOALS)),)
+export PORTABLE = ON
+endif
 
 help:
 	@echo "make build          build/release/quorate and quorate-drivers"
@@ -33,7 +35,7 @@ packages-%:
 # Huge pages save the compiler the tenth of its time that it spends in page faults.
 build: packages-build
 	@cmake --preset release $(CMAKE_OPTIONS) >build/configure.log || { cat build/configure.log; exit 1; }
-	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/release quorate quorate-drivers
+	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/release programs
 
 dev: packages-build packages-dev packages-test
 	@cmake --preset dev >build/configure-dev.log || { cat build/configure-dev.log; exit 1; }

@@ -42,6 +42,8 @@ target_compile_options(quorate_options INTERFACE -Wall -Wextra
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   # Without timestamps, a precompiled header stays valid after git has rewritten a header with the same contents.
   target_compile_options(quorate_options INTERFACE "SHELL:-Xclang -fno-pch-timestamp")
+  # std::stable_sort of libstdc++ 12 calls a deprecated function, and clang blames its callers.
+  target_compile_options(quorate_options INTERFACE -Wno-deprecated-declarations)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
   # Members of both architectures must compute the same results. By default, arm64 has an unsigned char, and rounds a * b + c only once.

@@ -1,5 +1,9 @@
 quorate_library(frontend DEPS quorate_base quorate_version quorate_coord quorate_ledger_proto quorate_net quorate_proto)
 target_link_libraries(quorate_frontend PRIVATE lib::crypt quorate_openssl)
+
+if(NOT QUORATE_TESTS)
+  return()
+endif()
 quorate_tests(frontend DEPS quorate_host quorate_worker)
 # Runs the same tests with the frontend on a worker thread and the group on another thread. One test is excluded, because a worker reads
 # all requests that have arrived on a stream before the first one is answered.

@@ -23,7 +23,7 @@ PROJECT = {
         target_precompile_headers(sample REUSE_FROM quorate_precompiled_standard)
     """,
     "cmake/libraries.cmake": "",
-    "cmake/precompiled/standard.h": '#include "number.h"\n',
+    "cmake/precompiled/standard.h": '#pragma once\n#include "number.h"\n',
     "src/number.h": "inline int Number() { return 1; }\n",
     "src/main.cc": "int main() { return Number(); }\n",
 }
@@ -122,6 +122,16 @@ def the_program_is_hardened():
     assert [mark for mark in ("GNU_RELRO", "BIND_NOW", " PIE", "__stack_chk_fail", "printf_chk") if mark not in described] == []
 
 
+def plain_cmake_needs_no_static_archive_and_tolerates_warnings():
+    with scratch_folder() as folder:
+        configured = execute("cmake", "-S", ROOT, "-B", folder, "-G", "Unix Makefiles")
+        assert configured.returncode == 0, configured.stdout
+
+        linked = (folder / "src/cli/CMakeFiles/quorate.dir/link.txt").read_text()
+        assert "librocksdb.so" in linked and "-static" not in linked
+        assert "-Werror " not in (folder / "compile_commands.json").read_text()
+
+
 def cmake_names_all_missing_libraries_at_once():
     with scratch_folder() as folder:
         hidden = [f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}=ONLY" for kind in ("INCLUDE", "LIBRARY", "PACKAGE")]
@@ -134,4 +144,5 @@ def cmake_names_all_missing_libraries_at_once():
 if __name__ == "__main__":
     run([a_second_checkout_is_served_from_the_cache_but_a_changed_header_never_is,
          with_werror_the_cache_is_shared_and_a_cached_warning_is_still_an_error, units_do_not_depend_on_earlier_builds,
-         the_database_for_editors_has_every_source_file, the_program_is_hardened, cmake_names_all_missing_libraries_at_once])
+         the_database_for_editors_has_every_source_file, the_program_is_hardened, plain_cmake_needs_no_static_archive_and_tolerates_warnings,
+         cmake_names_all_missing_libraries_at_once])
