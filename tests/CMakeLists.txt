@@ -13,7 +13,10 @@ set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_
 # The suites of `make test`, which cover each main feature and client protocol. They must pass on Debian 12 and 13, and may need only what
 # that target installs: no browser, no JDK, and no package of another release.
 set(QUORATE_QUICK_SUITES
-    )
+    process.kill process.catch_up.paxos process.membership process.snapshot process.damage process.damage_matrix process.disk_faults
+    process.auth process.tls_command process.locks process.doctor process.local process.crash_report process.harness formats.golden
+    compat.failover compat.import zookeeper.znode zookeeper.watches zookeeper.pauses consul.agent consul.operating
+    spaces.lifecycle spaces.routing sites.layouts access.undo transactions transactions.cross_space)
 
 function(quorate_labelled_test name label protocol)
   quorate_add_test(${name} ${ARGN})
