@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
+from harness.crashes import expect_exit
 from harness.etcd.peer import ETCD
 from certificate_recipes import HOSTS, CertificateFactory, recipes
 
@@ -93,6 +94,7 @@ def client_accepts(command, context, recipe):
         url = f"https://127.0.0.1:{listener.getsockname()[1]}"
         client = subprocess.Popen([*command, "--endpoints", url, "--cacert", recipe.trusted, "--cert", recipe.certificate.file, "--key",
                                    recipe.certificate.key], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        expect_exit(client, 1, 2)  # The listener answers no request.
         try:
             listener.settimeout(0.05)
             while True:

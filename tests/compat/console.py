@@ -92,7 +92,7 @@ class Console:
 
     def record(self, title, out, err, status, report=False):
         self.transcript.append(f"$ {self.masker(title)}\n" + self.masker(out, report) + "".join(
-            f"stderr: {line}\n" for line in self.masker(err, report).splitlines()) + (f"exit status {status}\n" if status else ""))
+            f"stderr: {line}\n" for line in self.masker(err, report).splitlines()) + (f"exit status {status}\n" if status != 0 else ""))
 
     def execute(self, arguments, stdin=None, endpoints=None):
         stdin = stdin.encode() if isinstance(stdin, str) else stdin

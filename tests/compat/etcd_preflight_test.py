@@ -9,6 +9,7 @@ import subprocess
 from etcd_directory_test import Load, content_of
 from etcd_switch_test import CLEAN, SLOW_DATABASE, WAITING, Hosts, b64
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Skipped, run, wait_for
+from harness.crashes import expect_exit
 
 UNCHANGED = "Nothing was changed, and etcd can be started again"
 
@@ -125,6 +126,7 @@ def different_values_stop_the_switch_until_a_member_is_trusted():
         assert "--accept-data-loss" in restore([first, damaged], "--trust", first.data_dir)
         assert f"{third.data_dir} is used" in restore(hosts.members, "--trust", first.data_dir)
 
+        expect_exit(first.process, 1)  # Both members may notice the difference.
         damaged.switch().refuses("the keys of n2 and n1 differ at revision 2")
         assert UNCHANGED in damaged.log_text()
         first.stop()

@@ -9,6 +9,7 @@ import urllib.request
 from etcd_history_test import ETCD_34, ETCD_35, running
 from etcd_switch_test import CLEAN, b64
 from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, run, wait_for
+from harness.crashes import expect_exit
 
 
 def scrape(host):
@@ -63,6 +64,7 @@ def insecure_transport_false_selects_tls():
             with socket.create_server(("127.0.0.1", 0)) as server:
                 server.settimeout(PATIENCE_SECONDS)
                 client = subprocess.Popen([QUORATE, *command.split(), f"127.0.0.1:{server.getsockname()[1]}"], stderr=subprocess.DEVNULL)
+                expect_exit(client, 1, 2)  # The handshake is never finished.
                 try:
                     assert server.accept()[0].recv(2) == b"\x16\x03", command
                 finally:

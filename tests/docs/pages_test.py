@@ -27,6 +27,7 @@ import subprocess
 import threading
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run
+from harness.crashes import expect_exit
 
 PAGES = [page for pattern in ("*.md", "docs/**/*.md", "clients/*.md", "clients/*/README.md", "src/**/*.md", "tests/*.md", "tests/scenarios/*.md")
          for page in sorted(ROOT.glob(pattern))]
@@ -231,8 +232,13 @@ def run_page(page):
                 ports[named[0]] = str(free_ports(1)[0])
             return ports[named[0]]
 
+        def pid_to_kill(named):
+            process = cluster.members[int(named[1]) - 1].process
+            expect_exit(process, -signal.SIGKILL)
+            return str(process.pid)
+
         def localize(text):
-            text = re.sub(r"PID-OF-n(\d)", lambda match: str(cluster.members[int(match[1]) - 1].process.pid), text)
+            text = re.sub(r"PID-OF-n(\d)", pid_to_kill, text)
             return re.sub(r"(?<=127\.0\.0\.1:)\d+", port, text)
 
         for at, member in enumerate(cluster.members):

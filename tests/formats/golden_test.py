@@ -12,6 +12,7 @@ import subprocess
 import urllib.error
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.crashes import expect_exit
 from harness.formats import spaces, znodes
 from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,
                                         feature_level, read_state, rows, text)
@@ -140,7 +141,7 @@ def a_damaged_table_file_of_an_earlier_build_is_never_served_in_part(name):
             data = bytearray((cluster.directory / table).read_bytes())
             data[10] ^= 1
             (cluster.directory / table).write_bytes(data)
-            member.start()
+            expect_exit(member.start().process, 2)
 
             def exit_or(ask):
                 return wait_for("an answer or the exit", lambda: member.process.poll() is not None or ask())

@@ -297,7 +297,6 @@ class Churn:
             self.cluster.add_node(self.spare, self.rng.choice(self.THREAD_FLAGS))
             self.command("space", "node", leaving.name, "--drain")
             self.command("member", "remove", leaving.name, done_if="no member is called|member not found")
-            assert (leaving.process.poll() or 0) >= 0, f"{leaving.name} has crashed while it was drained"
             self.cluster.drop_node(leaving)
             self.spare = leaving
             self.wait_serving()

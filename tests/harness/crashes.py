@@ -5,7 +5,8 @@ A case fails if any of these happens while it runs:
 - A process of ours writes a crash report. Every process inherits QUORATE_CRASH_LOG, so this covers the children of supervisors and shells.
 - A process of ours dies of a signal that the case did not send, or of a signal that means a crash.
 - A process of ours that runs in the background exits with a failure that the case did not ask for. A case asks for a status by comparing
-  it, as in `assert process.wait() == 1`, or with `expect_exit`. The status of `subprocess.run` is its caller's business.
+  it, as in `assert process.wait() == 1`, with `expect_exit`, or by removing the member from its cluster. The status of
+  `subprocess.run` is its caller's business.
 - The log of a process of ours has a failed CHECK, or says that a child has died.
 - A thread raises, or a future ends with an exception that nobody retrieves.
 
@@ -29,6 +30,9 @@ CRASH_SIGNALS = {signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, si
 OUR_PROGRAMS = {"quorate", "quorate-drivers", "conformance_driver", "cross_space_cases", "lock_cases"}
 # `quorate local` and a node with databases write the last two when a child dies.
 FATAL_LINE = re.compile(r"CHECK failed: |\b(?:n\d+|quorate-drivers) (?:was killed by signal (?P<signal>\d+)|exited with status [1-9])")
+REMOVED_MESSAGE = b"was removed from the cluster. Its data directory"
+
+expected_problems = []  # For the running case.
 
 
 class ExitStatus(int):
@@ -39,15 +43,18 @@ class ExitStatus(int):
     def __eq__(self, other):
         equal = int(self) == other
         # A case that expects "not zero" expects an error message, and not death by a signal.
-        if equal or (other == 0 and self > 0):
+        if equal or (other == 0 and int(self) > 0):
             self.asked_for = True
         return equal
 
     def __ne__(self, other):
         return not self == other
 
-    def __bool__(self):
-        return self != 0
+    def __gt__(self, other):
+        greater = int(self) > other
+        if greater and other == 0:
+            self.asked_for = True
+        return greater
 
     __hash__ = int.__hash__
 
@@ -57,6 +64,11 @@ def expect_exit(process, *statuses):
     process.expected_statuses = statuses
 
 
+def expect_problem(text):
+    """Allows the problems whose description contains `text`, until the case ends. Use it where the case has no handle on the process."""
+    expected_problems.append(text)
+
+
 @dataclasses.dataclass
 class Log:
     name: str
@@ -64,9 +76,14 @@ class Log:
     is_ours: bool
     bytes_read: int = 0
 
+    def contains(self, text):
+        return self.path.exists() and text in self.path.read_bytes()
+
     def new_lines(self):
         try:
             with open(self.path, "rb") as file:
+                if os.fstat(file.fileno()).st_size < self.bytes_read:  # A restart has truncated it.
+                    self.bytes_read = 0
                 file.seek(self.bytes_read)
                 text = file.read()
         except OSError:
@@ -183,7 +200,7 @@ class Monitor:
         for output in outputs:
             name = getattr(output, "name", None)
             if isinstance(name, str) and os.path.isfile(name):
-                self.add_log(pathlib.Path(name), is_ours)
+                process.monitored_log = self.add_log(pathlib.Path(name), is_ours)
 
     def add_log(self, path, is_ours):
         status = path.stat()
@@ -196,6 +213,7 @@ class Monitor:
                     os.link(path, link)
                     self.logs[key].path = link
             self.logs[key].is_ours |= is_ours  # After a switch, Quorate appends to the log of the server that it replaces.
+            return self.logs[key]
 
     def take_problems(self):
         """Returns a description of everything that has gone wrong since the last call."""
@@ -204,12 +222,14 @@ class Monitor:
             for exception in self.exceptions.values():
                 problems.append("a thread raised:\n" + "".join(traceback.format_exception(exception)))
             self.exceptions.clear()
-            return problems
+            return [problem for problem in problems if not any(text in problem for text in expected_problems)]
 
     def crash_reports(self):
         report = "\n".join(self.crash_log.new_lines())
         expected = {(process.pid, status) for process in self.processes for status in getattr(process, "expected_statuses", ())}
         crashes = {(int(pid), -signal.Signals[name]) for name, pid in re.findall(r"crashed: (SIG\w+) in process (\d+)", report)}
+        # The end of the case may have killed a process before its report began.
+        crashes |= {(process.pid, -number) for process in self.processes for number in CRASH_SIGNALS if (process.pid, number) in self.signals_sent}
         if crashes - expected:
             yield f"a process crashed:\n{report}"
 
@@ -243,6 +263,8 @@ class Monitor:
             return False
         if (process.pid, number) in self.signals_sent:
             return True
+        if status > 0 and hasattr(process, "monitored_log") and process.monitored_log.contains(REMOVED_MESSAGE):
+            return True
         return getattr(process.returncode, "asked_for", False) or (status > 0 and not in_background)
 
     def save_logs(self, target):
@@ -255,6 +277,7 @@ class Monitor:
 
     def forget_case(self):
         """Forgets the signals of a case that has ended, and the logs whose folders it has removed."""
+        expected_problems.clear()
         with self.lock:
             running = {process.pid for process in self.processes}
             self.signals_sent = {sent for sent in self.signals_sent if sent[0] in running}

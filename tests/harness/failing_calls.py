@@ -8,6 +8,8 @@ import tempfile
 import urllib.error
 import urllib.request
 
+from harness.crashes import expect_problem
+
 KILL = -1  # As the error of Faults.fail: kills the process before call number `times`.
 
 
@@ -30,6 +32,8 @@ class Faults:
         member.own_variables = {}
 
     def fail(self, call, error, part, times=-1):
+        if error == KILL:
+            expect_problem("died of SIGKILL")
         self.heal()
         text = f"{call} {error} {times} {part}\0".encode()
         self.control[2048:2056] = b"\0" * 8

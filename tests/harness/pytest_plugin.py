@@ -26,8 +26,7 @@ def run_script(declaration, options):
         plugin = SuitePlugin([], declaration)
         script = suite.__file__
 
-    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
-    arguments = ["-c", str(suite.TESTS / "pytest.ini"), "--noconftest", "-p", "pytest_timeout", "--quiet", "--capture=no", script, *options]
+    arguments = ["-c", str(suite.TESTS / "pytest.ini"), "--noconftest", "--quiet", "--capture=no", script, *options]
     return pytest.main(arguments, plugins=[plugin, LinePerCase()])
 
 

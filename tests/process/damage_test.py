@@ -6,6 +6,7 @@ import subprocess
 
 from harness.checksums import crc32c
 from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, run, wait_for
+from harness.crashes import expect_exit
 
 
 def segments(member):
@@ -129,6 +130,7 @@ def a_member_of_another_protocol_is_refused_by_its_peers():
         cluster.protocol = OTHER_PROTOCOLS[0]
         stranger.start()
         cluster.protocol = right
+        expect_exit(stranger.process, 2)
         words = "start all members with the same --protocol"
         wait_for("both sides to say what is wrong", lambda: words in stranger.log_text() or words in cluster.members[0].log_text())
         for member in cluster.members[:2]:

@@ -14,6 +14,7 @@ import unittest.mock
 import urllib.request
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.crashes import expect_problem
 
 PROBLEM_METRIC = 'quorate_transactions_trouble{database="orders"}'
 FAILING_METRIC = "quorate_transactions_drivers_failing"
@@ -73,6 +74,7 @@ def drivers_that_are_missing_or_exit_are_a_finding():
         assert member.metric(FAILING_METRIC) == 1
         member.kill()
         (cluster.directory / "quorate-drivers").symlink_to("/bin/false")
+        expect_problem("quorate-drivers exited with status 1")
         start_with_unreachable_database(cluster)
         wait_for("a finding", lambda: doctor_warns(member, "quorate-drivers has exited"))
 

@@ -20,6 +20,7 @@ from harness.cluster import (MUTANT_VARIABLES, PATIENCE_SECONDS, PROTOCOL, QUORA
                              wait_for)
 from harness.consul import servers as consul
 from harness.consul.api import Connection
+from harness.crashes import expect_exit, expect_problem
 from harness.etcd.peer import ETCD
 from harness.failing_calls import put
 from harness.zookeeper import wire
@@ -172,8 +173,10 @@ class FollowerWhoseLogHasUsedItsReserve(Follower):
         self.wait_for("the reserve to be used", lambda: not (self.data / "wal/reserve").exists())
 
     def stop(self, how):
+        if self.process:
+            expect_exit(self.process, 2)  # The stop reports an error if it cannot write the entries that wait for the log.
         super().stop(how)
-        return 0  # The stop reports an error if it cannot write the entries that wait for the log.
+        return 0
 
 
 class Local(Serve):
@@ -181,6 +184,7 @@ class Local(Serve):
         def first_of_three():
             first, _, last = free_ports(3)
             return last == first + 2 and first
+        expect_problem("n1 exited with status 2")  # The first start must fail.
         port = wait_for("three consecutive ports", first_of_three)
         self.address, self.client_flags = f"127.0.0.1:{port}", ["--endpoints", f"127.0.0.1:{port}"]
         self.command = [QUORATE, "local", "--nodes", "1", "--protocol", PROTOCOL, "--dir", self.data, "--etcd-port", str(port)]

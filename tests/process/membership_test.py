@@ -253,7 +253,7 @@ def what_cannot_be_done_says_why():
     with Growing(3) as cluster:
         stranger = cluster.new_member()
         cluster.start_joiner(stranger)
-        stranger.process.wait(timeout=PATIENCE_SECONDS)
+        assert stranger.process.wait(timeout=PATIENCE_SECONDS) == 2
         assert f"quorate member add {stranger.name} --peer {stranger.peer} first" in stranger.log_text(), stranger.log_text()
         before = cluster.listed()
 

@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.crashes import expect_exit
 from harness.zookeeper import data_files
 
 SPACE = "zqxj"  # HTTP/2 cannot compress this name, so it stands in a request as it is.
@@ -78,6 +79,7 @@ def first_request(command, variables, other):
         words = f"{command} {arguments_of(command)}".format(at=at, other=other.endpoints, unused=f"127.0.0.1:{free_ports(1)[0]}").split()
         with subprocess.Popen([QUORATE, *words], cwd=other.directory, env={**os.environ, "QUORATE_ENDPOINTS": at, **variables},
                               stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=errors, bufsize=0) as process:
+            expect_exit(process, 1, 2, 3)  # The listener is no server, so a command that gets that far fails too.
             try:
                 with contextlib.suppress(BrokenPipeError), process.stdin:
                     process.stdin.write(b"\nget k\n\n\n" if "txn" in command else b"1\n1\n")

@@ -11,6 +11,7 @@ import subprocess
 import urllib.error
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Member, free_ports, run, wait_for
+from harness.crashes import expect_exit
 from harness.sites import SitesCluster, consul
 from harness.spaces import SpacesCluster, b64
 from standby_test import PATIENT, acquire, put_parts
@@ -127,7 +128,7 @@ def lose_site(cluster, peer_tls):
 def with_peer_tls_a_rebuilt_site_is_fenced_even_after_the_promoted_node_was_replaced():
     with SpacesCluster(1, start=False) as cluster:
         old, standby = lose_site(cluster, peer_tls=True)
-        old.start()
+        expect_exit(old.start().process, 2)  # A fenced node exits if it knows no other member.
         wait_for("the node to be fenced", (old.data_dir / "set-back-1/wal").exists)
         old.kill()
         shutil.rmtree(old.data_dir)
@@ -137,7 +138,7 @@ def with_peer_tls_a_rebuilt_site_is_fenced_even_after_the_promoted_node_was_repl
         cluster.members.append(successor.start())
         wait_for("the successor", successor.healthy)
         wait_for("the promoted node to leave", lambda: standby.process.poll() or cluster.quorate("member", "remove", "n2", at=successor) and False)
-        old.start()
+        expect_exit(old.start().process, 2)
         wait_for("the node to be fenced again", (old.data_dir / "set-back-1/wal").exists)
 
 

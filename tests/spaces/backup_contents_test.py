@@ -194,7 +194,7 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
             table.write_bytes(table.read_bytes().replace(value[9_000:9_016], bytes(16)))
         member.start()
         wait_for("the member to find the damage",
-                 lambda: member.process.poll() or cluster.call("kv/range", {"key": b64("large")}, at=member) and False)
+                 lambda: member.process.poll() == 2 or cluster.call("kv/range", {"key": b64("large")}, at=member) and False)
         member.start()
         advice = wait_for("the advice", lambda: re.search(r"`quorate (space restore lone .*?)`", member.log_text()))[1]
         wait_for("the finding", lambda: "space restore --replace lone FILE" in cluster.quorate("doctor", check=False).stdout)

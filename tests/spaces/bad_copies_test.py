@@ -20,6 +20,7 @@ import time
 import zlib
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, Ports, copy_data_dir, free_ports, run, wait_for
+from harness.crashes import expect_exit
 from harness.failing_calls import KILL, Faults
 from harness.sites import consul
 from harness.spaces import SpacesCluster, b64
@@ -217,6 +218,7 @@ def force_new_cluster(root, member, variables):
         member.process = subprocess.Popen([QUORATE, "etcd", "--name", "n1", "--data-dir", root, "--force-new-cluster", "--listen-client-urls",
                                            f"http://{member.etcd}", "--advertise-client-urls", f"http://{member.etcd}", "--listen-peer-urls",
                                            f"http://{member.peer}"], stderr=log, env={**os.environ, **variables})
+    expect_exit(member.process, 1)
     wait_for("the member to serve or to exit", lambda: member.process.poll() is not None or member.healthy())
     return None if member.process.poll() is None else member.log_text()
 
@@ -258,6 +260,7 @@ def awaits_snapshot(member):
 def start_standby(root, member):
     member.name, member.data_dir, member.own_flags = root.name, root, ("--log-retention", "1h")
     source.faults.start(member)
+    expect_exit(member.process, 2)  # It may refuse its damaged directory.
     wait_for("the standby", lambda: member.process.poll() is not None or (root / "before-recovery-1").exists() or awaits_snapshot(member)
              or "quarantined" in member.log_text() or quorate("standby", "status", "--endpoints", member.etcd).returncode == 0)
 

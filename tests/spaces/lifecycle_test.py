@@ -72,6 +72,7 @@ def a_space_recreated_under_a_deleted_name_has_a_new_id_and_no_data():
             cluster.quorate("space", "delete", "b", "--confirm", "b")
             wait_for("its name", lambda: cluster.quorate("space", "create", "b"))
             assert "another space has that name" in slow.communicate("b\n")[1]
+            assert slow.returncode != 0
         cluster.quorate("space", "delete", "b", "--confirm", "b")
         away = cluster.members[2]
         away.kill()
