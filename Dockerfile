@@ -1,0 +1,15 @@
+# Builds Quorate from this checkout, for systems other than Debian. docs/guide/install.md shows how to run the image.
+FROM debian:12 AS build
+RUN apt-get update && apt-get install -y --no-install-recommends git make
+WORKDIR /src
+COPY . .
+RUN make build PORTABLE=ON CMAKE_OPTIONS=-DQUORATE_WITH_SIM=OFF
+
+FROM debian:12-slim
+COPY --from=build /src/build/release/quorate /usr/local/bin/
+RUN install -d -o 10001 -g 10001 -m 700 /var/lib/quorate
+USER 10001:10001
+VOLUME /var/lib/quorate
+EXPOSE 2379 2181 8500
+CMD ["quorate", "serve", "--data-dir", "/var/lib/quorate", "--listen-etcd", "0.0.0.0:2379", "--advertise-etcd", "127.0.0.1:2379", \
+     "--listen-zookeeper", "0.0.0.0:2181", "--listen-consul", "0.0.0.0:8500"]
