@@ -71,8 +71,8 @@ class GatewayAuthTest : public AuthFixture {
   void ExpectRefused(const net::HttpHeaders& headers, const std::string& words) {
     const std::uint64_t hash = backend_.machine().StateHash();
     for (const auto& [path, method] : Gateway::Paths()) {
-      const bool shown = path == "dtx/run" && words.ends_with("invalid auth token");  // it needs none, and no wrong one
-      EXPECT_EQ(Said(path, headers), RuleOf(method) == Rule::kAnyone && !shown ? kAnswered : words) << path;
+      // The node checks the tokens of dtx/run (tests/transactions/cross_space_test.py).
+      EXPECT_EQ(Said(path, headers), RuleOf(method) == Rule::kAnyone ? kAnswered : words) << path;
     }
     EXPECT_EQ(backend_.machine().StateHash(), hash);
   }
