@@ -1,6 +1,7 @@
 // Tests, for every protocol, what a leader does if it cannot read or send the log entries that a follower needs.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <memory>

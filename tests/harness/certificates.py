@@ -1,11 +1,21 @@
 """Certificate authorities and what they sign, made with the openssl command line."""
 import pathlib
 import subprocess
+import time
 
 
 def openssl(*arguments):
     done = subprocess.run(["openssl", *arguments], capture_output=True, text=True)
     assert done.returncode == 0, f"openssl {' '.join(arguments)}: {done.stderr}"
+
+
+def ended_yesterday():
+    """Returns the options of `openssl x509` for an expired certificate. The versions that take dates refuse a negative number of days."""
+    usage = subprocess.run(["openssl", "x509", "-help"], capture_output=True, text=True)
+    if "-not_after" not in usage.stdout + usage.stderr:
+        return ["-days", "-1"]
+    yesterday = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() - 86_400))
+    return ["-not_before", yesterday, "-not_after", yesterday]
 
 
 class Ca:
@@ -14,6 +24,7 @@ class Ca:
         self.folder.mkdir(parents=True, exist_ok=True)
         self.file, self.key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
         openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", f"/CN={name}",
+                "-addext", "keyUsage=critical,digitalSignature,keyCertSign,cRLSign",  # Python 3.13 requires this of a CA.
                 "-keyout", str(self.key), "-out", str(self.file))
 
     def issue(self, name, stem=None, expired=False, usage=""):
@@ -26,7 +37,7 @@ class Ca:
         openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
                 "-keyout", f"{key}.new", "-out", str(request))
         openssl("x509", "-req", "-in", str(request), "-CA", str(self.file), "-CAkey", str(self.key), "-CAcreateserial",
-                "-days", "-1" if expired else "2", "-extfile", str(extensions), "-out", f"{certificate}.new")
+                *(ended_yesterday() if expired else ["-days", "2"]), "-extfile", str(extensions), "-out", f"{certificate}.new")
         pathlib.Path(f"{key}.new").rename(key)
         pathlib.Path(f"{certificate}.new").rename(certificate)
         return certificate, key
