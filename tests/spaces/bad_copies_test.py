@@ -345,6 +345,7 @@ for row, directory_state in enumerate(DIRECTORY_STATES):
     for column, other_tool in enumerate(OTHER_TOOLS):
         (QUICK if row == 0 or row % len(OTHER_TOOLS) == column else SLOW).append(case(other_tool, directory_state))
 
+
 @contextlib.contextmanager
 def shared_cluster():
     global source
