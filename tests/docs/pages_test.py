@@ -232,13 +232,8 @@ def run_page(page):
                 ports[named[0]] = str(free_ports(1)[0])
             return ports[named[0]]
 
-        def pid_to_kill(named):
-            process = cluster.members[int(named[1]) - 1].process
-            expect_exit(process, -signal.SIGKILL)
-            return str(process.pid)
-
         def localize(text):
-            text = re.sub(r"PID-OF-n(\d)", pid_to_kill, text)
+            text = re.sub(r"PID-OF-n(\d)", lambda match: str(cluster.members[int(match[1]) - 1].process.pid), text)
             return re.sub(r"(?<=127\.0\.0\.1:)\d+", port, text)
 
         for at, member in enumerate(cluster.members):
@@ -263,6 +258,9 @@ exec {pathlib.Path(ETCDCTL).resolve()} "$@"
                                "QUORATE_COMMAND_TIMEOUT": "30s"})
         try:
             for place, command, expected in typed:
+                if "kill -9" in command:  # The page chooses the node, for example the leader.
+                    for member in cluster.members:
+                        expect_exit(member.process, -signal.SIGKILL)
                 wanted = localize("\n".join(expected)).splitlines()
                 output, status = shell.type(localize(command))
                 good = matches(wanted, output) and (status == 0 or expected)
