@@ -75,9 +75,15 @@ class Log:
     path: pathlib.Path  # A hard link if possible, so that the log outlives its folder.
     is_ours: bool
     bytes_read: int = 0
+    starts: dict = dataclasses.field(default_factory=dict)  # The size of the log when each process started.
 
-    def contains(self, text):
-        return self.path.exists() and text in self.path.read_bytes()
+    def output_of(self, process):
+        """Returns what was logged from the start of `process` until the start of the next process with this log."""
+        if process not in self.starts or not self.path.exists():
+            return b""
+        begin = self.starts[process]
+        end = min((offset for offset in self.starts.values() if offset > begin), default=None)
+        return self.path.read_bytes()[begin:end]
 
     def new_lines(self):
         try:
@@ -200,9 +206,9 @@ class Monitor:
         for output in outputs:
             name = getattr(output, "name", None)
             if isinstance(name, str) and os.path.isfile(name):
-                process.monitored_log = self.add_log(pathlib.Path(name), is_ours)
+                self.add_log(pathlib.Path(name), process, is_ours)
 
-    def add_log(self, path, is_ours):
+    def add_log(self, path, process, is_ours):
         status = path.stat()
         key = (status.st_dev, status.st_ino)
         with self.lock:
@@ -213,7 +219,10 @@ class Monitor:
                     os.link(path, link)
                     self.logs[key].path = link
             self.logs[key].is_ours |= is_ours  # After a switch, Quorate appends to the log of the server that it replaces.
-            return self.logs[key]
+
+            log = self.logs[key]
+            log.starts = {other: offset for other, offset in log.starts.items() if offset <= status.st_size}  # It may have been truncated.
+            log.starts[process] = status.st_size
 
     def take_problems(self):
         """Returns a description of everything that has gone wrong since the last call."""
@@ -263,7 +272,7 @@ class Monitor:
             return False
         if (process.pid, number) in self.signals_sent:
             return True
-        if status > 0 and hasattr(process, "monitored_log") and process.monitored_log.contains(REMOVED_MESSAGE):
+        if status > 0 and any(REMOVED_MESSAGE in log.output_of(process) for log in self.logs.values()):
             return True
         return getattr(process.returncode, "asked_for", False) or (status > 0 and not in_background)
 

@@ -13,7 +13,7 @@ import threading
 import unittest.mock
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
-from harness.crashes import expect_exit
+from harness.crashes import REMOVED_MESSAGE, expect_exit
 from harness.load import background_load
 
 
@@ -57,6 +57,13 @@ def server_is_killed_by_another_process():
 def server_exits_with_an_error():
     """exited with status 2"""
     with Cluster(1, start=False) as cluster:
+        cluster.members[0].start("--no-such-flag").process.wait()
+
+
+def server_exits_with_an_error_after_an_earlier_removal():
+    """exited with status 2"""
+    with Cluster(1, start=False) as cluster:
+        cluster.members[0].log.write_bytes(REMOVED_MESSAGE + b"\n")
         cluster.members[0].start("--no-such-flag").process.wait()
 
 
@@ -148,7 +155,7 @@ def never_ends():
 CASES = [server_crashes_and_is_restarted, server_is_killed_by_another_process, server_exits_with_an_error, agent_exits_with_an_error,
          command_of_a_shell_with_a_clean_environment_crashes, child_of_a_supervisor_crashes, child_of_a_supervisor_is_killed,
          log_has_a_failed_check, thread_raises, future_is_never_read, load_raises, load_stops_making_progress, assertion_fails,
-         kills_and_failures_that_the_case_asks_for]
+         server_exits_with_an_error_after_an_earlier_removal, kills_and_failures_that_the_case_asks_for]
 
 if __name__ == "__main__":
     run(CASES, slow=[never_ends])

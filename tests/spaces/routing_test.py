@@ -270,6 +270,13 @@ def a_watch_outlives_the_node_that_served_it():
     assert watch.revisions_until(last) == list(range(watch.created.header.revision + 1, last + 1)) and last > first
 
 
+def calls_about_the_whole_cluster_are_refused_in_a_space():
+    create("tenant", "n1")
+    for node in cluster.members:
+        for path in ("spaces/list", "spaces/create", "backups/pin", "traffic/set-limit"):
+            refused("ask through the space default", cluster.call, path, {}, "tenant", node)
+
+
 def a_dead_node_turns_critical_in_the_consul_catalog_of_a_space():
     port, = create("health", "n1,n2,n3", "--listen-consul")
 
@@ -313,6 +320,6 @@ if __name__ == "__main__":
          a_busy_port_is_retried_and_closes_when_its_space_is_deleted, a_port_of_the_node_itself_is_refused,
          websocket_and_quorate_clients_select_a_space_by_name, watches_and_lock_waits_continue_while_the_replica_moves,
          kazoo_sessions_survive_a_move_at_nodes_with_and_without_a_replica, consul_and_dns_requests_work_at_a_node_without_a_replica,
-         zookeeper_super_user_has_no_privileges_in_a_space,
+         zookeeper_super_user_has_no_privileges_in_a_space, calls_about_the_whole_cluster_are_refused_in_a_space,
          invalid_space_names_and_random_bytes_do_not_disrupt_service, a_watch_outlives_the_node_that_served_it,
          a_dead_node_turns_critical_in_the_consul_catalog_of_a_space, nodes_stop_cleanly_with_clients_in_their_spaces], setup=shared_cluster)

@@ -18,8 +18,7 @@ namespace {
 constexpr std::string_view kFormatKey = "quorate keyspace";
 constexpr std::uint8_t kFormat = 1;
 
-rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env,
-                             const std::shared_ptr<rocksdb::Cache>& cache) {
+rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env) {
   rocksdb::Options options;
   options.create_if_missing = true;
   options.env = &env;
@@ -50,7 +49,7 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env,
   options.rate_limiter.reset(
       rocksdb::NewGenericRateLimiter(static_cast<std::int64_t>(wanted.compaction_bytes_per_second)));
   rocksdb::BlockBasedTableOptions table;
-  table.block_cache = cache;
+  table.block_cache = rocksdb::NewLRUCache(wanted.cache_bytes, 2, false, 0.5);
   table.block_size = 8 << 10;
   table.cache_index_and_filter_blocks = true;
   table.format_version = 5;
@@ -107,8 +106,7 @@ Status RocksFiles::OpenDb(const RocksOptions& options) {
   disk_ = std::make_shared<GuardedFileSystem>(options.env != nullptr ? options.env->GetFileSystem()
                                                                      : rocksdb::FileSystem::Default());
   env_ = rocksdb::NewCompositeEnv(disk_);
-  cache_ = rocksdb::NewLRUCache(options.cache_bytes, 2, false, 0.5);
-  options_ = MakeOptions(options, *env_, cache_);
+  options_ = MakeOptions(options, *env_);
   RETURN_IF_ERROR(MakeDirectories());
   const rocksdb::Status status = Try(options_);
   if (status.ok()) return {};

@@ -62,7 +62,6 @@ class RocksFiles {
   std::shared_ptr<GuardedFileSystem> disk_;
   std::unique_ptr<rocksdb::Env> env_;
   rocksdb::Options options_;
-  std::shared_ptr<rocksdb::Cache> cache_;
   std::unique_ptr<rocksdb::DB> db_;
   CompactionGate gate_;
   std::optional<SmallFileMerger> merger_;  // Exists once the database has opened and has the right format.

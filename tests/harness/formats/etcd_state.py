@@ -3,13 +3,13 @@
 Used by tools/make_golden and the format tests.
 """
 import base64
-import functools
 import json
 import struct
 import urllib.request
 from typing import Any, Callable
 
 from harness.cluster import free_ports
+from harness.suite import named_case
 
 PASSWORD = "secret"
 ALL = {"key": "AA==", "range_end": "AA=="}
@@ -177,6 +177,4 @@ def feature_level(state: dict[tuple[int, bytes], bytes]) -> int:
 
 def case(test, *arguments):
     """Binds `arguments` to a test, and gives the result a distinct name for run()."""
-    bound = functools.partial(test, *arguments)
-    bound.__name__ = ".".join([test.__name__, *arguments])
-    return bound
+    return named_case(".".join([test.__name__, *arguments]), test, *arguments)
