@@ -53,8 +53,10 @@ CrashOutcome RunUntilCrash(void (*crash)()) {
 }
 
 [[gnu::noinline]] int OverflowStack(int depth) {  // NOLINT(misc-no-recursion)
-  volatile const int kept = depth;
-  return depth < 0 ? 0 : OverflowStack(depth + 1) + kept;
+  // With small frames, ThreadSanitizer's own record of the calls would overflow before the stack does.
+  std::array<volatile int, 256> frame{};
+  frame[0] = depth;
+  return depth < 0 ? 0 : OverflowStack(depth + 1) + frame[0];
 }
 
 TEST(CrashReportTest, FailedCheckIsReportedOnOneLineWithVersionAndStack) {
