@@ -46,10 +46,11 @@ struct ClusterView {
   LogIndex applied;
   bool self_is_learner = false;  // False for a read replica, which is never promoted.
   bool is_joining = false;  // This learner has yet to catch up for the first time, so its clients must go elsewhere.
-  // This node is degraded, and other members can serve (replica/step_aside.h). `leader` is then 0, and clients are sent
-  // away without the grace period that an election gets.
+  // This node is degraded or needs a snapshot, and other members can serve (replica/step_aside.h). `leader` is then 0,
+  // and clients are sent away without the grace period that an election gets.
   bool stepped_aside = false;
-  std::size_t read_replicas = 0;  // Also counts standbys, and names that have such a role but are no members yet.
+  std::uint64_t state_age_ns = 0;  // While it has stepped aside, the age of its last applied write, if that is known.
+  std::size_t read_replicas = 0;   // Also counts standbys, and names that have such a role but are no members yet.
   Revision revision = 0;
   bool auth_enabled = false;
   std::uint64_t answer_bytes_max = 0;  // of the values in one answer; 0 = no bound

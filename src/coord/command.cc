@@ -338,6 +338,12 @@ std::string_view KeyOfPut(std::string_view encoded) {
   return in.Get8() == put ? KeyOfPutBody(&in) : std::string_view();
 }
 
+std::int64_t WallTimeOf(std::string_view encoded) {
+  std::int64_t wall_ns = 0;
+  if (encoded.size() >= kClocksEnd) std::memcpy(&wall_ns, encoded.data() + kClocksEnd - sizeof wall_ns, sizeof wall_ns);
+  return wall_ns;
+}
+
 void StampCommand(std::string& encoded, std::uint64_t cluster_time_ns, std::int64_t wall_time_ns,
                   consensus::Ballot leader) {
   const std::uint8_t version = encoded.empty() ? 0 : static_cast<std::uint8_t>(encoded[0]);

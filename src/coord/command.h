@@ -85,6 +85,8 @@ std::string EncodeCommand(const Command& command, std::uint32_t level = kFeature
 Result<Command> DecodeCommand(const Bytes& encoded);
 // Of an encoded put, without decoding the rest. Empty for all else, and for the formats below kFieldsLevel.
 std::string_view KeyOfPut(std::string_view encoded);
+// Returns Envelope::wall_time_ns of an encoded command, without decoding the rest. Returns 0 if it is too short.
+std::int64_t WallTimeOf(std::string_view encoded);
 // Overwrites the two clocks of an encoded command in place, and puts `leader` into it unless that is zero. REQUIRES
 // what DecodeCommand takes.
 void StampCommand(std::string& encoded, std::uint64_t cluster_time_ns, std::int64_t wall_time_ns,

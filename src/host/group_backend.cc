@@ -315,6 +315,7 @@ void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::functi
   }
   group_.ReadBarrier(context.deadline_ns, [this, done = std::move(done), requested_ns = clock_.BootNs(),
                                            alive = lifetime_.token()](replica::Fate fate) {
+    if (!alive.expired()) last_barrier_passed_ = fate == replica::Fate::kApplied;
     if (fate == replica::Fate::kApplied && !alive.expired()) {
       catch_up_state_.OnReadBarrierPassed();
       freshness_.OnBarrierPassed(requested_ns);
@@ -329,7 +330,12 @@ coord::ClusterView GroupBackend::cluster() const {
   view.cluster = cluster_;
   view.self = self_.id;
   view.stepped_aside = group_.stepped_aside();
-  if (!view.stepped_aside) view.leader = leadership.leader.value_or(ReplicaId());
+  if (view.stepped_aside) {
+    const std::int64_t written_ns = group_.status().last_write_wall_ns;
+    if (written_ns > 0) view.state_age_ns = std::max<std::int64_t>(clock_.WallNs() - written_ns, 0);
+  } else {
+    view.leader = leadership.leader.value_or(ReplicaId());
+  }
   view.term = leadership.ballot.number;
   view.commit = group_.decided();
   view.applied = machine_.applied();

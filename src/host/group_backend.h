@@ -64,7 +64,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::vector<std::string> problems() const override { return problems_(); }
   void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override;
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
-    return downloads_.Open(format);
+    return downloads_.Open(format, /*is_current=*/last_barrier_passed_ && group_.leadership().established);
   }
 
  private:
@@ -119,6 +119,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::function<bool()> sinks_lag_;
   std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
   bool raising_alarm_ = false;
+  bool last_barrier_passed_ = true;
   LifetimeGuard lifetime_;
 };
 

@@ -1,5 +1,6 @@
 #include "host/snapshot_downloads.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -51,8 +52,9 @@ SnapshotDownloads::SnapshotDownloads(replica::SnapshotMaker maker, const replica
       next_id_(kFirstDownloadId),
       slot_(std::make_shared<const bool>(true)) {}
 
-Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::SnapshotFormat format) {
-  if (group_.installing()) return Installing();
+Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::SnapshotFormat format,
+                                                                         bool is_current) {
+  if (group_.installing() || group_.awaits_snapshot()) return Installing();
   if (group_.quarantined()) return Status::Unavailable("quorate: this member's state has diverged: ask another one");
   // Its state may be arbitrarily old, and such a backup would displace good ones.
   if (group_.stepped_aside()) return Status::Unavailable("quorate: this member is degraded: use another one");
@@ -66,8 +68,11 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::
   // The core discards its log for an incoming snapshot shortly before the group reports that it is installing.
   const std::optional<consensus::SnapshotMeta> meta = group_.MetaNow();
   if (!meta) return Installing();
+  // The time zero would mean etcd's format, so an unknown time becomes the earliest other one.
+  const std::int64_t wall_ns =
+      is_current ? clock_.WallNs() : std::max<std::int64_t>(group_.status().last_write_wall_ns, 1);
   ASSIGN_OR_RETURN(std::shared_ptr<replica::SnapshotStream> stream,
-                   replica::OpenSnapshotStream(maker_, next_id_++, *meta, machine_, executor_, clock_));
+                   replica::OpenSnapshotStream(maker_, next_id_++, *meta, machine_, executor_, wall_ns));
   return std::unique_ptr<coord::SnapshotDownload>(std::make_unique<StreamDownload>(std::move(stream), slot_));
 }
 

@@ -90,9 +90,13 @@ void Driver::Submit(consensus::WriteBatch batch) {
     if (const auto* put = std::get_if<consensus::PutEntry>(&op)) {
       bytes += put->entry.payload.size();
       last_written_ = std::max(last_written_, put->entry.index);
+      log_end_.Include(put->entry);
     }
+    if (const auto* cut = std::get_if<consensus::TruncateAfter>(&op))
+      log_end_.index = std::min(log_end_.index, cut->last_kept);
     const auto* install = std::get_if<consensus::InstallSnapshot>(&op);
     if (install == nullptr) continue;
+    log_end_ = {std::max(log_end_.term, install->meta.ballot.number), install->meta.last};
     installer_.Submitted(seq, install->meta);
     listener_.OnLogRestarted(install->meta.last);
   }

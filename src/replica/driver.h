@@ -11,6 +11,7 @@
 //  a sync.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -60,6 +61,17 @@ struct DriverEnv {
   StateMachine& machine;
 };
 
+// How far a member's log reaches, including entries that are not known to be committed.
+struct LogEnd {
+  std::uint64_t term = 0;  // The highest ballot number of any entry.
+  LogIndex index;
+
+  void Include(const consensus::Entry& entry) {
+    term = std::max(term, entry.ballot.number);
+    index = std::max(index, entry.index);
+  }
+};
+
 class Driver {
  public:
   // `log_start`: the last entry that the log has released.
@@ -81,6 +93,8 @@ class Driver {
   const Installer& installer() const { return installer_; }
   // The highest index that this member has written as the current leader. Zero unless it leads.
   LogIndex last_proposed() const { return leads_ ? last_written_ : LogIndex(); }
+  const LogEnd& log_end() const { return log_end_; }
+  void SetLogEnd(const LogEnd& recovered) { log_end_ = recovered; }
 
  private:
   using Queue = std::deque<consensus::Outbound>;  // `after` never falls along a queue
@@ -108,6 +122,7 @@ class Driver {
   } unsynced_;
   LogIndex applied_told_;
   LogIndex last_written_;  // Since this member last became leader.
+  LogEnd log_end_;
   bool leads_ = false;
   ApplyQueue apply_;
   Installer installer_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -61,8 +62,10 @@ Ticker::Grid GridOf(const GroupOptions& options) {
 }
 
 struct Beginning {
-  LogIndex log_start;                                       // the last entry that the log has released
-  bool alone = false;                                       // there is nobody to ask for a snapshot
+  LogIndex log_start;  // the last entry that the log has released
+  bool alone = false;  // there is nobody to ask for a snapshot
+  LogEnd log_end;
+  Bytes last_command;                                       // The last one that is applied, if the log still has it.
   std::vector<std::pair<LogIndex, std::uint64_t>> applied;  // entries of the log that are executed, and their sizes
 };
 
@@ -86,6 +89,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     for (const auto& [index, bytes] : start.applied) release_.Note(index, bytes);
     if (start.log_start > env_.machine.applied()) RETURN_IF_ERROR(CheckSource(start));
     if (snapshots_ != nullptr) driver_.UseSnapshots(snapshots_.get());
+    if (installing()) step_aside_.OnSnapshotNeeded();
+    driver_.SetLogEnd(start.log_end);
+    NoteApplied(start.last_command);
     NoteStanding(driver_.core().MetaAt(std::max(start.log_start, env_.machine.applied())).members);
     driver_.SchedulePump();
     ticker_.Start();
@@ -173,7 +179,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     }
     StepAsideIfNeeded();
   }
-  bool stepped_aside() const override { return step_aside_.stepped_aside() || IsCatchingUp(); }
+  bool stepped_aside() const override { return step_aside_.stepped_aside() || IsCatchingUp() || awaits_snapshot(); }
+  bool awaits_snapshot() const override {
+    return step_aside_.awaits_snapshot() && leadership_.leader && *leadership_.leader != options_.core.self &&
+           !QUORATE_BUG(replica_keeps_clients_during_snapshot);
+  }
   bool IsCutOff() const override {
     const std::uint64_t elections_ns = kCutOffElectionTimeouts * options_.core.election_ticks * options_.tick_ns;
     return !leadership_.established &&
@@ -206,6 +216,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     status.slow_read_rounds = reads_.slow_rounds();
     status.slow_applies = driver_.queue().slow_applies();
     status.asleep = sleep_.quiesced();
+    status.last_index = driver_.log_end().index;
+    status.log_term = driver_.log_end().term;
+    status.last_write_wall_ns = last_write_wall_ns_;
+    status.contradicted_at = contradicted_at_;
     if (snapshots_ != nullptr) {
       const SnapshotTraffic traffic = snapshots_->traffic();
       status.snapshot_bytes_sent = traffic.bytes_sent;
@@ -364,6 +378,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnMessage(ReplicaId peer, LinkId, NotLeading) {
     if (peer == leadership_.leader) busy_peers_.OnLeaderResigned();
   }
+  void OnMessage(ReplicaId peer, LinkId, KeepLog message) {
+    if (peer != leadership_.leader || QUORATE_BUG(replica_only_leader_keeps_log)) return;
+    peers_.OnKeepLog(message.first_needed, env_.clock.MonotonicNs());
+  }
 
   bool IsOwn(const consensus::Origin& origin, ReplicaId peer) {
     const bool own = origin.replica == peer;
@@ -381,12 +399,20 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   void OnExecuted(const consensus::Entry& entry, std::unique_ptr<Outcome> outcome) override {
     hashes_.Record({entry.index, env_.machine.StateHash()});
+    if (entry.kind == consensus::EntryKind::kCommand) NoteApplied(entry.payload);
     const consensus::Origin& origin = entry.origin;
     if (origin.replica != options_.core.self || origin.incarnation != incarnation_) return;
     std::function<void(ProposeResult)> done = proposals_.Executed(origin.proposal);
     if (done) answers_.push_back({std::move(done), {Fate::kApplied, entry.index, std::move(outcome)}});
   }
+  void NoteApplied(const Bytes& command) {
+    if (options_.wall_time_of != nullptr) last_write_wall_ns_ = options_.wall_time_of(command.view());
+  }
+  // A confirmed index covers all that was committed before the round began. If this replica had applied more, its
+  // leader lacks committed entries. Hashes cannot show that, because the two replicas may have no index in common.
   void OnReadReady(ReadId id, LogIndex index) override {
+    const LogIndex applied_before = reads_.AppliedAtStart(id);
+    if (index < applied_before && !QUORATE_BUG(replica_serves_ahead_of_leader)) contradicted_at_ = applied_before;
     reads_.Ready(id, QUORATE_BUG(replica_read_before_applied) ? LogIndex() : index, env_.clock.MonotonicNs());
   }
   void OnReadFailed(ReadId id) override { reads_.Failed(id); }
@@ -419,7 +445,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   void OnMembership(const consensus::Membership& membership) override { standing_.in_force = membership; }
   void OnMembershipDecided(const consensus::Membership& membership) override { NoteStanding(membership); }
-  void OnLogRestarted(LogIndex start) override { release_.Restart(start); }
+  void OnLogRestarted(LogIndex start) override {
+    release_.Restart(start);
+    StepAsideForSnapshot();
+  }
   void OnSendSnapshot(ReplicaId to) override {
     CHECK(snapshots_ != nullptr) << "a snapshot was asked for, and the log was never released";
     peers_.SnapshotAsked(to);
@@ -436,7 +465,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void BeforeEvents() override { Tick(ticker_.TakeElapsed()); }
   void BeforePump() override {
     Dispatch();
-    if (const std::optional<ReadId> round = reads_.BeginRound(env_.clock.MonotonicNs())) {
+    CheckCaughtUpAfterSnapshot();
+    if (const std::optional<ReadId> round = reads_.BeginRound(env_.clock.MonotonicNs(), env_.machine.applied())) {
       driver_.StepInPump(consensus::ReadBarrier{*round});
     }
   }
@@ -446,7 +476,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (applied != applied_seen_ && options_.on_applied) options_.on_applied();
     applied_seen_ = applied;
     for (Executed& one : std::exchange(answers_, {})) one.done(std::move(one.result));
-    if (installing()) {
+    if (installing() || contradicted_at_) {
       reads_.FailAll(Fate::kNotReady);
     } else {
       reads_.ServeUpTo(applied);
@@ -592,16 +622,33 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void StepAsideIfNeeded() {
     const bool was_aside = stepped_aside();
     step_aside_.Evaluate(standing_.in_force);
-    if (stepped_aside() && !was_aside) {
-      proposals_.FailAllSent(Fate::kLeaderLost);
-      proposals_.FailAllWaiting(Fate::kSteppedAside);
-      reads_.FailAll(Fate::kSteppedAside);
-    }
+    if (stepped_aside() && !was_aside) SendClientsAway();
     if (step_aside_.yields_leadership() && Leads()) {
       sleep_.Wake();
       TransferToNextVoter();
     }
     if (IsCatchingUp()) CheckCaughtUp();
+  }
+  void SendClientsAway() {
+    proposals_.FailAllSent(Fate::kLeaderLost);
+    proposals_.FailAllWaiting(Fate::kSteppedAside);
+    reads_.FailAll(Fate::kSteppedAside);
+  }
+  void StepAsideForSnapshot() {
+    const bool was_aside = stepped_aside();
+    step_aside_.OnSnapshotNeeded();
+    if (!stepped_aside() || was_aside) return;
+    LogGroupDecision("sends its clients away until it has loaded a snapshot and caught up");
+    SendClientsAway();
+  }
+  // The barrier has no deadline. It fails when a load begins, and it cannot pass before the snapshot is loaded.
+  void CheckCaughtUpAfterSnapshot() {
+    const bool is_due = step_aside_.awaits_snapshot() && leadership_.established && !installing() && !quarantined_;
+    if (!is_due || std::exchange(checks_snapshot_, true)) return;
+    reads_.Add(UINT64_MAX, [this, needed = step_aside_.snapshots_needed()](Fate fate) {
+      checks_snapshot_ = false;
+      if (fate == Fate::kApplied) step_aside_.OnCaughtUpAfterSnapshot(needed);
+    });
   }
   // Without a leader, there is nothing to catch up with, and the clients are told "no leader" anyway.
   bool IsCatchingUp() const { return step_aside_.catching_up() && leadership_.leader.has_value(); }
@@ -657,6 +704,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) override {
     if (peers_.TakeSnapshotAsked(to)) driver_.Step(consensus::SnapshotSent{to, meta, delivered});
   }
+  void OnOffered(ReplicaId from, LogIndex last) override {
+    if (from == leadership_.leader && last > driver_.decided()) StepAsideForSnapshot();
+  }
   // A keyspace that was lost takes a snapshot without the core's knowledge as long as the log contains all of it; the
   // core decides on one that goes further.
   void OnArrived(ReplicaId from, const consensus::SnapshotMeta& meta) override {
@@ -672,11 +722,31 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
 
   std::optional<LogIndex> SlowestLive() const {
     std::optional<LogIndex> slowest;
+    if (const LogIndex needed = peers_.FirstNeededByVoter(env_.clock.MonotonicNs())) slowest = needed.Prev();
     for (const auto& [id, progress] : progress()) {
       if (progress.live && (!slowest || progress.match < *slowest)) slowest = progress.match;
     }
     return slowest;
   }
+
+  // A voter lags if it lacks an entry that was already decided at the previous sweep.
+  void AnnounceLaggingVoter(std::uint64_t now_ns) {
+    const LogIndex decided_before = std::exchange(decided_at_sweep_, driver_.decided());
+    if (!Leads()) return;
+
+    LogIndex first_needed;
+    for (const auto& [id, progress] : progress()) {
+      const bool lags = progress.live && progress.match < decided_before && Contains(standing_.in_force.voters, id);
+      if (lags && (!first_needed || progress.match < first_needed)) first_needed = progress.match.Next();
+    }
+    if (!first_needed && !peers_.FirstNeededByVoter(now_ns)) return;
+
+    peers_.OnKeepLog(first_needed, now_ns);
+    for (const ReplicaId voter : standing_.in_force.voters) {
+      if (driver_.linked(voter)) Send(voter, KeepLog{first_needed});
+    }
+  }
+
   // A release may remove snapshot files, which would block this thread while the disk hangs.
   bool MayRelease() const {
     return snapshots_ != nullptr && !installing() && !MayBeginInstalling() && !step_aside_.health().blocks;
@@ -714,7 +784,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   bool IsIdle() const override {
     return proposals_.size() == 0 && reads_.size() == 0 && dispatch_.forwarded.empty() && !transfer_ && !installing() &&
            !((quarantined_ || step_aside_.yields_leadership()) && Leads()) && !IsCatchingUp() &&
-           (!options_.may_sleep || options_.may_sleep());
+           !step_aside_.awaits_snapshot() && (!options_.may_sleep || options_.may_sleep());
   }
 
   void OnSleep(bool asleep) override {
@@ -761,17 +831,22 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const bool synchronizing = leadership_.role == consensus::Role::kLeader && !was_established_;
     if ((lacks_snapshot || WaitsForSpace() || quarantined_) && (Leads() || synchronizing)) TransferToNextVoter();
     if (step_aside_.degraded() || IsCatchingUp()) StepAsideIfNeeded();
+    AnnounceLaggingVoter(now);
     ReleaseLog();
   }
 
-  // Each attempt picks another of the voters with the best disks. A voter may be unable to take over, or may have the
-  // same problem and transfer back. Each group starts at another voter, so that a node's groups spread over its peers.
+  // Each attempt picks another of the most advanced voters with the best disks. A voter may be unable to take over, or
+  // may have the same problem and transfer back. Each group starts at another voter, so that a node's groups spread
+  // over its peers.
   void TransferToNextVoter() {
     std::vector<ReplicaId> voters = standing_.in_force.voters;
     std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });
     if (voters.empty()) return;
-    const auto rank = [this](ReplicaId voter) {
-      return std::pair(step_aside_.health().of_peer(voter).proven, !IsDegraded(voter));
+    std::map<ReplicaId, PeerProgress> peers = progress();
+    const auto rank = [&](ReplicaId voter) {
+      const bool ignores_lag = QUORATE_BUG(replica_transfer_ignores_lag);
+      const LogIndex reached = ignores_lag ? LogIndex() : std::min(peers[voter].match, driver_.decided());
+      return std::tuple(step_aside_.health().of_peer(voter).proven, !IsDegraded(voter), reached);
     };
     const auto best_rank = rank(std::ranges::max(voters, {}, rank));
     std::erase_if(voters, [&](ReplicaId voter) { return rank(voter) < best_rank; });
@@ -799,10 +874,14 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   std::optional<Transfer> transfer_;
   Dispatching dispatch_;
   LogIndex applied_seen_;
+  LogIndex decided_at_sweep_;
+  std::int64_t last_write_wall_ns_ = 0;
+  LogIndex contradicted_at_;  // See GroupStatus.
   HashHistory hashes_;
   bool quarantined_ = false;
   StepAsideRule step_aside_{options_.core.self};
   bool checks_caught_up_ = false;  // The read barrier of CheckCaughtUp is in flight.
+  bool checks_snapshot_ = false;   // So is that of CheckCaughtUpAfterSnapshot.
   bool was_established_ = false;   // In this term. Unlike leadership_.established, it stays set during a transfer.
   std::uint64_t transfer_attempts_ = 0;
   std::uint64_t messages_dropped_ = 0;
@@ -828,9 +907,12 @@ Beginning Examine(const consensus::Recovered& recovered, ReplicaId self) {
   start.log_start = recovered.snapshot.last;
   start.alone =
       recovered.snapshot.members.voters == std::vector<ReplicaId>{self} && recovered.snapshot.members.outgoing.empty();
+  start.log_end = {recovered.snapshot.ballot.number, recovered.snapshot.last};
   for (const consensus::Entry& entry : recovered.log) {
     if (entry.kind == consensus::EntryKind::kMembership) start.alone = false;
+    start.log_end.Include(entry);
     if (entry.index <= recovered.applied) {
+      if (entry.kind == consensus::EntryKind::kCommand) start.last_command = entry.payload;
       start.applied.emplace_back(entry.index, entry.payload.size() + ApplyQueue::kEntryOverheadBytes);
     }
   }

@@ -46,7 +46,7 @@ enum class Fate : std::uint8_t {
   kNoRoom = 7,         // the disk is nearly full: certainly not decided
   kRefused = 8,        // a change of members, or a transfer, that is not legal now: certainly not decided
   kNotCapable = 9,     // the leader's build does not understand the command: certainly not decided
-  kSteppedAside = 10,  // This node is degraded (replica/step_aside.h). The request had no effect.
+  kSteppedAside = 10,  // See replica/step_aside.h. The request had no effect.
 };
 
 struct ProposeResult {
@@ -106,6 +106,8 @@ struct GroupOptions {
   std::function<std::uint64_t(ReplicaId)> busy_notices;
   // A peer whose link is up may be silent for this long before the election timers run (replica/busy_peers.h).
   std::uint64_t pause_tolerance_ns = 0;
+  // Returns the time that the leader wrote into a command (StateMachine::Stamp). May be null.
+  std::int64_t (*wall_time_of)(std::string_view command) = nullptr;
   // After each turn of the loop in which entries were applied, before their answers; may be empty.
   std::function<void()> on_applied;
   std::function<void()> on_removed;             // a committed membership is without this member; once; may be empty
@@ -132,6 +134,12 @@ struct GroupStatus {
   std::uint64_t slow_read_rounds = 0;  // They took longer than Reads::kRoundTimeoutNs.
   std::uint64_t slow_applies = 0;      // They took longer than ApplyQueue::kSlowApplyNs.
   bool asleep = false;
+  LogIndex last_index;                  // The last entry in the log.
+  std::uint64_t log_term = 0;           // The highest ballot number of any entry in the log.
+  std::int64_t last_write_wall_ns = 0;  // The leader's time in the last applied command. Zero if it is unknown.
+  // Nonzero if this replica has applied this entry, and a leader has since confirmed a lower commit index. A quorum has
+  // then lost committed entries, and the replica's state is not that of its group.
+  LogIndex contradicted_at;
 };
 
 class Group : public env::TransportListener {
@@ -168,6 +176,8 @@ class Group : public env::TransportListener {
   // Whether clients must go to another replica. Proposals then fail with kSteppedAside. Read barriers are still taken,
   // because the node's own tasks need them.
   virtual bool stepped_aside() const = 0;
+  // Whether it has stepped aside because it needs a snapshot, or has yet to catch up after one.
+  virtual bool awaits_snapshot() const = 0;
   // Returns true if this replica has had no working leader for much longer than an election takes.
   virtual bool IsCutOff() const = 0;
   // Whether this member leads, and either refuses or holds new proposals, or waits for earlier ones to commit.

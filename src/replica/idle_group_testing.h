@@ -25,6 +25,7 @@ class IdleGroup : public Group {
   void SetDiskHealth(DiskHealth) override {}
   bool IsCutOff() const override { return false; }
   bool stepped_aside() const override { return false; }
+  bool awaits_snapshot() const override { return false; }
   bool IsWaitingToCommit() const override { return false; }
   bool IsWaitingForStorage() const override { return false; }
   std::vector<HashPoint> StateHashes() const override { return {}; }

@@ -9,6 +9,10 @@
 // gets a snapshot. What follows that snapshot stays while it is being sent, or it would be of no use when it arrives
 // and the follower would never catch up under load: up to `keep` bytes and as many as the snapshot has, which is
 // enough when it travels no slower than new entries are written.
+//
+// Only the leader knows how far the followers are. If it fails, the next leader may need a lagging voter for its
+// quorum, and no write could succeed while that voter receives a snapshot. So while a voter lags, the leader sends
+// KeepLog to all voters, and they keep the same entries. A restart forgets the entries that are flushed.
 #pragma once
 
 #include <cstdint>

@@ -124,7 +124,10 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   void OnMessage(ReplicaId from, const SnapshotAccept& message) { sender_.OnMessage(from, message); }
   void OnMessage(ReplicaId from, const SnapshotRefused& message) { sender_.OnMessage(from, message); }
   void OnMessage(ReplicaId from, const SnapshotProgress& message) { sender_.OnMessage(from, message); }
-  void OnMessage(ReplicaId from, const SnapshotOffer& message) { receiver_.OnMessage(from, message); }
+  void OnMessage(ReplicaId from, const SnapshotOffer& message) {
+    host_.OnOffered(from, message.meta.last);
+    receiver_.OnMessage(from, message);
+  }
   void OnMessage(ReplicaId from, const SnapshotData& message) {
     received_bytes_ += message.bytes.size();
     receiver_.OnMessage(from, message);
@@ -135,7 +138,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   Result<std::shared_ptr<SnapshotStream>> OpenSnapshotStream() override {
     const std::optional<consensus::SnapshotMeta> meta = host_.MetaNow();
     if (!meta) return Status::Unavailable("this member is loading a snapshot itself");
-    return replica::OpenSnapshotStream(maker_, ++made_, *meta, machine_, executor_, clock_);
+    return replica::OpenSnapshotStream(maker_, ++made_, *meta, machine_, executor_, clock_.WallNs());
   }
   bool SnapshotIsUseful(const consensus::SnapshotMeta& meta) const override { return host_.LogFollows(meta.last); }
   void SendSnapshotMessage(ReplicaId to, const SnapshotMessage& message) override {
@@ -215,7 +218,7 @@ std::unique_ptr<Snapshots> MakeMemberSnapshots(const MemberSnapshotsOptions& opt
 
 Result<std::shared_ptr<SnapshotStream>> OpenSnapshotStream(const SnapshotMaker& maker, std::uint64_t number,
                                                            consensus::SnapshotMeta meta, StateMachine& machine,
-                                                           env::Executor& executor, const env::Clock& clock) {
+                                                           env::Executor& executor, std::int64_t wall_ns) {
   std::shared_ptr<SnapshotSource> source = machine.OpenSnapshot();
   if (source == nullptr) return Status::Unavailable("the state cannot be copied now");
   CHECK(source->applied() == meta.last) << "a snapshot of entry " << source->applied().value << " under the name of "
@@ -228,7 +231,7 @@ Result<std::shared_ptr<SnapshotStream>> OpenSnapshotStream(const SnapshotMaker& 
   header.revision = source->revision();
   header.feature_level = maker.feature_level ? maker.feature_level() : 0;
   header.state_hash = source->state_hash();
-  header.created_wall_ns = clock.WallNs();
+  header.created_wall_ns = wall_ns;
   return std::make_shared<SnapshotStream>(std::move(header), std::move(source), executor, maker.disk);
 }
 

@@ -47,6 +47,6 @@ std::unique_ptr<Snapshots> MakeMemberSnapshots(const MemberSnapshotsOptions& opt
 // used twice in a life.
 Result<std::shared_ptr<SnapshotStream>> OpenSnapshotStream(const SnapshotMaker& maker, std::uint64_t number,
                                                            consensus::SnapshotMeta meta, StateMachine& machine,
-                                                           env::Executor& executor, const env::Clock& clock);
+                                                           env::Executor& executor, std::int64_t wall_ns);
 
 }  // namespace quorate::replica

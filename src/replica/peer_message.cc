@@ -57,6 +57,9 @@ struct BodyEncoder {
     w.Put8(static_cast<std::uint8_t>(m.reason));
     if (m.why != ProposalRefused::Why::kBound) w.Put8(static_cast<std::uint8_t>(m.why));
   }
+  // This travels as a refusal for incarnation 0, which no process has. Older builds ignore such a refusal silently,
+  // while they would count a new kind as a dropped message.
+  void operator()(const KeepLog& m) const { (*this)(ProposalRefused{Incarnation(), ProposalId(m.first_needed.value)}); }
   void operator()(const Lull&) const { w.Put8(kLull); }
   void operator()(const Rouse&) const { w.Put8(kRouse); }
   void operator()(const NotLeading&) const { w.Put8(kNotLeading); }
@@ -85,6 +88,7 @@ std::optional<PeerMessage> DecodeBody(Reader& r, const Bytes& frame) {
       if (!r.AtEnd()) m.why = static_cast<ProposalRefused::Why>(r.GetBool());
       if (!r.Done() || reason < 1 || reason > 3) return std::nullopt;
       m.reason = static_cast<consensus::FailureReason>(reason);
+      if (!m.incarnation) return KeepLog{LogIndex(m.proposal.value)};
       return m;
     }
     case kForwardChange: {

@@ -45,8 +45,12 @@ struct SnapshotFrame {  // snapshot_message.h
 struct Lull {};  // quiescer.h; between copies of a space only
 struct Rouse {};
 struct NotLeading {};  // The answer to a Rouse from a follower that may be waiting for a busy leader (busy_peers.h).
+// The leader tells the voters which entries a lagging voter still needs (replica/log_release.h).
+struct KeepLog {
+  LogIndex first_needed;  // Zero if no voter lags any more.
+};
 using PeerMessage = std::variant<CoreMessage, ForwardedProposal, ForwardedChange, ProposalRefused, SnapshotFrame, Lull,
-                                 Rouse, NotLeading>;
+                                 Rouse, NotLeading, KeepLog>;
 
 Bytes EncodePeerMessage(GroupId group, const PeerMessage& message);
 std::optional<PeerMessage> DecodePeerMessage(GroupId group, const Bytes& frame);

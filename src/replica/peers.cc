@@ -53,6 +53,10 @@ bool Peers::IsLive(ReplicaId peer, std::uint64_t now_ns) const {
   return it->second.linked || (it->second.lost_ns && now_ns - *it->second.lost_ns < liveness_ns_);
 }
 
+LogIndex Peers::FirstNeededByVoter(std::uint64_t now_ns) const {
+  return now_ns - keep_log_.received_ns < liveness_ns_ ? keep_log_.first_needed : LogIndex();
+}
+
 bool Peers::IsRepeat(const consensus::Origin& origin) {
   std::pair<Incarnation, ProposalId>& last = peers_[origin.replica].last_forwarded;
   const std::pair<Incarnation, ProposalId> now{origin.incarnation, origin.proposal};

@@ -31,6 +31,10 @@ class Peers {
   void SnapshotAsked(ReplicaId peer) { peers_[peer].snapshot = true; }
   bool TakeSnapshotAsked(ReplicaId peer) { return std::exchange(peers_[peer].snapshot, false); }
 
+  // Records a KeepLog message. It counts as long as a silent peer counts as live, because its sender may have failed.
+  void OnKeepLog(LogIndex first_needed, std::uint64_t now_ns) { keep_log_ = {first_needed, now_ns}; }
+  LogIndex FirstNeededByVoter(std::uint64_t now_ns) const;  // Zero if no voter is known to lag.
+
   // Empty unless this member leads.
   std::map<ReplicaId, PeerProgress> Progress(const consensus::Core& core, ReplicaId self, std::uint64_t now_ns) const;
 
@@ -43,7 +47,13 @@ class Peers {
     bool snapshot = false;
   };
 
+  struct KeepLogRequest {
+    LogIndex first_needed;
+    std::uint64_t received_ns = 0;
+  };
+
   const std::uint64_t liveness_ns_;
+  KeepLogRequest keep_log_;
   std::map<ReplicaId, Peer> peers_;
 };
 

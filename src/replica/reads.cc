@@ -18,11 +18,16 @@ void Reads::Add(std::uint64_t deadline_ns, std::function<void(Fate)> done) {
   waiting_.push_back({deadline_ns, std::move(done)});
 }
 
-std::optional<ReadId> Reads::BeginRound(std::uint64_t now_ns) {
+std::optional<ReadId> Reads::BeginRound(std::uint64_t now_ns, LogIndex applied) {
   if (waiting_.empty() || rounds_.size() >= rounds_max_) return std::nullopt;
   last_id_ = last_id_.Next();
-  rounds_.emplace_hint(rounds_.end(), last_id_, Round{now_ns, std::exchange(waiting_, {})});
+  rounds_.emplace_hint(rounds_.end(), last_id_, Round{now_ns, applied, std::exchange(waiting_, {})});
   return last_id_;
+}
+
+LogIndex Reads::AppliedAtStart(ReadId id) const {
+  const auto round = rounds_.find(id);
+  return round == rounds_.end() ? LogIndex() : round->second.applied;
 }
 
 void Reads::Ready(ReadId id, LogIndex index, std::uint64_t now_ns) {

@@ -33,7 +33,8 @@ class Reads {
   void Add(std::uint64_t deadline_ns, std::function<void(Fate)> done);
   // The id of a new round over everything that waits for one; empty when there is nothing, or too many rounds are under
   // way.
-  std::optional<ReadId> BeginRound(std::uint64_t now_ns);
+  std::optional<ReadId> BeginRound(std::uint64_t now_ns, LogIndex applied = {});
+  LogIndex AppliedAtStart(ReadId id) const;                     // What BeginRound was given. Zero if the round is over.
   void Ready(ReadId id, LogIndex index, std::uint64_t now_ns);  // the round is confirmed: serve at `index`
   void Failed(ReadId id);  // the round confirmed nothing: its barriers wait for another one
   void ServeUpTo(LogIndex applied);
@@ -55,6 +56,7 @@ class Reads {
   using Barriers = std::vector<Barrier>;
   struct Round {
     std::uint64_t began_ns = 0;
+    LogIndex applied;
     Barriers barriers;
   };
 

@@ -1,4 +1,4 @@
-// StepAsideRule decides what one group does while the disk of its node is degraded.
+// StepAsideRule decides what one group does while the disk of its node is degraded, or while it needs a snapshot.
 //
 // Problem: a node whose disk hangs or is full still answers heartbeats, so no election replaces it. As a leader, it
 // refuses all writes or expires no session. As a follower, it keeps its clients, whose requests and watches then hang.
@@ -13,6 +13,10 @@
 //    could stay aside together.
 //  - A replica may be far behind after a long fault. So it also stays aside until it has caught up with its leader.
 //  - A degraded node delays its campaigns, and is the last choice as the target of a leadership transfer.
+//
+// A follower that needs a snapshot applies nothing for a long time, so its clients would hang in the same way. It steps
+// aside when a snapshot is offered to it or begins to load. It returns when it has applied the commit index that its
+// leader reports after the load. A follower that merely lags keeps its clients.
 //
 // Why it is safe: the rule only refuses requests, transfers leadership and delays elections. The node still votes,
 // acknowledges and applies only what it has synced. A wrong decision can cost availability, but never correctness.
@@ -55,12 +59,17 @@ class StepAsideRule {
   void Evaluate(const consensus::Membership& members);
 
   void OnCaughtUp() { catching_up_ = false; }
+  void OnSnapshotNeeded() { ++snapshots_needed_; }
+  // `snapshots_needed` is the value from when the replica asked for the commit index that it has now applied.
+  void OnCaughtUpAfterSnapshot(std::uint64_t snapshots_needed) { snapshots_passed_ = snapshots_needed; }
 
   const DiskHealth& health() const { return health_; }
   bool degraded() const { return health_.stage != DiskStage::kHealthy; }
   bool yields_leadership() const { return yields_leadership_; }
   bool stepped_aside() const { return stepped_aside_; }
   bool catching_up() const { return catching_up_; }  // True after recovery, until OnCaughtUp is called.
+  bool awaits_snapshot() const { return snapshots_passed_ != snapshots_needed_; }
+  std::uint64_t snapshots_needed() const { return snapshots_needed_; }
 
  private:
   const ReplicaId self_;
@@ -68,6 +77,8 @@ class StepAsideRule {
   bool yields_leadership_ = false;
   bool stepped_aside_ = false;
   bool catching_up_ = false;
+  std::uint64_t snapshots_needed_ = 0;
+  std::uint64_t snapshots_passed_ = 0;
 };
 
 }  // namespace quorate::replica

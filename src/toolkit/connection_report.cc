@@ -50,7 +50,8 @@ bool SelectsSpace(const client::Endpoint& endpoint) {
 }
 
 EndpointProbe LeaderlessProbe(const client::Endpoint& endpoint) {
-  if (HasSteppedAside(endpoint)) return {endpoint.ToString(), ProbeState::kDegraded, "answers, but is degraded"};
+  if (HasSteppedAside(endpoint))
+    return {endpoint.ToString(), ProbeState::kDegraded, "answers, but is degraded or is loading a snapshot"};
   if (!SelectsSpace(endpoint)) return {endpoint.ToString(), ProbeState::kNoLeader, "answers, but has no leader"};
   return {endpoint.ToString(), ProbeState::kSpaceHasNoLeader, "answers, but has no leader in this space"};
 }

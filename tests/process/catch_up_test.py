@@ -28,6 +28,19 @@ def a_member_far_behind_is_fed_by_a_snapshot_while_the_others_serve():
         print(f"      {report['acked']} writes acknowledged meanwhile, longest gap {report['longest_gap_ms']:.0f} ms")
 
 
+def a_member_that_awaits_a_snapshot_sends_its_clients_away_but_serves_stale_reads():
+    with Cluster(3, flags=[*FLAGS, "--snapshot-rate", "64KiB"]) as cluster:
+        _, victim = a_follower(cluster)
+        leave_behind(cluster, victim, 12)
+        victim.start()
+        wait_for("the member to step aside", lambda: victim.metric("quorate_stepped_aside"))
+
+        for request in (("put", "k", "v"), ("get", "k")):
+            assert "no leader" in cluster.etcdctl(*request, endpoints=victim.etcd, check=False).stderr, request
+        cluster.etcdctl("get", "k", "--consistency=s", endpoints=victim.etcd)
+        assert victim.metric("quorate_snapshots_installed_total") == 0
+
+
 def a_new_member_is_fed_by_a_snapshot_while_the_others_serve():
     with Growing(1, flags=FLAGS) as cluster:
         cluster.fill(12)
@@ -82,5 +95,5 @@ def a_cut_link_costs_only_what_had_not_arrived():
 
 if __name__ == "__main__":
     run([a_member_far_behind_is_fed_by_a_snapshot_while_the_others_serve, a_new_member_is_fed_by_a_snapshot_while_the_others_serve,
-         all_first_members_are_replaced_by_way_of_snapshots,
+         a_member_that_awaits_a_snapshot_sends_its_clients_away_but_serves_stale_reads, all_first_members_are_replaced_by_way_of_snapshots,
          a_cut_link_costs_only_what_had_not_arrived])

@@ -107,7 +107,8 @@ void Api::Tick() {
 }
 
 std::uint64_t Api::leaderless_ns() const {
-  return group_.view().leader ? 0 : group_.clock.MonotonicNs() - leader_seen_ns_ + 1;
+  const coord::ClusterView view = group_.backend.cluster();
+  return view.leader ? 0 : std::max(group_.clock.MonotonicNs() - leader_seen_ns_, view.state_age_ns) + 1;
 }
 
 bool Api::isolated() const {

@@ -105,7 +105,8 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
         {Severity::kWarning,
          Check::kBehind,
          member.name,
-         Concat(member.name, " is loading a snapshot from the leader, and serves no reads until it has finished"),
+         Concat(member.name,
+                " is loading a snapshot from the leader, and sends its clients away until it has caught up"),
          {{"Wait, and do not stop another member meanwhile; the leader's --snapshot-rate limits the speed"}}});
     if (member.leader == member.id) {
       out->back().fixes.push_back(

@@ -50,7 +50,8 @@ class BackupRecorder final : public coord::Backend {
   }
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
     Result<std::unique_ptr<coord::SnapshotDownload>> download = backend_.OpenSnapshot(format);
-    if (download.ok() && is_only_space_()) *download = std::make_unique<Download>(std::move(*download), *this);
+    const bool counts = is_only_space_() && backend_.cluster().leader;  // Without a leader, the state may be old.
+    if (download.ok() && counts) *download = std::make_unique<Download>(std::move(*download), *this);
     return download;
   }
 

@@ -22,7 +22,8 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
         report.sync_in_flight_ms / 1e3);
   gauge("quorate_degraded", "1 while this member's disk hangs or is full, and until the member has recovered",
         !report.degradation.reason.empty());
-  gauge("quorate_stepped_aside", "1 while this degraded member sends the clients of `default` to other members",
+  gauge("quorate_stepped_aside",
+        "1 while this member is degraded or needs a snapshot, and sends the clients of `default` to other members",
         report.degradation.stepped_aside);
   gauge("quorate_journal_bytes", "size of the change journal's files", report.journal_bytes);
   out->Counter("quorate_journal_dropped_total",

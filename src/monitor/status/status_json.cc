@@ -3,6 +3,7 @@
 #include <boost/json/src.hpp>
 
 #include "consensus/core.h"
+#include "coord/space/space_table.h"
 #include "monitor/health/diagnosis.h"
 #include "monitor/report/metrics.h"
 #include "node/config/admin_access.h"

@@ -68,6 +68,7 @@ class HostDescriber {
   Described operator()(const replica::Lull&) const { return {"Lull", "", ""}; }
   Described operator()(const replica::Rouse&) const { return {"Rouse", "", ""}; }
   Described operator()(const replica::NotLeading&) const { return {"NotLeading", "", ""}; }
+  Described operator()(const replica::KeepLog& m) const { return {"KeepLog", Text(m.first_needed.value), ""}; }
   Described operator()(const replica::SnapshotFrame& m) const {
     const std::optional<replica::SnapshotMessage> message = replica::DecodeSnapshotMessage(m.payload);
     return message ? std::visit(SnapshotDescriber(), *message) : Unknown(m.payload);

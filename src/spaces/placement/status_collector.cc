@@ -53,7 +53,7 @@ ReplicaReport SystemGroupReport(const SpaceContext& context) {
           .applied = view.applied,
           .revision = machine.revision(),
           .size_bytes = machine.size_bytes(),
-          .problem = view.stepped_aside ? kSteppedAsideProblem : "",
+          .problem = view.stepped_aside && !context.system_group.group().awaits_snapshot() ? kSteppedAsideProblem : "",
           .contents = machine.contents()};
 }
 

@@ -23,6 +23,13 @@ bool IsOutvotedAt(const replica::HashPoint& local_point, const std::vector<const
 
 HashComparison CompareHashes(const LocalHashes& local, const std::map<NodeId, PeerHashes>& peers) {
   HashComparison result;
+  if (local.contradicted_at) {
+    for (const auto& [node, peer] : peers) result.differing_nodes.push_back(node);
+    result.differing_index = local.contradicted_at;
+    result.outvoted = true;
+    return result;
+  }
+
   std::vector<const PeerHashes*> dissenters;
   for (const auto& [node, peer] : peers) {
     for (const replica::HashPoint& local_point : local.points) {

@@ -14,6 +14,7 @@ namespace quorate::spaces {
 struct LocalHashes {
   std::vector<replica::HashPoint> points;  // Newest first. Empty while the replica loads a snapshot.
   std::vector<ReplicaId> voters;           // Empty while the voters change.
+  LogIndex contradicted_at = {};           // See replica::GroupStatus.
 };
 
 struct PeerHashes {
@@ -26,7 +27,8 @@ struct HashComparison {
   LogIndex agreed_index;                // The newest index at which a peer has the local hash; 0 if there is none.
   LogIndex differing_index;             // The newest index at which a peer has another hash; 0 if there is none.
   std::vector<NodeId> differing_nodes;  // The nodes of the peers that have another hash.
-  // A majority of all voters run this build and agree on a hash that the local replica does not have.
+  // A majority of all voters run this build and agree on a hash that the local replica does not have. Or a majority
+  // has confirmed a commit index below an entry that the local replica had applied.
   bool outvoted = false;
 };
 

@@ -220,7 +220,7 @@ std::uint64_t RequestCount(host::GroupHost& host) {
 
 std::string Replica::DescribeProblem() const {
   if (withdrawal_ == Withdrawal::kDiverged) return "its state has diverged; run quorate doctor";
-  return host_->group().stepped_aside() ? kSteppedAsideProblem : "";
+  return host_->group().stepped_aside() && !host_->group().awaits_snapshot() ? kSteppedAsideProblem : "";
 }
 
 Replica::Stats Replica::CollectStats() const {
@@ -257,7 +257,8 @@ Replica::Stats Replica::stats() const {
 
 LocalHashes LocalHashesOf(const replica::Group& group) {
   const consensus::Membership& members = group.membership();
-  return {group.StateHashes(), members.outgoing.empty() ? members.voters : std::vector<ReplicaId>()};
+  return {group.StateHashes(), members.outgoing.empty() ? members.voters : std::vector<ReplicaId>(),
+          group.status().contradicted_at};
 }
 
 LocalHashes Replica::hashes() const {

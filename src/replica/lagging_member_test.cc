@@ -1,0 +1,146 @@
+// Tests a group in which one member is behind the others, or ahead of them, under each protocol.
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <string>
+
+#include "base/time_units.h"
+#include "replica/group_cluster_testing.h"
+
+namespace quorate::replica {
+namespace {
+
+class LaggingMemberTest : public GroupTest, public testing::WithParamInterface<consensus::Protocol> {
+ protected:
+  LaggingMemberTest() { network_.protocol = GetParam(); }
+
+  // The follower's link stays up, but it hears nothing from the leader.
+  void Deafen(const Member& follower) { network_.deaf = {Leader()->id(), follower.id()}; }
+
+  int SnapshotsSent() {
+    int sent = 0;
+    for (const auto& member : members_) sent += member->running() ? member->snapshots().sends : 0;
+    return sent;
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(Protocols, LaggingMemberTest, testing::ValuesIn(consensus::kProtocols),
+                         [](const auto& protocol) { return std::string(consensus::ProtocolName(protocol.param)); });
+
+TEST_P(LaggingMemberTest, NextLeaderHasTheEntriesThatALaggingVoterNeeds) {
+  Begin(3);
+  Fill(10);
+  Flush();
+  Member& laggard = Follower();
+  Deafen(laggard);
+  Fill(10);  // This is more than is always kept, and less than the limit.
+  RunFor(kSecond / 2);
+  Flush();
+  EXPECT_FALSE(laggard.group().stepped_aside());
+
+  Leader()->Crash();
+  RunUntil([this] { return Leader() != nullptr; });
+  Fill(1);
+
+  EXPECT_EQ(SnapshotsSent(), 0);
+}
+
+TEST_P(LaggingMemberTest, VotersReleaseTheLogOnceTheLaggingVoterHasCaughtUp) {
+  Begin(3);
+  Deafen(Follower());
+  Fill(10);
+  RunFor(kSecond / 2);
+  Flush();
+
+  network_.deaf = {};
+  Fill(1);
+  ExpectAllEqual();
+  Flush();
+  RunFor(kSecond);
+
+  for (const auto& member : members_) EXPECT_GT(member->group().status().log_first, LogIndex(5));
+}
+
+TEST_P(LaggingMemberTest, LeaderThatStepsDownChoosesTheMostAdvancedVoter) {
+  Begin(3);
+  for (std::uint64_t offset = 1; offset <= 2; ++offset) {
+    Member& leader = *Leader();
+    const Member& laggard = Of((leader.id().value + offset - 1) % 3 + 1);
+    Member& advanced = Of(6 - leader.id().value - laggard.id().value);
+    Deafen(laggard);
+    Fill(3);
+
+    leader.group().SetDiskHealth({DiskStage::kFaulty, false, [](ReplicaId) { return PeerDisk{false, true, true}; }});
+    RunFor(100 * kMillisecond);
+    network_.deaf = {};
+
+    ASSERT_EQ(Leader(), &advanced) << offset;
+    leader.group().SetDiskHealth({DiskStage::kHealthy, false, [](ReplicaId) { return PeerDisk{false, true, true}; }});
+    RunFor(2 * kSecond);
+  }
+}
+
+TEST_P(LaggingMemberTest, MemberSendsClientsAwayFromItsSnapshotUntilItHasCaughtUp) {
+  Begin(3);
+  Member& receiver = Follower();
+  receiver.Crash();
+  Fill(40);
+  Flush();
+  ASSERT_TRUE(receiver.Start().ok());
+  receiver.snapshots().hold_loads = true;
+  RunUntil([&] { return receiver.snapshots().held != nullptr; });
+  EXPECT_TRUE(receiver.group().stepped_aside());
+  EXPECT_EQ(Put(receiver, "refused"), Fate::kSteppedAside);
+
+  // The receiver still acknowledges entries, so it forms a quorum with the leader.
+  Of(6 - Leader()->id().value - receiver.id().value).Crash();
+  Fill(2);
+  receiver.machine.cold.insert(Leader()->machine.applied().value);
+  receiver.snapshots().held();
+  RunFor(2 * kSecond);
+  EXPECT_FALSE(receiver.group().status().installing);
+  EXPECT_TRUE(receiver.group().stepped_aside());
+
+  receiver.machine.Warm();
+  RunUntil([&] { return !receiver.group().stepped_aside(); });
+  EXPECT_EQ(Put(receiver, "served"), Fate::kApplied);
+}
+
+class LostEntriesTest : public GroupTest {
+ protected:
+  std::optional<Fate> Read(Member& member) {
+    std::optional<Fate> fate;
+    member.group().ReadBarrier(0, [&fate](Fate outcome) { fate = outcome; });
+    RunUntil([&fate] { return fate.has_value(); });
+    return fate;
+  }
+};
+
+// A disk that loses writes without any trace defeats every protocol. Raft and Zab leaders then overwrite the intact
+// member's log, and its hashes differ. A Paxos member keeps what it has learned, so it needs another check.
+TEST_F(LostEntriesTest, PaxosMemberAheadOfItsLeaderRefusesReads) {
+  network_.protocol = consensus::Protocol::kPaxos;
+  Begin(3);
+  Member& intact = *Leader();
+  Member& absent = Follower();
+  absent.Crash();
+  Member& damaged = Follower();
+  const auto image = damaged.disk.Save();
+  Fill(10, 10);
+  intact.machine.Flush();
+  intact.Crash();
+  damaged.Crash();
+  damaged.disk.Restore(*image);
+  ASSERT_TRUE(damaged.Start().ok());
+  ASSERT_TRUE(absent.Start().ok());
+  RunUntil([this] { return Leader() != nullptr; });
+
+  ASSERT_TRUE(intact.Start().ok());
+  RunFor(kSecond);
+
+  EXPECT_NE(Read(intact), Fate::kApplied);
+  EXPECT_EQ(intact.group().status().contradicted_at, intact.machine.applied());
+}
+
+}  // namespace
+}  // namespace quorate::replica
