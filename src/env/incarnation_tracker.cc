@@ -96,6 +96,9 @@ void IncarnationTracker::Merge(const KnownPeers& reported) {
   for (const auto& [peer, record] : reported) {
     KnownPeer& known = known_[peer];
     const KnownPeer before = known;
+    // The reporter may have accepted a process that this node knows to be outdated.
+    const bool is_outdated = record.start_position && *record.start_position < known.position;
+    if (record.incarnation > known.incarnation && is_outdated && !record.rolled_back) continue;
     if (record.incarnation > known.incarnation) {
       known.incarnation = record.incarnation;
       known.start_position = record.start_position;

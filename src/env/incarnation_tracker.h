@@ -4,7 +4,7 @@
 // Every promise that a node makes (a vote, a Paxos promise, an accepted epoch, an acknowledgement) is recorded in a
 // write to its log, and these writes are numbered across incarnations (wal/log.h). A node reports its durable log
 // position with the messages it sends. If it later starts below a position it has reported, it has lost promises: its
-// data directory is an older copy, or its disk lost the end of the log. Its peers then reject its id permanently.
+// data directory is an older copy, or its disk lost the end of the log. Its peers then refuse that process.
 //
 // A peer's `position` and `incarnation` never decrease, and `rolled_back` is never cleared. Not thread-safe.
 #pragma once
@@ -33,8 +33,8 @@ struct KnownPeer {
   Incarnation incarnation;                      // The highest incarnation seen.
   std::optional<std::uint64_t> start_position;  // Of that incarnation.
   std::uint64_t position = 0;                   // The highest durable position reported by any incarnation.
-  bool rolled_back = false;
-  std::uint64_t nonce = 0;  // Of the highest incarnation.
+  bool rolled_back = false;                     // A connected process has denied its promises, so the id is refused.
+  std::uint64_t nonce = 0;                      // Of the highest incarnation.
   friend bool operator==(const KnownPeer&, const KnownPeer&) = default;
 };
 using KnownPeers = std::map<ReplicaId, KnownPeer>;

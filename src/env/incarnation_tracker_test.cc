@@ -106,6 +106,14 @@ TEST_F(IncarnationTrackerTest, MergedRecordsCountLikeDirectReports) {
   EXPECT_EQ(Verdict(MakeInfo(6, 45)), PeerVerdict::kRolledBack);
 }
 
+TEST_F(IncarnationTrackerTest, ReportOfAnOutdatedProcessDoesNotDisplaceTheMember) {
+  tracker_.OnConnected(kPeer, MakeInfo(3, 10));
+  tracker_.OnPosition(kPeer, 25);
+  tracker_.Merge({{kPeer, {Incarnation(5), 20, 90, false}}});
+  EXPECT_EQ(Verdict(MakeInfo(5, 20)), PeerVerdict::kRolledBack);
+  EXPECT_EQ(Verdict(MakeInfo(4, 25)), PeerVerdict::kAccepted);
+}
+
 TEST_F(IncarnationTrackerTest, IncarnationIsPersistedImmediatelyAndPositionLazily) {
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));
   tracker_.OnConnected(kPeer, MakeInfo(3, 10));

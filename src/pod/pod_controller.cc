@@ -110,7 +110,7 @@ Status PodController::CheckMajority(const MembershipState& state, const ClusterR
     if (ordinal >= replicas && !state.reachable.contains(id)) ++scaled_away;
     replicas_needed = std::max(replicas_needed, ordinal + 1);
   }
-  if (state.has_leader || replicas <= 0 || 2 * scaled_away < members.size()) return Status::Ok();
+  if (state.has_leader || replicas <= 0 || members.empty() || 2 * scaled_away < members.size()) return Status::Ok();
   return Status::Unavailable(
       "no majority: a scale-down removed pods before their members could leave. Bring them back with kubectl scale "
       "statefulset " +

@@ -50,6 +50,12 @@ Status RunningMember::Run() {
   parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
     OnPeriodicTasks(host, connected_peers);
   };
+  parts.while_awaiting_replacement = [this] {
+    const std::lock_guard lock(mutex_);
+    state_.emplace();  // The member knows nothing, but the controller must keep running to handle signals.
+    state_changed_.notify_all();
+    return !stop_requested_;
+  };
   parts.on_dismissed = [this] { removed_ = true; };
   Status result = server::RunNode(config, std::move(parts));
   const std::lock_guard lock(mutex_);

@@ -13,6 +13,7 @@
 
 #include "backup/etcd/download.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
@@ -49,11 +50,13 @@
 #include "server/ports/startup_probe_server.h"
 #include "server/services/etcd_layout.h"
 #include "server/services/old_site_fencer.h"
+#include "server/services/replacement_wait.h"
 #include "server/services/space_node.h"
 #include "server/zookeeper/join_detection.h"
 #include "server/zookeeper/server_list_watcher.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "wal/log.h"
+#include "wal/recovery.h"
 #include "wal/segment_jobs.h"
 
 namespace quorate::server {
@@ -117,7 +120,11 @@ class Node {
     if (directory_->server_list()) zookeeper::ChoosePeerListenAddress(*directory_->server_list(), &config_);
     manager_.NotifyStatus("reading the log");
     early_port_->SetStatus("reading the log");
-    RETURN_IF_ERROR(OpenLog());
+    if (disk_->Exists(kRolledBackMarker))
+      return StepDownAfterLoss(config_.data_dir + " is older than what this member had promised the others");
+    const Status log_opened = OpenLog();
+    if (wal::IsTruncation(log_opened)) return StepDownAfterLoss(config_.data_dir + "/" + log_opened.message());
+    RETURN_IF_ERROR(log_opened);
     RETURN_IF_ERROR(directory_->LogOpened(log_->fresh()));
     RETURN_IF_ERROR(OpenTransport());
     early_port_.reset();
@@ -160,7 +167,8 @@ class Node {
 
   // It was set back, and is to start again, as a newcomer.
   bool returns() const { return returns_; }
-  // It is to start again, because its state has diverged, it has met a second cluster, or it is being promoted.
+  // It is to start again, because its state has diverged or is outdated, it has met a second cluster, or it is being
+  // promoted.
   bool restarts() const { return restarts_; }
   bool signalled() const { return signalled_; }  // SIGTERM or SIGINT has arrived, which cancels any restart.
   bool dismissed() const { return returns_ || leaving_; }
@@ -235,6 +243,45 @@ class Node {
     return Status::Ok();
   }
 
+  // The member may lack entries or promises that others rely on, so it takes no part in any group. Returns OK only if
+  // the program has ended the wait.
+  Status StepDownAfterLoss(const std::string& loss) {
+    if (config_.members.size() == 1) {
+      return Status::DataLoss(
+          loss +
+          ". This server is alone. Restore a backup, or accept the loss, which raises the revision: "
+          "quorate recover --accept-data-loss --data-dir " +
+          ShellQuote(config_.data_dir));
+    }
+    const auto set_status = [this](const std::string& status) {
+      early_port_->SetStatus(status);
+      manager_.NotifyStatus(status);
+    };
+    const auto keep_waiting = [this] {
+      return !parts_.while_awaiting_replacement || parts_.while_awaiting_replacement();
+    };
+    ASSIGN_OR_RETURN(const bool replaced,
+                     AwaitReplacement(config_, *disk_, loss, {set_status, keep_waiting, parts_.seen_members}));
+    if (replaced) {
+      Return("was set back, and has been replaced: " + loss);
+    } else {
+      signalled_ = true;
+    }
+    return failure_;
+  }
+
+  // The marker keeps the next start from voting, even among peers that do not know of the loss.
+  void OnSetBack() {
+    if (disk_->Exists(kRolledBackMarker)) return;
+    if (const Status marked = WriteWhole(*disk_, kRolledBackMarker, ""); !marked.ok()) {
+      Fail({marked.code(), "member " + config_.name + " was set back, and cannot record that: " + marked.message()});
+      return;
+    }
+    LogWarn("member " + config_.name + " was set back: a peer has refused " + config_.data_dir + " as outdated");
+    restarts_ = true;
+    executor_.Stop();
+  }
+
   // A lone server opens no peer port before it is to get company, unless it is told where.
   Status OpenTransport() {
     env::TcpTransportOptions options;
@@ -264,10 +311,7 @@ class Node {
     if (!starts.ok()) return starts.status();
     options.starts = *std::move(starts);
     options.position = [this] { return log_->position(); };
-    options.on_set_back = [this] {
-      Return("was set back: " + config_.data_dir + " is older than what this member had promised the others",
-             kRolledBackMarker);
-    };
+    options.on_set_back = [this] { OnSetBack(); };
     options.feature_level = config_.feature_level_max;
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
@@ -501,7 +545,7 @@ class Node {
     awaits_converted_data_ = switched_at && machine().applied().value <= switched_at->second;
     if (awaits_converted_data_) LogInfo(kAwaitsConvertedData);
     RETURN_IF_ERROR(
-        serving_.Open({*host_, *spaces_, *old_site_, *transport_, *memory_, services, [this] { return Linked(); },
+        serving_.Open({*host_, *spaces_, *old_site_, *transport_, *set_back_, services, [this] { return Linked(); },
                        [this] { return OutOfRoom(); }, journal_.get(), ReasonToHoldClients()}));
     spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
@@ -581,7 +625,7 @@ class Node {
     leader_report_->Poll(now);
     serving_.Poll(now);
     if (parts_.on_chores) parts_.on_chores(*host_, Linked());
-    set_back_->Tick(now);
+    set_back_->Tick(now, Linked());
     relocation_->Tick();
     for (const Member& seen : parts_.seen_members ? parts_.seen_members() : std::vector<Member>())
       transport_->SetOtherAddress(seen.id, seen.peer);
@@ -743,7 +787,7 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
   for (;;) {
     Node node(next_config, parts, manager, promotion);
     Status ended = node.Start();
-    if (ended.ok()) ended = node.Run();
+    if (ended.ok() && !node.signalled()) ended = node.Run();
     if (node.dismissed() && parts.on_dismissed) {
       parts.on_dismissed();
       return ended;

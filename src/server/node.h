@@ -57,6 +57,8 @@ struct NodeParts {
   std::function<std::vector<Member>()> seen_members;
   // About every 100 ms while it serves, on the home thread.
   std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked)> on_chores;
+  // Called about every second instead, while the node waits to be replaced. If it returns false, RunNode returns OK.
+  std::function<bool()> while_awaiting_replacement;
   // It has ended because it was removed or set back. Who listens sees to its return: RunNode does not.
   std::function<void()> on_dismissed;
 };

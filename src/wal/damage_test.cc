@@ -11,6 +11,7 @@
 #include "wal/archive.h"
 #include "wal/format.h"
 #include "wal/log_testing.h"
+#include "wal/recovery.h"
 
 namespace quorate::wal {
 namespace {
@@ -112,15 +113,40 @@ TEST(Damage, ATailTornAtAnyByteIsCut) {
     Files files = left.files;
     std::string& content = files[torn.path];
     content.resize(torn.offset + kept);
-    Outcome outcome = OpenWith(files);
-    ASSERT_TRUE(outcome.status.ok()) << kept << ": " << outcome.status.message();
-    ASSERT_EQ(outcome.entries, Without(left.entries, 1)) << kept;
-    content.resize(whole.size());    // and with zeros behind
+    content.resize(whole.size());    // A crash never shortens a file, because its space was allocated before.
     if (content == whole) continue;  // the checksum's own last byte was a zero
-    outcome = OpenWith(files);
+    const Outcome outcome = OpenWith(files);
     ASSERT_TRUE(outcome.status.ok()) << kept << ": " << outcome.status.message();
     ASSERT_EQ(outcome.entries, Without(left.entries, 1)) << kept;
   }
+}
+
+TEST(Damage, TruncatedSegmentIsRefusedAndLeftUnchanged) {
+  const Left left = Leave({100, 900, 700}, /*marked=*/true);
+  const Left::Span last = left.writes.back();
+  for (std::uint64_t size = 0; size <= last.offset + last.length; ++size) {
+    Files files = left.files;
+    files[last.path].resize(size);
+    ManualExecutor executor;
+    env::MemoryDisk disk(executor, 1);
+    for (const auto& [path, content] : files) disk.Install(path, content);
+
+    const Status status = Log::Open(disk, executor, TestOptions()).status();
+
+    ASSERT_TRUE(IsTruncation(status)) << size << ": " << status.message();
+    ASSERT_EQ(FilesOf(disk), files) << size;
+  }
+}
+
+TEST(Damage, SegmentThatLacksOnlyUnusedSpaceIsWhole) {
+  Left left = Leave({100, 900, 700}, /*marked=*/true);
+  const Left::Span last = left.writes.back();
+  left.files[last.path].resize(last.offset + last.length + kWriteHeaderBytes);
+
+  const Outcome outcome = OpenWith(left.files);
+
+  ASSERT_TRUE(outcome.status.ok()) << outcome.status.message();
+  EXPECT_EQ(outcome.entries, left.entries);
 }
 
 TEST(Damage, ATailThatLostAnyOfItsSectorsIsCut) {

@@ -275,7 +275,8 @@ Status LogImpl::StartAgain(env::Disk& disk, const IdentityFile& identity, const 
   if (found.segments.empty()) {
     return Damage(Path(SegmentName(1)) + ": the segment is missing", options_.directory, options_.alone);
   }
-  const RecoveryOptions recovery{options_.directory, options_.identity, identity.incarnation, options_.alone};
+  const RecoveryOptions recovery{options_.directory, options_.identity, identity.incarnation, options_.alone,
+                                 options_.segment_bytes};
   Result<RecoveredLog> log = Recover(disk, recovery, found.segments);
   if (!log.ok()) return log.status();
   for (const std::string& name : found.unfinished) RETURN_IF_ERROR(disk.Remove(Path(name)));

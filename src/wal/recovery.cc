@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string_view>
 #include <utility>
 
 #include "base/bug.h"
@@ -11,6 +12,12 @@
 
 namespace quorate::wal {
 namespace {
+
+constexpr std::string_view kTruncated = ": the file is cut short, so acknowledged writes may be missing";
+
+Status Truncation(const SegmentContent& segment) {
+  return Status::DataLoss(segment.path + std::string(kTruncated));
+}
 
 // A group while it is replayed. Entries come in any order: those that were rewritten forward come late.
 struct Replayed {
@@ -58,6 +65,7 @@ class Recovery {
   RecoveredLog out_;
   std::map<GroupId, Replayed> groups_;
   std::optional<Bad> bad_;
+  Status truncation_;  // Set if a file is cut short, and no write has followed so far.
   SegmentNumber expected_newest_ = 0;
   SegmentNumber expected_oldest_ = 0;
   bool first_segment_ = true;
@@ -85,11 +93,13 @@ Status Recovery::CheckHeader(const SegmentContent& segment) const {
 }
 
 Status Recovery::ScanSegment(SegmentContent& segment) {
+  const bool is_short = segment.size < options_.segment_bytes && !QUORATE_BUG(wal_truncation_tolerated);
+  if (is_short && segment.size < kSegmentHeaderBytes) return Truncation(segment);
   RETURN_IF_ERROR(CheckHeader(segment));
   std::uint32_t offset = kSegmentHeaderBytes;
   for (;;) {
     const ParsedWrite write = ParseWrite(segment, PlaceOf(segment, offset));
-    if (EndsEarly(segment, offset, write)) out_.cut_size = segment.size;
+    if (is_short && EndsEarly(segment, offset, write)) truncation_ = Truncation(segment);
     if (write.kind == ParsedWrite::Kind::kEnd) return Status::Ok();
     if (write.kind == ParsedWrite::Kind::kBad) {
       if (HasLaterWrite(segment, PlaceOf(segment, offset), out_.number)) {
@@ -129,7 +139,7 @@ Status Recovery::Accept(const SegmentContent& segment, std::uint32_t offset, con
     bad_.reset();
     out_.cuts.clear();
   }
-  out_.cut_size.reset();
+  truncation_ = Status::Ok();
   out_.number = write.header.number;
   out_.incarnation = write.header.incarnation;
   out_.current = segment.number;
@@ -308,6 +318,7 @@ Result<RecoveredLog> Recovery::Run(const std::vector<SegmentNumber>& numbers) {
 }
 
 Status Recovery::Finish(const std::vector<SegmentNumber>& numbers) {
+  RETURN_IF_ERROR(truncation_);
   if (out_.begin > std::max<SegmentNumber>(expected_oldest_, 1)) {
     return Damage(options_.directory + "/" + SegmentName(out_.begin - 1) + ": the segment is missing",
                   options_.directory, options_.alone);
@@ -342,6 +353,10 @@ Status Recovery::Finish(const std::vector<SegmentNumber>& numbers) {
 Result<RecoveredLog> Recover(env::Disk& disk, const RecoveryOptions& options,
                              const std::vector<SegmentNumber>& segments) {
   return Recovery(disk, options).Run(segments);
+}
+
+bool IsTruncation(const Status& status) {
+  return status.code() == StatusCode::kDataLoss && status.message().ends_with(kTruncated);
 }
 
 Status Damage(const std::string& what, const std::string& directory, bool alone) {

@@ -29,6 +29,7 @@ struct RecoveryOptions {
   Identity identity;
   Incarnation incarnation;  // the identity file's
   bool alone = false;
+  std::uint64_t segment_bytes = 0;  // A shorter file that ends where a write may have been was truncated.
 };
 
 struct RecoveredLog {
@@ -47,8 +48,7 @@ struct RecoveredLog {
     RecordPlace from;
     std::uint64_t end = 0;  // of what is not zero
   };
-  std::vector<Cut> cuts;                  // torn tails: zeros are wanted there
-  std::optional<std::uint64_t> cut_size;  // The size of the file, if it ends where the next write should be.
+  std::vector<Cut> cuts;  // torn tails: zeros are wanted there
 };
 
 // `segments`: the numbers that the directory holds, ascending, not empty.
@@ -57,5 +57,8 @@ Result<RecoveredLog> Recover(env::Disk& disk, const RecoveryOptions& options,
 
 // DATA_LOSS with what to do, for a member or for a server that is alone.
 Status Damage(const std::string& what, const std::string& directory, bool alone);
+
+// Returns whether Log::Open has refused the log because a file was truncated. The files are then unchanged.
+bool IsTruncation(const Status& status);
 
 }  // namespace quorate::wal

@@ -7,16 +7,6 @@
 #include "base/time_units.h"
 
 namespace quorate::wal {
-namespace {
-
-Status MarkCutShort(env::Disk& disk, const std::string& directory) {
-  LogError(directory + ": the newest segment is cut short, so acknowledged writes may be missing from this member");
-  const std::string path = directory + "/" + std::string(kCutShortName);
-  if (!disk.Exists(path)) RETURN_IF_ERROR(disk.Create(path).status());
-  return disk.SyncDirectory(directory);
-}
-
-}  // namespace
 
 Status Segments::CreateFirst() {
   current_ = newest_ = 0;
@@ -42,8 +32,6 @@ Status Segments::Adopt(const RecoveredLog& found, const std::vector<SegmentNumbe
   current_ = found.current;
   newest_ = found.newest;
   offset_ = found.end;
-  if (found.cut_size && *found.cut_size < options_.segment_bytes)
-    RETURN_IF_ERROR(MarkCutShort(disk_, options_.directory));
   for (const RecoveredLog::Cut& cut : found.cuts) RETURN_IF_ERROR(Cut(cut));
   Result<std::unique_ptr<env::File>> file = disk_.Open(PathOf(current_));
   if (!file.ok()) return file.status();

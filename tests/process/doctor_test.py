@@ -162,8 +162,8 @@ def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
         (cluster.directory / "yesterday").rename(n3.data_dir)
         n3.start()
         wait_finding("warning", "replaced", "n3 came back with an older copy", n1.etcd)
-        wait_finding("critical", "unreachable", "asks the cluster to be let in", n3.admin)
-        wait_finding("critical", "directory", f"the data in {n3.data_dir} was set aside", n3.admin, "--data-dir", n3.data_dir)
+        wait_finding("critical", "unreachable", "waits to be replaced", n3.admin)
+        wait_finding("critical", "directory", f"{n3.data_dir} was refused by a peer as outdated", n3.admin, "--data-dir", n3.data_dir)
         assert is_live(n3) and get(n3.admin, "/readyz")[0] == 503
         n2.start()
         command, = wait_finding("note", "replaced", "has rejoined as a new member", n1.etcd)

@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, copy_data_dir, free_ports, run, wait_for
 from service_test import MockServiceManager
 
 
@@ -74,11 +74,50 @@ def a_rolled_back_member_does_not_count_towards_the_write_quorum():
         subprocess.run([QUORATE, "snapshot", "save", str(saved), "--endpoints", survivor.etcd], check=True, timeout=PATIENCE_SECONDS)
         victim.kill()  # After a restart, the member must still know that it was rolled back.
         victim.start()
-        wait_for("it to wait", lambda: victim.log_text().count("returns under a new id") >= 2)
+        wait_for("it to wait", lambda: victim.log_text().count("waits to be replaced") >= 2)
+        assert (victim.data_dir / "wal").is_dir() and not (victim.data_dir / "set-back-1").exists()
         dead.start()
         wait_for("its return", lambda: has_rejoined(victim, former_id))
         write(cluster, 3)
         assert not survivor.status()["errors"], survivor.status()
 
 
-run([a_rolled_back_member_rejoins_automatically_as_a_new_voter, a_rolled_back_member_does_not_count_towards_the_write_quorum])
+def clone(cluster, member):
+    """Returns a stopped second process for `member`, with a copy of its data directory and ports of its own."""
+    twin = Member(cluster, cluster.members.index(member), free_ports(3))
+    twin.data_dir, twin.log = cluster.directory / f"{member.name}-copy", cluster.directory / f"{member.name}-copy.log"
+    twin.own_flags = ("--listen-peer", twin.peer)
+    member.process.send_signal(signal.SIGSTOP)  # This makes the copy as consistent as a snapshot of the volume.
+    copy_data_dir(member.data_dir, twin.data_dir)
+    member.process.send_signal(signal.SIGCONT)
+    return twin
+
+
+def running_copies_displace_no_member_even_when_the_members_restart():
+    with Cluster(3) as cluster:
+        write(cluster, 3)
+        cluster.wait_for_locks()
+        ids = [member.status()["id"] for member in cluster.members]
+        outdated = clone(cluster, cluster.members[0])
+        write(cluster, 10)
+        cluster.wait_equal_hashes()
+        twins = [outdated, clone(cluster, cluster.members[1])]
+        try:
+            for twin in twins:
+                twin.start()
+                wait_for(f"the copy of {twin.name} to be refused", lambda: "waits to be replaced" in twin.log_text())
+            for member in cluster.members:
+                member.kill()
+                member.start()
+                cluster.wait_healthy()
+            write(cluster, 3)
+        finally:
+            for twin in twins:
+                if twin.process:
+                    twin.kill()
+        assert [member.status()["id"] for member in cluster.members] == ids
+        assert not list(cluster.directory.glob("*/set-back-*"))
+
+
+run([a_rolled_back_member_rejoins_automatically_as_a_new_voter, a_rolled_back_member_does_not_count_towards_the_write_quorum,
+     running_copies_displace_no_member_even_when_the_members_restart])

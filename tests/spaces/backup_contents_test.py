@@ -116,14 +116,12 @@ def a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one()
                                               cluster.directory / "mixed", check=False))
 
 
-def a_sole_voter_that_has_started_on_a_truncated_log_stays_marked():
+def a_sole_voter_that_an_older_version_started_on_a_truncated_log_stays_marked():
     with SpacesCluster(1) as cluster:
         member = cluster.members[0]
         cluster.put("default", "k", "acknowledged")
         member.kill()
-        segment = member.data_dir / "wal/0000000001.segment"
-        os.truncate(segment, segment.read_bytes().index(b"acknowledged"))
-        shutil.rmtree(member.data_dir / "keyspace")  # It may have been flushed.
+        (member.data_dir / "wal/cut-short").touch()  # Version 0.8.0 started on a truncated log, and left this file.
         member.start()
         cluster.wait_healthy()
         wait_for("the finding", lambda: "wal/cut-short" in cluster.quorate("doctor", check=False).stdout)
@@ -210,7 +208,8 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
 
 if __name__ == "__main__":
     run([overlapping_saves_never_damage_a_backup, pruning_verifying_and_the_doctor_go_by_the_content,
-         a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one, a_sole_voter_that_has_started_on_a_truncated_log_stays_marked,
+         a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one,
+         a_sole_voter_that_an_older_version_started_on_a_truncated_log_stays_marked,
          on_a_full_disk_all_spaces_are_saved_on_request_and_the_backup_says_so,
          a_point_in_time_has_every_space_and_names_the_transactions_that_it_cuts,
          the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_space])

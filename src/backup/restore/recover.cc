@@ -24,8 +24,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Returns true if the member is the only voter.
-bool ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* report) {
+// Returns true if the member is the only voter. A member that has lost the end of its log does not count itself.
+bool ProbePeers(const std::vector<coord::MemberInfo>& table, bool has_lost_end, RecoverReport* report) {
   const auto vote_count = [&table](const Member& member) {
     const auto is_non_voter = [&member](const coord::MemberInfo& row) {
       return row.id == member.id && (row.learner || row.name.empty());
@@ -36,7 +36,7 @@ bool ProbePeers(const std::vector<coord::MemberInfo>& table, RecoverReport* repo
   probes.reserve(report->peers.size());
   for (const Member& member : report->peers) probes.push_back(std::async(std::launch::async, AnswersAt, member.peer));
   int voters = vote_count(report->self);
-  int reachable_voters = voters;
+  int reachable_voters = has_lost_end ? 0 : voters;
   for (std::size_t i = 0; i < probes.size(); ++i) {
     const Member& member = report->peers[i];
     voters += vote_count(member);
@@ -75,8 +75,9 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   report->log_damage = reader->lost_end().empty() ? reader->gap() : reader->lost_end();
   report->rebuild = rebuild.Report();
   ReplayMachine* const system_group = rebuild.system_group();
-  const bool is_sole_voter = ProbePeers(
-      system_group == nullptr ? std::vector<coord::MemberInfo>() : system_group->machine().members(), report);
+  const bool is_sole_voter =
+      ProbePeers(system_group == nullptr ? std::vector<coord::MemberInfo>() : system_group->machine().members(),
+                 !reader->lost_end().empty(), report);
   // A damaged member cannot rely on the majority that it has on its own.
   const bool is_intact = std::ranges::all_of(report->rebuild.spaces, [](const RebuiltSpaceReport& space) {
     return space.loss.empty() && space.keyspace_damage.empty();

@@ -333,4 +333,52 @@ void PeerConnection::Fail(const std::string& why, PeerClose how) {
   events->OnClosed(*this, why, how);
 }
 
+PeerCall::PeerCall(AsioExecutor& executor, HostPort address, TlsContext* tls, std::string request,
+                   std::uint64_t timeout_ns, Done done)
+    : address_(std::move(address)),
+      tls_(tls),
+      request_(std::move(request)),
+      done_(std::move(done)),
+      deadline_(executor) {
+  deadline_.Set(timeout_ns, [this] { Finish({}); });
+  dial_ = TcpDial::Start(executor.context(), executor, address_, timeout_ns,
+                         [this](TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string&) {
+                           dial_.reset();
+                           if (outcome == TcpDial::Outcome::kConnected) {
+                             Send(std::move(socket));
+                           } else {
+                             Finish({});
+                           }
+                         });
+}
+
+PeerCall::~PeerCall() {
+  Close();
+}
+
+void PeerCall::Send(boost::asio::ip::tcp::socket socket) {
+  connection_ = std::make_shared<PeerConnection>(std::move(socket), this, &traffic_);
+  if (tls_ != nullptr) connection_->DialTls(*tls_, address_.host);
+  connection_->StartReading();
+  connection_->Send(PeerFrameKind::kJoin, Bytes(std::move(request_)));
+}
+
+void PeerCall::OnFrame(PeerConnection& /*connection*/, PeerFrame frame) {
+  Finish({.answered = true, .answer = frame.payload.ToString(), .failure = ""});
+}
+
+void PeerCall::OnClosed(PeerConnection& /*connection*/, const std::string& why, PeerClose how) {
+  Finish({.answered = false, .answer = "", .failure = how == PeerClose::kLost ? "" : why});
+}
+
+void PeerCall::Finish(const Outcome& outcome) {
+  Close();
+  if (const Done done = std::exchange(done_, nullptr)) done(outcome);
+}
+
+void PeerCall::Close() {
+  if (dial_ != nullptr) std::exchange(dial_, nullptr)->Cancel();
+  if (connection_ != nullptr) connection_->Close();
+}
+
 }  // namespace quorate::env

@@ -14,6 +14,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -21,9 +22,12 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "env/posix/asio_executor.h"
 #include "env/posix/peer_frame.h"
 #include "env/posix/peer_handshake.h"
+#include "env/posix/tcp_dial.h"
 #include "env/posix/tls_context.h"
+#include "env/scoped_timer.h"
 
 namespace quorate::env {
 
@@ -125,6 +129,39 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   std::string out_of_band_;              // The last out-of-band frame.
   std::string write_error_;
   bool may_send_out_of_band_ = false;
+};
+
+// PeerCall sends one request to a peer port in place of a handshake, and waits for the answer without blocking. Use it
+// on the executor's thread. Destroying it cancels the call.
+class PeerCall final : public PeerConnectionEvents {
+ public:
+  struct Outcome {
+    bool answered = false;
+    std::string answer;
+    std::string failure;  // Set if a process listens at the address, but TLS or the framing failed.
+  };
+  using Done = std::function<void(const Outcome&)>;
+
+  // `done` is called once, at the latest after `timeout_ns`, and must not destroy the call. `tls` may be null.
+  PeerCall(AsioExecutor& executor, HostPort address, TlsContext* tls, std::string request, std::uint64_t timeout_ns,
+           Done done);
+  ~PeerCall() override;
+
+ private:
+  void Send(boost::asio::ip::tcp::socket socket);
+  void OnFrame(PeerConnection& connection, PeerFrame frame) override;
+  void OnClosed(PeerConnection& connection, const std::string& why, PeerClose how) override;
+  void Finish(const Outcome& outcome);
+  void Close();
+
+  const HostPort address_;
+  TlsContext* const tls_;
+  std::string request_;
+  Done done_;
+  ScopedTimer deadline_;
+  PeerTraffic traffic_;
+  std::shared_ptr<TcpDial> dial_;
+  std::shared_ptr<PeerConnection> connection_;
 };
 
 }  // namespace quorate::env

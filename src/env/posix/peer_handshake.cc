@@ -109,6 +109,14 @@ std::optional<PeerRejection> DecodePeerReject(std::string_view input) {
   return static_cast<PeerRejection>(reason);
 }
 
+std::string EncodePeerProbe(ClusterId cluster, ReplicaId member) {
+  Writer w;
+  w.PutRaw("PROBE1");
+  w.Put64(cluster.value);
+  w.PutId(member);
+  return std::move(w).Take();
+}
+
 std::optional<PeerRejection> CheckPeerHello(const PeerHello& mine, const PeerHello& theirs,
                                             const std::function<std::optional<SeenPeer>(ReplicaId)>& seen_of) {
   if (theirs.version_max < mine.version_min || theirs.version_min > mine.version_max) {
@@ -186,9 +194,10 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
       return "TLS is not possible with it";
     case PeerRejection::kSetBack:
       return sender +
-             " starts with less than it had said is durable: its data directory is an older copy, or its disk has lost "
-             "what was written. It has forgotten what it promised, is refused under this id for good, and comes back "
-             "under a new one";
+             " starts with less than it had said is durable, or is running already: this process has a copy of its "
+             "data directory, or a disk that has lost writes. The process is refused. The member is replaced if it "
+             "does "
+             "not return intact";
     case PeerRejection::kSuperseded:
       return sender +
              " belongs to the cluster that this one was recovered from: it sets its data aside, and joins after "

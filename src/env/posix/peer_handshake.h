@@ -58,7 +58,7 @@ enum class PeerRejection : std::uint8_t {
   kNeedsTls = 13,         // it speaks without TLS to a node that wants it
   kNoTls = 14,            // it speaks TLS to a node that does not
   kTls = 15,              // the TLS handshake failed: certificates, mostly
-  kSetBack = 16,          // it has less in its log than it had told: it has forgotten what it promised
+  kSetBack = 16,          // It has less in its log than it had told, or it is a copy of a member that is running.
   kSuperseded = 17,       // its cluster was given up for this node's, by `quorate recover`
 };
 inline constexpr std::size_t kPeerRejections = 18;  // array size by reason
@@ -69,6 +69,10 @@ std::string EncodePeerHello(const PeerHello& hello);
 std::optional<PeerHello> DecodePeerHello(std::string_view input);
 std::string EncodePeerReject(PeerRejection reason);
 std::optional<PeerRejection> DecodePeerReject(std::string_view input);
+
+// A probe asks which process runs as `member` at an address. It travels in a kJoin frame, and the answer is the
+// encoded PeerHello of that process.
+std::string EncodePeerProbe(ClusterId cluster, ReplicaId member);
 
 // What a node knows of a member: its lives and the data directory it has seen; 0 = none yet.
 struct SeenPeer {

@@ -10,6 +10,7 @@
 #include <set>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/log.h"
@@ -26,6 +27,7 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 
 constexpr std::uint64_t kAcceptPauseNs = 100'000'000;  // after an accept that failed (no descriptors left, say)
+constexpr std::uint64_t kProbeTimeoutNs = 1'000'000'000;
 constexpr std::size_t kComplaintsMax = 256;
 constexpr std::size_t kGuestsMax = 16;  // members of a cluster that this node does not know yet
 
@@ -35,6 +37,7 @@ struct Peer;
 struct Session {
   enum class Stage {
     kAwaitHello,    // accepted
+    kProbing,       // Accepted. The hello is from a new process, so the member's own address is being probed.
     kAwaitWelcome,  // dialled, our hello is out
     kAwaitConfirm,  // accepted, our welcome is out
     kUp,
@@ -47,7 +50,7 @@ struct Session {
   std::uint64_t attempt = 0;
   PeerHello hello;  // the peer's, once it is accepted
   std::uint8_t version = 0;
-  ReplicaId late;          // rejected as a former life of this member, unless it shows that it lives
+  std::unique_ptr<PeerCall> probe;
   std::uint64_t told = 0;  // of this node's position
   TimerId deadline = 0;
   LinkId link;
@@ -166,8 +169,8 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   bool RememberDirectory(const Session& session);
   bool HasRoomForGuest();
   Peer& PeerOf(const Session& session, ReplicaId sender);
-  PeerRejection OnSetBack(const PeerHello& theirs);
-  void ShowLife(Session& session);
+  std::optional<PeerRejection> CheckHello(const Peer* dialled, const PeerHello& theirs);
+  void Probe(Session& session, const Peer& peer, const PeerHello& hello);
   void TellPosition(Session& session);
   void TellPositions();
 
@@ -181,6 +184,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
 
   Status CheckCertificate(const Session& session, ReplicaId sender) const;
   void OnHello(Session& session, const PeerFrame& frame);
+  void AnswerHello(Session& session, const PeerHello& hello);
   void OnJoin(Session& session, const PeerFrame& frame);
   void OnWelcome(Session& session, const PeerFrame& frame);
   bool YieldsTo(Peer& peer, const PeerHello& hello);
@@ -482,11 +486,7 @@ void TcpTransport::Impl::OnFrame(PeerConnection& connection, PeerFrame frame) {
   } else if (frame.kind == PeerFrameKind::kReject && session.stage != Stage::kUp) {
     const auto reason = DecodePeerReject(frame.payload.view()).value_or(PeerRejection::kMalformed);
     OnRejected(session, reason);
-    if (reason == PeerRejection::kStaleIncarnation && options_.found) return ShowLife(session);
     OnClosed(connection, "it refused this node: " + std::string(PeerRejectionName(reason)), PeerClose::kLost);
-  } else if (is(Stage::kRejected, PeerFrameKind::kConfirm) && session.late) {
-    const auto peer = peers_.find(session.late);
-    if (peer != peers_.end() && peer->second.link == nullptr) memory_.MarkRolledBack(session.late);
   } else if (session.stage != Stage::kRejected) {
     OnClosed(connection, "a frame out of turn", PeerClose::kGarbage);
   }
@@ -602,27 +602,29 @@ void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
   if (const Status named = CheckCertificate(session, hello->sender); !named.ok()) {
     return Reject(session, PeerRejection::kTls, *hello, named.message());
   }
-  const auto seen = [this](ReplicaId member) { return SeenOf(member); };
-  if (auto reason = CheckPeerHello(MyHello(nullptr), *hello, seen)) {
-    // It was removed because it was set back: another may have seen to that before it could be told.
-    const bool set_back = reason == PeerRejection::kRemoved && hello->found && memory_.Get(hello->sender).rolled_back;
-    if (set_back) reason = PeerRejection::kSetBack;
-    if (reason == PeerRejection::kSetBack) reason = OnSetBack(*hello);
-    if (reason == PeerRejection::kStaleIncarnation && hello->found) session.late = hello->sender;
-    return Reject(session, *reason, *hello);
+  AnswerHello(session, *hello);
+}
+
+void TcpTransport::Impl::AnswerHello(Session& session, const PeerHello& hello) {
+  if (const auto reason = CheckHello(nullptr, hello)) return Reject(session, *reason, hello);
+  if (!peers_.contains(hello.sender) && !HasRoomForGuest()) return Reject(session, PeerRejection::kTooMany, hello);
+  Peer& peer = PeerOf(session, hello.sender);
+  if (!YieldsTo(peer, hello)) return Reject(session, PeerRejection::kDuplicate, hello);
+  const bool is_new_process = hello.found && hello.incarnation != memory_.Get(peer.id).incarnation;
+  if (is_new_process && !peer.guest && session.probe == nullptr && !QUORATE_BUG(env_new_process_not_probed)) {
+    Probe(session, peer, hello);
+    return;
   }
-  if (!peers_.contains(hello->sender) && !HasRoomForGuest()) return Reject(session, PeerRejection::kTooMany, *hello);
-  Peer& peer = PeerOf(session, hello->sender);
-  if (!YieldsTo(peer, *hello)) return Reject(session, PeerRejection::kDuplicate, *hello);
+
   if (peer.candidate != nullptr) Drop(*peer.candidate);
   StopDialling(peer);
   session.peer = &peer;
   session.stage = Stage::kAwaitConfirm;
-  session.attempt = hello->attempt;
-  session.hello = *hello;
+  session.attempt = hello.attempt;
+  session.hello = hello;
   PeerHello mine = MyHello(&peer);
-  session.version = CommonPeerVersion(mine, *hello);
-  mine.attempt = hello->attempt;
+  session.version = CommonPeerVersion(mine, hello);
+  mine.attempt = hello.attempt;
   peer.candidate = &session;
   session.connection->Send(PeerFrameKind::kWelcome, Bytes(EncodePeerHello(mine)));
 }
@@ -630,7 +632,10 @@ void TcpTransport::Impl::OnHello(Session& session, const PeerFrame& frame) {
 void TcpTransport::Impl::OnJoin(Session& session, const PeerFrame& frame) {
   session.stage = Stage::kRejected;  // as far as links are concerned
   const bool authenticated = session.connection->certificate() != nullptr && CheckCertificate(session, {}).ok();
-  session.connection->Send(PeerFrameKind::kJoinAnswer, Bytes(options_.on_join(frame.payload.view(), authenticated)));
+  const bool is_probe = !options_.only_join && frame.payload.view() == EncodePeerProbe(options_.cluster, options_.self);
+  std::string answer =
+      is_probe ? EncodePeerHello(MyHello(nullptr)) : options_.on_join(frame.payload.view(), authenticated);
+  session.connection->Send(PeerFrameKind::kJoinAnswer, Bytes(std::move(answer)));
   session.connection->FinishSending();
 }
 
@@ -645,16 +650,8 @@ bool TcpTransport::Impl::YieldsTo(Peer& peer, const PeerHello& hello) {
 void TcpTransport::Impl::OnWelcome(Session& session, const PeerFrame& frame) {
   Peer& peer = *session.peer;
   const auto hello = DecodePeerHello(frame.payload.view());
-  const auto seen = [this](ReplicaId member) { return SeenOf(member); };
-  std::optional<PeerRejection> reason;
-  if (!hello || hello->attempt != session.attempt) {
-    reason = PeerRejection::kMalformed;
-  } else {
-    reason = CheckPeerHello(MyHello(&peer), *hello, seen);
-    // It answers this very call, so it lives, and is not the late word of a former life.
-    if (reason == PeerRejection::kStaleIncarnation && hello->found) reason = PeerRejection::kSetBack;
-    if (reason == PeerRejection::kSetBack) reason = OnSetBack(*hello);
-  }
+  const bool is_answer = hello && hello->attempt == session.attempt;
+  const std::optional<PeerRejection> reason = is_answer ? CheckHello(&peer, *hello) : PeerRejection::kMalformed;
   if (reason) {
     peer.candidate = nullptr;
     Reject(session, *reason, hello.value_or(PeerHello{}));
@@ -747,29 +744,41 @@ void TcpTransport::Impl::Promote(Session& session) {
 
 // ---- Who was set back
 
-// What to answer one that has less than it had told. While the member is linked, this is a second process, on a copy of
-// its directory, and the member is innocent; unless that link is dead, which a word over it brings out.
-PeerRejection TcpTransport::Impl::OnSetBack(const PeerHello& theirs) {
-  const auto peer = peers_.find(theirs.sender);
-  if (peer != peers_.end() && peer->second.link != nullptr) {
-    peer->second.link->told = 0;
+// An outdated process is refused, but its id is not, because the process may run on a copy while the member is intact.
+// The process stops voting when it is told. If the hello is a late one from a process that has ended, nobody hears.
+std::optional<PeerRejection> TcpTransport::Impl::CheckHello(const Peer* dialled, const PeerHello& theirs) {
+  const std::optional<PeerRejection> reason =
+      CheckPeerHello(MyHello(dialled), theirs, [this](ReplicaId member) { return SeenOf(member); });
+  // The member may have been replaced because of a rollback before it could be told.
+  const bool was_replaced = reason == PeerRejection::kRemoved && memory_.Get(theirs.sender).rolled_back;
+  const bool is_outdated = reason == PeerRejection::kStaleIncarnation || was_replaced;
+  if (reason != PeerRejection::kSetBack && !(is_outdated && theirs.found)) return reason;
+
+  if (QUORATE_BUG(env_outdated_process_bans_id)) memory_.MarkRolledBack(theirs.sender);
+  memory_.PersistIfChanged();  // The same process must be refused after this node restarts.
+  if (const auto peer = peers_.find(theirs.sender); peer != peers_.end() && peer->second.link != nullptr) {
+    peer->second.link->told = 0;  // The link may be to a machine that was reverted. A message makes such a link fail.
     TellPosition(*peer->second.link);
-    return PeerRejection::kStaleIncarnation;
   }
-  memory_.MarkRolledBack(theirs.sender);
   // Older builds do not know the reason. They stop for this one.
   return theirs.found ? PeerRejection::kSetBack : PeerRejection::kOtherDirectory;
 }
 
-// This node was taken for a former life of itself whose call came late. Only one that lives can answer that.
-void TcpTransport::Impl::ShowLife(Session& session) {
-  Peer* const peer = std::exchange(session.peer, nullptr);
-  session.stage = Stage::kRejected;
-  session.connection->Send(PeerFrameKind::kConfirm, Bytes());
-  session.connection->FinishSending();
-  if (peer == nullptr) return;
-  if (peer->candidate == &session) peer->candidate = nullptr;
-  Redial(*peer);
+// A fresh copy of a member's directory looks like a restart. Only the member's own address can tell them apart.
+void TcpTransport::Impl::Probe(Session& session, const Peer& peer, const PeerHello& hello) {
+  const auto done = [this, &session, hello](const PeerCall::Outcome& outcome) {
+    const std::optional<PeerHello> running = DecodePeerHello(outcome.answer);
+    if (!running || running->sender != hello.sender || running->start == hello.start) {
+      AnswerHello(session, hello);
+      return;
+    }
+    // If both processes are new, the caller tries again after this node's own dial has judged the other one.
+    const bool is_copy = running->start == memory_.Get(hello.sender).nonce;
+    Reject(session, is_copy ? PeerRejection::kSetBack : PeerRejection::kDuplicate, hello);
+  };
+  session.stage = Stage::kProbing;
+  session.probe = std::make_unique<PeerCall>(executor_, peer.address, options_.tls.get(),
+                                             EncodePeerProbe(options_.cluster, peer.id), kProbeTimeoutNs, done);
 }
 
 void TcpTransport::Impl::Condemn(ReplicaId id) {

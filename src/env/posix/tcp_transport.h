@@ -14,6 +14,8 @@
 //     pair is ever confirmed, and both ends agree on it.
 //   - A confirmed connection replaces a link that is still up here: a peer dials only when it has none, so this one is
 //     dead and its end has not been heard yet (the peer restarted, or only its half was closed).
+//   - A hello from a new process is answered only after a probe of the member's address. If another process answers
+//     there, the caller runs on a copy of the data directory, and is refused (docs/dev/design/005-set-back.md).
 //
 // Invariants:
 //  1. OnLinkUp comes before any frame of the link, OnLinkDown after the last; a peer has one link at a time.

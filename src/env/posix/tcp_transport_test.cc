@@ -215,7 +215,7 @@ class TcpTransportTest : public ::testing::Test {
   std::optional<PeerRejection> AnswerTo(Node& a, const PeerHello& hello) {
     RawClient client(a.transport->port());
     client.SendFrame(PeerFrameKind::kHello, EncodePeerHello(hello));
-    EXPECT_TRUE(executor_.RunUntil([&] { return client.Closed() || !client.frames.empty(); }, kLimitNs));
+    EXPECT_TRUE(Until([&] { return client.Closed() || !client.frames.empty(); }));
     if (!client.Got(PeerFrameKind::kReject)) return std::nullopt;
     return DecodePeerReject(client.frames.back().payload.view());
   }
@@ -435,7 +435,7 @@ TEST_F(TcpTransportTest, ALifeThatIsOverIsRejected) {
 
 // ---- Who was set back
 
-TEST_F(TcpTransportTest, WhoComesBackWithLessThanItHadToldIsRefusedForGood) {
+TEST_F(TcpTransportTest, OutdatedProcessIsRefusedButTheIntactMemberIsNot) {
   Node a;
   OpenAlone(a, OptionsOf(1));
   {
@@ -447,33 +447,36 @@ TEST_F(TcpTransportTest, WhoComesBackWithLessThanItHadToldIsRefusedForGood) {
   }
   ASSERT_TRUE(Until([&] { return a.recorder.downs == 1; }));
   EXPECT_EQ(AnswerTo(a, HelloOfNode2(4, 24)), PeerRejection::kSetBack);
-  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
-  a.transport->SetRemoved({ReplicaId(2)});  // a new one has its place
-  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
-  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, std::nullopt)), PeerRejection::kOtherDirectory) << "what older builds stop for";
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(2, 5)), PeerRejection::kSetBack) << "an older incarnation";
   EXPECT_EQ(a.recorder.ups, 1);
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(4, 25)), std::nullopt);
 }
 
-TEST_F(TcpTransportTest, ALateCallOfAFormerLifeChangesNothingButOneThatLivesIsFoundOut) {
+TEST_F(TcpTransportTest, CondemnedIdIsRefusedForGood) {
   Node a;
   OpenAlone(a, OptionsOf(1));
-  {
-    RawClient first(a.transport->port());
-    LinkUp(a, first, HelloOfNode2(5, 30));
-  }
-  ASSERT_TRUE(Until([&] { return a.recorder.downs == 1; }));
-  EXPECT_EQ(AnswerTo(a, HelloOfNode2(3, 10)), PeerRejection::kStaleIncarnation);
-  {
-    RawClient again(a.transport->port());
-    LinkUp(a, again, HelloOfNode2(5, 30));
-  }
-  ASSERT_TRUE(Until([&] { return a.recorder.downs == 2; }));
-  RawClient living(a.transport->port());
-  living.SendFrame(PeerFrameKind::kHello, EncodePeerHello(HelloOfNode2(3, 10)));
-  ASSERT_TRUE(Until([&] { return living.Got(PeerFrameKind::kReject); }));
-  living.SendFrame(PeerFrameKind::kConfirm, "");
-  living.Close();
-  EXPECT_TRUE(Until([&] { return AnswerTo(a, HelloOfNode2(5, 30)) == PeerRejection::kSetBack; }));
+  a.transport->Condemn(ReplicaId(2));
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, std::nullopt)), PeerRejection::kOtherDirectory) << "what older builds stop for";
+  a.transport->SetRemoved({ReplicaId(2)});  // a new one has its place
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
+  EXPECT_EQ(a.recorder.ups, 0);
+}
+
+TEST_F(TcpTransportTest, FreshCopyIsRefusedOnlyWhileTheMemberAnswers) {
+  TcpTransportOptions options = OptionsOf(2);
+  options.found = 10;
+  options.on_join = [](std::string_view, bool) { return std::string(); };
+  Node a;
+  Node member;
+  OpenPair(a, member, OptionsOf(1), options);
+  ASSERT_TRUE(Until([&] { return a.recorder.ups == 1; }));
+
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(2, 10)), PeerRejection::kSetBack);
+  EXPECT_EQ(a.recorder.downs, 0);
+
+  member.transport.reset();  // The member moves to another address.
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(2, 10)), std::nullopt);
 }
 
 TEST_F(TcpTransportTest, ACopyStartedBesideAMemberThatIsLinkedHarmsOnlyItself) {
@@ -481,7 +484,7 @@ TEST_F(TcpTransportTest, ACopyStartedBesideAMemberThatIsLinkedHarmsOnlyItself) {
   OpenAlone(a, OptionsOf(1));
   RawClient member(a.transport->port());
   LinkUp(a, member, HelloOfNode2(5, 30));
-  EXPECT_EQ(AnswerTo(a, HelloOfNode2(6, 20)), PeerRejection::kStaleIncarnation);
+  EXPECT_EQ(AnswerTo(a, HelloOfNode2(6, 20)), PeerRejection::kSetBack);
   member.SendFrame(PeerFrameKind::kMessage, "still here");
   EXPECT_TRUE(Until([&] { return a.recorder.frames.size() == 1; }));
   EXPECT_EQ(a.recorder.downs, 0);
@@ -539,7 +542,7 @@ TEST_F(TcpTransportTest, WhoWasSetBackIsTold) {
     OpenPair(a, b, one, two);
     EXPECT_TRUE(Until([&] { return told; }));
     EXPECT_EQ(a.recorder.ups + b.recorder.ups, 0);
-    EXPECT_TRUE(remembered.Get(ReplicaId(2)).rolled_back);
+    EXPECT_EQ(remembered.all(), memory.all());
   }
 }
 

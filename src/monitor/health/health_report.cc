@@ -36,6 +36,9 @@ void ForEachField(Is<MemberStatus> auto& record, auto visit) {
   visit("round_trip_us", record.round_trip_us);
   visit("incarnation", record.incarnation);
   visit("echo_us", record.echo_us);
+  visit("log_term", record.log_term);
+  visit("log_index", record.log_index);
+  visit("data_dir", record.data_dir);
 }
 
 void ForEachField(Is<OldAddress> auto& record, auto visit) {
@@ -129,6 +132,8 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("leaderless_seconds", record.leaderless_seconds);
   visit("term", record.term);
   visit("commit", record.commit);
+  visit("log_term", record.log_term);
+  visit("log_index", record.log_index);
   visit("lag_entries", record.lag_entries);
   visit("lag_seconds", record.lag_seconds);
   visit("installing", record.installing);
@@ -280,7 +285,7 @@ void RedactReport(HealthReport* report) {
   }
   report->access.Redact();
   for (MemberStatus& peer : report->members) {
-    peer.peer_url = peer.client_url = "";
+    peer.peer_url = peer.client_url = peer.data_dir = "";
     // Keep the kind of failure. Without it, the doctor would blame the network for a bad certificate.
     const bool is_fixed_text =
         peer.problem == kSilentPeerProblem || peer.problem == kRunsEtcdProblem || IsConfigurationProblem(peer.problem);

@@ -43,6 +43,10 @@ struct MemberStatus {
   std::int64_t round_trip_us = -1;  // From the reporter and back, or -1 if unknown.
   std::int64_t incarnation = 0;     // Of its current link. Zero if there is none.
   std::int64_t echo_us = -1;        // See ReportExchange.
+  // What a member that waits to be replaced has reported (node/membership/loss_report.h).
+  std::int64_t log_term = 0;
+  std::int64_t log_index = 0;
+  std::string data_dir = {};
 
   bool NeverVotes() const;  // It is a read replica or a standby.
 };
@@ -125,6 +129,8 @@ struct HealthReport {
   std::int64_t leaderless_seconds = 0;
   std::int64_t term = 0;
   std::int64_t commit = 0;
+  std::int64_t log_term = 0;  // Where the log ends, including entries that are not known to be committed.
+  std::int64_t log_index = 0;
   std::int64_t lag_entries = 0;  // Entries known to be committed but not yet applied here.
   std::int64_t lag_seconds = 0;  // Time since this member learned of the oldest of those entries.
   bool installing = false;

@@ -167,7 +167,6 @@ std::int64_t HealthReporter::SecondsSince(std::optional<std::uint64_t> since_ns)
 std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
   const std::map<ReplicaId, env::TcpPeerState> peers = sources_.transport.peers();
   const std::vector<ReplicaId>& voters = sources_.group.membership().voters;
-  const env::KnownPeers& known_peers = sources_.peer_memory.all();
   const coord::PlacementPolicy& policy = sources_.backend.machine().spaces().policy();
   std::vector<MemberStatus> statuses;
   for (const coord::MemberInfo& member : sources_.backend.members()) {
@@ -181,8 +180,12 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     if (const coord::NodeRole role = policy.RoleOf(member.name, member.learner); role != coord::NodeRole::kRegular)
       status.role = coord::NameOf(role);
     status.reachable = member.id == sources_.config.self;
-    if (const auto known = known_peers.find(member.id); known != known_peers.end())
-      status.rolled_back = known->second.rolled_back;
+    status.rolled_back = sources_.replacer.IsRolledBack(member.id);
+    if (const LossReport* loss = sources_.replacer.FindReport(member.id)) {
+      status.log_term = static_cast<std::int64_t>(loss->log_term);
+      status.log_index = static_cast<std::int64_t>(loss->log_index.value);
+      status.data_dir = loss->data_dir;
+    }
     if (const auto peer = peers.find(member.id); peer != peers.end()) status.problem = peer->second.trouble;
     const auto found = exchange_.peers().find(member.id);
     if (found == exchange_.peers().end()) continue;
@@ -209,9 +212,11 @@ HealthReport HealthReporter::LocalReport() const {
   report.leaderless_seconds = SecondsSince(leaderless_since_ns_);
   report.term = status.leadership.ballot.number;
   report.commit = status.commit.value;
+  report.log_term = static_cast<std::int64_t>(status.log_term);
+  report.log_index = static_cast<std::int64_t>(status.last_index.value);
   report.lag_entries = lag_.entries();
   report.lag_seconds = lag_.seconds();
-  report.installing = status.installing;
+  report.installing = status.installing || sources_.group.awaits_snapshot();
   report.mixed_versions_seconds = SecondsSince(mixed_versions_since_ns_);
   FillStoreFields(sources_.backend.machine(), &report);
   report.backup_ms = std::max(backup_ms_, NsToMs(sources_.backup_wall_ns));

@@ -15,7 +15,6 @@
 
 #include "env/clock.h"
 #include "env/disk.h"
-#include "env/incarnation_tracker.h"
 #include "env/posix/tcp_transport.h"
 #include "host/group_backend.h"
 #include "monitor/health/lag_tracker.h"
@@ -23,6 +22,7 @@
 #include "monitor/metrics/recovery_report.h"
 #include "monitor/metrics/thread_counters.h"
 #include "node/config/config.h"
+#include "node/membership/member_replacer.h"
 #include "replica/group.h"
 
 namespace quorate::server::health {
@@ -35,7 +35,7 @@ class HealthReporter {
     host::GroupBackend& backend;
     const env::TcpTransport& transport;
     env::Transport& links;  // The transport as the group sees it. Reports are sent through it.
-    const env::IncarnationTracker& peer_memory;
+    const MemberReplacer& replacer;
     env::Disk& disk;
     const env::Clock& clock;
     ThreadCounters& reactors;

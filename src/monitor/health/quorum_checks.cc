@@ -54,13 +54,14 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
   const std::string name = cluster.NameOf(peer.id);
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
   if (peer.rolled_back) {
-    return {Severity::kWarning,
-            Check::kReplaced,
-            name,
-            Concat(name,
-                   " came back with an older copy of its disk or an empty one, and cannot take part under its old id"),
-            {{"Leave it running: it rejoins automatically as a new member as soon as the others have a majority "
-              "without it"}}};
+    return {
+        Severity::kWarning,
+        Check::kReplaced,
+        name,
+        Concat(name,
+               " came back with an older copy of its disk or a truncated log, and cannot take part under its old id"),
+        {{"Leave it running: it rejoins automatically as a new member as soon as the others have a majority "
+          "without it"}}};
   }
   if (peer.problem == kRunsEtcdProblem) {
     return {Severity::kWarning,
@@ -127,6 +128,25 @@ void CheckLinks(const ClusterHealth& cluster, Findings* out) {
   out->push_back(std::move(finding));
 }
 
+// Names the member with the most complete log. A member that has lost data may still have more than the intact ones.
+Remedy RecoverFromBestLogRemedy(const ClusterHealth& cluster, const std::vector<MemberStatus>& down_voters) {
+  const auto log_end = [](const auto& member) { return std::pair(member.log_term, member.log_index); };
+  const HealthReport* intact = &cluster.best_report();
+  for (const HealthReport& member : cluster.reports()) {
+    if (log_end(member) > log_end(*intact)) intact = &member;
+  }
+  const MemberStatus& damaged = *std::ranges::max_element(down_voters, {}, log_end);
+  const bool is_damaged_best = log_end(damaged) > log_end(*intact);
+
+  const bool has_choice = cluster.reports().size() > 1 || damaged.log_index != 0;
+  Remedy remedy = RecoverRemedy(
+      Concat("Only if they are permanently lost: stop ", is_damaged_best ? cluster.NameOf(damaged.id) : intact->name,
+             has_choice ? ", which is the most up to date," : ""),
+      is_damaged_best ? damaged.data_dir : intact->data_dir);
+  if (is_damaged_best) remedy.command += " --accept-data-loss";
+  return remedy;
+}
+
 Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberStatus>& down_voters) {
   const HealthReport& best = cluster.best_report();
   const std::int64_t needed = best.VoterCount() / 2 + 1;
@@ -163,9 +183,7 @@ Finding NoQuorumFinding(const ClusterHealth& cluster, const std::vector<MemberSt
          "quorate standby promote --endpoints STANDBY"});
     return finding;
   }
-  finding.fixes.push_back(RecoverRemedy(
-      Concat("Only if they are permanently lost: stop ", best.name, up > 1 ? ", which is the most up to date," : ""),
-      best.data_dir));
+  if (!down_voters.empty()) finding.fixes.push_back(RecoverFromBestLogRemedy(cluster, down_voters));
   return finding;
 }
 

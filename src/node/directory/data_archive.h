@@ -1,9 +1,9 @@
 // Moves the contents of a data directory DIR into a subfolder, in a way that survives a crash at any step.
 //
 // A node is rolled back if it restarts with older data than it had acknowledged (env/incarnation_tracker.h). Such a
-// node must never run under its old id again. It moves its data to DIR/set-back-N and rejoins under a new id. The file
-// "cluster" moves first. No version of Quorate starts under the old id without that file, so this rename is the commit
-// point. The next start moves the remaining files.
+// node must never run under its old id again. Once a majority has replaced it, it moves its data to DIR/set-back-N and
+// rejoins under a new id. The file "cluster" moves first. No version of Quorate starts under the old id without that
+// file, so this rename is the commit point. The next start moves the remaining files.
 //
 // `quorate recover` replaces the contents of DIR in a similar way. All functions block on disk I/O.
 #pragma once
@@ -25,7 +25,8 @@ Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::str
 // Returns true if DIR has an archive folder. If it also lacks the cluster file, the node has yet to rejoin.
 bool HasArchive(const env::Disk& disk);
 bool IsArchiveFolder(const std::string& name);
-// An empty file in the archive of a node that was rolled back. It tells a recovery that the data is incomplete.
+// An empty file beside data that a peer has refused as outdated. The node does not vote with that data, and a recovery
+// knows that it is incomplete. The file moves into the archive with the data.
 inline constexpr char kRolledBackMarker[] = "cluster.rolled-back";
 // An empty file in the archive of a founder that never had a log entry. The node may found a cluster again.
 inline constexpr char kUnusedMarker[] = "cluster.unused";

@@ -52,6 +52,7 @@ enum class Standing : std::uint8_t {
   kNone = 0,       // nothing is known against the founder, or nothing is done about the place
   kBegun = 1,      // the cluster is there already: join it
   kReplacing = 2,  // the place is being made free: ask to join again
+  kReplaced = 3,   // Only for a LossReport (loss_report.h): the cluster no longer counts on that member.
 };
 std::string EncodeClaim(const Claim& claim);
 std::optional<Claim> DecodeClaim(std::string_view input);

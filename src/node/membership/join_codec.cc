@@ -103,7 +103,7 @@ std::string EncodeStanding(Standing standing) {
 }
 
 std::optional<Standing> DecodeStanding(std::string_view input) {
-  for (const Standing standing : {Standing::kNone, Standing::kBegun, Standing::kReplacing}) {
+  for (const Standing standing : {Standing::kNone, Standing::kBegun, Standing::kReplacing, Standing::kReplaced}) {
     if (input == EncodeStanding(standing)) return standing;
   }
   return std::nullopt;

@@ -25,6 +25,8 @@ std::string JoinHandler::HandleRequest(std::string_view encoded) {
     if (!TokenDerivesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
     return EncodeStanding(claim->founder ? HandleFounderClaim(*claim) : ReplaceLostMember(claim->who));
   }
+  if (const std::optional<LossReport> report = DecodeLossReport(encoded))
+    return EncodeStanding(HandleLossReport(*report));
   if (!host_.catch_up_state().caught_up()) return {};  // The member table may be stale.
   if (const std::optional<JoinRequest> request = DecodeJoinRequest(encoded)) {
     return EncodeJoinAnswer(AnswerJoin(*request, MakeJoinHost(*request)));
@@ -79,6 +81,21 @@ Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
     return Standing::kReplacing;
   }
   return Standing::kNone;
+}
+
+// The sender sets its data aside when it hears kReplaced, so only a node that has a leader to refill it says that.
+Standing JoinHandler::HandleLossReport(const LossReport& report) {
+  const bool can_refill = host_.catch_up_state().caught_up() && host_.group().leadership().established;
+  const Standing replaced = can_refill ? Standing::kReplaced : Standing::kNone;
+  if (SupersededClusters(config_.token).contains(report.cluster)) return replaced;
+  if (report.cluster != config_.cluster || OriginOf(report.token) != OriginOf(config_.token)) return Standing::kNone;
+
+  const std::vector<coord::MemberInfo> members = host_.backend().members();
+  const auto member = std::ranges::find(members, report.member, &coord::MemberInfo::id);
+  if (member == members.end()) return replaced;
+  if (!HasPeerAddress(*member, report.peer)) return Standing::kNone;
+  if (member->id != config_.self && !peers_.is_linked(member->id)) replacer_.OnLossReport(report);
+  return Standing::kReplacing;
 }
 
 }  // namespace quorate::server

@@ -27,14 +27,15 @@ class JoinHandler {
   };
   JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, PeerHooks peers);
 
-  // Handles an encoded JoinRequest or Claim, and returns the encoded reply. Returns an empty string if this node cannot
-  // answer yet.
+  // Handles an encoded JoinRequest, Claim or LossReport, and returns the encoded reply. Returns an empty string if this
+  // node cannot answer yet.
   std::string HandleRequest(std::string_view encoded);
 
  private:
   JoinHost MakeJoinHost(const JoinRequest& request) const;
   Standing HandleFounderClaim(const Claim& claim) const;
   Standing ReplaceLostMember(const JoinRequest& request);
+  Standing HandleLossReport(const LossReport& report);
 
   const ServeConfig& config_;
   host::GroupHost& host_;

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t kFirstWarningDelayNs = 5 * kSecond;
 constexpr std::uint64_t kWarningIntervalNs = kMinute;
+constexpr std::uint64_t kReportLifetimeNs = 15 * kSecond;     // A round of reports is slow if some peers are frozen.
 constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // Some etcd clients print ids as signed numbers.
 
 }  // namespace
@@ -19,30 +20,53 @@ MemberReplacer::MemberReplacer(const env::IncarnationTracker& memory, coord::Mac
                                env::Random& random)
     : memory_(memory), machine_(machine), group_(group), random_(random) {}
 
+void MemberReplacer::OnLossReport(const LossReport& report) {
+  if (now_ns_ == 0) return;  // The grace period cannot begin before the first tick.
+  ReportedLoss& loss = losses_[report.member];
+  loss.report = report;
+  loss.last_ns = now_ns_;
+  if (loss.first_ns == 0) loss.first_ns = now_ns_;
+}
+
+const LossReport* MemberReplacer::FindReport(ReplicaId member) const {
+  const auto found = losses_.find(member);
+  return found == losses_.end() ? nullptr : &found->second.report;
+}
+
+bool MemberReplacer::IsRolledBack(ReplicaId member) const {
+  return losses_.contains(member) || memory_.Get(member).rolled_back;
+}
+
+// Only the leader acts on a report, because a follower may merely be cut off from the intact member. The period ends
+// with a report, so a process that was stopped meanwhile replaces nobody.
+bool MemberReplacer::IsDue(ReplicaId member) const {
+  if (memory_.Get(member).rolled_back) return true;
+  const ReportedLoss& loss = losses_.at(member);
+  return group_.leadership().role == consensus::Role::kLeader && loss.last_ns - loss.first_ns >= kReplacementGraceNs;
+}
+
 std::vector<coord::MemberInfo> MemberReplacer::RolledBackMembers() const {
-  std::vector<coord::MemberInfo> found;
-  for (const auto& [id, known] : memory_.all()) {
-    if (!known.rolled_back) continue;
-    for (const coord::MemberInfo& member : machine_.members()) {
-      if (member.id == id) found.push_back(member);
-    }
-  }
+  std::vector<coord::MemberInfo> found = machine_.members();
+  std::erase_if(found, [this](const coord::MemberInfo& member) { return !IsRolledBack(member.id); });
   return found;
 }
 
 std::string MemberReplacer::Describe(const coord::MemberInfo& member) const {
-  const std::string description =
-      "member " + member.name +
-      " was set back: its data directory is older than what it had promised. It does not count "
-      "under its old id";
+  const std::string description = "member " + member.name +
+                                  " was set back: its data directory is an older copy, or its log is truncated. It "
+                                  "does not count under its old id";
   if (HasLeader()) return description + ", and returns under a new one by itself";
   return description +
          ", and the others have no majority without it: nothing is written until another member is back. If none can "
-         "come back, start a new cluster from this member's data: stop this member, then run quorate recover "
-         "--data-dir DIR";
+         "come back, quorate doctor names the member to recover from";
 }
 
-void MemberReplacer::Tick(std::uint64_t now_ns) {
+void MemberReplacer::Tick(std::uint64_t now_ns, const std::set<ReplicaId>& linked) {
+  now_ns_ = now_ns;
+  std::erase_if(losses_, [&](const auto& loss) {
+    return linked.contains(loss.first) || now_ns - loss.second.last_ns > kReportLifetimeNs;
+  });
+
   const std::vector<coord::MemberInfo> members = RolledBackMembers();
   if (members.empty() || proposing_) return;
   if (!HasLeader()) {
@@ -54,7 +78,9 @@ void MemberReplacer::Tick(std::uint64_t now_ns) {
   }
   next_warning_ns_ = 0;
   if (machine_.feature_level() < coord::kMembersLevel) return;
-  Replace(members.front(), "was set back");
+  for (const coord::MemberInfo& member : members) {
+    if (IsDue(member.id)) Replace(member, "was set back");
+  }
 }
 
 void MemberReplacer::Replace(const coord::MemberInfo& old, const std::string& reason) {

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,11 +27,24 @@ struct ReplacerFixture {
   // Ticks twice, the second time before the first proposal is decided. Returns the number of entries applied.
   std::uint64_t Tick(std::uint64_t now_ns = kSecond) {
     const LogIndex before = member.machine->applied();
-    replacer.Tick(now_ns);
-    replacer.Tick(now_ns);
+    replacer.Tick(now_ns, linked);
+    replacer.Tick(now_ns, linked);
     member.executor.RunDue();
     return member.machine->applied().value - before.value;
   }
+  // Reports a loss once per second, and returns the number of entries applied meanwhile.
+  std::uint64_t ReportFor(std::uint64_t duration_ns) {
+    LossReport report;
+    report.member = kRolledBackMember;
+    std::uint64_t applied = 0;
+    for (const std::uint64_t end_ns = clock_ns + duration_ns; clock_ns < end_ns; clock_ns += kSecond) {
+      applied += Tick(clock_ns);
+      replacer.OnLossReport(report);
+    }
+    return applied;
+  }
+  std::uint64_t clock_ns = kSecond;
+  std::set<ReplicaId> linked;
   TestMember& member;
   env::OsRandom random;
   env::IncarnationTracker memory;
@@ -57,6 +71,37 @@ TEST(MemberReplacerTest, RolledBackMemberIsReplacedOnceAtTheSameAddress) {
   EXPECT_EQ(at_address, 1u);
   EXPECT_EQ(member.machine->members().size(), 3u);
   EXPECT_EQ(fixture.Tick(), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
+}
+
+TEST(MemberReplacerTest, OnlyTheLeaderActsOnAReportAndOnlyAfterTheGracePeriod) {
+  TestMember member;
+  ReplacerFixture fixture(member);
+  member.group.current_status.leadership.role = consensus::Role::kLeader;
+  EXPECT_EQ(fixture.ReportFor(kReplacementGraceNs), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), ElementsAre(HasSubstr("was set back")));
+
+  member.group.current_status.leadership.role = consensus::Role::kFollower;
+  EXPECT_EQ(fixture.ReportFor(kReplacementGraceNs), 0u);
+
+  member.group.current_status.leadership.role = consensus::Role::kLeader;
+  EXPECT_EQ(fixture.ReportFor(kReplacementGraceNs), 1u);
+}
+
+TEST(MemberReplacerTest, IntactReturnOrTheEndOfTheReportsCancelsTheReplacement) {
+  TestMember member;
+  ReplacerFixture fixture(member);
+  member.group.current_status.leadership.role = consensus::Role::kLeader;
+  EXPECT_EQ(fixture.ReportFor(kReplacementGraceNs), 0u);
+
+  fixture.linked = {kRolledBackMember};
+  EXPECT_EQ(fixture.Tick(fixture.clock_ns), 0u);
+  EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
+
+  fixture.linked.clear();
+  EXPECT_EQ(fixture.ReportFor(kReplacementGraceNs), 0u);
+  EXPECT_EQ(fixture.Tick(fixture.clock_ns + 5 * kSecond), 0u);
+  EXPECT_EQ(fixture.Tick(fixture.clock_ns + kMinute), 0u);
   EXPECT_THAT(fixture.replacer.Problems(), IsEmpty());
 }
 

@@ -332,7 +332,7 @@ void ClientEndpoints::FillDiskState(health::HealthReport* report) const {
 
 void ClientEndpoints::StartHealthReporter() {
   health_reporter_.emplace(health::HealthReporter::Sources{
-      config_, deps_->host.group(), deps_->host.backend(), deps_->transport, deps_->node.transport, deps_->peer_memory,
+      config_, deps_->host.group(), deps_->host.backend(), deps_->transport, deps_->node.transport, deps_->replacer,
       deps_->node.disk, clock_, *reactors_, backup_wall_ns_, *recovery_, descriptors_.client_connections,
       [this](health::HealthReport* report) { FillDiskState(report); }, [this] { return Problems(); },
       [this] { return deps_->spaces.integrity().Report(); }, access_->report(),

@@ -52,7 +52,7 @@ class ClientEndpoints {
     SpaceNode& spaces;
     const OldSiteFencer& old_site;
     env::TcpTransport& transport;
-    const env::IncarnationTracker& peer_memory;
+    const MemberReplacer& replacer;
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "node/membership/loss_report.h"
 #include "toolkit/connection_report.h"
 #include "toolkit/json.h"
 
@@ -64,6 +65,14 @@ Remedy UseOwnPortRemedy() {
       "ZooKeeper, Consul or peer port, or the port of a space. On a member's machine, use --data-dir"};
 }
 
+std::vector<Remedy> AwaitsReplacementRemedies(const std::string& data_dir) {
+  Remedy recover = health::RecoverRemedy(
+      "Only if no majority is intact: stop the member whose log ends at the highest term and entry,", data_dir);
+  recover.command += " --accept-data-loss";
+  return {{"Keep it running: it rejoins automatically as a new member once the others have a majority without it"},
+          std::move(recover)};
+}
+
 Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
   const auto make_finding = [&](const char* description, std::vector<Remedy> fixes) {
     return Finding{severity, Check::kUnreachable, "", Concat(probe.url, description, probe.error), std::move(fixes)};
@@ -79,6 +88,8 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
       if (probe.error.starts_with("waiting for a majority of etcd")) {
         return make_finding(" is not serving yet: ", {{"Switch the next member from etcd (docs/guide/from-etcd.md)"}});
       }
+      if (probe.error.find(server::kAwaitsReplacementStatus) != std::string::npos)
+        return make_finding(" may have lost data, and does not vote: it ", AwaitsReplacementRemedies(""));
       return make_finding(
           " is not serving yet: ",
           {{"Wait for it to start. A member that is joining needs the other members to have a leader"}});
@@ -129,7 +140,10 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
   if (may_be_down || (down && probe.kind != ProbeResult::Kind::kStarting)) RemoveRecoverAdvice(out);
   // A user who connects through a tunnel or an admin port cannot reach the other members directly, but still gets their
   // relayed reports. A failed probe therefore matters only if the user gave the URL or the member is down.
-  if (probe.user_specified || down) out->push_back(UnreachableFinding(probe, Severity::kWarning));
+  if (!probe.user_specified && !down) return;
+  Findings unreachable{UnreachableFinding(probe, Severity::kWarning)};
+  RemoveRecoverAdvice(&unreachable);  // With a view of the cluster, its findings name the right member.
+  out->push_back(std::move(unreachable.front()));
 }
 
 // Used when no member returned a health report. Infers from the peer ports whether a majority is running.
@@ -190,6 +204,12 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
                           {replace,
                            {"Otherwise, restore a backup (docs/guide/backups.md). Verify the backup first",
                             "quorate snapshot verify FILE"}});
+    case LocalMember::State::kOutdated: {
+      std::vector<Remedy> fixes = AwaitsReplacementRemedies(report.data_dir);
+      if (view) fixes.pop_back();  // The cluster's findings name the member to recover from.
+      return make_finding(Concat(report.data_dir, " was refused by a peer as outdated, so its member does not vote"),
+                          std::move(fixes));
+    }
     case LocalMember::State::kRolledBack:
       return make_finding(
           Concat("the data in ", report.data_dir,

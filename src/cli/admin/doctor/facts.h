@@ -28,7 +28,7 @@ struct ProbeResult {
 
 // The state of this machine's member, as read from its data directory.
 struct LocalMember {
-  enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kRolledBack, kEtcd };
+  enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kOutdated, kRolledBack, kEtcd };
   State state = State::kIntact;
   std::string error;            // The reason for kUnreadable or kDamaged.
   bool running = false;         // A process holds the directory's lock.

@@ -14,6 +14,7 @@
 
 #include "cli/admin/doctor/gather.h"
 #include "monitor/health/host_probes.h"
+#include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 
 namespace quorate::cli::doctor {
@@ -78,6 +79,8 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     if (member.id == cluster->self) report.name = member.name;
   }
   std::sort(report.members.begin(), report.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
+  if (std::error_code ignored; fs::exists(directory + "/" + server::kRolledBackMarker, ignored))
+    return State::kOutdated;
   if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kIntact;
   local->error = "its log directory \"wal\" is missing";
   return State::kDamaged;

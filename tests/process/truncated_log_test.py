@@ -1,0 +1,111 @@
+#!/usr/bin/env python3
+"""Tests members whose newest log segment is truncated. They know that they may lack acknowledged writes, so they must not vote."""
+import json
+import os
+import shlex
+import shutil
+import subprocess
+
+from doctor_test import wait_finding
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+
+KEYS = [f"key{index:02}" for index in range(20)]
+KEPT = 5
+
+
+def write_keys(cluster, endpoints=None):
+    for key in KEYS:
+        cluster.etcdctl("put", key, "value", endpoints=endpoints)
+
+
+def read_keys(cluster, member):
+    return cluster.etcdctl("get", "key", "--prefix", "--keys-only", endpoints=member.etcd).stdout.split()
+
+
+def revision(cluster, member):
+    return json.loads(cluster.etcdctl("get", "key", "-w", "json", endpoints=member.etcd).stdout)["header"]["revision"]
+
+
+def truncate_log(member):
+    """Cuts the log inside the write of the first key that is to be lost. Returns the segment."""
+    segment = member.data_dir / "wal/0000000001.segment"
+    os.truncate(segment, segment.read_bytes().index(KEYS[KEPT].encode()))
+    shutil.rmtree(member.data_dir / "keyspace")  # It may have been flushed.
+    return segment
+
+
+def lose_writes_that_only_one_other_member_has(cluster):
+    """Returns the damaged, the intact and the lagging member. The intact one stays down, and the others run."""
+    damaged, intact, lagging = cluster.members
+    cluster.wait_for_locks()
+    lagging.kill()
+    wait_for("a leader", lambda: cluster.etcdctl("put", "ready", "", endpoints=damaged.etcd))
+    write_keys(cluster, damaged.etcd)
+    damaged.kill()
+    intact.kill()
+    truncate_log(damaged)
+    damaged.start()
+    lagging.start()
+    return damaged, intact, lagging
+
+
+def run_printed(command):
+    subprocess.run([QUORATE, *shlex.split(command)[1:]], check=True, timeout=PATIENCE_SECONDS)
+
+
+def a_truncated_member_does_not_vote_and_is_replaced_once_the_others_have_a_majority():
+    with Cluster(3) as cluster:
+        damaged, intact, lagging = lose_writes_that_only_one_other_member_has(cluster)
+        segment = damaged.data_dir / "wal/0000000001.segment"
+        content = segment.read_bytes()
+        wait_finding("warning", "replaced", "n1 came back with an older copy of its disk or a truncated log", lagging.etcd)
+        assert cluster.etcdctl("put", "a", "b", endpoints=lagging.etcd, check=False).returncode != 0
+
+        damaged.kill()
+        damaged.start()
+        wait_for("it to wait again", lambda: damaged.log_text().count("waits to be replaced") == 2)
+        assert segment.read_bytes() == content
+
+        intact.start()
+        cluster.wait_healthy()
+        for member in cluster.members:
+            assert read_keys(cluster, member) == KEYS, member.name
+        assert (damaged.data_dir / "set-back-1/wal" / segment.name).read_bytes() == content
+
+
+def without_an_intact_majority_the_doctor_names_the_most_complete_replica():
+    with Cluster(3) as cluster:
+        damaged, _, lagging = lose_writes_that_only_one_other_member_has(cluster)
+        wait_finding("warning", "replaced", "n1 came back", lagging.etcd)
+        command, = wait_finding("critical", "quorum", "no quorum", lagging.etcd)
+        assert command == f"quorate recover --data-dir {damaged.data_dir} --accept-data-loss"
+
+        damaged.kill()
+        run_printed(command)
+        damaged.start()
+        wait_for("the recovered member", damaged.healthy)
+        assert read_keys(cluster, damaged) == KEYS[:KEPT]
+
+
+def a_lone_server_starts_only_when_the_loss_is_accepted():
+    with Cluster(1) as cluster:
+        member, = cluster.members
+        write_keys(cluster)
+        before = revision(cluster, member)
+        member.kill()
+        truncate_log(member)
+
+        for _ in range(2):
+            assert member.start().process.wait(timeout=PATIENCE_SECONDS) > 0
+        command = f"quorate recover --accept-data-loss --data-dir {member.data_dir}"
+        assert member.log_text().count(command) == 2, member.log_text()
+
+        run_printed(command)
+        member.start()
+        cluster.wait_healthy()
+        assert read_keys(cluster, member) == KEYS[:KEPT]
+        assert revision(cluster, member) > before
+
+
+run([a_truncated_member_does_not_vote_and_is_replaced_once_the_others_have_a_majority,
+     without_an_intact_majority_the_doctor_names_the_most_complete_replica, a_lone_server_starts_only_when_the_loss_is_accepted])
