@@ -17,8 +17,9 @@ namespace {
 
 constexpr std::uint64_t kWeightMax = 3;
 // For scenarios that name them; seeds without one do not draw them.
-const std::set<std::string> kOnlyAsked = {"clock-jump",   "move",     "disk-refill", "mending-links",
-                                          "easing-flush", "set-back", "zone-loss",   "hung-disk"};
+const std::set<std::string> kOnlyAsked = {"clock-jump",     "move",          "disk-refill",  "mending-links",
+                                          "easing-flush",   "set-back",      "zone-loss",    "hung-disk",
+                                          "lagging-member", "slow-snapshot", "truncated-log"};
 constexpr std::uint64_t kStormGapMinNs = 2 * kMillisecond;
 constexpr std::uint64_t kStormFaultMaxNs = 700 * kMillisecond;  // how long one fault of a storm lasts
 constexpr std::uint64_t kCalmMinNs = 3 * kSecond;               // after a storm
@@ -83,6 +84,9 @@ const std::vector<Nemesis::Fault>& Nemesis::AllFaults() {
       {"set-back", 0, &Nemesis::SetBack},
       {"zone-loss", 0, &Nemesis::LoseZone},
       {"hung-disk", 0, &Nemesis::HangDisks},
+      {"lagging-member", 0, &Nemesis::LagMember},
+      {"slow-snapshot", 0, &Nemesis::SlowSnapshot},
+      {"truncated-log", 0, &Nemesis::TruncateLog},
   };
   return all;
 }

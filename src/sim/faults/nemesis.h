@@ -92,6 +92,11 @@ class Nemesis {
   void RefillDisk();
   void MendLinks();
   void EaseFlush();
+  // These are in nemesis_lag.cc.
+  void LagMember();
+  void SlowSnapshot();
+  void TruncateLog();
+  void IsolateFor(const Member& member, std::uint64_t duration_ns);
 
   // A strike that found nothing to strike does not count.
   void Count(bool struck) { refused_ = !struck; }

@@ -36,7 +36,7 @@ const std::vector<std::string> kOperations = {"get", "put", "swap", "delete"};
 const std::vector<std::string> kSections = {"cluster", "clocks",     "network",   "disk",  "clients",
                                             "nemesis", "operations", "workloads", "faults"};
 // While the sizes of quorums are fixed the members must be, too: these change them.
-const std::vector<std::string> kChangesMembers = {"grow", "shrink", "replace", "move", "damaged-log"};
+const std::vector<std::string> kChangesMembers = {"grow", "shrink", "replace", "move", "damaged-log", "truncated-log"};
 
 Span ToSpan(const Numbers& numbers) {
   return {numbers.front(), numbers.back()};

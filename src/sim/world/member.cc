@@ -1,6 +1,7 @@
 #include "sim/world/member.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "sim/trace/recorder.h"
 #include "sim/world/observed_machine.h"
 #include "sim/world/space_runtime.h"
+#include "wal/format.h"
 #include "wal/log.h"
 
 namespace quorate::sim {
@@ -191,6 +193,22 @@ bool Member::DamageLog() {
     disk_->Corrupt(path, offset, random_.Between(1, std::min<std::uint64_t>(length - offset, 8'192)));
   }
   return damage_.log = true;
+}
+
+void Member::TruncateLog() {
+  CHECK(!running());
+  Result<std::vector<std::string>> names = disk_->List(kLogDirectory);
+  if (!names.ok()) return;
+  std::ranges::sort(*names, std::greater<>());
+  for (const std::string& name : *names) {
+    const std::string path = std::string(kLogDirectory) + "/" + name;
+    const std::string content = disk_->Content(path);
+    const std::size_t written = content.find_last_not_of('\0') + 1;
+    if (!name.ends_with(kSegmentSuffix) || written <= wal::kSegmentHeaderBytes) continue;
+    disk_->Install(path, content.substr(0, random_.Below(written)));
+    damage_.log = true;
+    return;
+  }
 }
 
 // A keyspace that does not open any more is moved aside, and an empty one takes its place.
@@ -485,6 +503,15 @@ void Member::CheckNothingDropped() {
   monitor_.Report("invariant", "member " + std::to_string(id().value) + " was sent what no member sends");
 }
 
+void Member::CheckClientsAreNotMisled() {
+  const replica::GroupStatus status = group().status();
+  const std::string member = "member " + std::to_string(id().value);
+  if (status.contradicted_at) monitor_.Report("invariant", member + " has applied entries that its leader lacks");
+  const ReplicaId leader = backend(coord::kSystemGroup).cluster().leader;
+  if (status.installing && leader && leader != id())
+    monitor_.Report("watch", member + " keeps its clients although it needs a snapshot");
+}
+
 void Member::DoChores() {
   journal_->Tick();
   if (life_->book != nullptr) life_->book->Tick();
@@ -494,6 +521,7 @@ void Member::DoChores() {
   }
   if (damage_.set_back) return;
   CheckNothingDropped();
+  CheckClientsAreNotMisled();
   probe_.Turn();
 }
 

@@ -119,6 +119,7 @@ class Member {
 
   // The medium changes by itself. REQUIRES !running(). False: there was nothing to damage.
   bool DamageLog();
+  void TruncateLog();  // Cuts the newest segment that has writes, at a random byte of them.
   void DamageKeyspace();
   bool DamageSnapshots();
   bool HasSnapshots() const;  // files of others' states, whole or on their way
@@ -187,6 +188,7 @@ class Member {
   StartOutcome Refused(const Status& status);
   void CheckNothingReleasedTooEarly();
   void CheckNothingDropped();
+  void CheckClientsAreNotMisled();
   replica::GroupOptions GroupOptions();
   store::MemoryEngineHooks Hooks();
   host::HostHooks Surroundings();

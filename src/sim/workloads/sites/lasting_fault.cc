@@ -113,6 +113,11 @@ void LastingFault::StartClients(GroupClients& group) {
 }
 
 void LastingFault::Inject(Kind kind) {
+  // The cost of the fault counts from now. The clients have paused for a second.
+  for (GroupClients& group : groups_) {
+    for (Client& client : group.clients) client.last_write_ns = now();
+  }
+
   switch (kind) {
     case Kind::kHungLog:
       victim_->HangDiskUntil(now() + kHour);
