@@ -123,6 +123,18 @@ TEST_F(GroupRequestsTest, RequestsExpireAtTheirDeadlineButNoLaterThanRequestTime
   for (const auto& [name, count] : At(2).accounts()) EXPECT_EQ(count, 0u) << name;
 }
 
+TEST_F(GroupRequestsTest, WriteThatTimesOutMayStillTakeEffectEverywhere) {
+  Start();
+  Of(2).machine.cold = {2};
+  Write(2, "late", 850 * kMillisecond);
+  EXPECT_EQ(FatesAfter(300), (Fates{{"late", kTimedOut}}));
+  EXPECT_TRUE(Of(2).machine.state.empty());
+
+  Of(2).machine.Warm();
+  EXPECT_EQ(FatesAfter(100), Fates{}) << "the client gets no second answer";
+  for (const int id : {1, 2, 3}) EXPECT_EQ(Of(id).machine.state, (FakeState{{2, "late"}})) << id;
+}
+
 TEST_F(GroupRequestsTest, LostLinkFailsSentProposalsAndLaterRequestsAreNotSent) {
   Start();
   network_.mute = {k2};

@@ -6,6 +6,7 @@ Builds those commits below build/previous. Part of `make test-full` only. Usage:
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import time
@@ -288,12 +289,36 @@ def consul_agents_keep_their_sessions_while_the_servers_are_upgraded(commit, _pr
         check_sessions()
 
 
+def released_server_flags_metrics_routes_and_json_names_stay(commit, _protocol):
+    """Reads the generated reference pages, which docs.metrics_page and docs.api_reference keep equal to the server."""
+    def flags(binary):
+        text = subprocess.run([binary, "serve", "--help"], check=True, capture_output=True, text=True).stdout
+        return set(re.findall(r"--[a-z][a-z0-9-]*", text))
+
+    def metrics(page):
+        return set(re.findall(r"^\| `(\w+)", page, re.MULTILINE))
+
+    def api_names(page):
+        api = json.loads(page)
+        fields = {f"{name}.{field}" for name, schema in api["components"]["schemas"].items() for field in schema.get("properties", {})}
+        return set(api["paths"]) | fields
+
+    missing = flags(binary_of(commit)) - flags(QUORATE)
+    for path, names in (("docs/reference/metrics.md", metrics), ("docs/reference/openapi.json", api_names)):
+        released = subprocess.run(["git", "-C", str(ROOT), "show", f"{commit}:{path}"], check=True, capture_output=True, text=True).stdout
+        assert names(released), path
+        missing |= names(released) - names((ROOT / path).read_text())
+    assert not missing, missing
+
+
 def tests_for(commit):
     yield from (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member)
     if commit in RELEASED:
         yield a_cluster_is_taken_over_in_any_order_and_back
     if RELEASED.get(commit, 0) >= LOCKS_LEVEL:
         yield both_builds_store_the_same_locks_znodes_consul_state_and_spaces
+    if commit == list(RELEASED)[-1]:
+        yield released_server_flags_metrics_routes_and_json_names_stay
     if commit == LAST_WITHOUT_DEGRADED_STATE:
         yield an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it
         yield consul_agents_keep_their_sessions_while_the_servers_are_upgraded

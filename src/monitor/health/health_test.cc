@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "base/time_units.h"
@@ -61,6 +62,24 @@ TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(FindingsPastLimit(n1.in_doubt_seconds, 60, 61), "warning transactions");
   n1.auto_compaction = true;
   EXPECT_EQ(FindingsPastLimit(n1.size_bytes, 799, 800), "warning quota");
+}
+
+// Scripts read these names from `doctor --json` and pass them to --ignore. A release may add names, but removes none.
+TEST(CheckNamesTest, ReleasedCheckNamesAndVerdictsStay) {
+  for (const char* name :
+       {"clusters",   "directory", "diverged",       "certificate", "disk-full", "degraded", "quorum",    "split",
+        "alarm",      "replaced",  "member-down",    "unreachable", "slow-disk", "behind",   "room",      "quota",
+        "compaction", "spaces",    "transactions",   "descriptors", "clocks",    "versions", "one-place", "even-voters",
+        "backup",     "access",    "check-networks", "round-trip",  "zones",     "limits",   "journal"}) {
+    EXPECT_EQ(std::ranges::count(CheckNames(), std::string(name)), 1) << name;
+  }
+
+  Findings findings(1);
+  EXPECT_EQ(VerdictOf(findings), "well");
+  findings[0].severity = Severity::kWarning;
+  EXPECT_EQ(VerdictOf(findings), "warning");
+  findings[0].severity = Severity::kCritical;
+  EXPECT_EQ(VerdictOf(findings), "critical");
 }
 
 TEST_F(DiagnosisTest, DegradedMemberIsReportedInsteadOfItsLag) {

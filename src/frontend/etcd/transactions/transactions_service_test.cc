@@ -146,6 +146,13 @@ TEST_F(TransactionsTest, BeginWithRetryAbortsOpenAttemptAndStartsNext) {
   EXPECT_EQ(CallMethod<Transaction>("Begin", request)->outcome(), quorate::v1::COMMIT) << "it has happened";
 }
 
+TEST_F(TransactionsTest, IdFromAClockThatIsOverAnHourAheadIsRefused) {
+  constexpr std::uint64_t kHourMs = 3'600'000;
+  const auto id_ahead_by = [](std::uint64_t ms) { return txn::MakeTransactionId(env::WallMs() + ms, 1); };
+  EXPECT_TRUE(Begin(id_ahead_by(kHourMs / 2)).ok());
+  EXPECT_EQ(Begin(id_ahead_by(2 * kHourMs)).status().code(), StatusCode::kInvalidArgument);
+}
+
 TEST_F(TransactionsTest, InvalidIdsAndWritesToLedgerKeysAreRefused) {
   EXPECT_EQ(Begin("my-order").status().code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(Begin(FreshId(2 * txn::kIdAgeMaxMs)).status().code(), StatusCode::kFailedPrecondition);
