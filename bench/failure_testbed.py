@@ -21,6 +21,8 @@ from harness.cluster import wait_for
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 DIRECTORY = pathlib.Path("/run/failures")  # It is on a tmpfs that only this process and its children see.
+DATA_MIB, LAG_MIB, CATCH_UP_RATE = 68, 16, "24mbit"  # For the faults in which a follower is behind.
+ROLES = ("leader", "follower")
 Counter = typing.Callable[[], int]
 
 
@@ -43,6 +45,7 @@ class SyncInjector:
     def __init__(self) -> None:
         self.pid, self.error, self.hits = 0, 0, 0
         self.delay: float | None = None  # None means that the call never returns.
+        self.paths = ""  # Only syncs of files whose path matches this pattern are affected.
         seccomp, fsync, fdatasync = self.SYSTEM_CALLS[platform.machine()]
         load, jump_if_equal, finish, allow, notify = 0x20, 0x15, 0x06, 0x7FFF0000, 0x7FC00000
         program = [(load, 0, 0, 0), (jump_if_equal, 2, 0, fsync), (jump_if_equal, 1, 0, fdatasync), (finish, 0, 0, allow), (finish, 0, 0, notify)]
@@ -55,8 +58,9 @@ class SyncInjector:
     def serve(self) -> None:
         while True:
             with contextlib.suppress(FileNotFoundError, InterruptedError):  # The caller was interrupted or killed.
-                call, thread = struct.unpack_from("QI", fcntl.ioctl(self.listener, self.RECEIVE, bytes(80)))
-                if not os.path.exists(f"/proc/{self.pid}/task/{thread}"):
+                call, thread, descriptor = struct.unpack_from("QI20xQ", fcntl.ioctl(self.listener, self.RECEIVE, bytes(80)))
+                task = f"/proc/{self.pid}/task/{thread}"
+                if not os.path.exists(task) or not re.search(self.paths, os.path.realpath(f"{task}/fd/{descriptor}")):
                     self.reply(call, 0)
                     continue
                 self.hits += 1
@@ -137,6 +141,27 @@ class Testbed(servers.Cluster):  # type: ignore[misc]
         self.syncs.pid = self.process.pid
         return lambda: self.syncs.hits
 
+    def hang_flushes(self) -> Counter:
+        self.syncs.paths = "/keyspace/|/snap/db$"
+        return self.disturb_syncs(None)
+
+    def fill(self, mib: int) -> None:
+        """Writes that much through the last healthy member, in many small entries."""
+        value_bytes = 6000
+        subprocess.run([servers.QUORATE, "bench", "fill", "--endpoints", self.clients[self.healthy_members[-1]], "--batch", "1", "--conns", "32",
+                        "--keys", str((mib << 20) // value_bytes), "--value-bytes", str(value_bytes)], check=True, capture_output=True)
+
+    def crash_while_a_follower_lags(self) -> Counter:
+        self.fill(DATA_MIB)
+        self.narrow_link(CATCH_UP_RATE, self.healthy_members[0])
+        self.fill(LAG_MIB)
+        return self.crash()
+
+    def outrun_follower(self) -> Counter:
+        count_throttling = self.narrow_link(CATCH_UP_RATE, self.faulty)
+        self.fill(DATA_MIB)
+        return count_throttling
+
     def freeze_volume(self) -> Counter:
         # A process that waits for a frozen file system cannot be killed. The shell thaws it when its input closes, even if this process is killed.
         script = 'trap "" PIPE; fsfreeze --freeze "$0" || exit; echo; read _; fsfreeze --unfreeze "$0"'
@@ -181,8 +206,8 @@ class Testbed(servers.Cluster):  # type: ignore[misc]
         threading.Thread(target=flap, daemon=True).start()
         return self.drop(*down)
 
-    def narrow_link(self, rate: str) -> Counter:
-        n = self.faulty + 1
+    def narrow_link(self, rate: str, member: int) -> Counter:
+        n = member + 1
         ends = ("tc", f"tc -n n{n}")
         for tc in ends:
             shell(f"{tc} qdisc add dev peer{n} root tbf rate {rate} burst 4kb latency 200ms")
@@ -208,11 +233,15 @@ class Fault:
     inject: typing.Callable[[Testbed], Counter]
     evidence: str  # What the counter counts.
     latent: bool = False  # A server notices a latent fault only when it next allocates or opens a file.
+    roles: tuple[str, ...] = ROLES
+    flags: dict[str, list[str]] = dataclasses.field(default_factory=dict)  # Further flags for each kind of server.
 
 
+SHORT_LOG = {"quorate": ["--log-keep", "8MiB", "--memory", "128MiB"], "etcd": ["--snapshot-count", "1000"]}
 FAULTS = {
     "crash": Fault("Crash (`kill -9`)", Testbed.crash, "killed processes"),
     "hung-sync": Fault("Syncs hang", lambda bed: bed.disturb_syncs(None), "hung syncs"),
+    "hung-flush": Fault("Flushes hang", Testbed.hang_flushes, "hung syncs", latent=True),
     "frozen": Fault("Frozen volume", Testbed.freeze_volume, "blocked threads"),
     "slow-sync": Fault("Syncs take 200 ms", lambda bed: bed.disturb_syncs(0.2), "delayed syncs"),
     "full": Fault("Full disk", Testbed.fill_disk, "logged errors", latent=True),
@@ -223,7 +252,9 @@ FAULTS = {
     "one-link": Fault("One link is cut", lambda bed: bed.drop("iif {faulty} oif {other}", "iif {other} oif {faulty}"), "dropped packets"),
     "large-packets": Fault("Large packets are lost", lambda bed: bed.drop("iif {faulty} meta length > 1400", "oif {faulty} meta length > 1400"),
                            "dropped packets"),
-    "narrow": Fault("Narrow link", lambda bed: bed.narrow_link("256kbit"), "throttling events"),
+    "narrow": Fault("Narrow link", lambda bed: bed.narrow_link("256kbit", bed.faulty), "throttling events"),
     "flapping": Fault("Flapping link", lambda bed: bed.flap_link(2), "dropped packets"),
     "cpu": Fault("Starved CPU", lambda bed: bed.starve_cpu(1000), "throttled periods"),
+    "lagging": Fault("Crash while a follower lags", Testbed.crash_while_a_follower_lags, "killed processes", roles=("leader",)),
+    "snapshot": Fault("Needs a snapshot", Testbed.outrun_follower, "throttling events", roles=("follower",), flags=SHORT_LOG),
 }

@@ -19,12 +19,12 @@ import time
 
 sys.dont_write_bytecode = True
 from failure_clients import Clients, spawn  # noqa: E402
-from failure_testbed import FAULTS, Testbed  # noqa: E402
+from failure_testbed import FAULTS, ROLES, Testbed  # noqa: E402
 from harness.bench import servers  # noqa: E402
 from harness.cluster import wait_for  # noqa: E402
 
 PAGE = servers.ROOT / "docs/reference/failures.md"
-ROLES, SERVERS = ("leader", "follower"), ("quorate", "etcd")
+SERVERS = ("quorate", "etcd")
 COLUMNS = ("No write", "Late expiry", "No event")
 WARM_UP_SECONDS = 1.5
 RUN_SECONDS_MAX = 300  # Beyond the observation window.
@@ -42,9 +42,10 @@ class Run:
         return f"{self.fault}, {self.role}, {self.server}"
 
     def command(self, bed: Testbed, member: int) -> list[str]:
+        flags = FAULTS[self.fault].flags.get(self.server, [])
         if self.server == "etcd":
-            return list(servers.etcd_command(bed, member))
-        return [*servers.quorate_command(bed, member), "--protocol", self.protocol]
+            return [*servers.etcd_command(bed, member), *flags]
+        return [*servers.quorate_command(bed, member), "--protocol", self.protocol, *flags]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -128,7 +129,7 @@ def measure_table(arguments: argparse.Namespace) -> list[str]:
     titles = ["Fault", "Member", *(f"{column}: {name}" for column in COLUMNS for name in names)]
     lines = ["| " + " | ".join(titles) + " |", "|---" * len(titles) + "|"]
     print(*lines, sep="\n", flush=True)
-    rows = list(itertools.product(arguments.faults or FAULTS, [arguments.role] if arguments.role else ROLES))
+    rows = [(fault, role) for fault in arguments.faults or FAULTS for role in FAULTS[fault].roles if arguments.role in (None, role)]
     runs = [Run(fault, role, server, arguments.protocol, arguments.seconds) for fault, role in rows for server in chosen]
     with multiprocessing.get_context("fork").Pool(arguments.jobs, maxtasksperchild=1) as pool:
         pending = {run: pool.apply_async(measure, (run,)) for run in runs}
