@@ -22,7 +22,7 @@ std::map<GroupId, ArchiveRange> RangesOf(const GroupLogs& groups) {
   std::map<GroupId, ArchiveRange> ranges;
   for (const auto& [id, group] : groups) {
     ArchiveRange& range = ranges[id];
-    range = {group.index.last(), group.index.last(), group.snapshot, group.end(), group.spec};
+    range = {group.index.last(), group.index.last(), group.snapshot, group.end(), group.spec, group.hard_state};
     for (auto slot = group.index.end(); slot != group.index.begin();) {
       --slot;
       if (slot->index.value + 1 < range.first.value) break;
@@ -214,6 +214,7 @@ bool ArchiveReaderImpl::ReplayRecord(RecordPlace place, const Record& record) {
       std::optional<Batch> batch = DecodeBatch(body);
       if (!batch) return false;
       GroupLog& group = groups_[batch->group];
+      if (batch->batch.hard_state) group.hard_state = Bytes::Copy(batch->batch.hard_state->view());
       for (consensus::LogOp& op : batch->batch.ops) {
         if (const auto* put = std::get_if<consensus::PutEntry>(&op)) {
           if (group.NotePut(put->entry.index)) group.index.Put(put->entry.index, place, 0);
@@ -231,6 +232,7 @@ bool ArchiveReaderImpl::ReplayRecord(RecordPlace place, const Record& record) {
       std::optional<GroupState> state = DecodeGroupState(body);
       if (!state) return false;
       GroupLog& group = groups_[state->group];
+      group.hard_state = std::move(state->hard_state);
       group.snapshot = std::move(state->snapshot);
       group.last = state->last;
       return true;

@@ -29,6 +29,7 @@ struct ArchiveRange {
   consensus::SnapshotMeta snapshot;  // what a start would find as the group's snapshot
   LogIndex end;                      // The last index that the member had stored, whether or not it can be read.
   std::optional<Bytes> spec;         // See Log::Begin.
+  std::optional<Bytes> hard_state;
 };
 
 class ArchiveReader {
