@@ -178,6 +178,39 @@ TEST(PosixDisk, ALockSaysWhichProcessHoldsIt) {
   std::filesystem::remove_all(root);
 }
 
+TEST(PosixDisk, ReadOnlyDiskReadsAndChangesNothing) {
+  const std::string root = MakeTemporaryDirectory();
+  QueueExecutor executor;
+  ASSERT_TRUE(PosixDisk::Open(root, executor).value()->Create("f").value()->Write(0, "x").ok());
+  EXPECT_EQ(PosixDisk::OpenReadOnly(root + "/absent", executor).status().code(), StatusCode::kNotFound);
+  const std::unique_ptr<PosixDisk> disk = PosixDisk::OpenReadOnly(root, executor).value();
+
+  const std::unique_ptr<File> file = disk->Open("f").value();
+  for (const Status& change : {file->Write(0, "y"), file->Truncate(0), disk->Create("g").status(), disk->Remove("f"),
+                               disk->RemoveBulk("f"), disk->Rename("f", "g"), disk->CreateDirectory("g")}) {
+    EXPECT_FALSE(change.ok());
+  }
+  EXPECT_TRUE(disk->Lock("lock").ok());
+  EXPECT_EQ(file->Read(0, 10).value(), "x");
+  EXPECT_EQ(disk->List("").value(), std::vector<std::string>{"f"});
+  std::filesystem::remove_all(root);
+}
+
+TEST(PosixDisk, ReadersShareALockThatExcludesAWriter) {
+  const std::string root = MakeTemporaryDirectory();
+  QueueExecutor executor;
+  std::unique_ptr<PosixDisk> writer = PosixDisk::Open(root, executor).value();
+  const std::unique_ptr<PosixDisk> reader = PosixDisk::OpenReadOnly(root, executor).value();
+  ASSERT_TRUE(writer->Lock("lock").ok());
+  EXPECT_THAT(reader->Lock("lock").message(), HasSubstr("process " + std::to_string(::getpid()) + " uses"));
+
+  writer = PosixDisk::Open(root, executor).value();
+  EXPECT_TRUE(reader->Lock("lock").ok());
+  EXPECT_TRUE(PosixDisk::OpenReadOnly(root, executor).value()->Lock("lock").ok());
+  EXPECT_THAT(writer->Lock("lock").message(), HasSubstr("reading command uses"));
+  std::filesystem::remove_all(root);
+}
+
 TEST(PosixDisk, WritesThatWaitAreDoneBeforeTheDiskGoes) {
   const std::string root = MakeTemporaryDirectory();
   QueueExecutor executor;

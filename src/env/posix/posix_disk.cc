@@ -207,8 +207,17 @@ void Shrink(LogThread& thread, const std::shared_ptr<Descriptor>& file, off_t si
   });
 }
 
-// What an earlier Lock wrote into the file.
+// This serves only HolderOf. The lock is the flock, so a stale number does no harm, nor does none on a full disk.
+Status NoteHolder(int fd, const std::string& path) {
+  if (::ftruncate(fd, 0) != 0) return FileFailure(path, "cannot truncate", errno);
+  const Status noted = WriteFully(fd, path, 0, std::to_string(::getpid()) + "\n");
+  return noted.code() == StatusCode::kResourceExhausted ? Status::Ok() : noted;
+}
+
+// Names the process that has locked the file. The caller must close `fd` afterwards.
 std::string HolderOf(int fd) {
+  // A reader does not write its number, so the file still has that of the last writer.
+  if (::flock(fd, LOCK_SH | LOCK_NB) == 0) return "a restore or another reading command";
   char text[32] = {};
   const ssize_t got = Retry([&] { return ::pread(fd, text, sizeof text - 1, 0); });
   const std::string pid(text, got > 0 ? static_cast<std::size_t>(got) : 0);
@@ -223,7 +232,13 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::Open(const std::string& root, Exec
   const bool made = std::filesystem::create_directories(root, error);
   if (error) return FileFailure(root, "cannot make the directory", error.value());
   if (made) std::filesystem::permissions(root, std::filesystem::perms::owner_all, error);
-  return std::unique_ptr<PosixDisk>(new PosixDisk(root, executor));
+  return std::unique_ptr<PosixDisk>(new PosixDisk(root, executor, /*is_read_only=*/false));
+}
+
+Result<std::unique_ptr<PosixDisk>> PosixDisk::OpenReadOnly(const std::string& root, Executor& executor) {
+  struct stat info {};
+  if (::stat((root + "/.").c_str(), &info) != 0) return FileFailure(root, "cannot open the directory", errno);
+  return std::unique_ptr<PosixDisk>(new PosixDisk(root, executor, /*is_read_only=*/true));
 }
 
 PosixDisk::~PosixDisk() = default;
@@ -240,9 +255,16 @@ Result<std::vector<std::string>> PosixDisk::List(const std::string& directory) c
   return names;
 }
 
+Status PosixDisk::CheckWritable(const std::string& path) const {
+  if (!is_read_only_) return Status::Ok();
+  return {StatusCode::kPermissionDenied, FullPath(path) + ": cannot be changed by a command that only reads"};
+}
+
 Result<std::unique_ptr<File>> PosixDisk::OpenFile(const std::string& path, int flags, bool is_bulk) {
+  if ((flags & O_CREAT) != 0) RETURN_IF_ERROR(CheckWritable(path));
+  const int access_mode = is_read_only_ ? O_RDONLY : O_RDWR;
   const std::string full = FullPath(path);
-  const int fd = Retry([&] { return ::open(full.c_str(), flags | O_RDWR | O_CLOEXEC, kFileMode); });
+  const int fd = Retry([&] { return ::open(full.c_str(), flags | access_mode | O_CLOEXEC, kFileMode); });
   if (fd < 0) return FileFailure(full, (flags & O_CREAT) != 0 ? "cannot create" : "cannot open", errno);
   return std::unique_ptr<File>(std::make_unique<PosixFile>(full, fd, is_bulk ? bulk_thread_ : log_thread_, executor_,
                                                            mean_write_bytes_, is_bulk));
@@ -265,6 +287,7 @@ bool PosixDisk::Exists(const std::string& path) const {
 }
 
 Status PosixDisk::Rename(const std::string& from, const std::string& to) {
+  RETURN_IF_ERROR(CheckWritable(from));
   if (std::rename(FullPath(from).c_str(), FullPath(to).c_str()) != 0) {
     return FileFailure(FullPath(from), ("cannot rename to " + FullPath(to)).c_str(), errno);
   }
@@ -272,11 +295,13 @@ Status PosixDisk::Rename(const std::string& from, const std::string& to) {
 }
 
 Status PosixDisk::Remove(const std::string& path) {
+  RETURN_IF_ERROR(CheckWritable(path));
   if (::unlink(FullPath(path).c_str()) != 0) return FileFailure(FullPath(path), "cannot remove", errno);
   return Status::Ok();
 }
 
 Status PosixDisk::RemoveBulk(const std::string& path) {
+  RETURN_IF_ERROR(CheckWritable(path));
   const int fd = Retry([&] { return ::open(FullPath(path).c_str(), O_WRONLY | O_CLOEXEC); });
   if (fd < 0) return Remove(path);
   const auto file = std::make_shared<Descriptor>(fd);
@@ -289,6 +314,7 @@ Status PosixDisk::RemoveBulk(const std::string& path) {
 }
 
 Status PosixDisk::CreateDirectory(const std::string& path) {
+  RETURN_IF_ERROR(CheckWritable(path));
   const std::string full = FullPath(path);
   if (::mkdir(full.c_str(), kDirectoryMode) == 0) return Status::Ok();
   const int error = errno;
@@ -297,6 +323,7 @@ Status PosixDisk::CreateDirectory(const std::string& path) {
 }
 
 Status PosixDisk::SyncDirectory(const std::string& path) {
+  if (is_read_only_) return Status::Ok();  // Nothing has changed, and some read-only file systems cannot sync.
   const std::string full = FullPath(path);
   const int fd = Retry([&] { return ::open(full.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
   if (fd < 0) return FileFailure(full, "cannot open the directory", errno);
@@ -323,19 +350,17 @@ Status PosixDisk::Lock(const std::string& path) {
   const std::lock_guard<std::mutex> guard(locks_mutex_);
   if (locks_.contains(path)) return Status::Ok();
   const std::string full = FullPath(path);
-  const int fd = Retry([&] { return ::open(full.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode); });
+  const int flags = is_read_only_ ? O_RDONLY : O_RDWR | O_CREAT;
+  const int fd = Retry([&] { return ::open(full.c_str(), flags | O_CLOEXEC, kFileMode); });
+  if (fd < 0 && is_read_only_ && errno == ENOENT) return Status::Ok();  // A writer would have created the file.
   if (fd < 0) return FileFailure(full, "cannot open", errno);
   auto file = std::make_shared<Descriptor>(fd);
-  if (Retry([&] { return ::flock(fd, LOCK_EX | LOCK_NB); }) != 0) {
+  if (Retry([&] { return ::flock(fd, (is_read_only_ ? LOCK_SH : LOCK_EX) | LOCK_NB); }) != 0) {
     if (errno != EWOULDBLOCK) return FileFailure(full, "cannot lock", errno);
     return Status::FailedPrecondition(full + ": " + HolderOf(fd) +
                                       " uses this directory: stop it, or use another data directory");
   }
-  // For the message above only: the lock is the flock, so a stale number does no harm, nor does none on a full disk.
-  const std::string pid = std::to_string(::getpid()) + "\n";
-  if (::ftruncate(fd, 0) != 0) return FileFailure(full, "cannot truncate", errno);
-  const Status noted = WriteFully(fd, full, 0, pid);
-  if (!noted.ok() && noted.code() != StatusCode::kResourceExhausted) return noted;
+  if (!is_read_only_) RETURN_IF_ERROR(NoteHolder(fd, full));
   locks_[path] = std::move(file);
   return Status::Ok();
 }

@@ -33,6 +33,9 @@ class PosixDisk final : public Disk {
  public:
   // Makes the root directory, and its parents, if they are absent.
   static Result<std::unique_ptr<PosixDisk>> Open(const std::string& root, Executor& executor);
+  // Opens an existing directory that must not change, and that may be on a read-only mount. Every call that would write
+  // fails. Lock takes a shared lock, which excludes only a writer, and succeeds if the lock file does not exist.
+  static Result<std::unique_ptr<PosixDisk>> OpenReadOnly(const std::string& root, Executor& executor);
   ~PosixDisk() override;
 
   Result<std::vector<std::string>> List(const std::string& directory) const override;
@@ -50,14 +53,17 @@ class PosixDisk final : public Disk {
   Status Lock(const std::string& path) override;
 
  private:
-  PosixDisk(std::string root, Executor& executor) : root_(std::move(root)), executor_(executor) {}
+  PosixDisk(std::string root, Executor& executor, bool is_read_only)
+      : root_(std::move(root)), executor_(executor), is_read_only_(is_read_only) {}
 
   std::string FullPath(const std::string& path) const { return root_ + "/" + path; }
+  Status CheckWritable(const std::string& path) const;
   Result<std::unique_ptr<File>> OpenFile(const std::string& path, int flags, bool is_bulk = false);
   void RunOn(LogThread& thread, std::function<Status()> work, std::function<void(Status)> done);
 
   std::string root_;
   Executor& executor_;
+  const bool is_read_only_;
   std::atomic<std::uint64_t> mean_write_bytes_ = 0;  // A moving average over the calls of WriteAndSync.
   std::mutex locks_mutex_;
   std::map<std::string, std::shared_ptr<Descriptor>> locks_;
