@@ -12,6 +12,7 @@
 
 #include "backup/restore/rebuild.h"
 #include "base/text.h"
+#include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "node/directory/data_archive.h"
@@ -56,6 +57,11 @@ Status BecomeOwnerOf(const std::string& path) {
   return Status::FailedPrecondition(path + " belongs to another user: run this command as that user");
 }
 
+std::string ScratchPath(const RecoverOptions& options) {
+  if (!options.dry_run) return options.data_dir + "/recovery.scratch";
+  return options.scratch + "/quorate-recover-" + std::to_string(env::OsRandom().Next());
+}
+
 // Builds the recovered directory, up to the commit point. FinishRecovery() then moves it into place.
 Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverReport* report) {
   ASSIGN_OR_RETURN(const ClusterFile cluster, ReadClusterFile(disk));
@@ -66,7 +72,7 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
     return Status::FailedPrecondition(
         options.data_dir + " does not record which member it belongs to: start its member once with this build");
   std::sort(report->peers.begin(), report->peers.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-  Rebuild rebuild(options.data_dir + "/recovery.scratch");
+  Rebuild rebuild(ScratchPath(options));
   ASSIGN_OR_RETURN(const auto reader,
                    DataDirectoryReader::Open(options.data_dir, rebuild.stores(), /*is_locked=*/true));
   RETURN_IF_ERROR(rebuild.LoadDirectory(*reader));
@@ -127,12 +133,17 @@ Result<RecoverReport> Recover(const RecoverOptions& options) {
   const std::string no_member = options.data_dir + " is not a member's data directory: it has no file \"cluster\"";
   if (!fs::exists(marker_path, error))
     return Status::NotFound(error ? options.data_dir + ": " + error.message() : no_member);
-  RETURN_IF_ERROR(BecomeOwnerOf(marker_path));
+  if (!options.dry_run) RETURN_IF_ERROR(BecomeOwnerOf(marker_path));
   env::AsioExecutor executor;
-  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(options.data_dir, executor));
+  ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk,
+                   options.dry_run ? env::PosixDisk::OpenReadOnly(options.data_dir, executor)
+                                   : env::PosixDisk::Open(options.data_dir, executor));
   RETURN_IF_ERROR(disk->Lock("lock"));
-  ASSIGN_OR_RETURN(const std::optional<std::string> earlier_recovery, FinishRecovery(*disk));
-  if (earlier_recovery)
+  const Result<std::optional<std::string>> earlier_recovery = FinishRecovery(*disk);
+  if (options.dry_run && !earlier_recovery.ok())
+    return Status::FailedPrecondition("an earlier recovery was interrupted: start the member, which completes it");
+  RETURN_IF_ERROR(earlier_recovery.status());
+  if (earlier_recovery->has_value())
     return Status::FailedPrecondition(
         "an earlier recovery was interrupted and has now been completed: start the member");
   if (!disk->Exists("cluster")) {

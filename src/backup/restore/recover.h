@@ -22,6 +22,7 @@ namespace quorate::server {
 struct RecoverOptions {
   std::string data_dir;
   bool dry_run = false;
+  std::string scratch = "/tmp";  // For the temporary files of a dry run, which does not write to `data_dir`.
   bool force = false;            // Recover even if a majority is reachable.
   bool skip_sole_voter = false;  // If the member is its cluster's only voter, succeed without changing anything.
   bool accept_loss = false;      // See rebuild_report.h.

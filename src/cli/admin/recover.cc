@@ -153,6 +153,11 @@ void AddRecover(CLI::App& app, Action* action) {
                    "data directory of the surviving member, which must be stopped")
       ->required();
   recover->add_flag("--dry-run", arguments->options.dry_run, "only show what the member has and what may be missing");
+  recover
+      ->add_option("--scratch", arguments->options.scratch,
+                   "temporary directory for --dry-run, with free space for the keyspace")
+      ->envname("TMPDIR")
+      ->capture_default_str();
   recover->add_flag("--force", arguments->options.force, "recover even if a majority of the members responds");
   recover
       ->add_option("--bump-revision", arguments->options.bump,
