@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/etcd/etcd_database_lock.h"
 #include "backup/etcd/state.h"
 #include "backup/restore/restore_spaces.h"
 #include "base/hex.h"
@@ -73,6 +74,7 @@ struct SeenFile {
 };
 
 Result<SeenFile> ReadEtcdFile(const std::string& path, KeyCount* count) {
+  ASSIGN_OR_RETURN(const auto lock, server::etcd_file::DatabaseLock::Acquire(path));
   const Result<std::shared_ptr<server::etcd_file::EtcdState>> state = server::etcd_file::EtcdState::Open(path);
   if (!state.ok()) return state.status();
   RETURN_IF_ERROR((*state)->Walk([count](const std::vector<replica::SnapshotRow>& rows) {

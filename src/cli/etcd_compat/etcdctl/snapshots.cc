@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
+#include "backup/etcd/etcd_database_lock.h"
 #include "backup/etcd/key_history_hash.h"
 #include "backup/etcd/reader.h"
 #include "backup/restore/restore.h"
@@ -36,6 +37,7 @@ std::int64_t DecodeBigEndian64(std::string_view bytes) {
 
 // Computes the hash as etcd does, over the names, keys and values of all buckets.
 Result<SnapshotSummary> SummarizeEtcdFile(const std::string& path) {
+  ASSIGN_OR_RETURN(const auto lock, server::etcd_file::DatabaseLock::Acquire(path));
   const auto file = server::etcd_file::EtcdFileReader::Open(path);
   if (!file.ok()) return file.status();
   SnapshotSummary summary;
@@ -142,6 +144,8 @@ int ShowFileHashKv(Invocation& call) {
   if (const int exit = RequireFile(path); exit != 0) return exit;
   if (!server::etcd_file::EtcdFileReader::Recognizes(path))
     return ReportError(kExitError, path + " does not have etcd's format: save a file with `etcdctl snapshot save`");
+  const auto lock = server::etcd_file::DatabaseLock::Acquire(path);
+  if (!lock.ok()) return ReportError(kExitError, lock.status().message());
   const auto file = server::etcd_file::EtcdFileReader::Open(path);
   const Result<server::etcd_file::KeyHistoryHash> history =
       file.ok() ? server::etcd_file::HashKeyHistory(**file, call.flags.GetInt("rev")) : file.status();
