@@ -84,8 +84,11 @@ Result<std::unique_ptr<DataDirectoryReader>> DataDirectoryReader::Open(const std
     return Status::NotFound(directory + " is not a member's data directory: there is no directory " + directory +
                             "/wal");
   std::unique_ptr<DataDirectoryReader> reader(new DataDirectoryReader(directory, stores));
-  ASSIGN_OR_RETURN(reader->disk_, env::PosixDisk::Open(directory, reader->executor_));
-  if (!is_locked && reader->disk_->Exists("lock")) RETURN_IF_ERROR(reader->disk_->Lock("lock"));
+  ASSIGN_OR_RETURN(reader->disk_, env::PosixDisk::OpenReadOnly(directory, reader->executor_));
+  if (!is_locked) {
+    RETURN_IF_ERROR(reader->disk_->Lock("lock"));
+    RETURN_IF_ERROR(reader->disk_->Lock("wal/lock"));  // A running server holds it even if "lock" was deleted.
+  }
   RETURN_IF_ERROR(reader->OpenLog());
   if (reader->disk_->Exists(kRolledBackMarker))
     reader->lost_end_ = "the other members found that this directory was rolled back to an older copy";
@@ -113,6 +116,35 @@ Status DataDirectoryReader::OpenLog() {
 wal::ArchiveRange DataDirectoryReader::RangeOf(GroupId group) const {
   if (ranges_.contains(group)) return ranges_.at(group);
   return removed_ranges_.contains(group) ? removed_ranges_.at(group) : wal::ArchiveRange();
+}
+
+std::optional<ReplicaLog> DataDirectoryReader::LogOf(GroupId group) const {
+  const wal::ArchiveRange range = RangeOf(group);
+  const std::optional<spaces::ReplicaSpec> spec = spaces::DecodeReplicaSpec(range.spec.value_or(Bytes()));
+  if (!range.end || (!spec && group != coord::kSystemGroup)) return std::nullopt;
+
+  ReplicaLog log;
+  log.protocol = spec ? spec->protocol : identity_.protocol;
+  log.replica = spec ? spec->self : identity_.self;
+  log.snapshot = range.snapshot;
+  log.end = range.end;
+  log.hard_state = range.hard_state;
+  log.is_whole = ranges_.contains(group) && lost_end_.empty();
+  log.read = [this, group](LogIndex first) { return log_->ReadRun(group, first, kLogReadBytes); };
+  return log;
+}
+
+void DataDirectoryReader::DiscardAfter(GroupId group, LogIndex last_kept) {
+  wal::ArchiveRange& range = (ranges_.contains(group) ? ranges_ : removed_ranges_).at(group);
+  CHECK(range.snapshot.last <= last_kept && last_kept <= range.end);
+  range.end = last_kept;
+  range.last = std::min(range.last, last_kept);
+  if (range.first <= range.last) return;
+
+  // The range began behind a hole, or had only discarded entries.
+  const Result<std::vector<consensus::Entry>> kept = log_->ReadRun(group, last_kept, 1);
+  if (!kept.ok() || kept->empty()) range.last = LogIndex();
+  range.first = range.last;
 }
 
 std::vector<coord::Space> DataDirectoryReader::LoggedSpaces(bool with_removed) const {
@@ -276,12 +308,14 @@ Result<bool> DataDirectoryReader::ApplyLog(const ReplayLimit& limit, RebuiltSpac
   bool crossed_gap = false;
   LogIndex next = machine.applied().Next();
   if (const LogIndex first = RangeOf(group).first) next = std::min(next, first);
+  const LogIndex end = RangeOf(group).end;
   while (log_ != nullptr) {
     ASSIGN_OR_RETURN(std::vector<consensus::Entry> entries, log_->ReadRun(group, next, kLogReadBytes));
-    const bool before_gap = entries.empty() && next <= RangeOf(group).end;
+    const bool before_gap = entries.empty() && next <= end;
     if (before_gap) {
       ASSIGN_OR_RETURN(entries, log_->ReadBeforeGap(group, next, kLogReadBytes));
     }
+    std::erase_if(entries, [end](const consensus::Entry& entry) { return entry.index > end; });  // See DiscardAfter.
     if (entries.empty()) break;
     for (const consensus::Entry& entry : entries) {
       if (entry.index > machine.applied()) {

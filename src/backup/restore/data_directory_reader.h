@@ -6,7 +6,8 @@
 // with no segment after it hides the end, and then no space counts as whole. The state comes from the keyspace. If that
 // is damaged, the reader tries the log from its first entry, a snapshot file, and the keyspaces that were moved aside.
 //
-// The reader changes none of the member's files. The methods block. Not thread-safe.
+// The reader opens the member's files read-only, so they may be on a read-only mount. The methods block. Not
+// thread-safe.
 #pragma once
 
 #include <map>
@@ -17,6 +18,7 @@
 
 #include "backup/restore/rebuild_report.h"
 #include "backup/restore/restore_source.h"
+#include "backup/restore/uncommitted_entries.h"
 #include "env/posix/posix_disk.h"
 #include "wal/archive.h"
 
@@ -58,7 +60,8 @@ struct ReplayLimit {
 
 class DataDirectoryReader {
  public:
-  // Locks the directory, unless the caller has done so. `stores` must outlive the reader.
+  // Takes a shared lock on the directory, unless the caller has locked it. That fails if a server uses the directory,
+  // and keeps a server from starting on it. `stores` must outlive the reader.
   static Result<std::unique_ptr<DataDirectoryReader>> Open(const std::string& directory, ReplayStores& stores,
                                                            bool is_locked);
 
@@ -67,11 +70,17 @@ class DataDirectoryReader {
   // Does not use the keyspace. The replay begins at `backup`, or as early as possible if that is null.
   Result<RebuiltSpace> LoadEarlier(const coord::Space& row, const SourceState* backup, const ReplayLimit& limit);
 
+  // Returns nullopt if the log does not know the group. The result must not outlive the reader.
+  std::optional<ReplicaLog> LogOf(GroupId group) const;
+  // Makes the group's log end at `last_kept` for all later calls. Requires that the log knows the group.
+  void DiscardAfter(GroupId group, LogIndex last_kept);
+
   // Returns the spaces that the log knows. The rows have only a group, a name and a protocol.
   std::vector<coord::Space> LoggedSpaces(bool with_removed) const;
   // Returns the time of the latest command in any space, or 0.
   Result<std::int64_t> LastWallNs();
   wal::ArchiveRange RangeOf(GroupId group) const;
+  const std::string& directory() const { return directory_; }
   const wal::Identity& identity() const { return identity_; }
   const std::string& gap() const { return gap_; }            // Damage after which the log goes on.
   const std::string& lost_end() const { return lost_end_; }  // Why the log's last writes are missing, if they are.

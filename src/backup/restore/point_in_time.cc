@@ -1,9 +1,12 @@
 #include "backup/restore/point_in_time.h"
 
 #include <algorithm>
+#include <ranges>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/log.h"
 #include "base/quantities.h"
 #include "coord/space/space_table.h"
 
@@ -19,9 +22,10 @@ class PointInTimeLoader {
       ASSIGN_OR_RETURN(readers_.emplace_back(),
                        DataDirectoryReader::Open(directory, rebuild_.stores(), /*is_locked=*/false));
       if (readers_.back()->identity().cluster != first_reader().identity().cluster) return OfAnotherCluster(directory);
-      ASSIGN_OR_RETURN(log_ends_ns_.emplace_back(), readers_.back()->LastWallNs());
     }
     if (!options_.file.empty()) RETURN_IF_ERROR(ReadBackup());
+    RETURN_IF_ERROR(DiscardUncommittedEntries());
+    RETURN_IF_ERROR(SortReaders());
     for (const auto& reader : readers_)
       std::ranges::move(reader->LoggedSpaces(/*with_removed=*/true), std::back_inserter(known_rows_));
     return Status::Ok();
@@ -31,7 +35,7 @@ class PointInTimeLoader {
     ASSIGN_OR_RETURN(const coord::Space row, FindRow(name));
     const SourceState* backup = BackupOf(row.group);
     const std::int64_t from_ns = backup == nullptr ? 0 : backup->header.created_wall_ns;
-    const std::int64_t end_ns = std::ranges::max(log_ends_ns_);
+    const std::int64_t end_ns = LastWallNs();
     if (row.group == coord::kSystemGroup) RETURN_IF_ERROR(CheckLogContinuesBackup(row));
     if (wall_ns >= from_ns && (wall_ns <= end_ns || HasDamage())) return LoadAll({.wall_ns = wall_ns});
     ASSIGN_OR_RETURN(const RebuiltSpace latest, Load(row, {}));
@@ -89,7 +93,7 @@ class PointInTimeLoader {
     return RestoreRange{log.first,
                         log.last,
                         latest.spaces.front().first_wall_ns,
-                        std::ranges::max(log_ends_ns_),
+                        LastWallNs(),
                         base_revision,
                         latest.spaces.front().revision,
                         first_reader().gap(),
@@ -99,6 +103,7 @@ class PointInTimeLoader {
 
  private:
   DataDirectoryReader& first_reader() const { return *readers_.front(); }
+  std::int64_t LastWallNs() const { return std::ranges::max(std::views::values(log_ends_ns_)); }
   const SourceState* BackupOf(GroupId group) const { return backups_.contains(group) ? &backups_.at(group) : nullptr; }
   // With damage, a point that cannot be reached is a loss that the operator may accept, and not a wrong argument.
   bool HasDamage() const {
@@ -107,7 +112,7 @@ class PointInTimeLoader {
   }
 
   Status OfAnotherCluster(const std::string& path) const {
-    return Status::FailedPrecondition(path + " and the log in " + options_.from_data_dirs.front() +
+    return Status::FailedPrecondition(path + " and the log in " + first_reader().directory() +
                                       " are of different clusters");
   }
 
@@ -131,6 +136,55 @@ class PointInTimeLoader {
     return Status::Ok();
   }
 
+  Status DiscardUncommittedEntries() {
+    std::map<GroupId, std::string> names = {{coord::kSystemGroup, std::string(coord::kDefaultSpace)}};
+    for (const auto& reader : readers_) {
+      for (const coord::Space& row : reader->LoggedSpaces(/*with_removed=*/true)) names.emplace(row.group, row.name);
+    }
+    for (const auto& [group, name] : names) RETURN_IF_ERROR(DiscardUncommittedEntriesOf(group, name));
+    return Status::Ok();
+  }
+
+  Status DiscardUncommittedEntriesOf(GroupId group, const std::string& name) {
+    std::vector<ReplicaLog> logs;
+    std::vector<DataDirectoryReader*> owners;
+    for (const auto& reader : readers_) {
+      std::optional<ReplicaLog> log = reader->LogOf(group);
+      if (!log) continue;
+      logs.push_back(*std::move(log));
+      owners.push_back(reader.get());
+    }
+    if (const SourceState* backup = BackupOf(group); backup != nullptr && !logs.empty()) {
+      ReplicaLog& log = logs.emplace_back();
+      log.protocol = logs.front().protocol;
+      log.snapshot = backup->header.meta;
+      log.end = log.snapshot.last;
+    }
+    if (logs.size() < 2) return Status::Ok();
+
+    ASSIGN_OR_RETURN(const std::vector<LogIndex> last_usable, FindLastUsableEntries(logs));
+    for (std::size_t i = 0; i < owners.size(); ++i) {
+      if (last_usable[i] == logs[i].end) continue;
+      LogWarn(absl::StrCat("space ", name, ": the entries after ", last_usable[i].value, " in ", owners[i]->directory(),
+                           " are not used, because the other sources do not confirm that they were committed"));
+      owners[i]->DiscardAfter(group, last_usable[i]);
+    }
+    return Status::Ok();
+  }
+
+  // Where several directories would do, the first one is used. All new members must make the same choice, so the
+  // order comes from the content. The most advanced directory is first, because messages describe that one.
+  Status SortReaders() {
+    for (const auto& reader : readers_) {
+      ASSIGN_OR_RETURN(log_ends_ns_[reader.get()], reader->LastWallNs());
+    }
+    std::ranges::sort(readers_, std::greater(), [this](const auto& reader) {
+      return std::tuple(reader->RangeOf(coord::kSystemGroup).end, log_ends_ns_.at(reader.get()),
+                        reader->identity().self, reader->directory());
+    });
+    return Status::Ok();
+  }
+
   Result<coord::Space> FindRow(const std::string& name) const {
     if (name == coord::kDefaultSpace) return DefaultSpaceRow();
     const auto row = std::ranges::find(known_rows_, name, &coord::Space::name);
@@ -148,8 +202,7 @@ class PointInTimeLoader {
     ASSIGN_OR_RETURN(const RebuiltSpace latest, Load(row, {}));  // Another member or a snapshot file may close the gap.
     if (latest.report.last_index > base) return Status::Ok();
     if (backup == nullptr) {
-      return Status::OutOfRange(absl::StrCat("the log in ", options_.from_data_dirs.front(), " has ",
-                                             DescribeLog(row.group),
+      return Status::OutOfRange(absl::StrCat("the log in ", first_reader().directory(), " has ", DescribeLog(row.group),
                                              ": a snapshot to begin with is needed, made at entry ", before_first.value,
                                              " or later (quorate snapshot save)"));
     }
@@ -165,8 +218,9 @@ class PointInTimeLoader {
     for (std::size_t i = 0; i < readers_.size(); ++i) {
       ASSIGN_OR_RETURN(RebuiltSpace space, readers_[i]->LoadEarlier(row, backup, limit));
       if (space.report.loss.empty() && space.reached_limit) return space;
-      if (space.report.loss.empty() && log_ends_ns_[i] < limit.wall_ns.value_or(0))
-        space.report.loss = "the log in " + options_.from_data_dirs[i] + " ends at " + FormatTime(log_ends_ns_[i]);
+      const std::int64_t log_end_ns = log_ends_ns_.at(readers_[i].get());
+      if (space.report.loss.empty() && log_end_ns < limit.wall_ns.value_or(0))
+        space.report.loss = "the log in " + readers_[i]->directory() + " ends at " + FormatTime(log_end_ns);
       if (i == 0 || space.IsBetterThan(best)) best = std::move(space);
     }
     if (best.report.hole && !HasDamage())
@@ -183,7 +237,7 @@ class PointInTimeLoader {
   const RestoreOptions& options_;
   Rebuild& rebuild_;
   std::vector<std::unique_ptr<DataDirectoryReader>> readers_;
-  std::vector<std::int64_t> log_ends_ns_;  // For each reader, the time of its last command.
+  std::map<const DataDirectoryReader*, std::int64_t> log_ends_ns_;  // The time of each reader's last command.
   std::map<GroupId, SourceState> backups_;
   std::vector<coord::Space> known_rows_;  // The spaces in the backup, and then those in the logs.
 };

@@ -1,5 +1,6 @@
 // Rebuilds the spaces of a cluster as they were at an earlier time, from a backup and the logs of stopped members. Each
-// space comes from the member that has most of it.
+// space comes from the member that has most of it, without the entries that never committed (uncommitted_entries.h).
+// The order of the directories does not matter.
 //
 // A time means the same in all spaces, as far as their leaders' clocks agree. A revision belongs to one space. The
 // other spaces are then taken at the last moment at which that space had the revision. The functions block.

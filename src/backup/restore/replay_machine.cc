@@ -25,8 +25,9 @@ Status CloneKeyspace(const std::string& from, const std::string& to) {
     if (at->path().extension() == ".sst" && ::link(at->path().c_str(), target.c_str()) == 0) continue;
     if (at->is_directory(error)) {
       fs::create_directory(target, error);
-    } else {
-      fs::copy_file(at->path(), target, error);
+    } else if (fs::copy_file(at->path(), target, error)) {
+      // The copy has the mode of its source, which may be write-protected.
+      fs::permissions(target, fs::perms::owner_read | fs::perms::owner_write, fs::perm_options::add, error);
     }
     if (error) break;
   }
