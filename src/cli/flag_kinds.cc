@@ -26,7 +26,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kTime,
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
-     "--grace "
+     "--grace --keep-deleted "
      "--program-timeout --max-staleness --once-per TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes "},
     {FlagKind::kList,

@@ -3,8 +3,10 @@
 import base64
 import contextlib
 import errno
+import itertools
 import json
 import os
+import pathlib
 import re
 import shlex
 import shutil
@@ -93,6 +95,31 @@ def pruning_verifying_and_the_doctor_go_by_the_content():
         newest.write_bytes(newest.read_bytes()[:-100])
         refused(newest.name, offline("snapshot", "verify", folder, check=False))
         assert "not a usable backup" in backup_findings(cluster, folder)
+
+
+def backups_of_a_space_age_out_only_if_it_is_provably_deleted():
+    with SpacesCluster(1) as cluster, SpacesCluster(1, flags=("--cluster-token", "other")) as other:
+        folder, numbers = cluster.directory / "backups", itertools.count(10)
+
+        def save(*flags, at=cluster):
+            """Renames the backup, so that the next one need not wait a second for a free name."""
+            file = json.loads(at.quorate("snapshot", "save", "--to", folder, "--keep", "1", "--json", *flags).stdout)["file"]
+            return pathlib.Path(file).rename(folder / f"quorate-20010101T0000{next(numbers)}Z.snap")
+
+        other.create("foreign")
+        foreign = {save(at=other), save("--space", "foreign", at=other)}
+        cluster.create("ignored")
+        with_ignored = save()
+        cluster.create("deleted")
+        without_ignored = ("--all-spaces", "--ignore", "ignored")
+        with_deleted = {save(*without_ignored), save("--space", "deleted")}
+        cluster.quorate("space", "delete", "deleted", "--confirm", "deleted")
+        wait_for("the deletion", lambda: names(cluster) == ["ignored"])
+
+        for flags, left in (((), with_deleted), (("--keep-deleted", "1d"), with_deleted), (("--keep-deleted", "0"), set())):
+            newest = save(*without_ignored, *flags)
+            assert set(folder.iterdir()) == {*foreign, with_ignored, *left, newest}, flags
+        refused("--keep", cluster.quorate("snapshot", "save", "--to", folder, "--keep-deleted", "1d", check=False))
 
 
 def a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one():
@@ -208,6 +235,7 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
 
 if __name__ == "__main__":
     run([overlapping_saves_never_damage_a_backup, pruning_verifying_and_the_doctor_go_by_the_content,
+         backups_of_a_space_age_out_only_if_it_is_provably_deleted,
          a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one,
          a_sole_voter_that_an_older_version_started_on_a_truncated_log_stays_marked,
          on_a_full_disk_all_spaces_are_saved_on_request_and_the_backup_says_so,

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <system_error>
 #include <thread>
@@ -13,11 +14,14 @@
 #include "backup/restore/backup_identity.h"
 #include "backup/restore/restore_source.h"
 #include "base/quantities.h"
+#include "base/time_units.h"
 #include "cli/admin/snapshot/backup_program.h"
 #include "cli/common/incoming_file.h"
+#include "coord/space/rows.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
+#include "store/engine.h"
 #include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
 
@@ -76,10 +80,61 @@ bool HasIntactPart(const std::string& path, GroupId group) {
          });
 }
 
+// Returns the spaces in the space table of a backup that has `default`, whatever their phase.
+Result<std::set<GroupId>> ReadExistingSpaces(const std::string& path) {
+  constexpr auto kSpaceTable = static_cast<std::uint8_t>(store::Table::kSpace);
+  ASSIGN_OR_RETURN(const std::vector<server::SpaceFilePart> parts, server::ReadSpaceFileParts(path));
+  const server::SpaceFilePart part = parts.empty() ? server::WholeFile() : parts.front();
+  if (part.space || part.log_bytes != 0) return Status::FailedPrecondition(path + " has no current space table");
+  ASSIGN_OR_RETURN(const server::SourceState state, server::FromPart(path, part, {}, server::FileCheck::kDuringWalk));
+
+  std::set<GroupId> existing = {coord::kSystemGroup};
+  RETURN_IF_ERROR(state.walk([&existing](const std::vector<replica::SnapshotRow>& rows) {
+    for (const replica::SnapshotRow& row : rows) {
+      if (row.table != kSpaceTable || row.key == coord::kPolicyRowKey) continue;
+      const std::optional<coord::Space> space = coord::DecodeSpaceRow(row.value.view());
+      if (!space) return Status(StatusCode::kUnimplemented, "the space table is of a newer version");
+      existing.insert(space->group);
+    }
+    return Status::Ok();
+  }));
+  return existing;
+}
+
+// Returns the spaces whose backups need not be kept any longer. backup_folder.h has the rule.
+std::set<GroupId> FindExpiredSpaces(const BackupPlan& plan, const std::vector<server::BackupFile>& files,
+                                    const std::string& newest_path) {
+  const auto newest = std::ranges::find(files, newest_path, &server::BackupFile::path);
+  if (!plan.keep_deleted_seconds || newest == files.end() || !newest->identity.ok()) return {};
+  if (!newest->identity->has_default()) return {};
+
+  const std::int64_t expiry_ns = newest->time_ns - *plan.keep_deleted_seconds * std::int64_t{kSecond};
+  std::set<GroupId> expired, recent;
+  for (const server::BackupFile& file : files) {
+    if (!file.identity.ok()) continue;
+    const bool is_of_cluster = file.identity->has_default() && IsSameSeries(*file.identity, *newest->identity);
+    for (const auto& [group, name] : file.identity->spaces) {
+      if (file.time_ns >= expiry_ns) recent.insert(group);
+      if (is_of_cluster && !recent.contains(group)) expired.insert(group);  // The files are sorted newest first.
+    }
+  }
+  if (expired.empty()) return {};
+
+  const Result<std::set<GroupId>> existing = ReadExistingSpaces(newest_path);
+  if (!existing.ok()) {
+    std::fprintf(stderr, "warning: cannot tell which spaces are deleted: %s\n", existing.status().message().c_str());
+    return {};
+  }
+  std::erase_if(expired, [&existing](GroupId group) { return existing->contains(group); });
+  return expired;
+}
+
 // Returns a space of `old` that none of the `kept` backups can stand in for. The first of them was just verified.
 std::optional<std::string> FindSpaceOnlyIn(const server::BackupIdentity& old,
-                                           const std::vector<server::BackupFile>& kept) {
+                                           const std::vector<server::BackupFile>& kept,
+                                           const std::set<GroupId>& expired) {
   for (const auto& space : old.spaces) {
+    if (expired.contains(space.first)) continue;
     const auto stands_in = [&](const server::BackupFile& newer) {
       const bool has_space =
           newer.identity->spaces.contains(space.first) && (old.inconsistent || !newer.identity->inconsistent);
@@ -96,6 +151,8 @@ int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
   if (plan.keep_count == 0) return kExitGood;
   const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(plan.folder);
   if (!files.ok()) return FailToRun("snapshot save", files.status().message());
+  const std::set<GroupId> expired = FindExpiredSpaces(plan, *files, newest);
+  const auto is_expired = [&expired](const auto& space) { return expired.contains(space.first); };
   std::vector<server::BackupFile> kept;
   int exit = kExitGood;
   for (const server::BackupFile& file : *files) {
@@ -105,11 +162,12 @@ int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
       const bool is_unusable = code == StatusCode::kDataLoss || code == StatusCode::kInvalidArgument;
       if (!is_unusable || kept.size() < plan.keep_count) continue;
     } else if (!kept.empty() && !IsSameSeries(*file.identity, *kept.front().identity)) {
-      continue;
+      // No later run would prune the backups that were made of a deleted space alone.
+      if (!std::ranges::all_of(file.identity->spaces, is_expired)) continue;
     } else if (kept.size() < plan.keep_count) {
       kept.push_back(file);
       continue;
-    } else if (const std::optional<std::string> space = FindSpaceOnlyIn(*file.identity, kept)) {
+    } else if (const std::optional<std::string> space = FindSpaceOnlyIn(*file.identity, kept, expired)) {
       std::fprintf(stderr, "Kept %s, the newest good backup of the space %s.\n", file.path.c_str(), space->c_str());
       kept.push_back(file);
       continue;

@@ -3,7 +3,11 @@
 //
 // A backup is removed only after a newer one is complete and durable. Files with other names are never touched. The
 // backups of each cluster, and those of each single space, are counted separately. The newest backup of a space is
-// never removed. The functions block and are not thread-safe.
+// not removed, unless the space has expired. The functions block and are not thread-safe.
+//
+// A space expires if the plan has `keep_deleted_seconds`, its newest backup is that old, and it is provably deleted.
+// The proof is that an earlier backup of the cluster has the space, and the space table in the newest one lacks it.
+// A space that was only left out of the newest backup is still in that table.
 //
 // If the plan has a program, each backup is first saved to the subfolder `pending`, and moves to the folder only after
 // the program has succeeded. A failed backup therefore neither displaces older ones nor counts as the newest. It stays
@@ -12,6 +16,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,8 +24,9 @@ namespace quorate::cli {
 
 struct BackupPlan {
   std::string folder;
-  std::int64_t interval_seconds = 0;      // Zero means a single backup.
-  std::size_t keep_count = 0;             // Zero keeps all backups.
+  std::int64_t interval_seconds = 0;  // Zero means a single backup.
+  std::size_t keep_count = 0;         // Zero keeps all backups.
+  std::optional<std::int64_t> keep_deleted_seconds = {};
   std::vector<std::string> program = {};  // Runs for each backup, unless it is empty. See RunBackupProgram.
   std::int64_t program_timeout_seconds = 3'600;
 };

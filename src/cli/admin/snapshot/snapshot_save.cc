@@ -12,6 +12,7 @@
 #include "backup/restore/progress.h"
 #include "backup/restore/restore_spaces.h"
 #include "base/hex.h"
+#include "base/time_units.h"
 #include "cli/admin/snapshot/backup_folder.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
@@ -31,6 +32,8 @@ namespace quorate::cli {
 namespace {
 
 constexpr double kPinningSeconds = 60;
+// How long a save to FILE waits for each member to prove that it is current.
+constexpr std::uint64_t kBarrierTimeoutMaxNs = 5 * kSecond;
 
 struct SaveArguments {
   // If the snapshot goes to standard output, the report must not.
@@ -149,6 +152,13 @@ int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArgume
   return SaveAllTo(path, same_member, arguments);
 }
 
+// Returns OK if the member has every write that was acknowledged before this call.
+Status PassReadBarrier(client::EtcdClient& client) {
+  etcdserverpb::MemberListRequest barrier;
+  barrier.set_linearizable(true);
+  return client.MemberList(barrier).status();
+}
+
 // Saves from a member that has every acknowledged write. The stale state of a partitioned member would otherwise
 // displace good backups.
 int SaveFromCurrentMember(const std::string& path, const SaveArguments& arguments) {
@@ -156,15 +166,45 @@ int SaveFromCurrentMember(const std::string& path, const SaveArguments& argument
   if (!endpoints.ok()) return FailToRun("snapshot save", endpoints.status().message());
   const Result<client::ClientOptions> options = OptionsOf(arguments.connection);
   if (!options.ok()) return FailToRun("snapshot save", options.status().message());
-  etcdserverpb::MemberListRequest barrier;
-  barrier.set_linearizable(true);
   Status current;
   for (const client::Endpoint& endpoint : *endpoints) {
     client::EtcdClient client({endpoint}, *options);
-    current = client.MemberList(barrier).status();
+    current = PassReadBarrier(client);
     if (current.ok()) return SaveTo(path, client, arguments);
   }
   return Fail("snapshot save", current);
+}
+
+// Prefers a member that has every acknowledged write. After the loss of the majority there is none, and a stale backup
+// is then better than no backup.
+int SaveFromBestMember(const SaveArguments& arguments) {
+  Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
+  if (!endpoints.ok()) return FailToRun("snapshot save", endpoints.status().message());
+  const Result<client::ClientOptions> options = OptionsOf(arguments.connection);
+  if (!options.ok()) return FailToRun("snapshot save", options.status().message());
+  client::ClientOptions for_barrier = *options;
+  for_barrier.timeout_ns = std::min(for_barrier.timeout_ns, kBarrierTimeoutMaxNs);
+  const auto may_be_stale = [&for_barrier](const client::Endpoint& endpoint) {
+    client::EtcdClient client({endpoint}, for_barrier);
+    return IsAway(PassReadBarrier(client));  // Other errors, such as a wrong password, are for the save to report.
+  };
+
+  // The other members stay in the list, because the current one may refuse the download.
+  const auto current = std::ranges::find_if_not(*endpoints, may_be_stale);
+  const bool has_current = current != endpoints->end();
+  if (has_current) std::ranges::rotate(*endpoints, current);
+  client::EtcdClient client(*endpoints, *options);
+  const int exit = SaveTo(arguments.file, client, arguments);
+  if (exit != kExitGood) return exit;
+
+  const bool is_current = has_current && (client.current() == endpoints->front() || !may_be_stale(client.current()));
+  if (!is_current) {
+    std::fprintf(stderr,
+                 "warning: %s is not in contact with a majority, so this backup may lack acknowledged writes. Save "
+                 "from the other members too, and use the backup with the highest revision.\n",
+                 client.current().ToString().c_str());
+  }
+  return kExitGood;
 }
 
 // A failure is only a warning, because the backup is stored.
@@ -204,7 +244,8 @@ int Save(SaveArguments arguments, const std::vector<std::string>& tail) {
     if (const Status ready = PrepareStdout(); !ready.ok()) return FailToRun("snapshot save", ready.message());
   }
   server::ProgressDisplay progress;
-  return SaveTo(arguments.file, **client, arguments);
+  // A backup of all spaces passes a read barrier in each of them.
+  return arguments.all_spaces ? SaveAllTo(arguments.file, **client, arguments) : SaveFromBestMember(arguments);
 }
 
 }  // namespace
@@ -231,10 +272,14 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
                    "keep running and save a snapshot at this interval, like 1h")
       ->check(CLI::Range(1, 366 * 86'400))
       ->needs(to);
-  save->add_option("--keep", saving->plan.keep_count,
-                   "number of newest snapshots to keep; older ones are deleted (default: keep all)")
-      ->check(CLI::Range(1, 1'000'000))
-      ->needs(to);
+  CLI::Option* keep = save->add_option("--keep", saving->plan.keep_count,
+                                       "number of newest snapshots to keep; older ones are deleted (default: keep all)")
+                          ->check(CLI::Range(1, 1'000'000))
+                          ->needs(to);
+  save->add_option("--keep-deleted", saving->plan.keep_deleted_seconds,
+                   "delete the last backup of a deleted space once it is this old, like 30d (default: keep it)")
+      ->check(CLI::Range(0, 3'660 * 86'400))
+      ->needs(keep);
   save->add_option("--program-timeout", saving->plan.program_timeout_seconds,
                    "kill the program after -- if it runs this long (default: 1h)")
       ->check(CLI::Range(1, 366 * 86'400))
@@ -252,10 +297,11 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
   save->footer(
-      "Saves the current state of the first endpoint that responds, without blocking\n"
-      "writes. The file is verified as it arrives. With --to, all spaces are saved, and\n"
-      "only from a member that is in contact with the majority. If a space is selected,\n"
-      "only that space is saved. Pruning never removes the newest backup of any space.\n"
+      "Saves the state of the first endpoint that is in contact with the majority,\n"
+      "without blocking writes. If there is none, FILE is saved with a warning from the\n"
+      "first that responds, and --to fails. The file is verified as it arrives. With\n"
+      "--to, all spaces are saved. If a space is selected, only that space is saved.\n"
+      "Pruning keeps the newest backup of every space, unless --keep-deleted applies.\n"
       "With --to, the words after -- are a program that runs for each backup, without\n"
       "a shell. It reads the backup from standard input. In its arguments, {file} is\n"
       "the backup's path and {name} its file name. A backup counts only if the program\n"
