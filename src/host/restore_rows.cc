@@ -1,5 +1,6 @@
 #include "host/restore_rows.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,7 +36,23 @@ std::uint64_t HashOf(const SnapshotRow& row) {
   return store::RecordHash(static_cast<Table>(row.table), row.key, row.value.view());
 }
 
+std::pair<std::uint8_t, std::string_view> PlaceOf(const SnapshotRow& row) {
+  return {row.table, row.key};
+}
+
 }  // namespace
+
+std::uint64_t HashOfRows(const std::vector<SnapshotRow>& rows) {
+  std::uint64_t hash = 0;
+  for (const SnapshotRow& row : rows) hash += HashOf(row);
+  return hash;
+}
+
+RestoreRows::RestoreRows(Revision revision, bool compacted, std::vector<SnapshotRow> added,
+                         std::function<void(SnapshotRow*)> adjust)
+    : revision_(revision), compacted_(compacted), added_(std::move(added)), adjust_(std::move(adjust)) {
+  std::ranges::sort(added_, {}, PlaceOf);
+}
 
 void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   inserted_ = true;
@@ -47,8 +64,8 @@ void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   hash_change_ += HashOf(out->back());
 }
 
-void RestoreRows::InsertAdded(std::uint8_t up_to_table, std::vector<SnapshotRow>* out) {
-  for (; next_added_ < added_.size() && added_[next_added_].table <= up_to_table; ++next_added_)
+void RestoreRows::InsertAddedBefore(std::uint8_t table, std::string_view key, std::vector<SnapshotRow>* out) {
+  for (; next_added_ < added_.size() && PlaceOf(added_[next_added_]) < std::pair(table, key); ++next_added_)
     hash_change_ += HashOf(out->emplace_back(added_[next_added_]));
 }
 
@@ -56,6 +73,7 @@ void RestoreRows::InsertAdded(std::uint8_t up_to_table, std::vector<SnapshotRow>
 // of the old cluster exceeds the new revision.
 void RestoreRows::InsertTokenBound(std::vector<SnapshotRow>* out) {
   has_locks_ = true;
+  InsertAddedBefore(static_cast<std::uint8_t>(Table::kLock), {}, out);
   out->push_back({static_cast<std::uint8_t>(Table::kLock),
                   std::string(1, static_cast<char>(coord::LockRow::kMaxEvictedToken)),
                   Bytes(coord::EncodeFieldsRow(revision_))});
@@ -92,7 +110,7 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
         row.table > static_cast<std::uint8_t>(Table::kMeta) || (meta && row.key >= store::kCompactRevisionKey);
     if (compacted_ && !inserted_ && past_compaction_key) InsertCompaction(&out);
     if (!has_locks_ && IsInTable(row, Table::kLock)) InsertTokenBound(&out);
-    InsertAdded(row.table, &out);
+    InsertAddedBefore(row.table, row.key, &out);
     if (adjust_ && !IsInTable(row, Table::kLocal) && row.table < static_cast<std::uint8_t>(Table::kKv)) {
       hash_change_ -= HashOf(row);
       adjust_(&row);
@@ -120,7 +138,7 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
 std::vector<SnapshotRow> RestoreRows::End() {
   std::vector<SnapshotRow> out;
   if (compacted_ && !inserted_) InsertCompaction(&out);
-  InsertAdded(UINT8_MAX, &out);
+  InsertAddedBefore(UINT8_MAX, {}, &out);
   return out;
 }
 

@@ -5,6 +5,7 @@
 // compacted: no watcher or cache of the old cluster's clients can take a new revision for one that it has seen, and who
 // asks for an old one is told to read everything again. Leases keep their time: cluster time stands while no member
 // runs. Locks keep their guards and lose their holders and waiters, since others may have held them after the backup.
+// The caller adds placeholders for the holders (lock_placeholders.h).
 // The table of spaces is the one that is given: the old one is about groups that are not there any more. For
 // the same reason, the outcomes of transactions lose their lists of participants.
 // Called by backup/restore/restore.cc and by the simulator. Plain values.
@@ -13,7 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <utility>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
@@ -21,13 +22,16 @@
 
 namespace quorate::host {
 
+// Returns what `rows` add to the hash of a state.
+std::uint64_t HashOfRows(const std::vector<replica::SnapshotRow>& rows);
+
 class RestoreRows {
  public:
   // `revision` of the new cluster. `compacted`: whether it counts as compacted up to there.
-  // `added` are sorted rows of the tables that are replaced. `adjust` may change the value of a small table's row.
+  // `added` are rows of Table::kSession and later small tables, in any order. No row that is kept may have their keys.
+  // `adjust` may change the value of a small table's row.
   RestoreRows(Revision revision, bool compacted, std::vector<replica::SnapshotRow> added = {},
-              std::function<void(replica::SnapshotRow*)> adjust = nullptr)
-      : revision_(revision), compacted_(compacted), added_(std::move(added)), adjust_(std::move(adjust)) {}
+              std::function<void(replica::SnapshotRow*)> adjust = nullptr);
 
   // Rows in their order; gives those of the new cluster, in order too.
   std::vector<replica::SnapshotRow> Pass(std::vector<replica::SnapshotRow> rows);
@@ -38,14 +42,14 @@ class RestoreRows {
 
  private:
   void InsertCompaction(std::vector<replica::SnapshotRow>* out);
-  void InsertAdded(std::uint8_t up_to_table, std::vector<replica::SnapshotRow>* out);
+  void InsertAddedBefore(std::uint8_t table, std::string_view key, std::vector<replica::SnapshotRow>* out);
   void InsertTokenBound(std::vector<replica::SnapshotRow>* out);
   void DropParticipants(replica::SnapshotRow* outcome_row);
   void LiftConsul(replica::SnapshotRow row, std::vector<replica::SnapshotRow>* out);
 
   const Revision revision_;
   const bool compacted_;
-  const std::vector<replica::SnapshotRow> added_;
+  std::vector<replica::SnapshotRow> added_;  // Sorted.
   const std::function<void(replica::SnapshotRow*)> adjust_;
   std::size_t next_added_ = 0;
   bool has_locks_ = false;

@@ -10,15 +10,47 @@
 #include "store/timeline.h"
 
 namespace quorate::host {
+namespace {
+
+struct ClockRule {
+  std::int64_t epoch_ns;
+  std::int64_t ns_per_revision;
+  Revision revision_max;
+
+  Revision RevisionAt(std::int64_t time_ns) const {
+    return std::min((std::max(time_ns, epoch_ns) - epoch_ns) / ns_per_revision, revision_max);
+  }
+};
+
+constexpr std::int64_t kStartOf2026Ns = 1'767'225'600'000'000'000;
+constexpr ClockRule kShortRule{kStartOf2026Ns, 10'000, kLongRevisionMin / 100 * 99};
+constexpr ClockRule kLongRule{0, 1'000, kLongRevisionMax};
+
+}  // namespace
 
 Revision BumpFromClock(Revision revision, std::int64_t written_ns, std::int64_t now_ns) {
-  constexpr Revision kBumpMin = 1'000'000'000;
-  constexpr Revision kFromClockMax = 9'000'000'000'000'000;  // JavaScript's integers are exact up to 2^53.
-  constexpr std::int64_t kNsPerRevision = 1'000;
-  if (QUORATE_BUG(promotion_bump_is_constant)) return kBumpMin;
-  const Revision elapsed = written_ns > 0 && now_ns > written_ns ? (now_ns - written_ns) / kNsPerRevision : 0;
-  const Revision from_clock = std::max(now_ns / kNsPerRevision - revision, kBumpMin + elapsed);
-  return std::max(kBumpMin, std::min(from_clock, kFromClockMax - revision));
+  constexpr std::int64_t kHeadStartNs = 1'000'000'000'000;
+  const ClockRule& rule = revision < kLongRevisionMin ? kShortRule : kLongRule;
+  const Revision bump_min = kHeadStartNs / rule.ns_per_revision;
+  if (QUORATE_BUG(promotion_bump_is_constant)) return bump_min;
+
+  const bool has_aged = written_ns > 0 && now_ns > written_ns;
+  const Revision elapsed = has_aged ? rule.RevisionAt(now_ns) - rule.RevisionAt(written_ns) : 0;
+  const Revision from_clock = std::max(rule.RevisionAt(now_ns) - revision, bump_min + elapsed);
+  return std::max(bump_min, std::min(from_clock, rule.revision_max - revision));
+}
+
+Revision RevisionFromClock(std::int64_t now_ns) {
+  return kShortRule.RevisionAt(now_ns);
+}
+
+bool ClockOrdersRecoveries(std::int64_t now_ns) {
+  const Revision revision = RevisionFromClock(now_ns);
+  return revision > 0 && revision < kShortRule.revision_max;
+}
+
+Revision LongRevisionFromClock(std::int64_t now_ns) {
+  return kLongRule.RevisionAt(now_ns);
 }
 
 Status CopyWithBump(OfflineMachine& source, Revision bump, OfflineMachine& empty) {

@@ -9,13 +9,31 @@
 
 namespace quorate::host {
 
+// The lowest revision of 15 digits. Lua's cjson keeps 14, so clients such as lua-resty-etcd cannot send it back.
+inline constexpr Revision kLongRevisionMin = 100'000'000'000'000;
+// The highest revision that a clock can give. JavaScript's integers are exact up to 2^53, which is slightly more.
+inline constexpr Revision kLongRevisionMax = 9'000'000'000'000'000;
+
 // Returns the amount to add to `revision`, for a state whose last write was at `written_ns` (0 if that is unknown).
 //
 // A constant would give the same revisions to two clusters that are built from the same state, one after the other.
-// The new revision is therefore at least the number of microseconds since 1970, which stays below 2^53 until 2255. A
-// recent recovery can leave `revision` ahead of that number, so the time since the last write is added too. This
-// assumes that a space uses less than one revision per microsecond, and that the second clock shows a later time.
+// The new revision is therefore at least RevisionFromClock(now_ns). A recent recovery can leave `revision` ahead of
+// that number, so the time since the last write is added too. This assumes that a space uses fewer than 100,000
+// revisions per second on average, and that the second clock shows a later time.
+//
+// Version 0.8.0 counted the microseconds since 1970 instead, and a token must never fall. So if `revision` is at least
+// kLongRevisionMin, that rule stays in force. It allows a million revisions per second, until 2255.
+//
+// Either rule adds at least the equivalent of 1,000 seconds, whatever the clock shows.
 Revision BumpFromClock(Revision revision, std::int64_t written_ns, std::int64_t now_ns);
+
+// Returns the number of 10 microsecond steps since the start of 2026. The number is 0 before then, and stops in May
+// 2057, which leaves 10^12 revisions below kLongRevisionMin.
+Revision RevisionFromClock(std::int64_t now_ns);
+// Returns false if `now_ns` lies outside those years. Two recoveries can then get the same revisions.
+bool ClockOrdersRecoveries(std::int64_t now_ns);
+// Returns the number of microseconds since 1970.
+Revision LongRevisionFromClock(std::int64_t now_ns);
 
 // Fills `empty` with the state of `source`, at a revision that is higher by `bump` and counts as compacted. Blocks.
 Status CopyWithBump(OfflineMachine& source, Revision bump, OfflineMachine& empty);

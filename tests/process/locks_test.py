@@ -167,24 +167,29 @@ def no_write_is_lost_while_holders_stop_leaders_die_and_members_change():
         assert tokens == sorted(set(tokens)), tokens
 
 
-def a_restore_keeps_guards_releases_locks_and_issues_higher_tokens():
+def a_restore_keeps_guards_blocks_held_locks_and_issues_higher_tokens():
     with Cluster(1) as old:
         at = add_guard(old)
         before = acquire(at)
+        call(at, "locks/acquire", name="brief", ttl_ms=2000)
         ours, etcds = old.directory / "ours.snap", old.directory / "etcds.snap"
         save(old, ours)
         old.etcdctl("snapshot", "save", str(etcds))
         old.etcdctl("snapshot", "status", str(etcds))
         call(at, "locks/release", **ticket_fields(before))
         after = acquire(at)
-        for file in (ours, etcds):
-            with Cluster(1, start=False) as new:
+        for file, size in ((ours, 3), (etcds, 1)):
+            with Cluster(size, start=False) as new:
                 at = new.members[0].etcd
                 message = quorate("snapshot", "restore", file, "--data-dir", new.members[0].data_dir, "--bump-revision", 0, status=2).stderr
                 assert "has locks" in message and not new.members[0].data_dir.exists(), message
                 restore(new, file)
                 for headers in ({}, fence(before), fence(after)):
                     assert "fenced" in refusal(at, "kv/put", headers, key=b64("g/k"))
+                assert "is held" in refusal(at, "locks/acquire", name="l", ttl_ms=DAY_MS, no_wait=True)
+                refusal(at, "locks/renew", **ticket_fields(before))
+                assert call(at, "locks/acquire", name="brief", ttl_ms=DAY_MS)["ticket"]["token"]
+                call(at, "locks/break", name="l", why="its holder is gone")
                 checked, now = call(at, "locks/check", name="l", token=before["token"]), acquire(at)
                 assert not checked.get("holds") and int(after["token"]) <= int(checked["newest_token"]) < int(now["token"]), (checked, now)
                 assert int(now["ticket"]) > int(after["ticket"])
@@ -203,5 +208,5 @@ def lock_requests_below_their_feature_level_are_refused_and_not_logged():
 
 if __name__ == "__main__":
     run([an_expired_holder_is_fenced_on_every_write_path, closing_a_connection_removes_its_lock_waiter_or_holder,
-         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_releases_locks_and_issues_higher_tokens,
+         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_blocks_held_locks_and_issues_higher_tokens,
          lock_requests_below_their_feature_level_are_refused_and_not_logged])

@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import threading
@@ -17,7 +18,8 @@ from harness.etcd.peer import EtcdCluster
 from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import data_files, wire as zk
 
-REVISION_BUMP = 1_000_000_000
+REVISION_BUMP = 100_000_000
+FIFTEEN_DIGITS = 10**14
 
 
 def offline(*arguments, check=True):
@@ -89,6 +91,35 @@ def a_space_can_be_restored_under_a_new_name_in_place_or_after_deletion():
         for member in cluster.members:
             member.start()
         assert (cluster.get("a", "second"), cluster.get("earlier", "later"), keys(cluster, "b")) == ("y", "x", saved)
+
+
+def a_restored_space_blocks_held_locks_and_has_short_revisions_unless_tokens_would_fall():
+    def restore(name, *flags):
+        warnings = cluster.quorate("space", "restore", name, file, *flags).stderr
+        return int(cluster.put(name, "k", "v")["header"]["revision"]), warnings
+
+    with SpacesCluster(1) as cluster:
+        file, member = cluster.directory / "a.snap", cluster.members[0]
+        cluster.create("a")
+        wait_for("the lock", lambda: cluster.call("locks/acquire", {"name": "l", "ttl_ms": 3_600_000}, "a"))
+        cluster.quorate("space", "save", "a", file)
+        assert json.loads(offline("snapshot", "verify", file, "--json").stdout)["locks"] == 1
+
+        short, warnings = restore("a", "--replace")
+        assert short < FIFTEEN_DIGITS
+        holder, = cluster.call("locks/list", {"name": "l"}, "a")["locks"][0]["holders"]
+        assert int(holder["ttl_ms"]) == 3_600_000, holder
+
+        advised = int(re.search(r"0\.8\.0.* --bump-revision (\d{16})", warnings)[1])
+        long, warnings = restore("a", "--replace", "--bump-revision", 2 * advised)
+        assert "0.8.0" not in warnings
+        assert restore("a", "--replace")[0] > long
+
+        member.kill()
+        offline("recover", "--data-dir", member.data_dir, "--force", "--bump-revision", advised)
+        member.start()
+        cluster.wait_healthy()
+        assert restore("b")[0] > advised, "the earlier recovery may have raised a space of this name"
 
 
 def write_in(cluster, spaces, key, at=None):
@@ -272,4 +303,5 @@ def a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened():
 if __name__ == "__main__":
     run([a_space_can_be_restored_under_a_new_name_in_place_or_after_deletion, a_backup_of_all_spaces_contains_no_partial_transaction,
          etcd_and_zookeeper_data_can_be_imported_into_spaces, a_damaged_unfinished_or_unauthorized_restore_creates_no_space,
+         a_restored_space_blocks_held_locks_and_has_short_revisions_unless_tokens_would_fall,
          only_a_save_of_all_spaces_updates_the_last_backup_time, a_write_in_flight_at_a_deletion_is_refused_only_if_it_has_not_happened])

@@ -177,7 +177,8 @@ Status EtcdState::ReadKeys() {
   return Status::Ok();
 }
 
-// Of a file that Quorate wrote. An etcd may have run on it since, so nothing is taken that belongs to a lease.
+// Of a file that Quorate wrote. An etcd may have run on it since, so a holder is taken only if its lease is left.
+// The restore needs the holders to keep their locks blocked. Waiters and call numbers are of no use to it.
 Status EtcdState::ReadLocks() {
   return file_->Walk(kLockBucket, [this](std::string_view key, std::string_view value) {
     NeedLevel(coord::kLocksLevel);
@@ -185,7 +186,13 @@ Status EtcdState::ReadLocks() {
     if (key == store::kAllocatedRevisionKey) {
       header_.revision = std::max(header_.revision, static_cast<Revision>(Reader(value).GetOrdered64()));
       Put(Number(Table::kMeta), std::string(key), std::string(value));
-    } else if (!is(coord::LockRow::kTicket) && !is(coord::LockRow::kCalls)) {
+    } else if (is(coord::LockRow::kTicket)) {
+      const std::optional<coord::Ticket> ticket = coord::DecodeFieldsRow<coord::Ticket>(value);
+      const bool holds =
+          ticket && ticket->token != 0 &&
+          small_.contains({Number(Table::kSession), Ordered(static_cast<std::uint64_t>(ticket->session))});
+      if (holds) Put(Number(Table::kLock), std::string(key), std::string(value));
+    } else if (!is(coord::LockRow::kCalls)) {
       Put(Number(Table::kLock), std::string(key), std::string(value));
     }
     return Status::Ok();

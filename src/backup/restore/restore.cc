@@ -22,11 +22,13 @@
 #include "backup/restore/scratch_directory.h"
 #include "base/codec.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "base/sha256.h"
 #include "coord/consul/restore.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "host/lock_placeholders.h"
 #include "host/restore_rows.h"
 #include "host/revision_bump.h"
 #include "host/snapshot_check.h"
@@ -116,8 +118,29 @@ class FileRows {
   std::string digest_;  // Set once it is verified. Later walks rely on the checksums and on the state hash.
 };
 
+Result<bool> HasLockHolders(const SourceState& state) {
+  host::LockPlaceholders placeholders;
+  RETURN_IF_ERROR(IgnoreEndWalk(state.WalkWithProgress("Reading", [&](const std::vector<SnapshotRow>& rows) {
+    placeholders.Read(rows);
+    const bool is_past_locks = !rows.empty() && rows.back().table > static_cast<std::uint8_t>(store::Table::kLock);
+    return is_past_locks ? EndWalk() : Status();
+  })));
+  return placeholders.holder_count() != 0;
+}
+
+// Reads the spaces that are placed on other members too, because all members must come to the same result.
+Result<bool> AnySpaceHasLockHolders(const SourceState& old) {
+  Result<bool> found = HasLockHolders(old);
+  for (const SourceSpace& space : old.spaces) {
+    if (!found.ok() || *found) break;
+    ASSIGN_OR_RETURN(const SourceState state, space.open());
+    found = HasLockHolders(state);
+  }
+  return found;
+}
+
 // The same for all members that restore the same: a part of the new token, so that ids of members and cluster are new.
-std::string NewToken(const RestoreOptions& options, const SourceState& old, Revision bump) {
+Result<std::string> NewToken(const RestoreOptions& options, const SourceState& old, Revision bump) {
   Writer w;
   w.PutBytes("quorate restore");
   w.PutId(old.header.cluster);
@@ -126,6 +149,11 @@ std::string NewToken(const RestoreOptions& options, const SourceState& old, Revi
   w.PutVarint(static_cast<std::uint64_t>(bump));
   if (!old.spaces.empty()) w.PutSigned(old.header.created_wall_ns);  // two backups may differ in those alone
   if (old.spaces_hash != 0) w.Put64(old.spaces_hash);
+  // Builds up to 0.8.0 restore held locks as free. Their members must not join ours, whose state differs.
+  if (options.config.members.size() > 1) {
+    ASSIGN_OR_RETURN(const bool has_holders, AnySpaceHasLockHolders(old));
+    if (has_holders) w.PutBytes("lock placeholders");
+  }
   Sha256 sha;
   sha.Add(w.str());
   return RestoredToken(options.config.token, HexBytes(sha.Digest()).substr(0, 16));
@@ -151,13 +179,15 @@ Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const Sourc
   if (!rows.ok()) return rows.status();
   report->rows += *rows;
   report->bytes += at;
-  report->released_locks += contents.locks;
+  report->lock_holders += contents.locks;
   return (*file)->Sync();
 }
 
 // Those that are placed on this member.
 Status WriteSpaces(env::PosixDisk& disk, const SourceState& old, const std::vector<coord::Space>& spaces,
-                   const RestoreOptions& options, wal::RestoredLog* log, RestoreReport* report) {
+                   RestoreOptions options, wal::RestoredLog* log, RestoreReport* report) {
+  // A recovery that has made the revision of `default` long has done the same to all spaces.
+  options.member_revision = std::max(options.member_revision, old.header.revision);
   for (std::size_t i = 0; i < spaces.size(); ++i) {
     const coord::Space& space = spaces[i];
     report->spaces.push_back(space.name);
@@ -212,9 +242,10 @@ Status WriteClusterFile(env::PosixDisk& disk, const ServeConfig& config) {
 // Everything below the directory that gets its name at the end.
 Status Fill(const std::string& part, SourceState old, const RestoreOptions& options, ServeConfig config,
             RestoreReport* report) {
+  WarnAboutBump(options, old);
   ASSIGN_OR_RETURN(const Revision bump, PrepareBump(options, &old));
   if (!options.keeps_identity) {
-    config.token = NewToken(options, old, bump);
+    ASSIGN_OR_RETURN(config.token, NewToken(options, old, bump));
     for (Member& member : config.members) member.id = MakeReplicaId(member.name, member.peer, config.token);
     std::ranges::sort(config.members, {}, &Member::id);
     SetIdentities(&config);
@@ -242,6 +273,7 @@ Status Fill(const std::string& part, SourceState old, const RestoreOptions& opti
   report->cluster = header.cluster;
   report->member = config.self;
   report->last = header.meta.last;
+  report->feature_level = header.feature_level;
   report->old_revision = old.header.revision;
   report->revision = header.revision + bump;
   return Status::Ok();
@@ -298,10 +330,48 @@ Status CheckBump(Revision revision, Revision bump) {
   return Status::InvalidArgument("--bump-revision: the revision would be out of range");
 }
 
+// Returns the revision that the default bump must exceed. The clock accounts for a member's revision unless it is long.
+Revision HighestKnownRevision(const RestoreOptions& options, const SourceState& state, Revision replaced_revision) {
+  const Revision of_member = options.member_revision >= host::kLongRevisionMin ? options.member_revision : 0;
+  return std::max({state.header.revision, replaced_revision, of_member});
+}
+
 }  // namespace
 
+std::vector<std::string> DefaultBumpWarnings(std::uint64_t feature_level, Revision revision, std::int64_t now_ns) {
+  constexpr std::uint64_t kLastLevelWithLongBumps = 12;  // That of version 0.8.0.
+  std::vector<std::string> warnings;
+  if (revision >= host::kLongRevisionMin) return warnings;
+
+  if (!host::ClockOrdersRecoveries(now_ns)) {
+    warnings.emplace_back(
+        "this machine's clock is not between 2026 and May 2057, so the revision cannot be taken from it. Correct the "
+        "clock, or use a --bump-revision that exceeds every revision that clients have seen");
+  }
+  if (feature_level <= kLastLevelWithLongBumps) {
+    warnings.push_back(
+        "if version 0.8.0 has recovered, promoted or restored this data before, clients have seen revisions of 16 "
+        "digits. Only in that case, fencing tokens fall unless you use --bump-revision " +
+        std::to_string(host::LongRevisionFromClock(now_ns)));
+  }
+  return warnings;
+}
+
+void WarnAboutBump(const RestoreOptions& options, const SourceState& state, Revision replaced_revision) {
+  const bool keeps_revision = state.is_complete && replaced_revision == 0;
+  if (options.bump || options.now_ns == 0 || keeps_revision) return;
+  const Revision highest = HighestKnownRevision(options, state, replaced_revision);
+  for (const std::string& warning : DefaultBumpWarnings(state.header.feature_level, highest, options.now_ns)) {
+    if (options.progress) {
+      options.progress("warning: " + warning);
+    } else {
+      LogWarn(warning);
+    }
+  }
+}
+
 Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision) {
-  const Revision highest = std::max(state->header.revision, replaced_revision);
+  const Revision highest = HighestKnownRevision(options, *state, replaced_revision);
   RETURN_IF_ERROR(CheckBump(highest, 0));
   Revision bump =
       options.now_ns == 0 ? kDefaultBump : host::BumpFromClock(highest, state->header.created_wall_ns, options.now_ns);
@@ -397,7 +467,9 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
   std::vector<SnapshotRow> added = old.member_rows;
   added.insert(added.end(), spaces.begin(), spaces.end());
   host::RestoreRows counting(header.revision, bump != 0, added, old.adjust_row);
+  host::LockPlaceholders placeholders;
   RETURN_IF_ERROR(IgnoreEndWalk(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
+    placeholders.Read(some);
     return ReachesEtcdRecords(counting.Pass(std::move(some))) ? EndWalk() : Status();
   })));
   counting.End();
@@ -407,7 +479,10 @@ Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader heade
         "the revision by more than the cluster has made since, for instance --bump-revision " +
         std::to_string(kDefaultBump));
   }
-  header.state_hash += counting.hash_change();
+
+  const std::vector<SnapshotRow> placeholder_rows = placeholders.MakeRows(header.revision, old.start_delay_ns);
+  added.insert(added.end(), placeholder_rows.begin(), placeholder_rows.end());
+  header.state_hash += counting.hash_change() + host::HashOfRows(placeholder_rows);
   host::RestoreRows rows(header.revision, bump != 0, added, old.adjust_row);
   replica::SnapshotWriter writer;
   RETURN_IF_ERROR(write(writer.Header(header)));

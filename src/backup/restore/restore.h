@@ -37,6 +37,8 @@ struct RestoreOptions {
   // The time, if one process builds the state for all members. The default bump then comes from it
   // (host/revision_bump.h). Members that restore separately must get the same state, so they leave it 0.
   std::int64_t now_ns = 0;
+  // The highest revision of a member that could be asked. If it has 15 digits or more, the default bump exceeds it.
+  Revision member_revision = 0;
   bool accept_loss = false;                          // See rebuild_report.h.
   ServeConfig config;                                // the new member's; its token is only a part of the new one
   bool keeps_identity = false;                       // Uses the token, ids and voters of `config` as they are.
@@ -50,16 +52,21 @@ struct RestoreReport {
   LogIndex last;  // of the old cluster's log
   Revision old_revision = 0;
   Revision revision = 0;
+  std::uint64_t feature_level = 0;
   std::uint64_t rows = 0;
   std::uint64_t bytes = 0;                   // of the state
   std::vector<std::string> spaces;           // that the new cluster has
   std::vector<std::string> spaces_left_out;  // that the old one had besides
-  std::uint64_t released_locks = 0;          // A restore releases every lock that was held.
+  std::uint64_t lock_holders = 0;            // Their locks stay blocked; see host/lock_placeholders.h.
   RebuildReport rebuild;                     // Empty if the source was a consistent backup.
 };
 
 // FAILED_PRECONDITION: the directory exists, or file and old directory are of different clusters. OUT_OF_RANGE: what
 // was asked for is not there; the message says what is. DATA_LOSS and others: about the file.
 Result<RestoreReport> Restore(const RestoreOptions& options);
+
+// Returns the warnings that an operator needs if a state gets the default bump at the time `now_ns`. `revision` is the
+// highest that the state, or anything that it replaces, is known to have reached.
+std::vector<std::string> DefaultBumpWarnings(std::uint64_t feature_level, Revision revision, std::int64_t now_ns);
 
 }  // namespace quorate::server

@@ -29,7 +29,8 @@ struct SourceState {
   std::function<void(replica::SnapshotRow*)> adjust_row;  // If set, may change the values of the small tables.
   std::string title = "the snapshot";                     // Names the state in progress lines.
   std::uint64_t row_bytes = 0;                            // The size of all keys and values, or 0 if it is unknown.
-  std::uint64_t spaces_hash = 0;  // Tells apart sources that have the same header and other states of their spaces.
+  std::uint64_t spaces_hash = 0;     // Tells apart sources that have the same header and other states of their spaces.
+  std::uint64_t start_delay_ns = 0;  // How long the restored state's clock may run before clients are served.
   // If set, makes the last changes, which must know the bump. It updates `header` and `walk`, without adding the bump.
   std::function<Status(Revision bump, SourceState*)> finish;
 
@@ -49,6 +50,8 @@ Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part,
 // Chooses the bump as `options` say, gets `state` ready for WriteRestored, and returns the bump. The default bump also
 // covers the revisions up to `replaced_revision`.
 Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision = 0);
+// Reports the DefaultBumpWarnings() of a bump from the clock to `options.progress`, or else to the log.
+void WarnAboutBump(const RestoreOptions& options, const SourceState& state, Revision replaced_revision = 0);
 // Transforms the rows of `old` as restore_rows.h describes, and passes the resulting snapshot file to `write` in
 // pieces. `header` must hold the old revision and hash, which this function adjusts. Returns the number of rows.
 Result<std::uint64_t> WriteRestored(const SourceState& old, replica::SnapshotHeader header, Revision bump,

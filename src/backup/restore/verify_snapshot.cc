@@ -79,7 +79,6 @@ Result<VerifiedSnapshot> VerifySnapshot(const std::string& file, const std::stri
   ASSIGN_OR_RETURN(const std::unique_ptr<ReplayMachine> loaded, ReplayMachine::Open(scratch.path() + "/keyspace"));
   VerifiedSnapshot summary{report.old_revision, state.header.created_wall_ns};
   summary.spaces_left_out = report.spaces_left_out;
-  summary.others.locks = report.released_locks;  // The restored state has none.
   RETURN_IF_ERROR(LoadAndRead(state, *loaded, &summary));
   for (const auto& [group, space] : loaded->machine().spaces().all()) {
     for (const std::uint64_t id : replica::ListSnapshots(*disk, group)) {

@@ -102,6 +102,17 @@ TEST_F(SnapshotLoadingTest, VerifyCountsKeysValueBytesAndLeases) {
   EXPECT_EQ(verified->spaces, 0u);
 }
 
+TEST_F(SnapshotLoadingTest, VerifyCountsEachLockHolderOnce) {
+  ASSERT_TRUE(source_.Apply(coord::RaiseFeatureLevel{coord::kLocksLevel, {}}).status.ok());
+  ASSERT_TRUE(source_.Apply(coord::AcquireLock{.lock = "l", .owner = {}, .session = 5}).status.ok());
+  rows_ = source_.Rows(*source_->OpenSnapshot());
+
+  const Result<VerifiedSnapshot> verified = VerifySnapshot(SaveSnapshot(), scratch_.path());
+  ASSERT_TRUE(verified.ok()) << verified.status().message();
+  EXPECT_EQ(verified->others.locks, 1u);
+  EXPECT_EQ(verified->leases, 2u);
+}
+
 TEST_F(SnapshotLoadingTest, ReplayMachineWalksEachInstalledRowOnce) {
   const Result<std::unique_ptr<ReplayMachine>> machine = ReplayMachine::Open(scratch_.path() + "/keyspace");
   ASSERT_TRUE(machine.ok()) << machine.status().message();

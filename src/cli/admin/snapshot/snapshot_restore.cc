@@ -20,6 +20,8 @@
 #include "cli/common/start_command.h"
 #include "cli/common/time_argument.h"
 #include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
+#include "host/revision_bump.h"
 #include "node/config/config.h"
 #include "toolkit/connection.h"
 #include "toolkit/json.h"
@@ -78,19 +80,28 @@ std::vector<std::string> StartCommands(const server::ServeConfig& config) {
   return commands;
 }
 
+// Members restore separately, so the default bump is a constant. The operator can pass one number from the clock to
+// all.
+void WarnAboutDefaultBump(const server::RestoreReport& report) {
+  const std::int64_t now_ns = env::PosixClock().WallNs();
+  const bool is_long = report.old_revision >= host::kLongRevisionMin;
+  const Revision from_clock = is_long ? host::LongRevisionFromClock(now_ns) : host::RevisionFromClock(now_ns);
+  std::fprintf(stderr,
+               "warning: if this data was restored, recovered or promoted before, a second restore needs a larger "
+               "--bump-revision, which lifts each space above its last revision there. Otherwise fencing tokens "
+               "repeat. Use the same number for every member, such as %lld.\n",
+               static_cast<long long>(std::max(from_clock, 2 * server::kDefaultBump)));
+  for (const std::string& warning : server::DefaultBumpWarnings(report.feature_level, report.old_revision, now_ns))
+    std::fprintf(stderr, "warning: %s\n", warning.c_str());
+}
+
 void PrintReport(const server::RestoreReport& report, const RestoreArguments& arguments,
                  const server::RestoreOptions& options) {
   const std::vector<std::string> commands = StartCommands(options.config);
   const Result<server::BackupIdentity> backup = server::ReadBackupIdentity(options.file);
   if (!arguments.json) PrintBackupIdentity(backup);
   PrintRebuildReport(report.rebuild, stderr);
-  if (!arguments.bump && report.revision != report.old_revision) {
-    std::fputs(
-        "warning: if this data was restored, recovered or promoted before, a second restore needs a larger "
-        "--bump-revision, "
-        "which lifts each space above its last revision there. Otherwise fencing tokens repeat.\n",
-        stderr);
-  }
+  if (!arguments.bump && report.revision != report.old_revision) WarnAboutDefaultBump(report);
   if (!report.spaces_left_out.empty()) {
     std::fprintf(stderr,
                  "warning: the old cluster had spaces that are NOT restored: %s\n  quorate space restore brings each "
@@ -111,6 +122,8 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
   if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::AbbreviateNames(report.spaces).c_str());
+  if (report.lock_holders != 0)
+    std::puts("Locks that were held stay blocked for one TTL after the start. `quorate locks break` frees one sooner.");
   std::puts(commands.size() == 1 ? "Start it, with your other settings:"
                                  : "Restore the same for each member, with its --name and --data-dir. Then start them, "
                                    "with your other settings:");

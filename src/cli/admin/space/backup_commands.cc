@@ -34,6 +34,10 @@
 namespace quorate::cli::space {
 namespace {
 
+// A restored replica's clock starts before the space serves. SpaceRestorer may wait a second for the nodes' status, and
+// then commits the change. A replaced space renews its locks until then.
+constexpr std::uint64_t kSpaceStartDelayNs = 2 * kSecond;
+
 struct BackupArguments {
   std::string name;
   std::string alternate_name;  // The value of --of or --as.
@@ -277,7 +281,12 @@ class BackupCommand {
     server::RestoreOptions options;
     options.bump = arguments_.bump;
     options.now_ns = env::PosixClock().WallNs();
+    options.progress = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
+    ASSIGN_OR_RETURN(const etcdserverpb::StatusResponse member, spaces.client().MemberStatus());
+    options.member_revision = member.header().revision();
     const Revision replaced_revision = existing.ok() ? std::max<Revision>(existing->revision(), 1) : 0;
+    server::WarnAboutBump(options, source.state, replaced_revision);
+    source.state.start_delay_ns = kSpaceStartDelayNs;
     ASSIGN_OR_RETURN(const Revision bump, server::PrepareBump(options, &source.state, replaced_revision));
     const Revision old_revision = source.state.header.revision;
     if (!requested.nodes().empty()) source.settings.clear_copies();

@@ -14,12 +14,15 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "backup/restore/promote.h"
+#include "backup/restore/restore.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/rebuild_output.h"
 #include "env/posix/host_port.h"
+#include "env/posix/posix_clock.h"
+#include "toolkit/blocking_http.h"
 #include "toolkit/input.h"
 #include "toolkit/output.h"
 #include "toolkit/program_name.h"
@@ -103,10 +106,23 @@ Result<v1::StandbyStatus> AwaitPromotion(const std::string& node, SpacesClient& 
   }
 }
 
+// The node logs the same warnings, but only when it is too late to choose another bump.
+void WarnAboutDefaultBump(const v1::StandbyStatus& standby, SpacesClient& client) {
+  constexpr std::string_view kLevelGauge = "\nquorate_upgrade_level ";
+  const std::string metrics = HttpGet(client.client().current(), "/metrics").value_or("");
+  const std::size_t at = metrics.find(kLevelGauge);
+  const std::uint64_t level =  // An unknown level counts as an old one.
+      at == std::string::npos ? 0 : ParseLeadingInteger<std::uint64_t>(metrics.substr(at + kLevelGauge.size()));
+  const Revision revision = standby.replicas().empty() ? 0 : standby.replicas(0).revision();
+  for (const std::string& warning : server::DefaultBumpWarnings(level, revision, env::PosixClock().WallNs()))
+    std::fprintf(stderr, "warning: %s\n", warning.c_str());
+}
+
 Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {
   ASSIGN_OR_RETURN(const v1::StandbyStatus before, DescribeStandby(client));
   if (!before.is_standby()) return NotAStandby(before);
   std::fputs((StandbyText(before) + "\n").c_str(), stderr);
+  if (request.bump_revision() == 0) WarnAboutDefaultBump(before, client);
   // If the server is going to refuse, there is no point in asking. It explains the refusal.
   if (request.confirm().empty() && (before.leader().empty() || request.force())) {
     std::fputs(

@@ -15,9 +15,9 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::string_view kMarkPrefix = "E/";  // Sorts before the keys that other workloads delete.
-constexpr std::int64_t kStartWallNs = 1'800'000'000 * kSecond;
-constexpr std::int64_t kNsPerWrite = 2'000;  // The pace at which a promoted cluster is taken to work.
+constexpr std::string_view kMarkPrefix = "E/";                  // Sorts before the keys that other workloads delete.
+constexpr std::int64_t kStartWallNs = 1'800'000'000 * kSecond;  // In 2027. The bump ignores a clock before 2026.
+constexpr std::int64_t kNsPerWrite = 20'000;  // The pace at which a promoted cluster is taken to work.
 
 // Holds state machines on a scheduler of their own, so that they do not disturb the run.
 class OfflineMachines {
