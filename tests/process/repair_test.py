@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -204,6 +205,23 @@ def after_recovery_from_one_survivor_the_others_must_join_as_new_members():
         assert has_key(n2) and quorate_ok("get", "missed", at=[n2]) == ""
 
 
+def a_recovery_has_short_revisions_unless_a_member_has_long_ones():
+    with Cluster(3) as cluster:
+        write_key(cluster)
+        n1, n2, n3 = cluster.members
+        for member in cluster.members:
+            wait_for("the client URLs", lambda: all(member_field([member], "client_urls").values()))
+        for member in cluster.members:
+            member.kill()
+        assert recover(n1)["revision"] < 10**14
+
+        warnings = quorate("recover", "--data-dir", n2.data_dir, "--dry-run").stderr
+        advised = int(re.search(r"0\.8\.0.* --bump-revision (\d{16})", warnings)[1])
+        long = recover(n2, "--bump-revision", 2 * advised)["revision"]
+        assert has_key(n2.start())
+        assert recover(n3, "--force")["revision"] > long
+
+
 def a_member_can_be_added_as_soon_as_a_recovered_node_serves():
     with Cluster(1) as cluster:
         member = cluster.members[0]
@@ -245,4 +263,5 @@ run([peer_host_names_are_resolved_again_after_an_address_change, members_keep_th
      a_wiped_member_rejoins_under_a_new_id_with_its_original_flags, two_wiped_members_form_no_quorum_until_an_original_disk_returns,
      a_wiped_member_that_starts_first_does_not_keep_its_old_id, a_node_with_a_duplicate_name_does_not_replace_a_running_member,
      after_recovery_from_one_survivor_the_others_must_join_as_new_members, recover_works_from_the_log_a_snapshot_or_the_keyspace,
-     a_member_can_be_added_as_soon_as_a_recovered_node_serves, recovery_and_replay_report_damage_in_the_newest_segment])
+     a_member_can_be_added_as_soon_as_a_recovered_node_serves, recovery_and_replay_report_damage_in_the_newest_segment,
+     a_recovery_has_short_revisions_unless_a_member_has_long_ones])

@@ -63,11 +63,12 @@ def a_second_promotion_repeats_no_token_and_notices_the_first():
                 cluster.start(second)
             warning = f"the standby {other.name} cannot be reached"
             wait_for("the warning", lambda: warning in cluster.quorate("standby", "status", at=standby).stdout)
-            assert warning in promote(cluster, standby).stderr
+            warnings = promote(cluster, standby).stderr
+            assert warning in warnings and re.search(r"0\.8\.0.* --bump-revision \d{16}", warnings), warnings
             for space in spaces:
                 cluster.put(space, "ready", "v", standby)
             tokens = {"consul": lock_index(standby)} | {space: acquire(cluster, space, standby) for space in spaces}
-            assert all(highest[name] < token < 2**53 for name, token in tokens.items()), (highest, tokens)
+            assert all(highest[name] < token < 10**14 for name, token in tokens.items()), (highest, tokens)
             highest = tokens
             wait_until_web_fails(standby.consul)
         cluster.start(first)

@@ -19,6 +19,7 @@
 #include "node/directory/lineage.h"
 #include "node/directory/sealed_file.h"
 #include "node/membership/join.h"
+#include "node/membership/member_revisions.h"
 #include "node/membership/old_site.h"
 
 namespace quorate::server {
@@ -49,6 +50,7 @@ class StandbyPromoter {
                                   reader->LoggedSpaces(/*with_removed=*/false)));
     AddToReport(rebuild_.Report());
     ASSIGN_OR_RETURN(SourceState old, rebuild_.ClusterState(options_.accept_loss));
+    restore.member_revision = AskForHighestRevision(rebuild_.system_group()->machine().members(), cluster_.self);
     RETURN_IF_ERROR(ChooseMembers(&restore.config, &old));
     // The report must be durable before the commit point, because it cannot be made again afterwards.
     restore.before_commit = [this](const RestoreReport& restored) {

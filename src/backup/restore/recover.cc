@@ -19,6 +19,7 @@
 #include "node/directory/data_directory.h"
 #include "node/directory/lineage.h"
 #include "node/membership/join.h"
+#include "node/membership/member_revisions.h"
 
 namespace quorate::server {
 namespace {
@@ -92,7 +93,16 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
   if (is_sole_voter && options.skip_sole_voter && is_intact) return Status::Ok();
   const Result<SourceState> old = rebuild.ClusterState(options.accept_loss);
   report->refusal = old.status();
-  if (options.dry_run || !old.ok()) return Status::Ok();
+  if (!old.ok()) return Status::Ok();
+  RestoreOptions restore;
+  restore.bump = options.bump;
+  restore.now_ns = env::PosixClock().WallNs();
+  if (system_group != nullptr)
+    restore.member_revision = AskForHighestRevision(system_group->machine().members(), cluster.self);
+  if (options.dry_run) {
+    WarnAboutBump(restore, *old);
+    return Status::Ok();
+  }
   if (report->has_majority && !options.force) {
     std::string peer_list;
     for (const std::string& name : report->reachable_peers)
@@ -102,9 +112,6 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
         (peer_list.empty() ? " on its own" : peer_list) +
         ". Start it, and no data is lost. Nothing was changed; use --force to abandon the old cluster anyway");
   }
-  RestoreOptions restore;
-  restore.bump = options.bump;
-  restore.now_ns = env::PosixClock().WallNs();
   restore.config.name = report->self.name;
   restore.config.protocol = report->protocol;
   restore.config.token = RecoveredToken(cluster.token, cluster.cluster);
