@@ -17,13 +17,13 @@ using coord::Ticket;
 class LockPlaceholdersTest : public coord::LockFixture {
  protected:
   // Replaces the machine's state with what a restore makes of it.
-  void Restore(Revision bump = 1'000) {
+  void Restore(Revision bump = 1'000, std::uint64_t start_delay_ns = 0) {
     const std::vector<replica::SnapshotRow> old_rows = m_.Rows(*m_->OpenSnapshot());
     const Revision revision = m_->revision() + bump;
     LockPlaceholders placeholders;
     placeholders.Read(old_rows);
 
-    RestoreRows restore(revision, /*compacted=*/true, placeholders.MakeRows(revision));
+    RestoreRows restore(revision, /*compacted=*/true, placeholders.MakeRows(revision, start_delay_ns));
     std::vector<replica::SnapshotRow> rows = restore.Pass(old_rows);
     std::ranges::move(restore.End(), std::back_inserter(rows));
     const Status installed = m_.Install(rows, m_->applied().Next(), m_->StateHash() + restore.hash_change());
@@ -57,6 +57,19 @@ TEST_F(LockPlaceholdersTest, HeldLockIsBlockedForAWholeTtlThatNoRenewalExtends) 
 
   RunSeconds(1);
   EXPECT_GT(PollTicket(waiter).ticket.token, former.token + 1'000);
+}
+
+TEST_F(LockPlaceholdersTest, DelayBeforeServingDoesNotCountTowardsTheTtl) {
+  Acquire("l", 1);
+  m_.time_ns = kSecond;
+  Apply(coord::AdvanceTime{});
+  Restore(/*bump=*/1'000, /*start_delay_ns=*/2 * kSecond);
+
+  const Ticket waiter = Acquire("l", 2);
+  RunSeconds(11);
+  EXPECT_EQ(PollTicket(waiter).ticket.token, 0);
+  RunSeconds(1);
+  EXPECT_NE(PollTicket(waiter).ticket.token, 0);
 }
 
 TEST_F(LockPlaceholdersTest, BreakFreesTheLockAtOnceAndLeavesNoSession) {

@@ -9,6 +9,7 @@ import shutil
 import signal
 import struct
 import subprocess
+import tempfile
 import urllib.error
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
@@ -171,6 +172,17 @@ def a_snapshot_of_an_earlier_build_is_restored(name):
         expect_equal(read_state(member, token), expected, but=("header", "hash", "members", "alarms"))  # a restore begins another cluster
 
 
+def a_restored_member_has_the_cluster_id_of_version_0_8_0_unless_a_lock_is_held():
+    """The ids are those that 0.8.0 gives. It restores held locks as free, so its state would differ from this build's."""
+    for name, earlier_id, has_holders in (("level-5-paxos", "4c789e36b4187360", False), ("level-12-raft", "2d7dd18a02900f61", True)):
+        with tempfile.TemporaryDirectory() as folder:
+            snapshot = pathlib.Path(folder, "golden.snap")
+            snapshot.write_bytes(golden_snapshot(name))
+            done = subprocess.run([QUORATE, "snapshot", "restore", snapshot, "--name", "n1", "--data-dir", f"{folder}/n1", "--json",
+                                   "--initial-cluster", "n1=127.0.0.1:2380,n2=127.0.0.2:2380"], check=True, capture_output=True)
+            assert (json.loads(done.stdout)["cluster_id"] != earlier_id) == has_holders, name
+
+
 def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot():
     expected = json.loads((HERE / "level-7-raft.json").read_text())["zookeeper"]
     with Cluster(1, start=False) as cluster:
@@ -304,6 +316,7 @@ if __name__ == "__main__":
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
+         a_restored_member_has_the_cluster_id_of_version_0_8_0_unless_a_lock_is_held,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])
