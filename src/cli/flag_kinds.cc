@@ -48,7 +48,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--prefix --sort-by --target --to-time --write-out END FILE KEY LEASE MEMBER NAME PROPOSAL RANGE_END ROLE SHELL "
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
      "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
-     "--kind --since --until --zookeeper-user "
+     "--kind --since --until --zookeeper-user --cluster-id --adopt-cluster --recover-cluster "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an

@@ -13,6 +13,7 @@
 #include "backup/etcd/etcd_missing_writes.h"
 #include "backup/etcd/state.h"
 #include "backup/restore/content_counts.h"
+#include "backup/restore/directory_set.h"
 #include "backup/restore/point_in_time.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/replay_machine.h"
@@ -319,6 +320,8 @@ Result<SourceState> ReadSource(const RestoreOptions& options, const std::string&
     ASSIGN_OR_RETURN(const std::vector<SpaceFilePart> parts, ReadSpaceFileParts(options.file));
     if (parts.empty() || !parts.back().inconsistent) return FromFile(options, FileCheck::kDuringWalk);
     RETURN_IF_ERROR(rebuild->LoadInconsistentBackup(options.file, parts));
+  } else if (options.latest_of_cluster) {
+    RETURN_IF_ERROR(LoadDirectorySet(options, rebuild));
   } else {
     RETURN_IF_ERROR(LoadPointInTime(options, std::string(coord::kDefaultSpace), rebuild));
   }

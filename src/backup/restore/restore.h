@@ -29,6 +29,7 @@ struct RestoreOptions {
   std::vector<std::string> etcd_directories;      // data directories of one etcd's members, in place of a snapshot
   std::vector<std::string> etcd_wal_directories;  // where their logs are, in the same order; empty: in them
   std::string trusted_directory;                  // Of etcd_directories. Those that differ from it are not used.
+  ClusterId latest_of_cluster;                    // If set, from_data_dirs are read as directory_set.h describes.
   std::optional<Revision> to_revision;
   std::optional<std::int64_t> to_wall_ns;
   // By how much the revision is raised; 0: revisions go on as they were. Nothing: that, when no client can have seen

@@ -16,6 +16,7 @@
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
 #include "cli/common/action.h"
+#include "cli/common/cluster_id_option.h"
 #include "cli/common/rebuild_output.h"
 #include "cli/common/start_command.h"
 #include "cli/common/time_argument.h"
@@ -34,6 +35,7 @@ struct RestoreArguments {
   std::vector<std::string> from;  // a snapshot, or directories of an etcd
   std::vector<std::string> etcd_wal_dirs;
   std::vector<std::string> from_data_dirs;
+  ClusterId cluster;
   std::string trust;
   std::string to_time;
   std::string scratch = "/tmp";
@@ -101,7 +103,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
   const Result<server::BackupIdentity> backup = server::ReadBackupIdentity(options.file);
   if (!arguments.json) PrintBackupIdentity(backup);
   PrintRebuildReport(report.rebuild, stderr);
-  if (!arguments.bump && report.revision != report.old_revision) WarnAboutDefaultBump(report);
+  if (!arguments.bump && options.now_ns == 0 && report.revision != report.old_revision) WarnAboutDefaultBump(report);
   if (!report.spaces_left_out.empty()) {
     std::fprintf(stderr,
                  "warning: the old cluster had spaces that are NOT restored: %s\n  quorate space restore brings each "
@@ -166,13 +168,15 @@ int RunRestore(const RestoreArguments& arguments) {
     return FailRestore(Status::InvalidArgument(
         "--to-revision, --to-time and --show-range need the log of a member: name its directory with --from-data-dir"));
   }
-  if (with_log && !with_goal && !arguments.show_range) {
-    return FailRestore(Status::InvalidArgument("--from-data-dir needs --to-revision, --to-time or --show-range"));
+  if (with_log && !with_goal && !arguments.show_range && !arguments.cluster) {
+    return FailRestore(Status::InvalidArgument(
+        "--from-data-dir needs --to-revision, --to-time or --show-range, or else --cluster-id"));
   }
   if (!with_log && arguments.from.empty()) return FailRestore(Status::InvalidArgument("which FILE?"));
   server::RestoreOptions options;
   if (const Status good = ReadSources(arguments, &options); !good.ok()) return FailRestore(good);
   options.from_data_dirs = arguments.from_data_dirs;
+  options.latest_of_cluster = arguments.cluster;
   options.to_revision = arguments.to_revision;
   options.bump = arguments.bump;
   options.accept_loss = arguments.accept_loss;
@@ -187,6 +191,7 @@ int RunRestore(const RestoreArguments& arguments) {
     if (!config.ok()) return FailRestore(config.status());
     options.config = *std::move(config);
   }
+  if (arguments.cluster && options.config.members.size() == 1) options.now_ns = env::PosixClock().WallNs();
   server::ProgressDisplay progress;
   const bool from_stdin = options.file == kStandardStream;
   if (from_stdin) {
@@ -208,6 +213,14 @@ int RunRestore(const RestoreArguments& arguments) {
   if (!report.ok()) return fail(report.status());
   PrintReport(*report, arguments, options);
   return kExitGood;
+}
+
+void AddDirectorySetOption(CLI::App& restore, ClusterId* cluster) {
+  AddClusterIdOption(restore, "--cluster-id", cluster,
+                     "restore the latest state of this cluster from copies of its data directories, such as volume "
+                     "snapshots; each space comes from the --from-data-dir that has most of it")
+      ->needs("--from-data-dir")
+      ->excludes("FILE", "--to-revision", "--to-time", "--show-range");
 }
 
 }  // namespace
@@ -260,6 +273,7 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
       ->excludes(revision);
   restore->add_flag("--show-range", arguments->show_range,
                     "only show the range that --from-data-dir can be replayed to");
+  AddDirectorySetOption(*restore, &arguments->cluster);
   restore->add_flag("--json", arguments->json, "print one JSON object");
   restore->footer(
       "Creates --data-dir, which must not exist. Then start `quorate serve` with it.\n"
