@@ -352,7 +352,8 @@ class Node {
 
   Status SetPeers(const std::vector<Member>& members) {
     std::map<ReplicaId, std::string> peers;
-    for (const Member& member : members) peers[member.id] = member.peer.ToString();
+    for (const Member& member : members)
+      peers[member.id] = (parts_.redirect_peer ? parts_.redirect_peer(member.peer) : member.peer).ToString();
     if (peers.size() > 1) RETURN_IF_ERROR(ListenToPeers());
     return transport_->SetPeers(peers);
   }

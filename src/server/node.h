@@ -55,6 +55,8 @@ struct NodeParts {
   std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked, const JoinRequest&)> on_join_refused;
   // Polled on the main thread. Returns where members were seen, which finds those that have moved.
   std::function<std::vector<Member>()> seen_members;
+  // Called on the main thread. Returns the address to dial in place of a member's stored peer address.
+  std::function<HostPort(const HostPort&)> redirect_peer;
   // About every 100 ms while it serves, on the home thread.
   std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked)> on_chores;
   // Called about every second instead, while the node waits to be replaced. If it returns false, RunNode returns OK.
