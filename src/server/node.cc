@@ -540,7 +540,7 @@ class Node {
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
-    old_site_.emplace(config_, spaces_->manager(), executor_, peer_tls_, [this] { OnSuperseded(); });
+    old_site_.emplace(config_, spaces_->manager(), executor_, reactor_, peer_tls_, [this] { OnSuperseded(); });
     if (config_.uses_etcd_flags) etcd_layout_.emplace(*disk_, host_->backend());
     const auto switched_at = SwitchedAt(config_.token);
     awaits_converted_data_ = switched_at && machine().applied().value <= switched_at->second;

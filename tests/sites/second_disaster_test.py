@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import urllib.error
 
+from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Member, free_ports, run, wait_for
 from harness.crashes import expect_exit
 from harness.sites import SitesCluster, consul
@@ -105,7 +106,7 @@ def a_promotion_finishes_transactions_at_unused_revisions_and_its_advice_works()
             wait_for(command, lambda: cluster.quorate(*shlex.split(command.replace("NAME", "n1")), at=standby))
 
 
-def lose_site(cluster, peer_tls):
+def lose_site(cluster, peer_tls, start_old=Member.start):
     """Promotes the standby of a lone voter. Returns the voter, which is stopped and has no data, and the standby."""
     old, standby, tls = cluster.members[0], Member(cluster, 1, free_ports(3)), cluster.directory / "tls"
     offline("tls", "init", "--dir", tls, "n1=127.0.0.1", "n2=127.0.0.1")
@@ -114,7 +115,7 @@ def lose_site(cluster, peer_tls):
     for member in (old, standby) if peer_tls else ():
         own = tls / "members" / member.name
         member.own_flags += ("--peer-cert-file", own / "peer.crt", "--peer-key-file", own / "peer.key", "--peer-trusted-ca-file", own / "peer-ca.crt")
-    old.start()
+    start_old(old)
     cluster.wait_healthy()
     wait_for("the standby to be added", lambda: cluster.quorate("member", "add", "n2", "--peer", standby.peer, "--role", "standby"))
     cluster.members.append(standby.start())
@@ -161,6 +162,35 @@ def without_peer_tls_both_sites_report_a_rebuilt_site_until_it_is_forgotten():
         assert not findings(restored, copy, "critical") + findings(restored, copy, "note")
 
 
+def a_rebuilt_lone_server_without_a_peer_port_is_noticed_at_its_client_addresses():
+    with SpacesCluster(1, start=False) as cluster:
+        ca, secure = Ca(cluster.directory, "clients"), f"https://127.0.0.1:{free_ports(1)[0]}"
+        certificate, key = ca.issue("n1")
+        tls, plain = ("--cert-file", certificate, "--key-file", key), f"http://{cluster.members[0].etcd}"
+
+        def start_on(addresses, member, *flags):
+            own, member.etcd = member.etcd, addresses
+            member.start(*flags)
+            member.etcd = own
+
+        def wait_for_finding(words):
+            return wait_for(words, lambda: [found for found in findings(cluster, standby, "critical") if words in found["what"]])
+
+        old, standby = lose_site(cluster, peer_tls=False, start_old=lambda member: start_on(f"{plain},{secure}", member, *tls))
+        old.own_flags = ()
+        old.start()
+        wait_for_finding(f"{plain} is served by another cluster")
+        old.kill()
+        wait_for("the finding to end", lambda: not findings(cluster, standby, "critical"))
+        start_on(secure, old, *tls)
+        wait_for_finding(f"{secure} is served by another cluster")
+        old.kill()
+        start_on(secure, old, *tls, "--trusted-ca-file", ca.file)
+        (finding,) = wait_for_finding("refuses this member's certificate")
+        cluster.quorate(*shlex.split(finding["mend"][-1]["command"])[1:], at=standby)
+        wait_for("the address to be forgotten", lambda: not findings(cluster, standby, "critical") + findings(cluster, standby, "note"))
+
+
 def services_of_lost_members_fail_after_a_recovery_and_after_a_restore():
     with SitesCluster("aa", flags=QUICK_FAILURE) as cluster:
         (survivor, lost), file = cluster.members, cluster.directory / "b.snap"
@@ -195,4 +225,5 @@ if __name__ == "__main__":
     run([a_second_promotion_repeats_no_token_and_notices_the_first, a_promotion_finishes_transactions_at_unused_revisions_and_its_advice_works,
          with_peer_tls_a_rebuilt_site_is_fenced_even_after_the_promoted_node_was_replaced,
          without_peer_tls_both_sites_report_a_rebuilt_site_until_it_is_forgotten,
+         a_rebuilt_lone_server_without_a_peer_port_is_noticed_at_its_client_addresses,
          services_of_lost_members_fail_after_a_recovery_and_after_a_restore, replicas_spread_over_three_sites_again_when_one_returns])

@@ -103,7 +103,10 @@ class StandbyPromoter {
       const std::vector<Member> addresses = AddressesOf({member});
       const bool joins = policy.RoleOf(member.name, member.learner) == coord::NodeRole::kStandby &&
                          policy.ZoneOf(member.name) == policy.ZoneOf(self->name) && !addresses.empty();
-      if (!is_self && !addresses.empty()) AddOldAddress(addresses.front().peer, cluster_.cluster, &policy);
+      if (!is_self && !addresses.empty()) {
+        AddOldAddress(addresses.front().peer, cluster_.cluster, &policy);
+        for (const std::string& url : member.client_urls) AddOldClientUrl(addresses.front().peer, url, &policy);
+      }
       if (!is_self && !joins) continue;
       if (!is_self) report_.add_joining_nodes(member.name);
       member = is_self

@@ -12,15 +12,32 @@ namespace {
 constexpr std::string_view kOldZonePrefix = "superseded:";  // The name of a real zone has no colon.
 constexpr std::string_view kFenceMagic = "FENCE1";
 
+// The name must not begin with kOldZonePrefix, because version 0.8.0 would then call the URL as a peer.
+std::string ZoneOfClientUrls(const HostPort& peer) {
+  return "superseded-client:" + peer.ToString();
+}
+
+bool NamesOwnMachine(const HostPort& address) {
+  return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.");
+}
+
 }  // namespace
 
 void AddOldAddress(const HostPort& address, ClusterId superseded, coord::PlacementPolicy* policy) {
   policy->SetZone(address.ToString(), std::string(kOldZonePrefix) + std::to_string(superseded.value));
 }
 
+void AddOldClientUrl(const HostPort& peer, const std::string& url, coord::PlacementPolicy* policy) {
+  const Result<HostPort> address = ParseAddress(url);
+  if (!url.starts_with("http") || !address.ok()) return;
+  if (NamesOwnMachine(*address) && !NamesOwnMachine(peer)) return;
+  policy->SetZone(url, ZoneOfClientUrls(peer));
+}
+
 bool ForgetOldAddress(const HostPort& address, coord::PlacementPolicy* policy) {
   return 0 != std::erase_if(policy->zones, [&address](const coord::NodeZone& entry) {
-           return entry.node == address.ToString() && entry.zone.starts_with(kOldZonePrefix);
+           const bool is_peer = entry.node == address.ToString() && entry.zone.starts_with(kOldZonePrefix);
+           return is_peer || entry.zone == ZoneOfClientUrls(address);
          });
 }
 
@@ -31,6 +48,17 @@ std::vector<HostPort> OldAddresses(const coord::PlacementPolicy& policy, const s
     const ClusterId cluster(ParseLeadingInteger<std::uint64_t>(entry.zone.substr(kOldZonePrefix.size())));
     const Result<HostPort> address = ParseAddress(entry.node);
     if (address.ok() && superseded.contains(cluster)) addresses.push_back(*address);
+  }
+  return addresses;
+}
+
+std::vector<ClientAddress> OldClientAddresses(const coord::PlacementPolicy& policy, const HostPort& peer) {
+  const std::string zone = ZoneOfClientUrls(peer);
+  std::vector<ClientAddress> addresses;
+  for (const coord::NodeZone& entry : policy.zones) {
+    if (entry.zone != zone) continue;
+    const Result<HostPort> address = ParseAddress(entry.node);
+    if (address.ok()) addresses.push_back({*address, entry.node.starts_with("https://")});
   }
   return addresses;
 }

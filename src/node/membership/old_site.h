@@ -7,6 +7,10 @@
 // superseded cluster obeys the call if its peer TLS authenticates the caller. It then stops and sets its data aside.
 // Without that proof anybody could stop a cluster, so the node only reports the call, and so does the caller.
 //
+// A lone server that is rebuilt empty opens no peer port. The promotion therefore also records the old members' client
+// URLs. While nobody answers at a peer address, the new members ask at its client URLs which cluster serves there. They
+// can only report another cluster, because a client port takes no order to stop.
+//
 // The calls to an address go on after its node was fenced, because that node can return with an empty disk, or rejoin
 // old members that were out of reach. They end when the address belongs to a member, or when an operator forgets it.
 // Nothing can be fenced across a partition. The functions are pure.
@@ -27,8 +31,12 @@ namespace quorate::server {
 // The placement policy stores each address as a node in a zone that names the superseded cluster. Older builds carry
 // such an entry along. A restored cluster supersedes nothing, so it ignores the entries in its backup.
 void AddOldAddress(const HostPort& address, ClusterId superseded, coord::PlacementPolicy* policy);
-bool ForgetOldAddress(const HostPort& address, coord::PlacementPolicy* policy);  // Returns false if it is not listed.
+// Records a client URL of the old member at `peer`, unless other machines cannot reach the member by that URL.
+void AddOldClientUrl(const HostPort& peer, const std::string& url, coord::PlacementPolicy* policy);
+// Forgets a peer address together with its client URLs. Returns false if the address is not listed.
+bool ForgetOldAddress(const HostPort& address, coord::PlacementPolicy* policy);
 std::vector<HostPort> OldAddresses(const coord::PlacementPolicy& policy, const std::set<ClusterId>& superseded);
+std::vector<ClientAddress> OldClientAddresses(const coord::PlacementPolicy& policy, const HostPort& peer);
 
 struct ClusterLineage {
   ClusterId cluster;

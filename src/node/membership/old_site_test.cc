@@ -41,5 +41,18 @@ TEST(OldSiteTest, AddressIsCalledUntilItIsForgottenAndNeverAfterARestore) {
   EXPECT_EQ(policy.ZoneOf("n1"), "east");
 }
 
+TEST(OldSiteTest, ReachableClientUrlsAreKeptUntilTheirPeerAddressIsForgotten) {
+  const HostPort peer{"10.0.0.1", 2380};
+  coord::PlacementPolicy policy;
+  AddOldAddress(peer, ClusterId(1), &policy);
+  for (const char* url : {"https://10.0.0.1:2379", "http://127.0.0.1:2379", "unix://etcd:1"})
+    AddOldClientUrl(peer, url, &policy);
+  const ClientAddress reachable{{"10.0.0.1", 2379}, true};
+  EXPECT_EQ(OldClientAddresses(policy, peer), std::vector{reachable});
+  EXPECT_EQ(OldAddresses(policy, {ClusterId(1)}), std::vector{peer});
+  EXPECT_TRUE(ForgetOldAddress(peer, &policy));
+  EXPECT_TRUE(policy.zones.empty());
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -30,7 +30,8 @@ std::string ProblemOf(std::optional<FenceAnswer> answer) {
 
 }  // namespace
 
-// One request to one address. It writes its result to the target that owns it.
+// One request to one peer address. If nobody answers, the call goes on to the old member's client addresses. It writes
+// its result to the target that owns it.
 class OldSiteFencer::Call final : public env::PeerConnectionEvents {
  public:
   Call(OldSiteFencer& owner, HostPort address, Target& target)
@@ -41,7 +42,7 @@ class OldSiteFencer::Call final : public env::PeerConnectionEvents {
           if (outcome == env::TcpDial::Outcome::kConnected) {
             Send(std::move(socket));
           } else {
-            Finish({});
+            OnSilence();
           }
         });
   }
@@ -56,7 +57,7 @@ class OldSiteFencer::Call final : public env::PeerConnectionEvents {
   void Send(boost::asio::ip::tcp::socket socket) {
     connection_ = std::make_shared<env::PeerConnection>(std::move(socket), this, &traffic_);
     if (owner_.tls_ != nullptr) connection_->DialTls(*owner_.tls_, address_.host);
-    deadline_.Set(kFenceTimeoutNs, [this] { Finish({}); });
+    deadline_.Set(kFenceTimeoutNs, [this] { OnSilence(); });
     connection_->StartReading();
     connection_->Send(env::PeerFrameKind::kJoin, Bytes(EncodeFenceRequest(owner_.lineage_)));
   }
@@ -71,7 +72,18 @@ class OldSiteFencer::Call final : public env::PeerConnectionEvents {
   }
 
   void OnClosed(env::PeerConnection&, const std::string& why, env::PeerClose how) override {
-    Finish(how == env::PeerClose::kLost ? "" : "answers, but cannot be told to stop: " + why);
+    if (how == env::PeerClose::kLost) {
+      OnSilence();
+    } else {
+      Finish("answers, but cannot be told to stop: " + why);
+    }
+  }
+
+  void OnSilence() {
+    if (finished_ || probe_) return;
+    const coord::PlacementPolicy& policy = owner_.manager_.context().table().policy();
+    probe_.emplace(owner_.probe_context_, OldClientAddresses(policy, address_),
+                   [this](const std::string& problem) { Finish(problem); });
   }
 
   void Finish(const std::string& problem) {
@@ -88,16 +100,21 @@ class OldSiteFencer::Call final : public env::PeerConnectionEvents {
   env::PeerTraffic traffic_;
   std::shared_ptr<env::TcpDial> dial_;
   std::shared_ptr<env::PeerConnection> connection_;
+  std::optional<OldClientProbe> probe_;
   bool finished_ = false;
 };
 
 OldSiteFencer::OldSiteFencer(const ServeConfig& config, spaces::SpaceManager& manager, env::AsioExecutor& executor,
-                             std::shared_ptr<env::TlsContext> tls, std::function<void()> on_fenced)
+                             net::Reactor& reactor, std::shared_ptr<env::TlsContext> tls,
+                             std::function<void()> on_fenced)
     : lineage_{config.cluster, SupersededClusters(config.token)},
       manager_(manager),
       executor_(executor),
       tls_(std::move(tls)),
-      on_fenced_(std::move(on_fenced)) {}
+      on_fenced_(std::move(on_fenced)),
+      probe_context_{reactor, executor, nullptr, config.cluster} {
+  if (!lineage_.superseded.empty()) probe_context_.tls = OldClientProbe::OpenDiallingTls(config.etcd_tls);
+}
 
 OldSiteFencer::~OldSiteFencer() = default;
 

@@ -16,6 +16,7 @@
 #include "env/scoped_timer.h"
 #include "monitor/health/health_report.h"
 #include "node/membership/old_site.h"
+#include "server/services/old_client_probe.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::server {
@@ -24,7 +25,7 @@ class OldSiteFencer {
  public:
   // `tls` is the peer port's, and may be null. `on_fenced` must stop this node and set its data aside.
   OldSiteFencer(const ServeConfig& config, spaces::SpaceManager& manager, env::AsioExecutor& executor,
-                std::shared_ptr<env::TlsContext> tls, std::function<void()> on_fenced);
+                net::Reactor& reactor, std::shared_ptr<env::TlsContext> tls, std::function<void()> on_fenced);
   ~OldSiteFencer();
 
   void Tick();
@@ -47,6 +48,7 @@ class OldSiteFencer {
   env::AsioExecutor& executor_;
   const std::shared_ptr<env::TlsContext> tls_;
   const std::function<void()> on_fenced_;
+  OldClientProbe::Context probe_context_;
   std::map<std::string, Target> targets_;  // The key is the address.
   std::uint64_t next_round_ns_ = 0;
   std::uint64_t called_until_ns_ = 0;  // An unauthenticated call is reported until then.
