@@ -22,6 +22,10 @@ imagePullSecrets: []  # Added to image.pullSecrets, as is global.imagePullSecret
 # Flags of `quorate serve` without their dashes, such as `memory: 1GiB`. A change causes a rolling restart.
 settings: {}
 
+# Each takes a cluster id in quotes, or with --set-string. See "Volume snapshots" in docs/guide/kubernetes.md.
+recoverCluster: ""  # The volumes are snapshots of this cluster. Make a new cluster from them, once.
+adoptCluster: ""  # This cluster was moved here from another namespace or name, and its old pods are gone.
+
 # Each member's volume. Kubernetes does not allow changing these after the install.
 storage:
   size: 10Gi

@@ -5,19 +5,13 @@
 #include "backup/restore/backup_identity.h"
 #include "backup/restore/restore.h"
 #include "base/log.h"
-#include "env/posix/os_random.h"
-#include "env/posix/posix_clock.h"
+#include "pod/new_cluster.h"
 #include "toolkit/json.h"
 
 namespace quorate::cli::kubernetes {
 namespace {
 
 constexpr std::chrono::milliseconds kBootstrapPollInterval(500);
-
-// The id is never 0, and stays positive in clients that print it as a signed number.
-std::uint64_t NewRandomId() {
-  return env::OsRandom().Next() >> 1 | 1;
-}
 
 // Sets member/ aside if the record shows that its member was removed or its cluster replaced. If the volume then has no
 // member and the record lists the identity in next/, it activates next/.
@@ -117,10 +111,15 @@ Status CheckScaledToZero(const Pod& pod) {
 
 }  // namespace
 
-Status BootstrapVolume(Pod& pod, TerminationSignal& termination) {
+Status BootstrapVolume(Pod& pod, VolumeRecovery& recovery, TerminationSignal& termination) {
   ReplicaId id(NewRandomId());
   for (StallLogger stall_logger; !termination.requested(); termination.WaitFor(kBootstrapPollInterval)) {
     const Result<ClusterRecord> record = pod.api.ReadRecord();
+    ASSIGN_OR_RETURN(const std::optional<Status> recovering, recovery.Advance(record));
+    if (recovering) {
+      stall_logger.Report(*recovering);
+      continue;
+    }
     if (record.ok()) RETURN_IF_ERROR(ReconcileVolume(pod, *record));
     const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);
     if (!identity.ok() || identity->member) return identity.status();
@@ -140,21 +139,11 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   ASSIGN_OR_RETURN(const std::string file, server::ChooseBackup(from));
   ASSIGN_OR_RETURN(const server::BackupIdentity backup, server::ReadBackupIdentity(file));
   LogInfo(JsonString(file) + " holds " + backup.ToString());
-  server::RestoreOptions options;
+  server::RestoreOptions options = OptionsForNewCluster(pod, bump, accept_loss);
   options.file = file;
-  options.bump = bump;
-  options.now_ns = env::PosixClock().WallNs();
-  options.accept_loss = accept_loss;
   options.before_commit = [&](const server::RestoreReport& restored) {
     return server::RefuseLosses(SpacesLackingIn(backup, restored), accept_loss || file == from);
   };
-  options.progress = LogInfo;
-  options.config = pod.config;
-  options.config.join.reset();
-  options.config.data_dir = pod.volume.Path(Volume::kNext);
-  options.config.token += Hex(NewRandomId());  // Each restore of a backup gets its own cluster id.
-  options.config.members = {{ReplicaId(NewRandomId()), pod.config.name, pod.config.advertise_peer}};
-  server::SetIdentities(&options.config);
   RETURN_IF_ERROR(pod.volume.Delete(Volume::kNext));
   ASSIGN_OR_RETURN(const server::RestoreReport report, server::Restore(options));
   for (const std::string& name : report.spaces_left_out) LogWarn("the backup lacks the space " + name);
@@ -162,14 +151,8 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
 
   const Result<MemberIdentity> identity = pod.volume.ReadIdentity(Volume::kMember);  // May be damaged.
   const ClusterId old_cluster = identity.ok() && identity->cluster ? identity->cluster : record.cluster;
-  ClusterRecord restored;
-  restored.cluster = report.cluster;
-  restored.pods[0] = report.member;
-  restored.replaced_clusters = record.replaced_clusters;
-  restored.replaced_clusters.insert({record.cluster, old_cluster});
-  restored.replaced_clusters.erase(ClusterId());
   RETURN_IF_ERROR(CheckScaledToZero(pod));  // Check again, because the restore can take long.
-  RETURN_IF_ERROR(pod.api.UpdateRecord(record, restored));
+  RETURN_IF_ERROR(pod.api.UpdateRecord(record, RecordOfNewCluster(pod, record, old_cluster, report)));
   RETURN_IF_ERROR(pod.volume.SetAside("cluster-" + Hex(old_cluster.value)));
   RETURN_IF_ERROR(pod.volume.ActivateNext());
   LogInfo("restored " + JsonString(file) + " as cluster " + Hex(report.cluster.value) + ": the state of revision " +

@@ -8,6 +8,8 @@
 namespace quorate::cli::kubernetes {
 namespace {
 
+constexpr std::string_view kOfferKeyPrefix = "offer.";  // A pod's name has no dot.
+
 template <class Id>
 bool ReadRecordId(std::string_view text, Id* id) {
   id->value = ParseInteger<std::uint64_t>(Trim(text), 16).value_or(0);
@@ -40,6 +42,10 @@ bool ReadRecordEntry(const std::string& key, std::string_view value, const PodNa
   if (key == "replaces") return ReadRecordIds(value, &record->replaced_clusters);
   if (key == "members") return ReadRecordMembers(value, record);
   if (key == "removed") return ReadRecordIds(value, &record->removed);
+  if (key == "recovery") record->recovery_report = value;
+  if (key.starts_with(kOfferKeyPrefix)) {
+    if (const std::optional<int> pod = names.Ordinal(key.substr(kOfferKeyPrefix.size()))) record->offers[*pod] = value;
+  }
   const std::optional<int> ordinal = names.Ordinal(key);
   return !ordinal || ReadRecordId(value, &record->pods[*ordinal]);
 }
@@ -57,6 +63,8 @@ RecordData EncodeRecord(const ClusterRecord& record, const PodNames& names) {
   for (const auto& [ordinal, id] : record.pods) add(names.Name(ordinal), Hex(id.value));
   for (const auto& [id, peer] : record.members) add("members", Hex(id.value) + "=" + peer.ToString());
   for (const ReplicaId id : record.removed) add("removed", Hex(id.value));
+  for (const auto& [ordinal, offer] : record.offers) add(std::string(kOfferKeyPrefix) + names.Name(ordinal), offer);
+  if (!record.recovery_report.empty()) add("recovery", record.recovery_report);
   return data;
 }
 

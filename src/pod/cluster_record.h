@@ -1,7 +1,7 @@
 // ClusterRecord is the state that the pods share through the ConfigMap NAME-cluster, where NAME is the StatefulSet.
 // Write access to the ConfigMap authorizes a pod to become a member, so pods need no cluster password. The record is a
 // plain value. Invariants:
-//  1. `cluster` is written before the first member serves, and only a restore changes it.
+//  1. `cluster` is written before the first member serves, and only a restore or a recovery changes it.
 //  2. A pod without data requests a fresh member id. The cluster admits each id only once, so reading an entry twice
 //     changes nothing, and an empty volume never starts under an id that has voted.
 //  3. `members` and `removed` may be stale, but contain only committed changes.
@@ -24,6 +24,8 @@ struct ClusterRecord {
   std::map<int, ReplicaId> pods;               // By ordinal. Each pod writes the member id that it has or requests.
   std::map<ReplicaId, env::HostPort> members;  // Peer addresses, written by the leader.
   std::set<ReplicaId> removed;                 // The ids in `pods` that were removed, written by the leader.
+  std::map<int, std::string> offers;           // By ordinal. What each pod has for a recovery (volume_recovery.h).
+  std::string recovery_report;                 // For the operator. Set if a recovery has created `cluster`.
   friend bool operator==(const ClusterRecord&, const ClusterRecord&) = default;
 };
 

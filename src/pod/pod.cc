@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "env/posix/os_random.h"
 
 namespace quorate::cli::kubernetes {
 namespace {
@@ -16,6 +17,10 @@ sigset_t OnlySigterm() {
 }
 
 }  // namespace
+
+std::uint64_t NewRandomId() {
+  return env::OsRandom().Next() >> 1 | 1;
+}
 
 TerminationSignal::TerminationSignal() {
   const sigset_t set = OnlySigterm();

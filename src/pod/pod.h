@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <string>
 
 #include "node/config/config.h"
@@ -18,6 +19,10 @@ struct Pod {
   ApiServer api;
   Volume volume;
 };
+
+// Returns a random id for a cluster or a member. It is never 0, and stays positive in clients that print it as a signed
+// number.
+std::uint64_t NewRandomId();
 
 // TerminationSignal blocks SIGTERM and lets the caller poll for it. The member must not stop on SIGTERM directly,
 // because it may first have to vote on its own removal. Create it before any thread starts, so that all threads inherit

@@ -69,6 +69,7 @@ Status PodController::Reconcile(const MembershipState& state) {
   ClusterRecord updated = record;
   updated.cluster = identity_.cluster;
   updated.pods[pod_.names.own_ordinal()] = identity_.member;
+  updated.offers.erase(pod_.names.own_ordinal());  // A running member's volume changes, so its offer is outdated.
   if (state.is_leader && state.IsStable()) {
     updated.members = state.members;
     updated.removed.clear();

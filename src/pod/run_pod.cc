@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "pod/bootstrap.h"
+#include "pod/ownership.h"
 #include "pod/pod_controller.h"
 #include "toolkit/settings.h"
 
@@ -46,10 +47,12 @@ Status ServeInPod(const PodArguments& arguments) {
   RETURN_IF_ERROR(OpenPod(arguments, &pod));
   RETURN_IF_ERROR(pod.volume.Open(pod.config.data_dir));
   for (;;) {
-    RETURN_IF_ERROR(BootstrapVolume(pod, termination));
+    VolumeRecovery recovery(pod, {arguments.recover_cluster, arguments.bump, arguments.accept_loss});
+    RETURN_IF_ERROR(BootstrapVolume(pod, recovery, termination));
     if (termination.requested()) return Status::Ok();
     ASSIGN_OR_RETURN(const MemberIdentity identity, pod.volume.ReadIdentity(Volume::kMember));
-    RunningMember member(pod);
+    ASSIGN_OR_RETURN(FormerOwners former_owners, ClaimVolume(pod, arguments.adopt_cluster));
+    RunningMember member(pod, std::move(former_owners));
     PodController controller(pod, identity, member, termination);
     std::thread controller_thread([&controller] { controller.Run(); });
     Status result = member.Run();

@@ -16,6 +16,8 @@ struct PodArguments {
   std::string backup;
   std::optional<Revision> bump;
   bool accept_loss = false;
+  ClusterId adopt_cluster;    // See ownership.h.
+  ClusterId recover_cluster;  // See volume_recovery.h.
 };
 
 // Runs the pod's member. If that member leaves the cluster, the pod bootstraps its volume again and runs a new one.

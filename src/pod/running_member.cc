@@ -4,6 +4,7 @@
 #include <csignal>
 #include <utility>
 
+#include "base/log.h"
 #include "coord/auth/types.h"
 #include "coord/command.h"
 #include "coord/space/space_table.h"
@@ -12,6 +13,8 @@
 
 namespace quorate::cli::kubernetes {
 namespace {
+
+constexpr std::chrono::milliseconds kAddressUpdateInterval(300);
 
 MembershipState ReadMembershipState(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
   const coord::ClusterView view = host.backend().cluster();
@@ -56,6 +59,10 @@ Status RunningMember::Run() {
     state_changed_.notify_all();
     return !stop_requested_;
   };
+  parts.redirect_peer = [this](const env::HostPort& peer) {
+    const std::optional<int> ordinal = OrdinalAmong(former_owners_, peer);
+    return ordinal ? pod_.names.PeerAddress(*ordinal) : peer;
+  };
   parts.on_dismissed = [this] { removed_ = true; };
   Status result = server::RunNode(config, std::move(parts));
   const std::lock_guard lock(mutex_);
@@ -65,13 +72,42 @@ Status RunningMember::Run() {
 }
 
 void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
+  CompleteAdoption(host);
   std::unique_lock lock(mutex_);
   if (std::exchange(stop_requested_, false)) std::raise(SIGINT);  // Raised here, where the node's handler is installed.
-  if (!state_) state_ = ReadMembershipState(host, connected_peers);
+  if (!state_) {
+    state_ = ReadMembershipState(host, connected_peers);
+    // The controller must not publish old addresses, or take their members for ones that are not pods.
+    if (!former_owners_.empty()) state_->is_leader = false;
+  }
   const std::optional<MemberChange> change = std::exchange(pending_change_, std::nullopt);
   lock.unlock();
   state_changed_.notify_all();
   if (change) Submit(host, *change);
+}
+
+// Each member corrects its own address when it starts. The leader also corrects those of members that do not start,
+// because their volumes were lost or left behind. They can then be replaced or removed like any other pod.
+void RunningMember::CompleteAdoption(host::GroupHost& host) {
+  if (former_owners_.empty() || !host.catch_up_state().caught_up() || host.machine().members().empty()) return;
+  const coord::ClusterView view = host.backend().cluster();
+  for (const server::Member& member : server::AddressesOf(host.machine().members())) {
+    const std::optional<int> ordinal = OrdinalAmong(former_owners_, member.peer);
+    if (!ordinal) continue;
+    const auto now = std::chrono::steady_clock::now();
+    if (view.leader != view.self || now < next_address_update_) return;
+
+    next_address_update_ = now + kAddressUpdateInterval;
+    const std::string url = server::PeerUrl(pod_.config, pod_.names.PeerAddress(*ordinal));
+    coord::RequestContext context;
+    context.who = coord::ServerIdentity();
+    // After a failure, a later call proposes the update again.
+    host.backend().Propose(context, coord::Command{{}, coord::UpdateMember{member.id, {url}}},
+                           [](const Result<coord::CommandOutcome>&) {});
+    return;
+  }
+  former_owners_.clear();
+  LogInfo("the adoption is complete: all members have their new addresses");
 }
 
 // Proposes directly to the group. Like etcd, the backend refuses to add a member while another is unreachable, so two

@@ -5,12 +5,15 @@
 // thread, and take effect in the node's next periodic tasks, which run about every 100 ms.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <mutex>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "base/result.h"
+#include "pod/ownership.h"
 #include "pod/pod.h"
 #include "pod/resizing.h"
 #include "server/node.h"
@@ -19,7 +22,7 @@ namespace quorate::cli::kubernetes {
 
 class RunningMember {
  public:
-  explicit RunningMember(const Pod& pod) : pod_(pod) {}
+  RunningMember(const Pod& pod, FormerOwners former_owners) : pod_(pod), former_owners_(std::move(former_owners)) {}
 
   // Runs server::RunNode on the volume's member/ directory, and returns its result.
   Status Run();
@@ -35,9 +38,12 @@ class RunningMember {
 
  private:
   void OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers);
+  void CompleteAdoption(host::GroupHost& host);
   void Submit(host::GroupHost& host, const MemberChange& change);
 
   const Pod& pod_;
+  FormerOwners former_owners_;  // Emptied once the member table names none of their pods. Main thread only.
+  std::chrono::steady_clock::time_point next_address_update_;
   bool removed_ = false;
   std::mutex mutex_;  // Guards all fields below.
   std::condition_variable state_changed_;

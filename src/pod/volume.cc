@@ -4,12 +4,19 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "base/log.h"
+#include "base/quantities.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "node/directory/data_directory.h"
+#include "node/directory/sealed_file.h"
 
 namespace quorate::cli::kubernetes {
+namespace {
+
+constexpr char kFormerOwnersFile[] = "moved-from";
+
+}  // namespace
 
 Status Volume::Open(const std::string& root) {
   ASSIGN_OR_RETURN(std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(root, executor_));
@@ -25,11 +32,26 @@ Status Volume::Open(const std::string& root) {
 
 Result<MemberIdentity> Volume::ReadIdentity(const std::string& folder) const {
   if (!disk_->Exists(folder + "/cluster")) return MemberIdentity();
-  ASSIGN_OR_RETURN(const std::unique_ptr<env::File> file, disk_->Open(folder + "/cluster"));
-  ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
-  ASSIGN_OR_RETURN(const std::string content, file->Read(0, size));
-  ASSIGN_OR_RETURN(const server::ClusterFile decoded, server::DecodeClusterFile(content));
-  return MemberIdentity{decoded.cluster, decoded.self};
+  ASSIGN_OR_RETURN(const server::ClusterFile file, ReadClusterFile(folder));
+  return MemberIdentity{file.cluster, file.self};
+}
+
+Result<server::ClusterFile> Volume::ReadClusterFile(const std::string& folder) const {
+  return server::ReadClusterFile(*disk_, folder + "/cluster");
+}
+
+Result<std::set<std::string>> Volume::ReadFormerOwners() const {
+  std::set<std::string> owners;
+  if (!disk_->Exists(kFormerOwnersFile)) return owners;
+  ASSIGN_OR_RETURN(const std::string content, server::ReadWhole(*disk_, kFormerOwnersFile));
+  for (const std::string_view owner : SplitList(content)) owners.emplace(owner);
+  return owners;
+}
+
+Status Volume::WriteFormerOwners(const std::set<std::string>& owners) {
+  if (!owners.empty()) return server::WriteWhole(*disk_, kFormerOwnersFile, absl::StrJoin(owners, ","));
+  RETURN_IF_ERROR(disk_->Remove(kFormerOwnersFile));
+  return disk_->SyncDirectory("");
 }
 
 Status Volume::Delete(const std::string& folder) const {

@@ -68,7 +68,8 @@ class Pod:
     def resolve(self, source):
         if secret := source.get("secretKeyRef"):
             return base64.b64decode(self.kubelet.plane.data("secrets", secret["name"]).get(secret["key"], "")).decode()
-        return {"status.podIP": self.address, "metadata.name": self.name, "metadata.namespace": "quorate"}[source["fieldRef"]["fieldPath"]]
+        fields = {"status.podIP": self.address, "metadata.name": self.name, "metadata.namespace": self.kubelet.namespace}
+        return fields[source["fieldRef"]["fieldPath"]]
 
     def expand(self, text):
         """Expands $(NAME) from the variables defined so far, and maps the pod's mount paths and 127.0.0.1 to their simulated equivalents."""
@@ -86,7 +87,7 @@ class Pod:
 
     def execute(self, *words):
         """Runs `quorate WORDS` in the pod's environment. Without words, runs the pod's own command."""
-        variables = {"QUORATE_ENDPOINTS": f"{self.name}.quorate-peers.quorate.svc:2379", **self.variables}
+        variables = {"QUORATE_ENDPOINTS": f"{self.name}.quorate-peers.{self.kubelet.namespace}.svc:2379", **self.variables}
         return subprocess.run([QUORATE, *words] if words else self.command(), env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
     def probe_succeeds(self, probe):
@@ -107,7 +108,7 @@ class Pod:
                 if self.name in kubelet.blocked or self.deleted:
                     continue
                 with open(kubelet.folder / f"{self.name}.log", "ab") as log:
-                    self.process = subprocess.Popen(self.command(), env=self.variables, stdout=log, stderr=log)
+                    self.process = subprocess.Popen(self.command(), env=self.variables | kubelet.settings, stdout=log, stderr=log)
             self.watch()
             if self.process.returncode not in (0, -9, -15):
                 kubelet.failures.append(self.name)
@@ -140,6 +141,9 @@ class Kubelet:
         self.plane, self.folder, self.lock = plane, pathlib.Path(folder), threading.Lock()
         self.api_proxy = Proxy(plane.address)  # Pods reach the API server through this proxy.
         self.known, self.blocked, self.failures, self.closed = {}, set(), [], False
+        self.namespace = "quorate"  # Only the pods' DNS names follow a change. Their requests to the API server do not.
+        self.settings = {}  # Variables for each container that starts from now on.
+        self.other_hosts = []  # Further lines of /etc/hosts.
         self.hosts = self.folder / "hosts"
         self.hosts.touch()
         subprocess.run(["mount", "--bind", self.hosts, "/etc/hosts"], check=True)
@@ -159,11 +163,11 @@ class Kubelet:
             time.sleep(0.2)
 
     def name_pods(self):
-        lines = ["127.0.0.1 localhost"]
+        lines = ["127.0.0.1 localhost", *self.other_hosts]
         for service, pod in itertools.product(self.plane.of_kind("Service"), self.pods().values()):
             name, spec = service["metadata"]["name"], service["spec"]
             if spec["selector"].items() <= pod.manifest["metadata"]["labels"].items() and (pod.ready or spec.get("publishNotReadyAddresses")):
-                lines.append(f"{pod.address} " + (f"{pod.name}.{name}.quorate.svc" if pod.spec["subdomain"] == name else name))
+                lines.append(f"{pod.address} " + (f"{pod.name}.{name}.{self.namespace}.svc" if pod.spec["subdomain"] == name else name))
         with open(self.hosts, "r+") as hosts:  # Overwrite in place, so that readers never see an empty file.
             hosts.write("\n".join(lines).ljust(2000, "\n"))
 

@@ -13,6 +13,7 @@ import itertools
 import json
 import random
 import re
+import select
 import shutil
 import socket
 import ssl
@@ -49,7 +50,7 @@ class Installation(Kubelet):
         if root.exists():
             tls = ssl.create_default_context(cafile=root / "ca.crt")
             tls.load_cert_chain(root / "tls.crt", root / "tls.key")
-        url = f"{'https' if tls else 'http'}://{name}.quorate-peers.quorate.svc:2379/v3/{path}"
+        url = f"{'https' if tls else 'http'}://{name}.quorate-peers.{self.namespace}.svc:2379/v3/{path}"
         try:
             with urllib.request.urlopen(urllib.request.Request(url, json.dumps(body).encode(), self.headers), timeout=10, context=tls) as answer:
                 return json.load(answer)
@@ -110,6 +111,41 @@ class Installation(Kubelet):
         before = self.log(name).count(words)
         yield
         wait_for(f"{name} to say '{words}'", lambda: self.log(name).count(words) > before)
+
+    @contextlib.contextmanager
+    def in_another_namespace(self):
+        """Gives the stopped pods new DNS names and an empty record, and checks that they never dial their old names."""
+        with socket.create_server(("127.3.0.1", 2380)) as old_peers:
+            self.other_hosts = [f"127.3.0.1 {name}.quorate-peers.{self.namespace}.svc" for name in PODS]
+            self.namespace = "other"
+            plane.set_record({})
+            yield
+            assert not select.select([old_peers], [], [], 0)[0], "a pod has dialled the old namespace"
+
+    def revision(self, name):
+        """Reads linearizably, so the member then has every acknowledged write."""
+        return int(self.retry(name, "kv/range", key=encoded("any"))["header"]["revision"])
+
+    def return_to_snapshots(self, *names):
+        """Copies the volumes in this order, with writes in between. Then stops the cluster, and puts the copies in their place.
+
+        Returns the highest revision that the cluster had reached.
+        """
+        for name in names:
+            with self.writing:
+                self.revision(name)
+                in_last_copy = set(self.acknowledged)
+                with self.down(name):
+                    copy_data_dir(self.volume(name), self.folder / f"snapshot-{name}")
+            self.wait_settled(len(names))
+        with self.writing:
+            revision = self.revision(names[0])
+            self.scale_and_wait(0)
+            self.acknowledged = in_last_copy
+        for name in names:
+            shutil.rmtree(self.volume(name))
+            (self.folder / f"snapshot-{name}").rename(self.volume(name))
+        return revision
 
     def enable_auth(self):
         for words in ("user add root:secret", "role add root", "user grant-role root root", "auth enable"):
@@ -304,6 +340,77 @@ def lost_or_wrong_cluster_configmap_loses_no_data():
         assert changed(members, deployment.wait_settled(3)) == [PODS[0]] and record()["cluster"] == cluster
 
 
+def moved_volumes_dial_nobody_until_their_cluster_is_adopted():
+    with installed(3) as deployment:
+        members, cluster = deployment.wait_settled(3), record()["cluster"]
+        deployment.scale_and_wait(0)
+        with deployment.in_another_namespace():
+            deployment.settings = {"QUORATE_ADOPT_CLUSTER": "abc"}
+            with deployment.without_api_server(), deployment.expect_log(PODS[0], f"QUORATE_ADOPT_CLUSTER={cluster}"):
+                plane.scale(1)
+            deployment.scale_and_wait(0)
+            deployment.failures.clear()
+
+            shutil.rmtree(deployment.volume(PODS[2]))  # This member can never correct its own address.
+            deployment.settings = {"QUORATE_ADOPT_CLUSTER": cluster}
+            adopted = deployment.scale_and_wait(3)
+            assert changed(members, adopted) == [PODS[2]] and record()["cluster"] == cluster
+            deployment.settings = {}
+            deployment.kill(*PODS)
+            assert deployment.wait_settled(3) == adopted
+
+
+def snapshots_from_different_moments_become_a_new_cluster_once():
+    with installed(3) as deployment:
+        members, cluster = deployment.wait_settled(3), record()["cluster"]
+        wait_for("a space", lambda: deployment.pods()[PODS[0]].execute("space", "create", "far", "--on", PODS[0]).returncode == 0)
+        wait_for("a write", lambda: deployment.pods()[PODS[0]].execute("put", "k", "kept", "--space", "far").returncode == 0)
+        revision = deployment.return_to_snapshots(PODS[0], PODS[2], PODS[1])
+        (deployment.volume(PODS[1]) / "member/cluster.rolled-back").touch()
+        with deployment.in_another_namespace():
+            deployment.settings = {"QUORATE_RECOVER_CLUSTER": cluster}
+            recovered, report = deployment.scale_and_wait(3), record()["recovery"]
+            assert changed(members, recovered) == PODS[:3] and record()["cluster"] != cluster
+            assert deployment.revision(PODS[0]) > revision + 10**9 and f"from the volume of {PODS[1]}" in report
+            assert all((deployment.volume(name) / f"cluster-{cluster}/cluster").exists() for name in PODS[:3])
+
+            ((holder, command),) = re.findall(r"kubectl exec (\S+) -- quorate (.*)", report)
+            wait_for(command, lambda: deployment.pods()[holder].execute(*command.split()).returncode == 0)
+            wait_for("the space", lambda: "kept" in deployment.pods()[holder].execute("get", "k", "--space", "far").stdout)
+            with deployment.down(*PODS):
+                plane.set_record({})
+            assert deployment.wait_settled(3) == recovered
+
+
+def recovery_in_place_survives_an_empty_volume_and_kills_at_each_update():
+    with installed(3) as deployment:
+        members, cluster = deployment.wait_settled(3), record()["cluster"]
+        revision = deployment.return_to_snapshots(*PODS[:3])
+        shutil.rmtree(deployment.volume(PODS[0]))
+        killed, clusters = set(), set()
+
+        def kill(code, written):
+            if code != 200:
+                return
+            clusters.add(written["cluster"])
+            for key in {"recovery", *(f"offer.{name}" for name in PODS)} & written.keys() - killed:
+                killed.add(key)
+                deployment.kill(PODS[2] if key == "recovery" else key.removeprefix("offer."))
+        plane.before_answer = kill
+        deployment.settings = {"QUORATE_RECOVER_CLUSTER": cluster}
+        assert changed(members, deployment.scale_and_wait(3)) == PODS[:3]
+        assert len(killed) == 4 and clusters == {cluster, record()["cluster"]}
+        assert deployment.revision(PODS[0]) > revision + 10**9 and f"{PODS[0]} has no usable data" in record()["recovery"]
+
+
+def recovery_without_the_named_cluster_creates_no_empty_one():
+    with installed(0) as deployment:
+        deployment.settings = {"QUORATE_RECOVER_CLUSTER": "abc"}
+        plane.scale(1)
+        wait_for("the refusal", lambda: "no volume has usable data of cluster abc" in deployment.log(PODS[0]))
+        assert "cluster" not in record()
+
+
 def drain_evicts_only_one_pod_and_the_role_denies_other_requests():
     with installed(3) as deployment:
         members, drained = deployment.wait_settled(3), deployment.pods()[PODS[2]]
@@ -434,13 +541,17 @@ def chart_installs_upgrades_and_serves_every_protocol_with_tls():
 
 
 SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replicas_and_old_volumes_join_as_new_members,
-         restarted_pods_keep_their_ids_and_an_empty_pod_0_joins, pod_restarts_on_a_full_volume]
+         restarted_pods_keep_their_ids_and_an_empty_pod_0_joins, pod_restarts_on_a_full_volume,
+         moved_volumes_dial_nobody_until_their_cluster_is_adopted, snapshots_from_different_moments_become_a_new_cluster_once]
 LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
         membership_converges_when_pods_are_killed_during_scaling, membership_survives_killing_or_deleting_all_pods_at_once,
         leaving_pod_waits_while_the_quorum_depends_on_it, pod_that_could_not_leave_is_removed_later_or_requested_back,
-        members_with_lost_or_rolled_back_volumes_are_replaced, lost_or_wrong_cluster_configmap_loses_no_data]
+        members_with_lost_or_rolled_back_volumes_are_replaced, lost_or_wrong_cluster_configmap_loses_no_data,
+        recovery_without_the_named_cluster_creates_no_empty_one]
 REAL = [drain_evicts_only_one_pod_and_the_role_denies_other_requests, cluster_switched_to_tls_overlay_scales_and_restores_with_auth]
-CASES = {"short": SHORT, "mock": [*LONG, pod_killed_during_an_api_request_bootstraps_or_joins_only_once],
+CASES = {"short": SHORT,
+         "mock": [*LONG, pod_killed_during_an_api_request_bootstraps_or_joins_only_once,
+                  recovery_in_place_survives_an_empty_volume_and_kills_at_each_update],
          "1.34": [*LONG, *REAL, commands_of_the_kubernetes_guide_work, chart_with_default_values_renders_the_manifests,
                   chart_installs_upgrades_and_serves_every_protocol_with_tls],
          "1.20": [*SHORT, *REAL]}

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
+#include "cli/common/cluster_id_option.h"
 #include "cli/common/rebuild_output.h"
 #include "pod/run_pod.h"
 #include "toolkit/connection.h"
@@ -33,16 +34,26 @@ void AddKubernetes(CLI::App& app, Action* action) {
     });
     return command;
   };
-  add("serve", "Run a pod's member, which creates, joins or leaves the cluster to match `replicas`.",
-      kubernetes::ServeInPod)
-      ->add_option("--listen-probes", arguments->listen_probes,
-                   "HOST:PORT that serves only /livez, /readyz and /metrics, over plain HTTP");
+  CLI::App* serve = add("serve", "Run a pod's member, which creates, joins or leaves the cluster to match `replicas`.",
+                        kubernetes::ServeInPod);
+  serve->add_option("--listen-probes", arguments->listen_probes,
+                    "HOST:PORT that serves only /livez, /readyz and /metrics, over plain HTTP");
+  AddClusterIdOption(*serve, "--adopt-cluster", &arguments->adopt_cluster,
+                     "continue this cluster, whose volumes were moved here from another namespace or release")
+      ->envname("QUORATE_ADOPT_CLUSTER");
+  AddClusterIdOption(*serve, "--recover-cluster", &arguments->recover_cluster,
+                     "create a new cluster, once, from volumes that are snapshots of this cluster")
+      ->envname("QUORATE_RECOVER_CLUSTER");
   CLI::App* restore =
       add("restore", "Create a new cluster from a backup, on pod 0's volume.", kubernetes::RestoreInPod);
   restore->add_option("FILE", arguments->backup, "snapshot, or a directory to use its newest *.snap")->required();
-  restore->add_option("--bump-revision", arguments->bump, "amount to add to the revision (default: from the clock)")
-      ->envname("QUORATE_BUMP_REVISION");
-  AddAcceptLossOption(*restore, &arguments->accept_loss);
+  for (CLI::App* command : {serve, restore}) {
+    command
+        ->add_option("--bump-revision", arguments->bump,
+                     "amount to add to the revision of the restored state (default: from the clock)")
+        ->envname("QUORATE_BUMP_REVISION");
+    AddAcceptLossOption(*command, &arguments->accept_loss);
+  }
 }
 
 }  // namespace quorate::cli
