@@ -260,8 +260,10 @@ class Node {
     const auto keep_waiting = [this] {
       return !parts_.while_awaiting_replacement || parts_.while_awaiting_replacement();
     };
+    ServeConfig redirected = config_;
+    for (Member& member : redirected.members) member.peer = AddressToDial(member);
     ASSIGN_OR_RETURN(const bool replaced,
-                     AwaitReplacement(config_, *disk_, loss, {set_status, keep_waiting, parts_.seen_members}));
+                     AwaitReplacement(redirected, *disk_, loss, {set_status, keep_waiting, parts_.seen_members}));
     if (replaced) {
       Return("was set back, and has been replaced: " + loss);
     } else {
@@ -350,10 +352,13 @@ class Node {
     return *transport_;
   }
 
+  HostPort AddressToDial(const Member& member) const {
+    return parts_.redirect_peer ? parts_.redirect_peer(member.peer) : member.peer;
+  }
+
   Status SetPeers(const std::vector<Member>& members) {
     std::map<ReplicaId, std::string> peers;
-    for (const Member& member : members)
-      peers[member.id] = (parts_.redirect_peer ? parts_.redirect_peer(member.peer) : member.peer).ToString();
+    for (const Member& member : members) peers[member.id] = AddressToDial(member).ToString();
     if (peers.size() > 1) RETURN_IF_ERROR(ListenToPeers());
     return transport_->SetPeers(peers);
   }
