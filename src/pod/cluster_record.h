@@ -24,8 +24,8 @@ struct ClusterRecord {
   std::map<int, ReplicaId> pods;               // By ordinal. Each pod writes the member id that it has or requests.
   std::map<ReplicaId, env::HostPort> members;  // Peer addresses, written by the leader.
   std::set<ReplicaId> removed;                 // The ids in `pods` that were removed, written by the leader.
-  std::map<int, std::string> offers;           // By ordinal. What each pod has for a recovery (volume_recovery.h).
-  std::string recovery_report;                 // For the operator. Set if a recovery has created `cluster`.
+  std::map<int, std::string> offers = {};      // By ordinal. What each pod has for a recovery (volume_recovery.h).
+  std::string recovery_report = {};            // For the operator. Set if a recovery has created `cluster`.
   friend bool operator==(const ClusterRecord&, const ClusterRecord&) = default;
 };
 

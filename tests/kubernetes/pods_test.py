@@ -375,6 +375,7 @@ def snapshots_from_different_moments_become_a_new_cluster_once():
             assert all((deployment.volume(name) / f"cluster-{cluster}/cluster").exists() for name in PODS[:3])
 
             ((holder, command),) = re.findall(r"kubectl exec (\S+) -- quorate (.*)", report)
+            command = command.replace(f"data-{PODS[1]}", f"data-{holder}")  # Real pods all mount their volumes at the same path.
             wait_for(command, lambda: deployment.pods()[holder].execute(*command.split()).returncode == 0)
             wait_for("the space", lambda: "kept" in deployment.pods()[holder].execute("get", "k", "--space", "far").stdout)
             with deployment.down(*PODS):
