@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/time_units.h"
 #include "env/posix/peer_connection.h"
-#include "env/posix/tcp_dial.h"
 #include "node/directory/lineage.h"
 #include "node/membership/join.h"
 
@@ -32,62 +31,40 @@ std::string ProblemOf(std::optional<FenceAnswer> answer) {
 
 // One request to one peer address. If nobody answers, the call goes on to the old member's client addresses. It writes
 // its result to the target that owns it.
-class OldSiteFencer::Call final : public env::PeerConnectionEvents {
+class OldSiteFencer::Call {
  public:
   Call(OldSiteFencer& owner, HostPort address, Target& target)
-      : owner_(owner), address_(std::move(address)), target_(target), deadline_(owner.executor_) {
-    dial_ = env::TcpDial::Start(
-        owner.executor_.context(), owner.executor_, address_, kFenceTimeoutNs,
-        [this](env::TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string&) {
-          if (outcome == env::TcpDial::Outcome::kConnected) {
-            Send(std::move(socket));
-          } else {
-            OnSilence();
-          }
-        });
-  }
-  ~Call() override {
-    dial_->Cancel();
-    if (connection_ != nullptr) connection_->Close();
-  }
+      : owner_(owner),
+        address_(std::move(address)),
+        target_(target),
+        call_(owner.executor_, address_, owner.tls_.get(), EncodeFenceRequest(owner.lineage_), kFenceTimeoutNs,
+              [this](const env::PeerCall::Outcome& outcome) { OnOutcome(outcome); }) {}
 
   bool finished() const { return finished_; }
 
  private:
-  void Send(boost::asio::ip::tcp::socket socket) {
-    connection_ = std::make_shared<env::PeerConnection>(std::move(socket), this, &traffic_);
-    if (owner_.tls_ != nullptr) connection_->DialTls(*owner_.tls_, address_.host);
-    deadline_.Set(kFenceTimeoutNs, [this] { OnSilence(); });
-    connection_->StartReading();
-    connection_->Send(env::PeerFrameKind::kJoin, Bytes(EncodeFenceRequest(owner_.lineage_)));
+  void OnOutcome(const env::PeerCall::Outcome& outcome) {
+    if (outcome.answered) {
+      OnAnswer(DecodeFenceAnswer(outcome.answer));
+    } else if (!outcome.failure.empty()) {
+      Finish("answers, but cannot be told to stop: " + outcome.failure);
+    } else {
+      const coord::PlacementPolicy& policy = owner_.manager_.context().table().policy();
+      probe_.emplace(owner_.probe_context_, OldClientAddresses(policy, address_),
+                     [this](const std::string& problem) { Finish(problem); });
+    }
   }
 
-  void OnFrame(env::PeerConnection&, env::PeerFrame frame) override {
-    const std::optional<FenceAnswer> answer = DecodeFenceAnswer(frame.payload.view());
-    if (answer == FenceAnswer::kFenced && !finished_) {
+  void OnAnswer(std::optional<FenceAnswer> answer) {
+    if (answer == FenceAnswer::kFenced) {
       LogWarn("fenced the old cluster's node at " + address_.ToString());
       target_.fenced = true;
     }
     Finish(ProblemOf(answer));
   }
 
-  void OnClosed(env::PeerConnection&, const std::string& why, env::PeerClose how) override {
-    if (how == env::PeerClose::kLost) {
-      OnSilence();
-    } else {
-      Finish("answers, but cannot be told to stop: " + why);
-    }
-  }
-
-  void OnSilence() {
-    if (finished_ || probe_) return;
-    const coord::PlacementPolicy& policy = owner_.manager_.context().table().policy();
-    probe_.emplace(owner_.probe_context_, OldClientAddresses(policy, address_),
-                   [this](const std::string& problem) { Finish(problem); });
-  }
-
   void Finish(const std::string& problem) {
-    if (std::exchange(finished_, true)) return;
+    finished_ = true;
     if (!problem.empty() && problem != target_.problem)
       LogError("the old site is NOT fenced: " + address_.ToString() + " " + problem + ". Stop that node");
     target_.problem = problem;
@@ -96,12 +73,9 @@ class OldSiteFencer::Call final : public env::PeerConnectionEvents {
   OldSiteFencer& owner_;
   const HostPort address_;
   Target& target_;
-  env::ScopedTimer deadline_;
-  env::PeerTraffic traffic_;
-  std::shared_ptr<env::TcpDial> dial_;
-  std::shared_ptr<env::PeerConnection> connection_;
-  std::optional<OldClientProbe> probe_;
   bool finished_ = false;
+  std::optional<OldClientProbe> probe_;
+  env::PeerCall call_;
 };
 
 OldSiteFencer::OldSiteFencer(const ServeConfig& config, spaces::SpaceManager& manager, env::AsioExecutor& executor,
