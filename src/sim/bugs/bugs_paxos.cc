@@ -56,7 +56,7 @@ std::vector<SeededBug> PaxosBugs() {
       {"paxos_read_before_phase1_slots",
        "a new leader serves reads before the slots that phase 1 saw are chosen",
        "Raft thesis 6.4, step 1, in Paxos's terms; etcd issue 7331",
-       {"linearizability", "revision"}},
+       {"linearizability", "revision", "invariant"}},
       {"paxos_reconfiguration_without_alpha",
        "a change of the acceptors is in force at once, in slots that are open already",
        "Paxos Made Simple 3: the servers of slot i + alpha are specified by the state after slot i",

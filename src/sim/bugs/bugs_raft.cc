@@ -67,7 +67,7 @@ std::vector<SeededBug> ElectionAndLogBugs() {
       {"raft_read_before_own_term_commit",
        "a new leader serves reads before it committed an entry of its own term",
        "Raft thesis 6.4, step 1; etcd issue 7331",
-       {"linearizability", "revision"}},
+       {"linearizability", "revision", "invariant"}},
       {"raft_read_round_reused",
        "an old round's confirmations count for a new round of reads",
        "etcd issue 20418: stale reads after a reused request id",

@@ -151,7 +151,10 @@ void LastingFault::Write(GroupClients& group) {
       client.last_write_ns = now();
       group.recent_writes.emplace_back(now(), outcome->revision);
     };
-    Propose(client.member, group.group, coord::PutRequest{kLastingKey, Bytes("value")}, record);
+    // A member that needs a snapshot sends its clients away, and they go to another one.
+    const replica::Group* local = LocalGroup(client.member, group.group);
+    Member& member = local != nullptr && local->awaits_snapshot() ? *random_.Pick(others_) : client.member;
+    Propose(member, group.group, coord::PutRequest{kLastingKey, Bytes("value")}, record);
   }
 }
 

@@ -1,6 +1,6 @@
 // LastingFault ends a run with one fault of one member that never heals, and checks that the fault costs the clients of
 // no group more than three seconds:
-//  - Writes through every other member continue.
+//  - Writes through every other member continue, unless that member sends its clients away to load a snapshot.
 //  - Abandoned leases expire, and a lease that a client keeps renewing does not.
 //  - No watch stays behind on a member that claims to have a leader.
 //  - A degraded member does not get leadership back.
