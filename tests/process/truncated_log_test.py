@@ -8,6 +8,7 @@ import subprocess
 
 from doctor_test import wait_finding
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
+from harness.spaces import SpacesCluster
 
 KEYS = [f"key{index:02}" for index in range(20)]
 KEPT = 5
@@ -87,6 +88,21 @@ def without_an_intact_majority_the_doctor_names_the_most_complete_replica():
         assert read_keys(cluster, damaged) == KEYS[:KEPT]
 
 
+def the_only_replica_of_a_space_is_restored_from_the_data_that_was_set_aside():
+    with SpacesCluster(3) as cluster:
+        damaged = cluster.members[0]
+        cluster.create("solo", "--on", damaged.name)
+        for key in KEYS:
+            cluster.put("solo", key, "value")
+        damaged.kill()
+        truncate_log(damaged)
+        damaged.start()
+
+        restore, _ = wait_finding("note", "replaced", "has rejoined as a new member", cluster.endpoints)
+        wait_for(restore, lambda: cluster.quorate(*shlex.split(restore.replace("NAME", "solo"))[1:]))
+        assert [key for key in KEYS if cluster.get("solo", key)] == KEYS[:KEPT]
+
+
 def a_lone_server_starts_only_when_the_loss_is_accepted():
     with Cluster(1) as cluster:
         member, = cluster.members
@@ -108,4 +124,5 @@ def a_lone_server_starts_only_when_the_loss_is_accepted():
 
 
 run([a_truncated_member_does_not_vote_and_is_replaced_once_the_others_have_a_majority,
-     without_an_intact_majority_the_doctor_names_the_most_complete_replica, a_lone_server_starts_only_when_the_loss_is_accepted])
+     without_an_intact_majority_the_doctor_names_the_most_complete_replica,
+     the_only_replica_of_a_space_is_restored_from_the_data_that_was_set_aside, a_lone_server_starts_only_when_the_loss_is_accepted])

@@ -291,6 +291,10 @@ Status PosixDisk::Rename(const std::string& from, const std::string& to) {
   if (std::rename(FullPath(from).c_str(), FullPath(to).c_str()) != 0) {
     return FileFailure(FullPath(from), ("cannot rename to " + FullPath(to)).c_str(), errno);
   }
+
+  // A lock in a folder that was moved no longer guards its path, and would keep readers out of the moved folder.
+  const std::lock_guard<std::mutex> guard(locks_mutex_);
+  std::erase_if(locks_, [&from](const auto& lock) { return lock.first.starts_with(from + "/"); });
   return Status::Ok();
 }
 

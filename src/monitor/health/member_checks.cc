@@ -231,14 +231,21 @@ void CheckMember(const HealthReport& member, Findings* out) {
            Concat("rm ", ShellQuote(member.data_dir, "DIR"), "/wal/cut-short")}}});
   }
   if (member.archive_folder.empty()) return;
-  out->push_back(
-      {Severity::kNote,
-       Check::kReplaced,
-       member.name,
-       Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
-       {{"The outdated data is still on its machine. After a recovery or a promotion, it may have writes that the "
-         "cluster lacks. Otherwise it can be deleted",
-         Concat("rm -r ", ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder, "DIR"))}}});
+  const std::string archive = Concat(ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder, "DIR"));
+  std::vector<Remedy> fixes;
+  if (member.spaces > 0) {
+    fixes.push_back(
+        {"If a space has had no leader since then, this may be its only data. To accept the loss of its "
+         "last writes, run this on that machine",
+         Concat("quorate space restore NAME --replace --accept-data-loss --from-data-dir ", archive)});
+  }
+  fixes.push_back(
+      {"The outdated data is still on its machine. After a recovery or a promotion, it may have writes that "
+       "the cluster lacks. Otherwise it can be deleted once every space has a leader",
+       Concat("rm -r ", archive)});
+  out->push_back({Severity::kNote, Check::kReplaced, member.name,
+                  Concat(member.name, " once restarted with outdated data, and has rejoined as a new member"),
+                  std::move(fixes)});
 }
 
 }  // namespace quorate::server::health

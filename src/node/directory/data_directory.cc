@@ -415,7 +415,8 @@ Status DataDirectory::PrepareReturn(const std::string& folder, ServeConfig* conf
   config->rejoining = true;
   LogWarn("member " + config->name + " returns under a new id. What its data directory held is in " + path_ + "/" +
           folder +
-          ". The cluster does not need that folder, but after a recovery or a promotion it may have lost writes");
+          ". Keep that folder until every space has a leader. After a recovery or a promotion, it may also have writes "
+          "that the cluster lacks");
   return Status::Ok();
 }
 
