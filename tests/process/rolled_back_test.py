@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 
+from doctor_test import quorate
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, copy_data_dir, free_ports, run, wait_for
 from service_test import MockServiceManager
 
@@ -106,6 +107,7 @@ def running_copies_displace_no_member_even_when_the_members_restart():
             for twin in twins:
                 twin.start()
                 wait_for(f"the copy of {twin.name} to be refused", lambda: "waits to be replaced" in twin.log_text())
+            assert "do not run it" in quorate(cluster.endpoints, "doctor", "--data-dir", outdated.data_dir).stdout
             for member in cluster.members:
                 member.kill()
                 member.start()

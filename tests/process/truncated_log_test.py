@@ -116,6 +116,9 @@ def a_lone_server_starts_only_when_the_loss_is_accepted():
         command = f"quorate recover --accept-data-loss --data-dir {member.data_dir}"
         assert member.log_text().count(command) == 2, member.log_text()
 
+        advised, = wait_finding("critical", "directory", "has a truncated log", member.admin, "--data-dir", member.data_dir)
+        assert sorted(advised.split()) == sorted(command.split())
+
         run_printed(command)
         member.start()
         cluster.wait_healthy()

@@ -143,6 +143,8 @@ Remedy RecoverFromBestLogRemedy(const ClusterHealth& cluster, const std::vector<
       Concat("Only if they are permanently lost: stop ", is_damaged_best ? cluster.NameOf(damaged.id) : intact->name,
              has_choice ? ", which is the most up to date," : ""),
       is_damaged_best ? damaged.data_dir : intact->data_dir);
+  if (has_choice && intact->spaces > 0)
+    remedy.text += ". Only `default` was compared: first compare the other spaces with --dry-run on each member";
   if (is_damaged_best) remedy.command += " --accept-data-loss";
   return remedy;
 }

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t kFirstWarningDelayNs = 5 * kSecond;
 constexpr std::uint64_t kWarningIntervalNs = kMinute;
-constexpr std::uint64_t kReportLifetimeNs = 15 * kSecond;     // A round of reports is slow if some peers are frozen.
+constexpr std::uint64_t kReportLifetimeNs = 45 * kSecond;     // Each silent peer delays the reports by 3 s.
 constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // Some etcd clients print ids as signed numbers.
 
 }  // namespace

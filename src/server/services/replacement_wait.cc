@@ -79,8 +79,8 @@ Result<bool> AwaitReplacement(const ServeConfig& config, env::Disk& disk, const 
   LogError("member " + config.name + " does not vote, and " + kAwaitsReplacementStatus + ": " + loss +
            ". It keeps its files, and " + log_end + ". The others replace it after " +
            std::to_string(kReplacementGraceNs / kSecond) +
-           " s if they have a majority; otherwise run quorate doctor. If this is a copy of a member that runs "
-           "elsewhere, stop this process");
+           " s if they have a majority and its address is unchanged; otherwise run quorate doctor. If this is a copy "
+           "of a member that runs elsewhere, stop this process");
 
   const env::PosixClock clock;
   const std::uint64_t grace_end_ns = clock.MonotonicNs() + kReplacementGraceNs;

@@ -69,8 +69,10 @@ std::vector<Remedy> AwaitsReplacementRemedies(const std::string& data_dir) {
   Remedy recover = health::RecoverRemedy(
       "Only if no majority is intact: stop the member whose log ends at the highest term and entry,", data_dir);
   recover.command += " --accept-data-loss";
-  return {{"Keep it running: it rejoins automatically as a new member once the others have a majority without it"},
-          std::move(recover)};
+  return {
+      {"If this is a copy of a member that exists elsewhere, stop it. Otherwise keep it running: it rejoins as a new "
+       "member once the others have a majority without it"},
+      std::move(recover)};
 }
 
 Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
@@ -180,6 +182,15 @@ Finding DiagnosePeerPorts(const LocalMember& local) {
   return finding;
 }
 
+std::vector<Remedy> OutdatedDirectoryRemedies(const health::HealthReport& local,
+                                              const std::optional<ClusterHealth>& view) {
+  if (view && view->IsUp(local.id)) return {{"This is a copy of a member that is running elsewhere: do not run it"}};
+  std::vector<Remedy> fixes = AwaitsReplacementRemedies(local.data_dir);
+  if (view) return {fixes.front()};  // The cluster's findings name the member to recover from.
+  if (local.members.size() == 1) return {{"Restore a backup, or accept the loss", fixes.back().command}};
+  return fixes;
+}
+
 std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std::optional<ClusterHealth>& view) {
   const health::HealthReport& report = local.report;
   const bool has_leader = view && view->best_report().leader;
@@ -204,12 +215,9 @@ std::optional<Finding> DiagnoseDataDirectory(const LocalMember& local, const std
                           {replace,
                            {"Otherwise, restore a backup (docs/guide/backups.md). Verify the backup first",
                             "quorate snapshot verify FILE"}});
-    case LocalMember::State::kOutdated: {
-      std::vector<Remedy> fixes = AwaitsReplacementRemedies(report.data_dir);
-      if (view) fixes.pop_back();  // The cluster's findings name the member to recover from.
-      return make_finding(Concat(report.data_dir, " was refused by a peer as outdated, so its member does not vote"),
-                          std::move(fixes));
-    }
+    case LocalMember::State::kOutdated:
+      return make_finding(Concat(report.data_dir, " ", local.error, ", so its member does not vote"),
+                          OutdatedDirectoryRemedies(report, view));
     case LocalMember::State::kRolledBack:
       return make_finding(
           Concat("the data in ", report.data_dir,
@@ -255,6 +263,7 @@ void DiagnoseLocalMember(const LocalMember& local, const std::optional<ClusterHe
     out->push_back(*std::move(finding));
   }
   if (!view || view->FindReport(local.report.id) == nullptr) health::CheckMember(local.report, out);
+  if (local.state == LocalMember::State::kOutdated) return;  // A waiting member runs without its peer port.
   if (!view && local.report.members.size() > (local.running ? 0 : 1)) out->push_back(DiagnosePeerPorts(local));
 }
 

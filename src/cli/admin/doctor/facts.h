@@ -30,7 +30,7 @@ struct ProbeResult {
 struct LocalMember {
   enum class State : std::uint8_t { kIntact, kUnreadable, kEmpty, kDamaged, kOutdated, kRolledBack, kEtcd };
   State state = State::kIntact;
-  std::string error;            // The reason for kUnreadable or kDamaged.
+  std::string error;            // The reason for kUnreadable, kDamaged or kOutdated.
   bool running = false;         // A process holds the directory's lock.
   std::string root_owned_file;  // A file owned by root, if the directory itself is not.
   // The fields that can be derived from files. A member counts as reachable if its peer port accepts connections.

@@ -9,8 +9,10 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <sstream>
 #include <system_error>
+#include <vector>
 
 #include "cli/admin/doctor/gather.h"
 #include "monitor/health/host_probes.h"
@@ -48,6 +50,21 @@ std::string FindRootOwnedFile(const std::string& directory) {
   return "";
 }
 
+// Segments are allocated whole. Only the last two matter, because the newest one may be prepared and still empty.
+bool HasShortSegment(const std::string& directory) {
+  constexpr std::uintmax_t kSegmentBytes = 16 << 20;
+  std::vector<fs::path> segments;
+  std::error_code error;
+  fs::directory_iterator entry(directory + "/wal", error);
+  for (; !error && entry != fs::directory_iterator(); entry.increment(error)) {
+    if (entry->path().extension() == ".segment") segments.push_back(entry->path());
+  }
+  std::ranges::sort(segments, std::greater<>());
+  segments.resize(std::min<std::size_t>(segments.size(), 2));
+  return std::ranges::any_of(segments,
+                             [&error](const fs::path& path) { return fs::file_size(path, error) < kSegmentBytes; });
+}
+
 LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local) {
   using State = LocalMember::State;
   std::error_code error;
@@ -79,8 +96,14 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     if (member.id == cluster->self) report.name = member.name;
   }
   std::sort(report.members.begin(), report.members.end(), [](const auto& a, const auto& b) { return a.name < b.name; });
-  if (std::error_code ignored; fs::exists(directory + "/" + server::kRolledBackMarker, ignored))
+  if (std::error_code ignored; fs::exists(directory + "/" + server::kRolledBackMarker, ignored)) {
+    local->error = "was refused by a peer as outdated";
     return State::kOutdated;
+  }
+  if (HasShortSegment(directory)) {
+    local->error = "has a truncated log";
+    return State::kOutdated;
+  }
   if (has_log || !cluster->log_exists || error == std::errc::permission_denied) return State::kIntact;
   local->error = "its log directory \"wal\" is missing";
   return State::kDamaged;
