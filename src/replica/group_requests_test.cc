@@ -38,8 +38,8 @@ class GroupRequestsTest : public GroupTest {
     RunFor(705 * kMillisecond - clock_.now_ns);
     ASSERT_TRUE(Of(1).leads());
     network_.on_send = [this](ReplicaId from, ReplicaId to, const Bytes& frame) {
-      static constexpr const char* kNames[] = {"",         "proposal", "change", "refused",
-                                               "snapshot", "lull",     "rouse",  "not-leading"};
+      static constexpr const char* kNames[] = {"",     "proposal", "change",      "refused", "snapshot",
+                                               "lull", "rouse",    "not-leading", "keep-log"};
       static_assert(std::size(kNames) == std::variant_size_v<PeerMessage>);
       const std::size_t kind = DecodePeerMessage(GroupId(1), frame).value().index();
       if (kind != 0) sent_ += std::to_string(from.value) + ">" + std::to_string(to.value) + " " + kNames[kind] + ";";
