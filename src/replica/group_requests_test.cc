@@ -471,7 +471,7 @@ TEST_F(GroupRequestsTest, ReleaseAllKeepsEntriesThatAreUnflushedOrNeededByLivePe
     EXPECT_EQ(At(1).status().log_first, match.Next());
     EXPECT_TRUE(Of(1).snapshots().host().LogFollows(match));
     Fill(1, 1);
-    Run(200);
+    Run(400);  // The peer stops counting as live, and the leader withdraws its KeepLog at the next sweep.
     At(1).ReleaseAll();
     EXPECT_EQ(At(1).status().log_first.value, match.value + 3);
     EXPECT_FALSE(Of(1).snapshots().host().LogFollows(match.Next()));
@@ -502,7 +502,7 @@ TEST_F(GroupRequestsTest, InstallingReplicaServesNothingAndRefusesOtherSnapshots
     ASSERT_TRUE(!meta || meta->last == LogIndex(1));
     executor_.RunFirst();
   }
-  EXPECT_EQ(FatesAfter(20), (Fates{{"read", kNotReady}}));
+  EXPECT_EQ(FatesAfter(20), (Fates{{"read", kSteppedAside}}));
   EXPECT_FALSE(At(1).progress().at(k3).snapshot);
   EXPECT_FALSE(At(2).MetaNow());
   EXPECT_TRUE(At(2).StateHashes().empty());
