@@ -17,8 +17,8 @@ namespace quorate::wal {
 
 inline constexpr std::string_view kReserveName = "reserve";
 inline constexpr std::string_view kArchiveName = "archive";
-// A start repairs a truncated segment like a torn write. This empty file keeps the evidence for ArchiveReader, until
-// the log's owner knows that nothing is missing, and removes it.
+// Version 0.8.0 started on a truncated segment, and left this empty file. It keeps the evidence for ArchiveReader,
+// until the log's owner knows that nothing is missing, and removes it.
 inline constexpr std::string_view kCutShortName = "cut-short";
 inline constexpr std::string_view kUnfinishedSuffix = ".new";  // of files that have not got their name yet
 
