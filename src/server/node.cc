@@ -111,15 +111,13 @@ class Node {
     disk_ = *std::move(disk);
     if (parts_.wrap_disk) disk_ = parts_.wrap_disk(std::move(disk_), executor_);
     Result<DataDirectory> directory = DataDirectory::Open(*disk_, random_, &config_, [this](ServeConfig* config) {
-      early_port_->SetStatus("asks the cluster to be let in");
-      manager_.NotifyStatus("asks the cluster to be let in");
+      SetStartupStatus("asks the cluster to be let in");
       return config->zookeeper ? zookeeper::FoundOrJoinEnsemble(config) : AskToJoin(config);
     });
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
     if (directory_->server_list()) zookeeper::ChoosePeerListenAddress(*directory_->server_list(), &config_);
-    manager_.NotifyStatus("reading the log");
-    early_port_->SetStatus("reading the log");
+    SetStartupStatus("reading the log");
     if (disk_->Exists(kRolledBackMarker))
       return StepDownAfterLoss(config_.data_dir + " is older than what this member had promised the others");
     const Status log_opened = OpenLog();
@@ -212,6 +210,11 @@ class Node {
     executor_.Stop();
   }
 
+  void SetStartupStatus(const std::string& status) {
+    early_port_->SetStatus(status);
+    manager_.NotifyStatus(status);
+  }
+
   Status PrepareDirectory() {
     const auto on_start = [this] {
       early_port_.reset();
@@ -219,10 +222,7 @@ class Node {
       early_port_.emplace(config_, /*switching=*/true);
       return ports;
     };
-    etcd_switch_.emplace(config_, on_start, [this](const std::string& status) {
-      early_port_->SetStatus(status);
-      manager_.NotifyStatus(status);
-    });
+    etcd_switch_.emplace(config_, on_start, std::bind_front(&Node::SetStartupStatus, this));
     return etcd_switch_->PrepareDirectory();
   }
 
@@ -253,10 +253,7 @@ class Node {
           "quorate recover --accept-data-loss --data-dir " +
           ShellQuote(config_.data_dir));
     }
-    const auto set_status = [this](const std::string& status) {
-      early_port_->SetStatus(status);
-      manager_.NotifyStatus(status);
-    };
+    const auto set_status = std::bind_front(&Node::SetStartupStatus, this);
     const auto keep_waiting = [this] {
       return !parts_.while_awaiting_replacement || parts_.while_awaiting_replacement();
     };

@@ -196,8 +196,7 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
       return sender +
              " starts with less than it had said is durable, or is running already: this process has a copy of its "
              "data directory, or a disk that has lost writes. The process is refused. The member is replaced if it "
-             "does "
-             "not return intact";
+             "does not return intact";
     case PeerRejection::kSuperseded:
       return sender +
              " belongs to the cluster that this one was recovered from: it sets its data aside, and joins after "
