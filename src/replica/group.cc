@@ -427,8 +427,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnLeadership(const consensus::Leadership& leadership) override {
     const bool other_term = leadership.ballot != leadership_.ballot || leadership.leader != leadership_.leader;
     const bool graceful = AwaitsFormerLeader() || IsLeaderWell();
+    const bool awaited_snapshot = awaits_snapshot();
     if (leadership_.established) had_leader_ns_ = env_.clock.MonotonicNs();
     leadership_ = leadership;
+    if (awaits_snapshot() && !awaited_snapshot) SendClientsAway();  // They were admitted during the election.
     was_established_ = leadership.established || (was_established_ && !other_term);
     if (snapshots_ != nullptr) snapshots_->OnLeadership(leadership);
     if (!other_term) return;

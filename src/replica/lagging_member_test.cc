@@ -106,6 +106,22 @@ TEST_P(LaggingMemberTest, MemberSendsClientsAwayFromItsSnapshotUntilItHasCaughtU
   EXPECT_EQ(Put(receiver, "served"), Fate::kApplied);
 }
 
+TEST_P(LaggingMemberTest, WriteThatArrivesDuringAnElectionDoesNotWaitForTheSnapshot) {
+  Begin(5);
+  Member& receiver = Follower();
+  receiver.Crash();
+  Fill(40);
+  Flush();
+  ASSERT_TRUE(receiver.Start().ok());
+  receiver.snapshots().hold_loads = true;
+  RunUntil([&] { return receiver.snapshots().held != nullptr; });
+  receiver.group().SetDiskHealth({DiskStage::kRecovering});  // It campaigns late, so another member is elected.
+  Leader()->Crash();
+  RunUntil([&] { return !receiver.group().leadership().leader; });
+
+  EXPECT_EQ(Put(receiver, "early"), Fate::kSteppedAside);
+}
+
 class LostEntriesTest : public GroupTest {
  protected:
   std::optional<Fate> Read(Member& member) {
