@@ -151,11 +151,19 @@ void LastingFault::Write(GroupClients& group) {
       client.last_write_ns = now();
       group.recent_writes.emplace_back(now(), outcome->revision);
     };
-    // A member that needs a snapshot sends its clients away, and they go to another one.
-    const replica::Group* local = LocalGroup(client.member, group.group);
-    Member& member = local != nullptr && local->awaits_snapshot() ? *random_.Pick(others_) : client.member;
-    Propose(member, group.group, coord::PutRequest{kLastingKey, Bytes("value")}, record);
+    Propose(MemberFor(client, group.group), group.group, coord::PutRequest{kLastingKey, Bytes("value")}, record);
   }
+}
+
+// A member that needs a snapshot refuses a client at once, so the client goes on until a member accepts it.
+Member& LastingFault::MemberFor(const Client& client, GroupId group) const {
+  const auto accepts_clients = [group](Member* member) {
+    const replica::Group* local = LocalGroup(*member, group);
+    return local == nullptr || !local->awaits_snapshot();
+  };
+  if (accepts_clients(&client.member)) return client.member;
+  const auto found = std::ranges::find_if(others_, accepts_clients);
+  return found == others_.end() ? client.member : **found;
 }
 
 // The live lease's client starts on the victim. Like etcd's client, it moves only after an error or a lost leader.

@@ -62,6 +62,7 @@ class LastingFault {
   void Propose(Member& member, GroupId group, coord::CommandBody body,
                std::function<void(const Result<coord::CommandOutcome>&)> done);
   void Write(GroupClients& group);
+  Member& MemberFor(const Client& client, GroupId group) const;
   void UseLeases(GroupClients& group);
   void CheckClients(GroupClients& group);
   void OfferLeadership(GroupId group);
