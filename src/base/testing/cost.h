@@ -45,7 +45,7 @@ namespace quorate {
 struct Cost {
   std::int64_t allocations = 0;
   std::int64_t allocated_bytes = 0;  // The sum of all allocations, including those that were freed.
-  std::int64_t peak_bytes = 0;       // The most that was held at once, above what was held at the start.
+  std::int64_t peak_bytes = 0;       // The most that was held at once, above the least that was held before.
   std::int64_t cpu_nanos = 0;
 };
 
@@ -151,7 +151,9 @@ inline ::testing::AssertionResult CostStaysFlat(std::size_t n, const CostScenari
 }
 
 [[gnu::weak]] void operator delete(void* block) noexcept {
-  quorate::cost_internal::live_bytes -= static_cast<std::int64_t>(malloc_usable_size(block));
+  using quorate::cost_internal::live_bytes;
+  // Freeing what was allocated before the measurement must not hide later allocations.
+  live_bytes = std::max<std::int64_t>(live_bytes - static_cast<std::int64_t>(malloc_usable_size(block)), 0);
   std::free(block);
 }
 

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <malloc.h>
+#include <openssl/opensslv.h>
 
 #include <deque>
 #include <fstream>
@@ -415,7 +416,8 @@ TEST_F(TlsSessionTest, AnIdleSessionHoldsNoBuffer) {
   RecordProperty("bytes", static_cast<int>(each));
   std::printf("             %zu bytes for an idle session with a client's certificate\n", each);
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
-  EXPECT_LT(each, 32u << 10);
+  // A buffer would add 16 KiB. From 3.5 on, OpenSSL keeps more of the handshake, such as its post-quantum key share.
+  EXPECT_LT(each, (OPENSSL_VERSION_PREREQ(3, 5) ? 40U : 32U) << 10);
 #endif
 }
 
