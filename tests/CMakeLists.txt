@@ -76,6 +76,8 @@ foreach(protocol raft ${QUORATE_OTHER_PROTOCOLS})
   quorate_labelled_test(process.degraded_slow.${protocol} matrix ${protocol} /usr/bin/python3
                         ${CMAKE_CURRENT_SOURCE_DIR}/process/degraded_test.py --slow)
 endforeach()
+quorate_process_test(process.capacity process/capacity_test.py)
+quorate_labelled_test(process.capacity_slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/capacity_test.py --slow)
 quorate_protocol_test(process.full_disk_start raft process/full_disk_start_test.py)
 quorate_process_test(process.disk_faults process/disk_faults_test.py a_disk_fault_at_startup_loses_no_data_and_any_exit_names_the_error)
 quorate_labelled_test(process.disk_faults_load matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/process/disk_faults_test.py

@@ -162,6 +162,22 @@ groups:
         annotations:
           summary: "thread {{ $labels.reactor }} of {{ $labels.instance }} is at its CPU limit"
           description: "See Cores in docs/guide/operate.md. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateMemoryLow
+        expr: |-
+          quorate_memory_used_bytes{job=~".*quorate.*"} >= 0.9 * quorate_memory_threshold_bytes{job=~".*quorate.*"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is low on memory"
+          description: "Raise the memory limit, or delete data. quorate doctor names the largest spaces. `quorate doctor` shows the state of the cluster."
+      - alert: QuorateMemoryFull
+        expr: |-
+          quorate_memory_full{job=~".*quorate.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no memory left for more data"
+          description: "Raise the memory limit, or delete data. quorate doctor names the largest spaces. `quorate doctor` shows the state of the cluster."
       - alert: QuorateTransactionInDoubt
         expr: |-
           max by (job) (quorate_transactions_oldest_in_doubt_seconds{job=~".*quorate.*"}) > 60

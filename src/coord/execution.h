@@ -16,6 +16,10 @@
 
 namespace quorate::coord {
 
+namespace consul {
+class BulkChange;
+}
+
 struct Execution {
   State& state;
   AppliedWatchHub& watches;
@@ -23,7 +27,8 @@ struct Execution {
   ZnodeFeed& znode_feed;
   ChangeList& changes;
   const Envelope& envelope;
-  LogIndex index;  // The index of the command's log entry.
+  LogIndex index;                             // The index of the command's log entry.
+  consul::BulkChange* bulk_change = nullptr;  // Set if the command's result was computed ahead.
 
   std::uint64_t now_ns() const { return state.cluster_time.applied(); }
   store::Keyspace& keys() const { return state.timeline->keyspace(store::Model::kEtcd); }

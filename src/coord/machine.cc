@@ -9,6 +9,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/time_units.h"
+#include "coord/consul/bulk_change.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/store.h"
 #include "coord/errors.h"
@@ -154,7 +155,11 @@ class GroupMachine final : public Machine {
   bool backlogged() const override { return backlog_bytes() > state_->buffer->options().backlog_bytes; }
   std::uint64_t backlog_bytes() const override { return state_->buffer->backlog_bytes(); }
   void FlushAll(std::function<void(Status)> done) override;
-  void LimitCache(std::uint64_t bytes) override { timeline().set_cache_bytes(state_->cache_capacity = bytes); }
+  void LimitCache(std::uint64_t bytes) override {
+    state_->cache_limit = bytes;
+    state_->Balance(options_.memory_bytes);
+  }
+  bool is_preparing_bulk_change() const override { return prepared_ && prepared_->is_bulk_running; }
   void DropCompactedPins() override { keyspace().DropCompactedPins(); }
   MachineStats stats() const override;
   Accounts accounts() const override;
@@ -189,7 +194,9 @@ class GroupMachine final : public Machine {
   Result<Command> Understand(const Bytes& encoded) const;
   const Result<Command>& CommandOf(const consensus::Entry& entry);
   void Need(const CommandBody& body, store::ReadSet* reads) const;
-  void Flip(LogIndex last, std::function<void(Status)> done);
+  bool PrepareBulkChange(const Command& command, const std::function<void()>& ready);
+  void StartBulkChange(const Command& command);
+  void Flip(LogIndex last, std::uint64_t resident_bytes, std::function<void(Status)> done);
   void Replace(std::unique_ptr<State> state, LogIndex last);
 
   // The entry that comes next, once it was looked at.
@@ -201,6 +208,9 @@ class GroupMachine final : public Machine {
     Result<Command> command;
     std::shared_ptr<store::ReadSet> reads;
     int attempts = 0;
+    std::shared_ptr<consul::BulkChange> bulk_change;
+    bool is_bulk_running = false;
+    std::function<void()> on_bulk_done;
   };
 
   const MachineOptions options_;
@@ -255,6 +265,7 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, const std::function<vo
       !state_->participant->CanExecute(command->body, WhenLoaded(ready))) {
     return false;
   }
+  if (std::holds_alternative<ChangeConsul>(command->body)) return PrepareBulkChange(*command, ready);
   store::ReadSet first;
   store::ReadSet* reads = prepared_->reads != nullptr ? prepared_->reads.get() : &first;
   Need(command->body, reads);
@@ -270,6 +281,39 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, const std::function<vo
   if (prepared_->reads == nullptr) prepared_->reads = std::make_shared<store::ReadSet>(std::move(first));
   timeline().Load(prepared_->reads, WhenLoaded(ready));
   return false;
+}
+
+bool GroupMachine::PrepareBulkChange(const Command& command, const std::function<void()>& ready) {
+  if (prepared_->bulk_change == nullptr) {
+    const auto& change = std::get<ChangeConsul>(command.body);
+    const consul::BulkSize size = consul::MeasureBulk(*state_->consul, change, consul::kBulkRecords);
+    if (size.removed_records + size.added_records < consul::kBulkRecords) return true;
+    StartBulkChange(command);
+  }
+
+  // An engine in memory has finished it already.
+  if (prepared_->is_bulk_running) prepared_->on_bulk_done = ready;
+  return !prepared_->is_bulk_running;
+}
+
+void GroupMachine::StartBulkChange(const Command& command) {
+  const consul::BulkChange::Inputs inputs{static_cast<consul::Index>(timeline().revision()) + 1,
+                                          std::max(state_->cluster_time.applied(), command.envelope.cluster_time_ns),
+                                          state_->level.now()};
+  const auto bulk =
+      std::make_shared<consul::BulkChange>(state_->consul, std::get<ChangeConsul>(command.body), inputs, changes_);
+  prepared_->bulk_change = bulk;
+  prepared_->is_bulk_running = true;
+
+  const auto run = [bulk] {
+    bulk->Run();
+    return Status();
+  };
+  engine_.Apart(run, [this, index = prepared_->index, alive = std::weak_ptr<const bool>(alive_)](const Status&) {
+    if (alive.expired() || !prepared_ || prepared_->index != index) return;  // A snapshot has replaced the state.
+    prepared_->is_bulk_running = false;
+    if (prepared_->on_bulk_done) std::exchange(prepared_->on_bulk_done, nullptr)();
+  });
 }
 
 std::function<void(Status)> GroupMachine::WhenLoaded(std::function<void()> ready) {
@@ -329,6 +373,8 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
     }
   }
   if (prepared_ && prepared_->reads != nullptr) timeline().Pin(nullptr);
+  if (prepared_ && prepared_->bulk_change != nullptr)  // Freeing the old records takes long too.
+    engine_.Apart([gone = std::move(prepared_->bulk_change)] { return Status(); }, [](const Status&) {});
   prepared_.reset();
   applied_ = entry.index;
   state_->buffer->Commit(applied_);
@@ -350,7 +396,8 @@ void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
   state_->cluster_time.Apply(command.envelope.cluster_time_ns, command.envelope.leader);
   outcome->status = state_->admission.Judge(command.envelope, Plan(command.body));
   if (!outcome->status.ok()) return;
-  const Execution run{*state_, watches_, locks_, znodes_, changes_, command.envelope, applied_.Next()};
+  consul::BulkChange* const bulk_change = prepared_->is_bulk_running ? nullptr : prepared_->bulk_change.get();
+  const Execution run{*state_, watches_, locks_, znodes_, changes_, command.envelope, applied_.Next(), bulk_change};
   const auto* expiry = std::get_if<ExpireRequest>(&command.body);
   const std::uint64_t leases_before = expiry == nullptr ? 0 : CountLiveLeases(*expiry);
   std::visit(
@@ -582,14 +629,16 @@ std::shared_ptr<replica::SnapshotSource> GroupMachine::OpenSnapshot() {
 
 std::unique_ptr<replica::SnapshotSink> GroupMachine::BeginInstall(LogIndex last) {
   return std::make_unique<InstallSink>(*state_->buffer, !overtaken_, last, options_.feature_level_max,
-                                       [this, last](auto done) { Flip(last, std::move(done)); });
+                                       std::bind_front(&GroupMachine::Flip, this, last));
 }
 
 // The index of a large state takes seconds to build, and this thread has peers and clients to answer. Meanwhile the old
 // state answers those who read without asking anybody, from what it has in memory.
-void GroupMachine::Flip(LogIndex last, std::function<void(Status)> done) {
+void GroupMachine::Flip(LogIndex last, std::uint64_t resident_bytes, std::function<void(Status)> done) {
   overtaken_ = true;
   timeline().Retire();
+  if (options_.may_hold_both_states && !options_.may_hold_both_states(state_->ResidentBytes(), resident_bytes)) return;
+
   auto opened = std::make_shared<std::unique_ptr<State>>();
   engine_.Apart(
       [options = options_, &engine = engine_, opened] { return OpenState(options, engine, opened.get()); },
@@ -610,6 +659,8 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   changes_before_ += state_->members.changes() + 1;
   state->cluster_time.GoOnAs(state_->cluster_time);
   state->spaces.ContinueChangeCount(state_->spaces);
+  state->cache_limit = state_->cache_limit;
+  if (state->cache_limit != UINT64_MAX) state->Balance(options_.memory_bytes);
   state_ = std::move(state);
   overtaken_ = false;
   state_->timeline->Start();

@@ -65,6 +65,9 @@ struct MachineOptions {
   store::WriteBufferOptions buffer;       // its own bounds are taken out of memory_bytes when that is given
   // Called now and then while opening: records read, of how many (0 = not known).
   std::function<void(std::uint64_t records, std::uint64_t of)> open_progress;
+  // Called when a snapshot is on the disk, with the memory of the present state and an estimate for the new one. If it
+  // returns false, the load never ends, and the owner must open a new machine, which starts with the new state.
+  std::function<bool(std::uint64_t old_bytes, std::uint64_t new_bytes)> may_hold_both_states;
 };
 
 // Counts since the machine was opened. They are not replicated.
@@ -162,8 +165,9 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t backlog_bytes() const = 0;
   // Makes everything that was applied durable: for a clean shutdown.
   virtual void FlushAll(std::function<void(Status)> done) = 0;
-  virtual void LimitCache(std::uint64_t bytes) = 0;  // for one without memory_bytes of its own
-  virtual void DropCompactedPins() = 0;              // See store::Keyspace.
+  virtual void LimitCache(std::uint64_t bytes) = 0;   // MachineOptions::memory_bytes may limit it further.
+  virtual bool is_preparing_bulk_change() const = 0;  // See coord/consul/bulk_change.h. Nothing is applied meanwhile.
+  virtual void DropCompactedPins() = 0;               // See store::Keyspace.
   virtual MachineStats stats() const = 0;
   virtual Accounts accounts() const = 0;
 

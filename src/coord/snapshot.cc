@@ -18,6 +18,14 @@ bool LeftOut(Table table) {
   return QUORATE_BUG(store_snapshot_without_leases) && (table == Table::kSession || table == Table::kSessionKey);
 }
 
+// Overestimates a record of etcd's keys, of which only the key stays in memory.
+std::uint64_t ResidentBytesOf(const SnapshotRow& row) {
+  constexpr std::uint64_t kResidentOverheadBytes = 64, kConsulOverheadBytes = 256;
+  const auto table = static_cast<Table>(row.table);
+  if (table == Table::kValue) return 0;
+  return row.key.size() + row.value.size() + (table == Table::kConsul ? kConsulOverheadBytes : kResidentOverheadBytes);
+}
+
 // The rows after (after_table, after_key).
 Status ReadRows(store::ImageReader& reader, std::uint8_t after_table, const std::string& after_key,
                 std::size_t bytes_max, std::vector<SnapshotRow>* rows) {
@@ -108,6 +116,7 @@ Status InstallSink::Check(const SnapshotRow& row) {
   if (table == Table::kMeta && row.key == FeatureLevel::kKey) {
     level_ = FeatureLevel::CheckRecord(row.value.view(), level_max_);
   }
+  resident_bytes_ += ResidentBytesOf(row);
   return verifier_.Add(table, row.key, row.value.view());
 }
 
@@ -162,7 +171,7 @@ void InstallSink::Finish(std::uint64_t state_hash, std::function<void(Status)> d
     }
     install_.reset();
     if (QUORATE_BUG(coord_old_state_writes_after_install)) old_ = nullptr;
-    flip_(done);
+    flip_(resident_bytes_, done);
   });
 }
 

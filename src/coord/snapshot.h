@@ -45,7 +45,8 @@ class ImageSource final : public replica::SnapshotSource {
 class InstallSink final : public replica::SnapshotSink {
  public:
   // `flip` puts the new state in the old one's place, once the engine has; it may fail to open, and it takes its time.
-  using Flip = std::function<void(std::function<void(Status)> done)>;
+  // `resident_bytes` estimates the memory that the new state needs.
+  using Flip = std::function<void(std::uint64_t resident_bytes, std::function<void(Status)> done)>;
   // Rows of a feature level above `level_max` are refused. `old_lives`: false when the engine has another state than
   // `old` already, which could not be opened: then the old one must not write again, whatever becomes of this.
   InstallSink(store::WriteBuffer& old, bool old_lives, LogIndex last, std::uint32_t level_max, Flip flip);
@@ -67,6 +68,7 @@ class InstallSink final : public replica::SnapshotSink {
   Flip flip_;
   std::unique_ptr<store::EngineInstall> install_;  // begun with the first rows, when nothing else is written
   store::StateVerifier verifier_;
+  std::uint64_t resident_bytes_ = 0;
   Status level_;  // whether this build knows the rows' feature level
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -71,12 +71,18 @@ Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store:
   return state;
 }
 
+std::uint64_t State::ResidentBytes() const {
+  return timeline->keyspace(store::Model::kEtcd).stats().index_bytes + znodes.bytes() + consul->bytes();
+}
+
 void State::Balance(std::uint64_t memory_bytes) {
-  const store::WriteBufferOptions& bounds = buffer->options();
-  const std::uint64_t taken = timeline->keyspace(store::Model::kEtcd).stats().index_bytes + znodes.bytes() +
-                              consul->bytes() + bounds.backlog_bytes + bounds.recent_bytes;
-  const std::uint64_t left = memory_bytes > taken ? memory_bytes - taken : 0;
-  cache_capacity = std::max(memory_bytes / kCacheShareMin, left);
+  cache_capacity = cache_limit;
+  if (memory_bytes != 0) {
+    const store::WriteBufferOptions& bounds = buffer->options();
+    const std::uint64_t taken = ResidentBytes() + bounds.backlog_bytes + bounds.recent_bytes;
+    const std::uint64_t left = memory_bytes > taken ? memory_bytes - taken : 0;
+    cache_capacity = std::min(cache_limit, std::max(memory_bytes / kCacheShareMin, left));
+  }
   timeline->set_cache_bytes(cache_capacity);
 }
 

@@ -33,7 +33,8 @@ class Store;
 struct State {
   // Reads what the engine holds; blocks, on any thread. The owner calls timeline->Start().
   static Result<std::unique_ptr<State>> Open(const MachineOptions& options, store::Engine& engine);
-  // Divides memory_bytes anew: what the index and the buffer leave is the cache's.
+  std::uint64_t ResidentBytes() const;  // The part of the state that must be in memory.
+  // Divides memory_bytes anew: what the index and the buffer leave is the cache's. Zero leaves it to cache_limit.
   void Balance(std::uint64_t memory_bytes);
 
   std::unique_ptr<store::WriteBuffer> buffer;
@@ -57,6 +58,7 @@ struct State {
   Admission admission;
   KvExecutor kv;
   std::uint64_t cache_capacity = 0;
+  std::uint64_t cache_limit = UINT64_MAX;  // See Machine::LimitCache.
 
  private:
   State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> opened_buffer,

@@ -9,6 +9,7 @@
 #include "base/probe.h"
 #include "base/time_units.h"
 #include "consensus/quorum.h"
+#include "coord/consul/bulk_change.h"
 #include "coord/errors.h"
 #include "coord/space/space_table.h"
 #include "coord/txn/errors.h"
@@ -60,15 +61,10 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
   return {};
 }
 
-// Admits `part` only if it is a retry, so that a client can learn its transaction's outcome even when the outcome quota
-// is exhausted. This member may be behind, so the check follows a read barrier.
-void AdmitRepeatOnly(GroupBackend& backend, const LifetimeGuard::Token& alive, std::uint64_t deadline_ns,
-                     const coord::CommandBody& part, const std::function<void(Status)>& done) {
-  backend.ReadBarrier({deadline_ns, {}}, [&backend, alive, part, done](const Status& barrier_status) {
-    if (alive.expired() || !barrier_status.ok()) return done(coord::errors::NoLeader());
-    backend.machine().participant().CheckIsRetry(
-        part, [done](bool repeat) { done(repeat ? Status() : coord::errors::OutcomesOverQuota()); });
-  });
+// A restore or an import may exceed the quota however much of it is free, so its refusal raises no alarm.
+bool IsPartOfLoad(const coord::CommandBody& body) {
+  const auto* change = std::get_if<coord::ChangeConsul>(&body);
+  return change != nullptr ? coord::consul::IsPartOfLoad(*change) : std::holds_alternative<coord::ImportZnodes>(body);
 }
 
 }  // namespace
@@ -90,6 +86,7 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       problems_(std::move(problems)),
       guards_(guards),
       downloads_(downloads),
+      growth_guard_(options.memory_left_bytes),
       renewals_(executor,
                 [this](std::vector<LogIndex> used) {
                   Propose({}, coord::Command{{}, coord::RenewTokens{std::move(used)}}, [](const auto&) {});
@@ -154,14 +151,14 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
                        [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
     };
   }
+  if (const Status fits = growth_guard_.Check(command.body, group_.membership(), machine_); !fits.ok()) {
+    RefuseGrowth(deadline_ns, fits, std::move(command), std::move(done));
+    return;
+  }
   if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
       machine_.participant().ExceedsOutcomeQuota(command.body, quota_bytes_)) {
-    const LifetimeGuard::Token alive = lifetime_.token();
-    auto resume = [this, alive, deadline_ns, command, done = std::move(done)](const Status& admitted) mutable {
-      if (!admitted.ok()) return done(admitted);
-      if (!alive.expired()) Submit({deadline_ns}, std::move(command), std::move(done));
-    };
-    return AdmitRepeatOnly(*this, alive, deadline_ns, command.body, std::move(resume));
+    SubmitIfRetry(deadline_ns, coord::errors::OutcomesOverQuota(), std::move(command), std::move(done));
+    return;
   }
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
   // As in etcd, the member that hits the quota raises the alarm and refuses the request.
@@ -171,11 +168,48 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
       auto refuse = [done = std::move(done)] { done(coord::errors::NoSpace()); };
       // Compacted history counts until it has been removed. An alarm raised meanwhile would outlast its cause.
       const bool shrinking = machine_.stats().keyspace.compaction_backlog != 0;
-      return shrinking ? executor_.Post(std::move(refuse)) : RaiseNoSpace(std::move(refuse));
+      return shrinking || IsPartOfLoad(command.body) ? executor_.Post(std::move(refuse))
+                                                     : RaiseNoSpace(std::move(refuse));
     }
     RaiseNoSpace([] {});  // Apply then refuses the write in its session's order, unless it is a retry.
   }
   Submit({deadline_ns, 0, cost != 0}, std::move(command), std::move(done));
+}
+
+void GroupBackend::RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command,
+                                Done&& done) {
+  if (std::holds_alternative<coord::PreparePart>(command.body)) {
+    SubmitIfRetry(deadline_ns, refusal, std::move(command), std::move(done));
+  } else if (auto* write = std::get_if<coord::WriteZnodes>(&command.body)) {
+    // The session's later writes wait for this one's turn, so the log gets the refusal in its place.
+    *write = {.ops = {{.refusal = coord::ZnodeCode::kQuotaExceeded}}};
+    Submit({deadline_ns}, std::move(command), std::move(done));
+  } else {
+    executor_.Post([done = std::move(done), refusal] { done(refusal); });
+  }
+}
+
+// A client must be able to learn the outcome of its transaction even when no new part is admitted. This member may be
+// behind, so the check follows a read barrier.
+void GroupBackend::SubmitIfRetry(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command,
+                                 Done&& done) {
+  const LifetimeGuard::Token alive = lifetime_.token();
+  const coord::CommandBody part = command.body;
+  auto on_checked = [this, alive, deadline_ns, refusal, command = std::move(command), done](bool is_retry) mutable {
+    if (!is_retry) {
+      done(refusal);
+    } else if (!alive.expired()) {
+      Submit({deadline_ns}, std::move(command), std::move(done));
+    }
+  };
+  ReadBarrier({deadline_ns, {}},
+              [this, alive, part, on_checked = std::move(on_checked), done = std::move(done)](const Status& barrier) {
+                if (alive.expired() || !barrier.ok()) {
+                  done(coord::errors::NoLeader());
+                } else {
+                  machine_.participant().CheckIsRetry(part, on_checked);
+                }
+              });
 }
 
 // As in etcd, a successful removal means that the member's vote is no longer needed, so the client may stop that

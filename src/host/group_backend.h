@@ -1,6 +1,6 @@
 // GroupBackend implements coord::Backend on the local replica of a group. It proposes clients' commands to the group's
 // log, and translates each replica::Fate into an etcd error. Before it proposes a command, it makes the checks that
-// apply cannot make: the quota, the quorum guards, and whether all members support the command's feature level.
+// apply cannot make: the quota, the growth and quorum guards, and whether all members support its feature level.
 //
 // Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
@@ -18,6 +18,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/pacer.h"
+#include "host/growth_guard.h"
 #include "host/membership/catch_up_state.h"
 #include "host/options.h"
 #include "host/quorum_guards.h"
@@ -43,6 +44,7 @@ class GroupBackend final : public coord::MachineBackend {
   bool asleep() const { return group_.asleep(); }
   bool IsLeader() const;
   const replica::Group& group() const { return group_; }
+  GrowthGuard& growth_guard() { return growth_guard_; }
   Freshness& freshness() { return freshness_; }
   coord::NodeRole role() const { return role_; }  // This node's role. Meaningful only in the system group.
   std::set<ReplicaId> LinkedMembers() const { return guards_.LinkedMembers(); }
@@ -87,6 +89,8 @@ class GroupBackend final : public coord::MachineBackend {
   bool SupportsLevel(std::uint32_t level) const;
   void ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left, Done&& done);
+  void RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
+  void SubmitIfRetry(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void Submit(SubmitOptions options, coord::Command&& command, Done&& done);
   void ResubmitWhenUnlocked(SubmitOptions options, const coord::CommandOutcome& refused, Done done);
   BlockedRequests& blocked_requests();
@@ -108,6 +112,7 @@ class GroupBackend final : public coord::MachineBackend {
   const std::function<std::vector<std::string>()> problems_;
   QuorumGuards& guards_;
   SnapshotDownloads& downloads_;
+  GrowthGuard growth_guard_;
   TokenRenewals renewals_;
   const std::shared_ptr<BoundedReadCounts> bounded_reads_;
   Freshness freshness_{group_, executor_, clock_, *bounded_reads_};

@@ -90,7 +90,10 @@ void Housekeeping::ObserveMembers() {
 // disks may hang. A refusal by another member is not seen here, because its clients can renew elsewhere.
 void Housekeeping::PauseClockIfStalled(std::uint64_t now_ns) {
   const replica::Group& group = backend_.group();
-  const std::uint64_t added_ns = commit_stall_.Sample(now_ns, group.IsWaitingToCommit(), group.decided().value);
+  // During a bulk change, renewals commit but are not answered, so ZooKeeper's clients lose their connections.
+  const bool is_bulk = backend_.IsLeader() && backend_.machine().is_preparing_bulk_change();
+  const LogIndex progress = is_bulk ? backend_.machine().applied() : group.decided();
+  const std::uint64_t added_ns = commit_stall_.Sample(now_ns, is_bulk || group.IsWaitingToCommit(), progress.value);
   if (commit_stall_.stalled_ns() > kCommitLatencyMaxNs) backend_.machine().PauseClock(now_ns, added_ns);
 }
 
@@ -101,8 +104,8 @@ void Housekeeping::DetectStandstill(std::uint64_t now_ns) {
   if (std::exchange(flushed_, machine.flushed()) != machine.flushed()) ++storage_progress_->flushes;
   const std::uint64_t flushes = storage_progress_->flushes;
   const bool holds_proposals = backend_.IsLeader() && machine.backlogged();
-  apply_stall_.Sample(now_ns, backend_.group().IsWaitingForStorage() || holds_proposals,
-                      machine.applied().value + flushes);
+  const bool waits = backend_.group().IsWaitingForStorage() && !machine.is_preparing_bulk_change();
+  apply_stall_.Sample(now_ns, waits || holds_proposals, machine.applied().value + flushes);
   // A former leader applies again for a while as a follower. Its disk has recovered only when a flush finishes.
   if (apply_stall_.stalled_ns() >= standstill_ns_) {
     flushes_at_standstill_ = flushes;

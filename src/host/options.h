@@ -54,6 +54,9 @@ struct HostOptions {
   std::shared_ptr<BoundedReadCounts> bounded_reads = std::make_shared<BoundedReadCounts>();  // Shared by all groups.
   std::uint64_t disk_stall_ns = kSecond;  // A write or sync of the log is overdue after this long.
   std::shared_ptr<StorageProgress> storage_progress = std::make_shared<StorageProgress>();
+  // The memory that this node may still use for a moment. All groups share it (host/growth_guard.h).
+  std::shared_ptr<std::atomic<std::uint64_t>> memory_left_bytes =
+      std::make_shared<std::atomic<std::uint64_t>>(UINT64_MAX);
   // If set, returns the observer that writes a replica's changes to the node's journal.
   std::function<std::shared_ptr<coord::ChangeObserver>(GroupId, const std::string& space)> observe_changes;
 

@@ -22,6 +22,7 @@
 #include "env/posix/tcp_transport.h"
 #include "host/group_host.h"
 #include "host/membership/peer_table.h"
+#include "monitor/health/host_probes.h"
 #include "monitor/status/leader_reporter.h"
 #include "net/reactor.h"
 #include "node/config/secrets.h"
@@ -40,6 +41,7 @@
 #include "node/process/cores.h"
 #include "node/process/descriptors.h"
 #include "node/process/init_process.h"
+#include "node/process/memory_limit.h"
 #include "node/process/service_manager.h"
 #include "replica/snapshot_directory.h"
 #include "server/consul/port.h"
@@ -85,6 +87,22 @@ constexpr const char* kAwaitsConvertedData =
 
 std::string CutShortMarker() {
   return "wal/" + std::string(wal::kCutShortName);
+}
+
+std::function<VolumeSpace()> VolumeProbeOf(const std::string& directory) {
+  return [directory] {
+    const health::DiskSpace space = health::DiskSpaceAt(directory);
+    return VolumeSpace{static_cast<std::uint64_t>(space.free_bytes), static_cast<std::uint64_t>(space.size_bytes)};
+  };
+}
+
+// The buffers are sized by --memory, and unlike the caches they cannot shrink later.
+void FitMemoryIntoLimit(ServeConfig* config) {
+  constexpr std::uint64_t kMemoryBytesMin = 64 << 20;
+  const std::uint64_t bytes_max = std::max(MemoryLimitBytes() / 2, kMemoryBytesMin);
+  if (config->memory_bytes <= bytes_max || !config->memory_guard) return;
+  LogInfo("--memory is lowered to " + std::to_string(bytes_max >> 20) + " MiB, because of this process's memory limit");
+  config->memory_bytes = bytes_max;
 }
 
 class Node {
@@ -452,6 +470,7 @@ class Node {
     rocks.env = parts_.keyspace_env;
     rocks.open_files_max = descriptors_.keyspace_files;
     rocks.log_begins = log_->first(GroupId(1));
+    rocks.measure_volume = VolumeProbeOf(config_.data_dir);
     rocks.on_failure = [this](const Status& why) { Fail(why); };
     rocks.on_damage = [this](const Status& why) { Fail(keyspace_->MarkDamaged(why)); };
     Result<std::unique_ptr<store::RocksStore>> files = store::RocksStore::Open(std::move(rocks), executor_);
@@ -468,6 +487,7 @@ class Node {
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
     options.buffer = options.buffer.ScaledFor(config_.memory_bytes);
     options.answer_bytes_max = std::max(kAnswerBytesMin, config_.memory_bytes / kAnswerShare);
+    options.may_hold_both_states = std::bind_front(&Node::MayHoldBothStates, this);
     if (config_.zookeeper) options.reap_znodes_every_ns = config_.zookeeper->reap_interval_ms * 1'000'000;
     options.open_progress = [this, said_ns = clock_.MonotonicNs()](std::uint64_t records, std::uint64_t of) mutable {
       if (clock_.MonotonicNs() < said_ns + kProgressNs) return;
@@ -538,7 +558,8 @@ class Node {
     host_ = *std::move(host);
     spaces_.emplace(SpaceNode::Dependencies{config_, services, *store_, random_, *host_, edges_ > 0,
                                             std::bind_front(&Node::RestartInQuarantine, this), promotion_,
-                                            std::bind_front(&env::TcpTransport::CloseLink, transport_.get())},
+                                            std::bind_front(&env::TcpTransport::CloseLink, transport_.get()),
+                                            CapacityOptions(), std::bind_front(&Node::MayHoldBothStates, this)},
                     options, around.open_etcd_file);
     RETURN_IF_ERROR(spaces_->Open());
     FollowMembers();
@@ -552,6 +573,28 @@ class Node {
                        [this] { return OutOfRoom(); }, journal_.get(), ReasonToHoldClients()}));
     spaces_->manager().context().router.Start(serving_.listener());
     return serving_.StartDrivers();
+  }
+
+  spaces::CapacityOptions CapacityOptions() {
+    return {.guards_memory = config_.memory_guard,
+            .memory_limit = [] { return MemoryLimitBytes(); },
+            .measure_memory = MeasureMemory,
+            .release_unused_memory = ReleaseUnusedMemory,
+            .measure_volume = VolumeProbeOf(config_.data_dir),
+            .keyspace_bytes = [this] { return store_->stats().disk_bytes; }};
+  }
+
+  // Restarts the node if that is the only way to load a snapshot within the memory limit. Any thread.
+  bool MayHoldBothStates(std::uint64_t old_bytes, std::uint64_t new_bytes) {
+    const std::uint64_t limit = MemoryLimitBytes();
+    const std::uint64_t margin = (limit - MemoryThresholdBytes(limit)) / 2;
+    const bool fits = MeasureMemory(limit).resident_bytes + new_bytes + margin <= limit;
+    const bool restart_helps = old_bytes >= margin / 2;
+    if (fits || !restart_helps || !config_.memory_guard) return true;
+
+    LogWarn("restarting to load a snapshot, because the old and the new state do not fit into memory together");
+    Restart();
+    return false;
   }
 
   bool OutOfRoom() const { return log_->low_on_room() || store_->out_of_room(); }
@@ -787,7 +830,9 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
   ServiceManager manager;
   PromotionState promotion;
   ServeConfig next_config = config;
+  FitMemoryIntoLimit(&next_config);
   for (;;) {
+    ReleaseUnusedMemory();  // That of the previous node.
     Node node(next_config, parts, manager, promotion);
     Status ended = node.Start();
     if (ended.ok() && !node.signalled()) ended = node.Run();

@@ -81,13 +81,17 @@ void Compactor::ReadChunk() {
   chunk->last = at_;
   auto read = [chunk, most = timeline_.rows.compaction_chunk, begin = EncodeRecordKey({next_, 0}),
                end = EncodeRecordKey({at_ + 1, 0})](const EngineView& view) {
+    constexpr std::size_t kChunkBytesMax = 4 << 20;  // Long keys must not use up the memory that a full node has left.
+    std::size_t bytes = 0;
     return view.Scan(Table::kKv, begin, end, [&](std::string_view table_key, std::string_view row) {
       const RecordKey key = DecodeRecordKey(table_key);
-      if (chunk->rows.size() >= most && key.revision != chunk->rows.back().key.revision) {
+      const bool is_full = chunk->rows.size() >= most || bytes >= kChunkBytesMax;
+      if (is_full && key.revision != chunk->rows.back().key.revision) {
         chunk->last = key.revision - 1;
         return false;
       }
       chunk->rows.push_back({key, std::string(row)});
+      bytes += row.size();
       return true;
     });
   };

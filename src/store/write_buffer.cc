@@ -25,6 +25,10 @@ Bytes RowOf(const Bytes& record) {
   return ApartValue(record).empty() ? record : Bytes(EncodeRow(record));
 }
 
+std::uint64_t BufferedBytesOf(const TableWrite& row) {
+  return row.key.size() + (row.value ? row.value->size() : 0) + kSmallOverheadBytes;
+}
+
 }  // namespace
 
 WriteBufferOptions WriteBufferOptions::ScaledFor(std::uint64_t memory_bytes) const {
@@ -119,6 +123,23 @@ EngineBatch SealedBatch::Build() const {
   return batch;
 }
 
+void CollectedRows::Insert(Table table, std::string key, Bytes value) {
+  hash += RecordHash(table, key, value.view());
+  rows.push_back({table, std::move(key), std::move(value)});
+  bytes += BufferedBytesOf(rows.back());
+}
+
+void CollectedRows::Replace(Table table, std::string key, std::string_view old_value, Bytes value) {
+  hash -= RecordHash(table, key, old_value);
+  Insert(table, std::move(key), std::move(value));
+}
+
+void CollectedRows::Erase(Table table, std::string key, std::string_view old_value) {
+  hash -= RecordHash(table, key, old_value);
+  rows.push_back({table, std::move(key), std::nullopt});
+  bytes += BufferedBytesOf(rows.back());
+}
+
 WriteBuffer::WriteBuffer(Engine& engine, WriteBufferOptions options)
     : engine_(engine), options_(options), applied_(engine.flushed()) {}
 
@@ -159,7 +180,7 @@ void WriteBuffer::Count(std::uint64_t bytes) {
 // count all the same, since the log is released only by batches that get full.
 void WriteBuffer::AddSmall(TableWrite row) {
   SealedBatch& batch = open();
-  Count(row.key.size() + (row.value ? row.value->size() : 0) + kSmallOverheadBytes);
+  Count(BufferedBytesOf(row));
   if (batch.small.size() >= last_small_.size() && last_small_.size() < kSmallPlacesMax) {
     last_small_.assign(std::max(kSmallPlacesMin, 2 * last_small_.size()), nullptr);
   }
@@ -184,6 +205,16 @@ void WriteBuffer::Replace(Table table, std::string key, std::string_view old_val
 void WriteBuffer::Erase(Table table, std::string key, std::string_view old_value) {
   local_.hash -= RecordHash(table, key, old_value);
   AddSmall({table, std::move(key), std::nullopt});
+}
+
+void WriteBuffer::AddCollected(CollectedRows collected) {
+  SealedBatch& batch = open();
+  Count(collected.bytes);
+  local_.hash += collected.hash;
+
+  for (auto row = batch.small.rbegin(); row != batch.small.rend(); ++row) collected.rows.push_front(std::move(*row));
+  batch.small = std::move(collected.rows);
+  last_small_.clear();
 }
 
 void WriteBuffer::AddRecord(RecordKey key, Bytes record) {

@@ -80,6 +80,17 @@ struct SealedBatch {
   void VisitRecords(const RowVisitor& visit) const;
 };
 
+// Changes to the small tables that are too many to make on the owner's thread. Its methods are those of WriteBuffer.
+struct CollectedRows {
+  void Insert(Table table, std::string key, Bytes value);
+  void Replace(Table table, std::string key, std::string_view old_value, Bytes value);
+  void Erase(Table table, std::string key, std::string_view old_value);
+
+  std::deque<TableWrite> rows;
+  std::uint64_t hash = 0;  // What they add to the state hash.
+  std::uint64_t bytes = 0;
+};
+
 // All tables at one moment: what the engine held then, and what lies above it.
 struct Image {
   std::shared_ptr<const EngineView> view;
@@ -104,6 +115,7 @@ class WriteBuffer {
   // REQUIRES `old_value` to be what is there.
   void Replace(Table table, std::string key, std::string_view old_value, Bytes value);
   void Erase(Table table, std::string key, std::string_view old_value);
+  void AddCollected(CollectedRows collected);  // Its time does not depend on their number.
   void AddRecord(RecordKey key, Bytes record);
   // Compaction's: of records that are durable. `hash` is the sum of what their rows add.
   void Drop(const std::vector<SealedBatch::Dropped>& dropped, const std::vector<std::pair<RecordKey, RecordKey>>& runs,

@@ -10,7 +10,8 @@ import signal
 import subprocess
 import time
 
-from harness.cluster import QUORATE, Skipped, run, wait_for
+from harness.capacity import fill_file_system, small_file_system
+from harness.cluster import QUORATE, run, wait_for
 from harness.consul import api as consul
 from harness.degraded import (SPACE, SPACES, FaultyCluster, LiveSessions, call_consul, check_abandoned_sessions_expire, connect_zookeeper,
                               fill_disk, freeze_volume, gateway, hang_flushes, hang_syncs, http)
@@ -131,26 +132,11 @@ SLOW_FAULTS = [
 ]
 
 
-@contextlib.contextmanager
-def small_file_system(path, size):
-    path.mkdir(exist_ok=True)
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(path)], capture_output=True).returncode != 0:
-        raise Skipped("cannot mount a small file system here")
-    try:
-        yield
-    finally:
-        subprocess.run(["umount", "--lazy", str(path)], check=True)
-
-
-def fill_file_system(path):
-    subprocess.run(["dd", "if=/dev/zero", f"of={path / 'filler'}", "bs=1M"], capture_output=True)
-
-
 def a_really_full_file_system_moves_the_leaderships_and_clients_until_space_is_freed():
     cluster = FaultyCluster()
     volume = cluster.directory.with_name(cluster.directory.name + "-volume")
     cluster.members[0].data_dir = volume / "data"
-    with small_file_system(volume, "200m"), cluster:
+    with small_file_system(volume, 200), cluster:
         check_lasting_fault(cluster, "leader", lambda _: fill_file_system(volume), FULL, LARGE, lambda _: os.remove(volume / "filler"))
     volume.rmdir()
 
@@ -208,7 +194,7 @@ def a_really_full_file_system_that_all_members_share_moves_nothing():
     volume = cluster.directory.with_name(cluster.directory.name + "-volume")
     for member in cluster.members:
         member.data_dir = volume / member.name
-    with small_file_system(volume, "400m"), cluster:
+    with small_file_system(volume, 400), cluster:
         check_fault_of_all_disks(cluster, lambda: fill_file_system(volume), lambda: os.remove(volume / "filler"), LARGE)
     volume.rmdir()
 

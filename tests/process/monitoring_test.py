@@ -128,7 +128,8 @@ def every_other_alert_fires_for_its_cause_alone():
               "DriversFailing": ("drivers_failing", 1, 0), "DatabaseProblem": ("database_problems", 1, 0), "Diverged": ("quarantined", 1, 0),
               "SpaceQuotaNear": ("space_quota_used", 0.91, 0), "StandbyBehind": ("standby_staleness", 60, 0),
               "StandbyIncomplete": ("spaces_unconfirmed", 1, 0), "MemberDegraded": ("quorate_degraded", 1, 0),
-              "OldSiteUnfenced": ("quorate_old_site_unfenced", 1, 0), "JournalDrops": ("journal_dropped", 0, 1)}
+              "OldSiteUnfenced": ("quorate_old_site_unfenced", 1, 0), "JournalDrops": ("journal_dropped", 0, 1),
+              "MemoryLow": ("memory_used", 1e15, 0), "MemoryFull": ("memory_full", 1, 0)}
     assert {*causes, "MemberDown", "NoMajority", "NotScraped"} == set(SEVERITIES)
     with Cluster(1, start=False) as cluster:
         pem = str(cluster.directory / "both.pem")

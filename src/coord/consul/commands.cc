@@ -2,6 +2,7 @@
 
 #include "base/prefix.h"
 #include "coord/consul/acl_condition.h"
+#include "coord/consul/bulk_change.h"
 #include "coord/consul/locks.h"
 #include "coord/consul/transaction.h"
 #include "coord/execution.h"
@@ -41,12 +42,23 @@ Result<ConsulChanged> Execute(const ChangeConsul& change, const Execution& execu
     RETURN_IF_ERROR(consul::TakeAclConditions(*execution.state.consul, &*operations));
   if (execution.state.fencing.AppliesTo(execution.envelope))
     RETURN_IF_ERROR(consul::CheckGuards(*operations, execution));
-  store::Timeline& timeline = *execution.state.timeline;
-  consul::Transaction transaction(*execution.state.consul, static_cast<consul::Index>(timeline.revision()) + 1,
-                                  execution.now_ns(), execution.state.level.now(), execution.changes);
-  const consul::Outcome outcome = transaction.Run(*operations);
-  if (transaction.used_index() != 0)
-    execution.watches.OnApplied(timeline.AllocateRevisionAtLeast(static_cast<Revision>(transaction.used_index())), {});
+
+  State& state = execution.state;
+  const consul::BulkChange::Inputs inputs{static_cast<consul::Index>(state.timeline->revision()) + 1,
+                                          execution.now_ns(), state.level.now()};
+  consul::Outcome outcome;
+  consul::Index used_index = 0;
+  if (consul::BulkChange* bulk = execution.bulk_change; bulk != nullptr && bulk->HasResultFor(inputs)) {
+    outcome = bulk->Adopt(*state.consul, *state.buffer, execution.changes);
+    used_index = bulk->used_index();
+  } else {
+    consul::Transaction transaction(*state.consul, inputs.index, inputs.now_ns, inputs.level, execution.changes);
+    outcome = transaction.Run(*operations);
+    used_index = transaction.used_index();
+  }
+
+  if (used_index != 0)
+    execution.watches.OnApplied(state.timeline->AllocateRevisionAtLeast(static_cast<Revision>(used_index)), {});
   return consul::EncodeOutcome(outcome);
 }
 

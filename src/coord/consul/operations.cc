@@ -18,13 +18,10 @@ inline constexpr auto kFields<consul::Outcome> = std::tuple(&consul::Outcome::re
 
 namespace consul {
 
-// Only verbs that add data count toward the quota, so locks can be released and checks can report when it is exceeded.
 ChangeConsul EncodeOperations(const Operations& operations) {
   ChangeConsul command{EncodeFieldsRow(operations)};
   for (const auto& [verb, record] : operations) {
-    const bool adds = verb <= Verb::kAdd || verb == Verb::kImport || verb == Verb::kLock || verb == Verb::kRedefine ||
-                      verb == Verb::kStage;
-    if (adds) command.adds_bytes += record.bytes.size();
+    if (AddsData(verb)) command.adds_bytes += record.bytes.size();
   }
   return command;
 }

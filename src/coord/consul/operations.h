@@ -59,6 +59,12 @@ inline bool IsReadOnly(Verb verb) {
   return verb >= Verb::kGet;
 }
 
+// Only these count toward the quota, so locks can be released and checks can report when it is exceeded.
+inline bool AddsData(Verb verb) {
+  return verb <= Verb::kAdd || verb == Verb::kImport || verb == Verb::kLock || verb == Verb::kRedefine ||
+         verb == Verb::kStage;
+}
+
 struct Operation {
   Verb verb = Verb::kGet;
   PackedRecord record;

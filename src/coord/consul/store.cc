@@ -12,8 +12,6 @@
 namespace quorate::coord::consul {
 namespace {
 
-constexpr std::uint64_t kRowOverheadBytes = 200;
-
 struct SecondaryKey {
   By by;
   std::string owner;
@@ -105,7 +103,7 @@ const RecordOps* RecordOpsOf(RecordKind kind) {
 }
 
 std::uint64_t BytesOfRow(std::string_view key, std::string_view row) {
-  return row.empty() ? 0 : key.size() + row.size() + kRowOverheadBytes;
+  return row.empty() ? 0 : key.size() + row.size() + Store::kRowOverheadBytes;
 }
 
 }  // namespace
@@ -122,6 +120,31 @@ Store::Store(Tables& tables) : tables_(tables) {
     SetRow(kind, std::string(key.substr(1)), record);
     bytes_ += BytesOfRow(key, row);
   });
+}
+
+Store::Store(const Store& original, store::CollectedRows* rows)
+    : tables_(original.tables_),
+      fork_rows_(rows),
+      rows_(original.rows_),
+      secondary_index_(original.secondary_index_),
+      bytes_(original.bytes_) {}
+
+std::unique_ptr<Store> Store::Fork(store::CollectedRows* rows) const {
+  return std::unique_ptr<Store>(new Store(*this, rows));
+}
+
+void Store::ExchangeWithFork(Store& fork) {
+  rows_.swap(fork.rows_);
+  secondary_index_.swap(fork.secondary_index_);
+  std::swap(bytes_, fork.bytes_);
+  pins_.swap(fork.pins_);  // The pins concern the old records, which the fork's destructor hands to them.
+  changed_topics_ = {""};
+}
+
+std::uint64_t Store::record_count() const {
+  std::uint64_t count = 0;
+  for (const Rows& of_kind : rows_) count += of_kind.size();
+  return count;
 }
 
 Store::~Store() {
@@ -193,9 +216,8 @@ void Store::SetAndJournal(RecordKind kind, std::string key, RecordPtr record) {
   if (before != record) journal_.push_back({kind, std::move(key), std::move(before), std::move(record)});
 }
 
-void Store::Commit(Strings topics) {
-  changed_topics_ = std::move(topics);
-  KeepPinnedRecords();
+template <class Destination>
+void Store::WriteJournal(Destination& destination) {
   for (const JournalEntry& change : std::exchange(journal_, {})) {
     const auto row = [&change](const RecordPtr& record) {
       return record ? RecordOpsOf(change.kind)->encode(record.get()) : std::string();
@@ -205,13 +227,24 @@ void Store::Commit(Strings topics) {
     std::string after = row(change.after);
     bytes_ += BytesOfRow(key, after) - BytesOfRow(key, before);
     if (before.empty()) {
-      tables_.Insert(store::Table::kConsul, std::move(key), Bytes(std::move(after)));
+      destination.Insert(store::Table::kConsul, std::move(key), Bytes(std::move(after)));
     } else if (after.empty()) {
-      tables_.Erase(store::Table::kConsul, std::move(key), before);
+      destination.Erase(store::Table::kConsul, std::move(key), before);
     } else {
-      tables_.Replace(store::Table::kConsul, std::move(key), before, Bytes(std::move(after)));
+      destination.Replace(store::Table::kConsul, std::move(key), before, Bytes(std::move(after)));
     }
   }
+}
+
+void Store::Commit(Strings topics) {
+  if (fork_rows_ != nullptr) {
+    topics = {};  // ExchangeWithFork reports none of them, and they are many.
+    WriteJournal(*fork_rows_);
+    return;
+  }
+  changed_topics_ = std::move(topics);
+  KeepPinnedRecords();
+  WriteJournal(tables_);
 }
 
 void Store::Rollback() {

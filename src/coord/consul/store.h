@@ -20,6 +20,9 @@
 namespace quorate::coord {
 class Tables;
 }
+namespace quorate::store {
+struct CollectedRows;
+}
 
 namespace quorate::coord::consul {
 
@@ -38,6 +41,8 @@ enum class By : char {
 
 class Store {
  public:
+  static constexpr std::uint64_t kRowOverheadBytes = 200;  // What bytes() counts for a record beyond its row.
+
   // All kinds share one type of map, so that its code is there once.
   using Rows = std::map<std::string, std::shared_ptr<const void>, std::less<>>;
 
@@ -93,6 +98,7 @@ class Store {
   std::size_t count() const {
     return rows(Record::kKind).size();
   }
+  std::uint64_t record_count() const;
   std::uint64_t bytes() const { return bytes_; }  // Estimates the memory in use.
 
   // ---- Writes, for Transaction. A replaced or erased record stays readable until Commit or Rollback.
@@ -110,7 +116,15 @@ class Store {
   void Rollback();
   Strings TakeChangedTopics() { return std::exchange(changed_topics_, {}); }  // Returns the topics of the last Commit.
 
+  // ---- For BulkChange
+  // Returns a copy whose commits go to `rows` instead of the table. Any thread, while the store does not change.
+  std::unique_ptr<Store> Fork(store::CollectedRows* rows) const;
+  // Takes over the records of `fork`, and reports that anything may have changed. `fork` gets the old records.
+  void ExchangeWithFork(Store& fork);
+
  private:
+  Store(const Store& original, store::CollectedRows* rows);
+
   using RecordPtr = std::shared_ptr<const void>;
   struct JournalEntry {
     RecordKind kind;
@@ -131,8 +145,11 @@ class Store {
   void SetAndJournal(RecordKind kind, std::string key, RecordPtr record);
   RecordPtr SetRow(RecordKind kind, const std::string& key, const RecordPtr& record);  // Returns the previous record.
   void KeepPinnedRecords();
+  template <class Destination>
+  void WriteJournal(Destination& destination);
 
   Tables& tables_;
+  store::CollectedRows* const fork_rows_ = nullptr;  // Set in a fork, which must not use tables_.
   AllRows rows_;
   Rows secondary_index_;
   std::vector<JournalEntry> journal_;

@@ -1,8 +1,12 @@
 #include "env/posix/posix_disk.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -140,6 +144,7 @@ class PosixFile final : public File {
     const Result<std::uint64_t> now = Size();
     if (!now.ok()) return now.status();
     if (size <= *now) return Status::Ok();
+    if (*now == 0) WriteInPlace();
     const bool allocated = Retry([&] { return ::fallocate(file_->fd(), 0, 0, static_cast<off_t>(size)); }) == 0;
     if (!allocated) {
       if (errno != EOPNOTSUPP && errno != ENOSYS) return FileFailure(path_, "cannot allocate", errno);
@@ -168,6 +173,17 @@ class PosixFile final : public File {
   }
 
  private:
+  // btrfs puts every write after the first into a new block, so allocated space would be of no use on a full disk. Only
+  // an empty file can opt out of that. It then has no checksums of btrfs, but the log has its own.
+  void WriteInPlace() const {
+    struct statfs volume {};
+    if (::fstatfs(file_->fd(), &volume) != 0 || volume.f_type != BTRFS_SUPER_MAGIC) return;
+    int flags = 0;
+    if (::ioctl(file_->fd(), FS_IOC_GETFLAGS, &flags) != 0) return;
+    flags = (flags & ~FS_COMPR_FL) | FS_NOCOW_FL;
+    ::ioctl(file_->fd(), FS_IOC_SETFLAGS, &flags);
+  }
+
   // Allocated blocks that were never written cost the sync that covers their first write a commit of the file system's
   // journal, one more flush of the disk. A disk too busy for this soon leaves the rest as it is. Each piece reaches the
   // disk before the next is begun, so that other syncs find short queues.

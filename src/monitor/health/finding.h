@@ -29,6 +29,7 @@ enum class Check : std::uint8_t {
   kDiverged,
   kCertificate,
   kDiskFull,
+  kMemory,
   kDegraded,
   kQuorum,
   kSplit,

@@ -84,6 +84,20 @@ void ForEachField(Is<DiskSpace> auto& record, auto visit) {
   visit("size_bytes", record.size_bytes);
 }
 
+void ForEachField(Is<MemoryConsumer> auto& record, auto visit) {
+  visit("space", record.space);
+  visit("model", record.model);
+  visit("bytes", record.bytes);
+}
+
+void ForEachField(Is<Memory> auto& record, auto visit) {
+  visit("limit_bytes", record.limit_bytes);
+  visit("threshold_bytes", record.threshold_bytes);
+  visit("used_bytes", record.used_bytes);
+  visit("full", record.is_full);
+  visit("consumers", record.consumers);
+}
+
 void ForEachField(Is<Degradation> auto& record, auto visit) {
   visit("reason", record.reason);
   visit("description", record.description);
@@ -161,6 +175,9 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("backup_ms", record.backup_ms);
   visit("disk", record.disk);
   visit("disk_full", record.disk_full);
+  visit("disk_reserve_reached", record.disk_reserve_reached);
+  visit("memory", record.memory);
+  visit("refuses_growth", record.refuses_growth);
   visit("syncs", record.syncs);
   visit("sync_mean_us", record.sync_mean_us);
   visit("sync_waits_ms", record.sync_in_flight_ms);
@@ -278,6 +295,9 @@ void RedactReport(HealthReport* report) {
   }
   for (BlockedChecks& blocked : report->blocked_checks) {
     if (blocked.space != "default") blocked.space.clear();
+  }
+  for (MemoryConsumer& consumer : report->memory.consumers) {
+    if (consumer.space != "default") consumer.space.clear();
   }
   for (OldAddress& old : report->old_site.addresses) {
     old.address.clear();

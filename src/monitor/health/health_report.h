@@ -63,6 +63,23 @@ struct DiskSpace {
   std::int64_t size_bytes = 0;  // Zero if unknown.
 };
 
+struct MemoryConsumer {
+  std::string space;
+  std::string model;  // "etcd", "zookeeper" or "consul".
+  std::int64_t bytes = 0;
+};
+
+// See spaces/health/capacity_monitor.h. An older version reports zeros.
+struct Memory {
+  std::int64_t limit_bytes = 0;
+  std::int64_t threshold_bytes = 0;  // At this use, the member has no memory left for more data.
+  std::int64_t used_bytes = 0;
+  bool is_full = false;
+  std::vector<MemoryConsumer> consumers;  // The largest first. Only if IsNearlyFull().
+
+  bool IsNearlyFull() const { return is_full || (threshold_bytes > 0 && used_bytes >= threshold_bytes / 10 * 9); }
+};
+
 // Whether a member is degraded (spaces/health/disk_state.h). An older version reports nothing.
 struct Degradation {
   std::string reason;          // A short name, such as "disk-full". Empty if the member is healthy.
@@ -155,8 +172,11 @@ struct HealthReport {
   std::vector<std::string> database_problems;  // Lines of the form "NAME: problem", from recovery.
 
   DiskSpace disk;
-  bool disk_full = false;  // Writes are refused.
-  std::int64_t syncs = 0;  // Log syncs in the last minute.
+  bool disk_full = false;             // Writes are refused.
+  bool disk_reserve_reached = false;  // Only the reserve for deletions and compaction is left.
+  Memory memory;
+  bool refuses_growth = false;  // In `default`, because no majority of its voters has memory and disk space left.
+  std::int64_t syncs = 0;       // Log syncs in the last minute.
   std::int64_t sync_mean_us = 0;
   std::int64_t sync_in_flight_ms = 0;  // How long the current write or sync of the log has been running.
   Degradation degradation;

@@ -42,7 +42,7 @@ class HealthReporter {
     const std::int64_t& backup_wall_ns;  // When a client last saved a backup from this node; 0 if never.
     RecoveryReport& recovery;
     std::size_t connections_max = 0;
-    std::function<void(HealthReport*)> fill_disk_state;  // Sets the fields about the disk and the journal.
+    std::function<void(HealthReport*)> fill_disk_state;  // Sets the fields about the disk, memory and journal.
     std::function<std::vector<std::string>()> port_problems;
     std::function<Integrity()> integrity;
     const AccessReport& access;

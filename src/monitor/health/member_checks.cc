@@ -1,4 +1,4 @@
-// Implements CheckMember(): the disk, certificates, lag and limits of one member.
+// Implements CheckMember(): the disk, memory, certificates, lag and limits of one member.
 #include <utility>
 
 #include "base/limits/refusals.h"
@@ -16,6 +16,47 @@ constexpr std::int64_t kBehindSeconds = 10;
 constexpr std::int64_t kRenewSeconds = 21 * kSecondsPerDay;  // Automatic renewal usually runs 30 days ahead.
 constexpr std::int64_t kOpenFilesMin = 4096;
 
+const char* GrowthNote(const HealthReport& member) {
+  return member.refuses_growth ? ", and it refuses writes that add data" : "";
+}
+
+Remedy DeleteDataRemedy() {
+  return {"Or delete data; writes resume automatically. To see the largest prefixes of a space",
+          "quorate top --storage default"};
+}
+
+Remedy CompactAfterDeletionRemedy() {
+  return {"Deleted etcd keys stay in the history until it is compacted. `quorate status` shows the revision",
+          "quorate compact REVISION"};
+}
+
+std::string DescribeConsumer(const MemoryConsumer& consumer) {
+  const char* data = "etcd's key names and history";
+  if (consumer.model == "zookeeper") data = "znodes";
+  if (consumer.model == "consul") data = "Consul's data";
+  return Concat(FormatBytes(consumer.bytes), ": ", data, " in ",
+                consumer.space.empty() ? "a space that the status page names" : "space " + consumer.space);
+}
+
+void CheckMemory(const HealthReport& member, Findings* out) {
+  const Memory& memory = member.memory;
+  if (!memory.IsNearlyFull()) return;
+
+  const std::string state =
+      memory.is_full ? Concat(" has no memory left for more data", GrowthNote(member))
+                     : Concat(" will have no memory left for more data at ", FormatBytes(memory.threshold_bytes));
+  Finding finding{memory.is_full ? Severity::kCritical : Severity::kWarning,
+                  Check::kMemory,
+                  member.name,
+                  Concat(member.name, state, ": it uses ", FormatBytes(memory.used_bytes), " of its limit of ",
+                         FormatBytes(memory.limit_bytes)),
+                  {{"Raise the memory limit of its container or service, or give its machine more memory"},
+                   DeleteDataRemedy(),
+                   CompactAfterDeletionRemedy()}};
+  for (const MemoryConsumer& consumer : memory.consumers) finding.details.push_back(DescribeConsumer(consumer));
+  out->push_back(std::move(finding));
+}
+
 void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const DiskSpace& disk = member.disk;
   const bool size_known = disk.size_bytes > 0;
@@ -26,7 +67,14 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
   const Remedy free_up_space{
       "Enlarge that disk or delete other files on it, but never files in the data directory; no restart is needed",
       Concat("df -h ", ShellQuote(member.data_dir, "DIR"))};
-  if (member.disk_full || (size_known && disk.free_bytes < kDiskFullBytes)) {
+  if (member.disk_reserve_reached && !member.disk_full) {
+    out->push_back({Severity::kCritical,
+                    Check::kDiskFull,
+                    member.name,
+                    Concat("the disk of ", member.name, " is full, apart from a reserve for deletions",
+                           GrowthNote(member), ": ", free_space),
+                    {free_up_space, DeleteDataRemedy(), CompactAfterDeletionRemedy()}});
+  } else if (member.disk_full || (size_known && disk.free_bytes < kDiskFullBytes)) {
     Finding finding{Severity::kCritical,
                     Check::kDiskFull,
                     member.name,
@@ -206,6 +254,7 @@ void CheckRefusals(const HealthReport& member, Findings* out) {
 
 void CheckMember(const HealthReport& member, Findings* out) {
   CheckDiskSpace(member, out);
+  CheckMemory(member, out);
   CheckDegraded(member, out);
   CheckSyncLatencyAndLag(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);

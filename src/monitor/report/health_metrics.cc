@@ -17,7 +17,14 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
         report.mixed_versions_seconds);
   gauge("quorate_auto_compaction", "1 if automatic compaction is enabled", report.auto_compaction);
   gauge("quorate_connections_max", "maximum number of client connections", report.connections_max);
-  gauge("quorate_disk_full", "1 while writes are refused because the disk is full", report.disk_full);
+  gauge("quorate_disk_full", "1 while the disk is full, or has only its reserve for deletions left",
+        report.disk_full || report.disk_reserve_reached);
+  gauge("quorate_memory_limit_bytes", "memory limit of the cgroup, or else the machine's memory",
+        report.memory.limit_bytes);
+  gauge("quorate_memory_threshold_bytes", "memory use at which this member has none left for more data",
+        report.memory.threshold_bytes);
+  gauge("quorate_memory_used_bytes", "memory in use, without the page cache", report.memory.used_bytes);
+  gauge("quorate_memory_full", "1 while this member has no memory left for more data", report.memory.is_full);
   gauge("quorate_disk_sync_waiting_seconds", "how long the current write or sync of the log has been running",
         report.sync_in_flight_ms / 1e3);
   gauge("quorate_degraded", "1 while this member's disk hangs or is full, and until the member has recovered",

@@ -457,6 +457,7 @@ Status SetLimits(const ServeFlags& flags, ServeConfig* config) {
                                                                                       : kDefaultMemory;
   if (!memory.ok()) return memory.status();
   config->memory_bytes = *memory;
+  ASSIGN_OR_RETURN(config->memory_guard, SwitchOf("memory-guard", flags.memory_guard));
   if (!flags.snapshot_rate.empty()) {
     const Result<std::uint64_t> rate = SizeOf("snapshot-rate", flags.snapshot_rate, 0, kRateMax);
     if (!rate.ok()) return rate.status();

@@ -114,6 +114,7 @@ struct ServeFlags {
   std::string journal_retention = "30d";
   std::string disk_stall_timeout = "1s";
   std::string memory;
+  std::string memory_guard = "true";
   std::string initial_cluster_state;
   std::string auth_token = "simple";
   std::string auth_token_ttl = "300";
@@ -265,6 +266,7 @@ struct ServeConfig {
   std::uint64_t ping_min_interval_ns = 5 * kSecond;
   std::size_t max_learners = 1;
   bool strict_reconfig_check = true;
+  bool memory_guard = true;
   std::string zone;  // This and `role` only seed the cluster's table (server/services/site_seeder.h).
   coord::NodeRole role = coord::NodeRole::kRegular;
   StalenessBounds max_staleness;

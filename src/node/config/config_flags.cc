@@ -176,6 +176,8 @@ const std::vector<FlagSpec>& StorageFlags() {
   static const std::vector<FlagSpec> flags{
       {"memory", &Flags::memory, Kind::kSize, Group::kStorage, "SIZE", "512MiB", "bytes",
        "memory limit for the keyspace, at least 64MiB; values that do not fit stay on disk", kCommon},
+      {"memory-guard", &Flags::memory_guard, Kind::kSwitch, Group::kStorage, "", "true", "",
+       "refuse writes that add data before this node reaches the memory limit of its cgroup or machine"},
       {"quota-backend-bytes", &Flags::quota_backend_bytes, Kind::kSize, Group::kStorage, "SIZE", "2GiB", "bytes",
        "size of the keyspace at which writes are refused; negative = no limit, the default with --zoo-cfg", kCommon},
       {"auto-compaction-retention", &Flags::auto_compaction_retention, Kind::kTime, Group::kStorage, "TIME", "0", "h",

@@ -324,10 +324,27 @@ void ClientEndpoints::FillDiskState(health::HealthReport* report) const {
                          .description = std::string(spaces::DescriptionOf(state.reason())),
                          .recovering = state.stage() == replica::DiskStage::kRecovering,
                          .stepped_aside = deps_->host.group().stepped_aside()};
+  FillCapacity(report);
   if (deps_->journal == nullptr) return;
   report->journal_bytes = static_cast<std::int64_t>(deps_->journal->stats().bytes);
   report->journal_dropped = static_cast<std::int64_t>(deps_->journal->stats().dropped_lines);
   report->journal_problem = deps_->journal->problem();
+}
+
+void ClientEndpoints::FillCapacity(health::HealthReport* report) const {
+  constexpr std::size_t kConsumersMax = 5;
+  const spaces::CapacityMonitor& capacity = deps_->spaces.manager().capacity();
+  report->disk_reserve_reached = capacity.lacks_disk_space();
+  report->refuses_growth = !deps_->host.backend().growth_guard().CheckVoters(deps_->host.group().membership()).ok();
+
+  health::Memory& memory = report->memory;
+  memory.limit_bytes = static_cast<std::int64_t>(capacity.memory().limit_bytes);
+  memory.threshold_bytes = static_cast<std::int64_t>(MemoryThresholdBytes(capacity.memory().limit_bytes));
+  memory.used_bytes = static_cast<std::int64_t>(capacity.memory().used_bytes);
+  memory.is_full = capacity.lacks_memory();
+  if (!memory.IsNearlyFull()) return;
+  for (const spaces::CapacityMonitor::Consumer& consumer : capacity.LargestConsumers(kConsumersMax))
+    memory.consumers.push_back({consumer.space, consumer.model, static_cast<std::int64_t>(consumer.bytes)});
 }
 
 void ClientEndpoints::StartHealthReporter() {

@@ -106,6 +106,7 @@ class ClientEndpoints {
   std::size_t ZooKeeperDescriptors() const;
   std::size_t ConsulDescriptors() const;
   void StartHealthReporter();
+  void FillCapacity(health::HealthReport* report) const;
   void FillDiskState(health::HealthReport* report) const;
   void StartConsole(const frontend::etcd::Options& options);
   void OpenAdminSocket(const frontend::etcd::Options& options);

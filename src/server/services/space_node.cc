@@ -19,6 +19,9 @@ spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode:
   options.machine.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
   options.cache_bytes = deps.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = deps.config.memory_bytes / kSpacesBacklogShare;
+  options.system_cache_bytes = deps.config.memory_bytes;
+  options.capacity = deps.capacity;
+  options.machine.may_hold_both_states = deps.may_hold_both_states;
   options.has_workers = deps.has_reactors;
 #if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
   // A sanitized server would never reach the load at which it offloads spaces, so that code would go unchecked.
@@ -56,6 +59,7 @@ Status SpaceNode::Open() {
   const std::uint64_t start_ns = deps_.node.clock.MonotonicNs();
   RETURN_IF_ERROR(manager_.replicas().Open());
   integrity_.RestoreQuarantines();
+  manager_.capacity().Tick();  // A full node must know that before it takes a request.
   if (manager_.replicas().all().empty()) return Status::Ok();
   LogInfo("space replicas opened: " + std::to_string(manager_.replicas().all().size()) + ", in " +
           std::to_string(NsToMs(deps_.node.clock.MonotonicNs() - start_ns)) + " ms");

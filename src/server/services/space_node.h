@@ -31,6 +31,8 @@ class SpaceNode {
     std::function<void(const Status&)> restart;  // Fails the node instead if it is given an error.
     PromotionState& promotion;
     std::function<void(ReplicaId, std::string reason)> close_link;  // See env::TcpTransport::CloseLink.
+    spaces::CapacityOptions capacity;
+    std::function<bool(std::uint64_t, std::uint64_t)> may_hold_both_states;  // See coord::MachineOptions.
   };
   // The options of the spaces are derived from `system_options`, the options of the system group.
   SpaceNode(const Dependencies& deps, const host::HostOptions& system_options, host::OpenEtcdFile open_etcd_file);

@@ -50,7 +50,14 @@ void InitialAcl::Propose(coord::Command command, std::function<void()> on_applie
   context_.host.backend().Propose(
       {.who = coord::ServerIdentity()}, std::move(command),
       lifetime_.Guard([this, on_applied = std::move(on_applied)](const Result<coord::CommandOutcome>& outcome) {
-        outcome.ok() && outcome->status.ok() ? on_applied() : RetryLater();
+        const bool is_applied = outcome.ok() && outcome->status.ok();
+        const auto* written = is_applied ? std::get_if<coord::ZnodesWritten>(&outcome->body) : nullptr;
+        const bool is_refused_as_growth = written != nullptr && written->code == coord::ZnodeCode::kQuotaExceeded;
+        if (is_applied && !is_refused_as_growth) {
+          on_applied();
+        } else {
+          RetryLater();
+        }
       }));
 }
 

@@ -1,6 +1,6 @@
 // SpaceManager owns the components that run spaces on one node: the local replicas, their resource budget, replica
-// repair, leader placement, disk health, status collection and administration. The server and the simulator both use
-// it.
+// repair, leader placement, disk health and capacity, status collection and administration. The server and the
+// simulator both use it.
 //
 // Runs on the main thread. Destroy it after all observers of its replicas, and before the system group, the store and
 // the log.
@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "spaces/health/capacity_monitor.h"
 #include "spaces/health/disk_monitor.h"
 #include "spaces/placement/leader_placer.h"
 #include "spaces/placement/replica_repairer.h"
@@ -43,6 +44,7 @@ class SpaceManager {
     const bool places_leaders = !policy.roles.empty() || !policy.leader_zones.empty();
     if (!context_.table().all().empty() || !replicas_.all().empty() || places_leaders) context_.router.TickHeartbeats();
     disk_monitor_.Tick();
+    capacity_monitor_.Tick();
     replicas_.SyncWithTable();
     repairer_.Tick();
     leader_placer_.Tick();
@@ -57,6 +59,7 @@ class SpaceManager {
   SpaceAdmin& admin() { return admin_; }
   const LeaderPlacer& leader_placer() const { return leader_placer_; }
   const StandbyMonitor& standby_monitor() const { return standby_monitor_; }
+  CapacityMonitor& capacity() { return capacity_monitor_; }
   const DiskState& disk_state() const { return disk_monitor_.state(); }
 
   // Returns zero if there is no such space. An empty name means `default`.
@@ -88,6 +91,7 @@ class SpaceManager {
   ReplicaSet replicas_{context_};
   DiskMonitor disk_monitor_{context_, replicas_};
   ResourceBudget budget_{context_, replicas_};
+  CapacityMonitor capacity_monitor_{context_, replicas_, budget_};
   ReplicaRepairer repairer_{context_};
   StatusCollector status_collector_{context_, replicas_};
   SpaceAdmin admin_{context_, repairer_, status_collector_};

@@ -50,6 +50,14 @@ class ErrorIsolatingEngine final : public store::Engine {
   store::Engine& engine_;
 };
 
+// A record of etcd's keys may be history, of which only its revision stays in memory.
+std::uint64_t ResidentBytesMinOf(const replica::SnapshotRow& row) {
+  constexpr std::uint64_t kRevisionBytes = 16;
+  const auto table = static_cast<store::Table>(row.table);
+  if (table == store::Table::kValue) return 0;
+  return table == store::Table::kKv ? kRevisionBytes : row.key.size() + row.value.size();
+}
+
 Status ValidateRestoredState(const coord::Machine& machine, std::uint32_t cluster_level) {
   if (machine.feature_level() > cluster_level) {
     return Status::FailedPrecondition("quorate: the snapshot is of feature level " +
@@ -79,6 +87,7 @@ struct SpaceRestorer::Restore {
   replica::SnapshotReader reader;
   Done pending_callback;
   std::uint64_t last_progress_ns = 0;
+  std::uint64_t resident_bytes_min = 0;
 };
 
 void SpaceRestorer::Begin(coord::Space requested, bool replace, std::function<void(Result<GroupId>)> done,
@@ -141,6 +150,14 @@ void SpaceRestorer::AddChunk(GroupId group, std::string_view bytes, Done done) {
   const Status parse_status = ParseChunk(restore, bytes);
   std::vector<replica::SnapshotRow> rows = restore.reader.TakeRows();
   if (!parse_status.ok() || rows.empty()) return OnStepDone(group, parse_status);
+
+  for (const replica::SnapshotRow& row : rows) restore.resident_bytes_min += ResidentBytesMinOf(row);
+  if (context_.full_nodes.contains(context_.self) ||
+      restore.resident_bytes_min > *context_.options.host.memory_left_bytes) {
+    OnStepDone(group,
+               Status::ResourceExhausted("quorate: this node lacks the memory or the disk space for that space"));
+    return;
+  }
   restore.sink->Add(std::move(rows), PostStep(group, &SpaceRestorer::OnStepDone));
 }
 

@@ -170,7 +170,7 @@ Status CheckEligible(const coord::Space& space, const NodeInfo& node, ReplicaId 
   if (rejection.empty() && could_stay &&
       ReplicasInZone(space, node.zone, replaced, nodes) > ReplicasInZone(space, from->zone, replaced, nodes))
     rejection = "is in a zone with more of the space's replicas, so the move would be undone: use space update --on";
-  if (node.degraded) rejection = "is degraded";
+  if (node.degraded) rejection = "is degraded, or lacks memory or disk space";
   if (node.quarantined) rejection = "is quarantined";
   if (!node.reachable) rejection = "cannot be reached";
   if (coord::ReplicaOnNode(node.id, space.placed())) rejection = "has a copy already";

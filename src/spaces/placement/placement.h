@@ -27,7 +27,7 @@ struct NodeInfo {
   bool quarantined = false;         // Its system group replica is quarantined, so it starts no new replica.
   coord::NodeRole role = coord::NodeRole::kRegular;
   bool is_learner = false;  // It does not vote in the system group.
-  bool degraded = false;    // Its disk hangs or is full; see DiskMonitor.
+  bool degraded = false;    // Its disk hangs, or it is full; see DiskMonitor and CapacityMonitor.
 
   bool healthy() const { return reachable && !quarantined && !degraded; }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;

@@ -39,7 +39,7 @@ Nodes ReplicaRepairer::Members() const {
     node.is_learner = member.learner;
     node.draining = std::ranges::count(policy.draining, node.id) != 0;
     node.quarantined = context_.quarantined_nodes.contains(node.id);
-    node.degraded = context_.degraded_nodes.contains(node.id);
+    node.degraded = context_.degraded_nodes.contains(node.id) || context_.full_nodes.contains(member.id);
     node.dead =
         policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
   }

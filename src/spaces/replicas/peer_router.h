@@ -11,7 +11,8 @@
 // methods to look up peers and their reachability.
 //
 // Invariants:
-//  1. A node without spaces sends an older build only heartbeats and the first frame of ReplicaAuditor on each link.
+//  1. A node without spaces sends an older build only heartbeats, the first frame of ReplicaAuditor on each link, and
+//     the notices of CapacityMonitor.
 //  2. A peer's link and reachability change only after the hook from SetBeforeChangeHook has run.
 #pragma once
 
@@ -40,7 +41,8 @@ enum class Channel : std::uint8_t {
   kAudit = 8,
   kTraffic = 9,
   kHistory = 10,
-  kAgents = 11
+  kAgents = 11,
+  kCapacity = 12
 };
 
 class ChannelListener {

@@ -243,6 +243,7 @@ Replica::Stats Replica::CollectStats() const {
           machine.backlog_bytes(),
           RequestCountFromStatus(status),
           reads_,
+          machine.stats().keyspace.index_bytes,
           host_->catch_up_state().caught_up_once(),
           machine.auth().enabled(),
           host_->machine().znodes().tree().HasAcls(),

@@ -40,7 +40,7 @@ class Replica {
   struct Stats : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
     bool caught_up = false;
-    std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
+    std::uint64_t backlog_bytes = 0, requests = 0, reads = 0, index_bytes = 0;
     bool caught_up_once = false, auth_enabled = false, has_znode_acls = false;
     std::optional<std::uint64_t> complete_until_ns = {};  // See host::Freshness.
   };

@@ -19,7 +19,7 @@ ResourceBudget::ResourceBudget(SpaceContext& context, ReplicaSet& replicas) : co
 }
 
 void ResourceBudget::OnReplicaStarted(Replica& replica) {
-  replica.host().machine().LimitCache(context_.options.cache_bytes / (kBusyWeight + replicas_.all().size()));
+  replica.host().machine().LimitCache(cache_bytes() / (kBusyWeight + replicas_.all().size()));
   OnActivity(replica);
 }
 
@@ -40,6 +40,26 @@ void ResourceBudget::Tick() {
   MeasureLoad();
   for (const GroupId group : context_.node.log.Laggards()) Flush(group, true);
   if (ticks_ % kTicksBetweenDivisions == 0 && !std::exchange(cache_divided_, true)) DivideCache();
+}
+
+void ResourceBudget::ScaleCaches(std::uint64_t percent) {
+  cache_percent_ = percent;
+  context_.system_group.machine().LimitCache(context_.options.system_cache_bytes * percent / 100);
+  if (!replicas_.all().empty()) DivideCache();
+}
+
+void ResourceBudget::FreeDiskSpace() {
+  std::uint64_t size_bytes = context_.system_group.machine().size_bytes();
+  for (const auto& [group, replica] : replicas_.all()) size_bytes += replica->size_bytes();
+  // A compaction lowers the size shortly before it buffers the deletions, so one more round follows the last change.
+  // A group that is still flushing misses this round.
+  const bool is_changing = std::exchange(flushed_size_bytes_, size_bytes) != size_bytes || !flushing_.empty();
+  if (!std::exchange(size_was_changing_, is_changing) && !is_changing) return;
+
+  Flush(coord::kSystemGroup, /*release_log=*/true);
+  for (const auto& [group, replica] : replicas_.all()) {
+    if (replica->backlog_bytes() != 0) Flush(group, /*release_log=*/true);
+  }
 }
 
 void ResourceBudget::MeasureLoad() {
@@ -77,7 +97,7 @@ void ResourceBudget::DivideCache() {
   };
   std::vector<Demand> demands;
   std::uint64_t total_weight = 0;
-  std::uint64_t remaining = context_.options.cache_bytes;
+  std::uint64_t remaining = cache_bytes();
   const std::uint64_t headroom = remaining / (4 * replicas_.all().size());
   for (const auto& [group, replica] : replicas_.all()) {
     demands.push_back({2 * replica->size_bytes() + headroom, replica->load() == 0 ? 1 : kBusyWeight, replica.get()});

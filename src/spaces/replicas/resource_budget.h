@@ -26,6 +26,11 @@ class ResourceBudget final : private ReplicaSetObserver {
   ResourceBudget& operator=(const ResourceBudget&) = delete;
 
   void Tick();  // Call about every 100 ms.
+  // Limits the caches of all groups, including the system group, to a share of their usual size.
+  void ScaleCaches(std::uint64_t percent);
+  // Flushes all groups and releases their log, so that deletions reach the disk. Call it about once a second while the
+  // disk is full. It does nothing once the data has stopped changing.
+  void FreeDiskSpace();
 
  private:
   void OnReplicaStarted(Replica& replica) override;
@@ -35,6 +40,7 @@ class ResourceBudget final : private ReplicaSetObserver {
   void OnReplicaStopping(Replica& replica) override;
   void MeasureLoad();
   void LimitBacklog();
+  std::uint64_t cache_bytes() const { return context_.options.cache_bytes * cache_percent_ / 100; }
   void DivideCache();
   void Flush(GroupId group, bool release_log);
   void OnFlushed(GroupId group, bool release_log);
@@ -43,6 +49,9 @@ class ResourceBudget final : private ReplicaSetObserver {
   SpaceContext& context_;
   ReplicaSet& replicas_;
   std::uint64_t ticks_ = 0;
+  std::uint64_t cache_percent_ = 100;
+  std::uint64_t flushed_size_bytes_ = 0;  // The size of all groups when FreeDiskSpace last ran.
+  bool size_was_changing_ = false;
   bool backlog_dirty_ = false;  // The backlog may exceed its limit and must be checked.
   bool cache_divided_ = false;  // No replica has been active since the cache was last divided.
   std::set<GroupId> active_;    // The replicas whose load is measured. Quiesced replicas drop out.

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "base/check.h"
+#include "base/limits/capacity.h"
 #include "base/time_units.h"
 #include "coord/space/space_table.h"
 #include "env/random.h"
@@ -28,11 +29,22 @@ struct ReplicaSpec;
 using Done = std::function<void(Status)>;
 using OptionalOrigin = std::optional<coord::Origin>;  // Unset for a change that the server decides on.
 
+// How CapacityMonitor measures the node. Set all functions or none.
+struct CapacityOptions {
+  bool guards_memory = true;  // If false, a lack of memory is only reported.
+  std::function<std::uint64_t()> memory_limit;
+  std::function<MemoryUse(std::uint64_t limit_bytes)> measure_memory;
+  std::function<void()> release_unused_memory;
+  std::function<VolumeSpace()> measure_volume;    // Runs in the background, and may outlive the node.
+  std::function<std::uint64_t()> keyspace_bytes;  // On disk, of all groups.
+};
+
 struct SpaceManagerOptions {
   // The timeouts, limits and failure handlers of every replica. Each replica fills in its own identity.
   host::HostOptions host;
   coord::MachineOptions machine;
   std::uint64_t cache_bytes = 128 << 20;   // For all replicas together.
+  std::uint64_t system_cache_bytes = 0;    // The most that the cache of the system group may use.
   std::uint64_t backlog_bytes = 64 << 20;  // Applied but unflushed data of all replicas together.
   std::uint64_t linger_ns = 3 * kSecond;   // How long a stopped replica still answers its pending requests.
   bool has_workers = false;                // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
@@ -40,6 +52,7 @@ struct SpaceManagerOptions {
   std::uint64_t log_queue_bytes_max = 512 << 20;
   std::function<void(NodeId)> close_link = [](NodeId) {};  // Closes the link to a peer after the call has returned.
   OffloadOptions offload;
+  CapacityOptions capacity;
   unsigned recovery_doublings_max = 5;   // Limits the growth of a degraded node's recovery time; see DiskState.
   std::uint64_t probe_bytes = 16 << 20;  // A disk has free space if a file of this size fits: one log segment.
   host::OpenEtcdFile open_etcd_file;
@@ -62,9 +75,10 @@ struct SpaceContext {
   PeerRouter router;
   std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // StatusCollector::Collect.
   std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
-  std::size_t strands_after_sweep = 0;      // The size of `strands` after expired entries were last removed.
-  std::set<NodeId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
-  std::set<NodeId> degraded_nodes = {};     // May include this node. Set by DiskMonitor.
+  std::size_t strands_after_sweep = 0;       // The size of `strands` after expired entries were last removed.
+  std::set<NodeId> quarantined_nodes = {};   // Peers that cannot use their system group. Set by ReplicaAuditor.
+  std::set<NodeId> degraded_nodes = {};      // May include this node. Set by DiskMonitor.
+  std::set<coord::NodeTag> full_nodes = {};  // May include this node. Set by CapacityMonitor.
 
   std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // The space's replica and backend share this strand.
 

@@ -1,7 +1,7 @@
 // CompactionGate runs an operation while RocksDB runs no compaction. It is thread-safe. Two operations need it:
 //
-// - SmallFileMerger's merges. RocksDB before 7.10 moves a file down from level 0 without checking for a running
-//   compaction of that range.
+// - The compactions of SmallFileMerger and SpaceReclaimer. RocksDB before 7.10 moves a file down from level 0 without
+//   checking for a running compaction of that range.
 // - From RocksDB 7.10 on, an ingestion of several files. RocksDB chooses each file's level by that file's own range,
 //   and so avoids running compactions. But it then registers all files of a level as one range, and RegisterCompaction
 //   asserts that no compaction overlaps that range. A compaction in the gap between two files, such as one of old

@@ -19,6 +19,7 @@
 #include <string>
 
 #include "base/ids.h"
+#include "base/limits/capacity.h"
 #include "store/engine.h"
 
 namespace rocksdb {
@@ -43,6 +44,8 @@ struct RocksOptions {
   std::function<void(const Status&)> on_damage;
   // Nothing is damaged, but the disk fails for longer than `patience_ns`.
   std::function<void(const Status&)> on_failure;
+  // If set, deleted rows are removed early when space is tight (space_reclaimer.h). Called on the store's threads.
+  std::function<VolumeSpace()> measure_volume;
 };
 
 class RocksStore : public Store {

@@ -30,6 +30,7 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env) {
   options.max_open_files = wanted.open_files_max;
   options.max_background_jobs = 2;
   options.max_subcompactions = 1;
+  options.periodic_compaction_seconds = 0;  // With a compaction filter, the default rewrites every file each month.
   options.target_file_size_base = wanted.file_bytes;
   options.max_manifest_file_size = wanted.manifest_bytes;
   // On ext4, a preallocation that runs out of space keeps all that was free. The next file of the open would then fail.
@@ -63,6 +64,7 @@ RocksFiles::~RocksFiles() {
   if (db_ != nullptr) {
     GiveUp();
     rocksdb::CancelAllBackgroundWork(db_.get(), true);
+    reclaimer_.reset();
     merger_.reset();
     db_->Close();
   }
@@ -73,7 +75,27 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::Open(const RocksOptions& options
   RETURN_IF_ERROR(files->OpenDb(options));
   RETURN_IF_ERROR(files->CheckFormat());
   files->merger_.emplace(*files->db_, files->gate_);
+  if (options.measure_volume) RETURN_IF_ERROR(files->StartReclaimer(options));
   return files;
+}
+
+Status RocksFiles::StartReclaimer(const RocksOptions& options) {
+  reclaimer_.emplace(*db_, gate_, *filter_, options.measure_volume);
+  const auto enable_compactions = [this] {
+    if (!options_.disable_auto_compactions) return rocksdb::Status::OK();
+    return db_->SetOptions({{"disable_auto_compactions", "false"}});
+  };
+  return FromRocksStatus(reclaimer_->Ingest(enable_compactions));
+}
+
+std::uint64_t RocksFiles::TableFileBytes() const {
+  std::vector<rocksdb::Env::FileAttributes> files;
+  env_->GetChildrenFileAttributes(directory_ + "/db", &files).PermitUncheckedError();
+  std::uint64_t bytes = 0;
+  for (const rocksdb::Env::FileAttributes& file : files) {
+    if (file.name.ends_with(".sst")) bytes += file.size_bytes;
+  }
+  return bytes;
 }
 
 Status RocksFiles::MakeDirectories() {
@@ -107,7 +129,11 @@ Status RocksFiles::OpenDb(const RocksOptions& options) {
                                                                      : rocksdb::FileSystem::Default());
   env_ = rocksdb::NewCompositeEnv(disk_);
   options_ = MakeOptions(options, *env_);
+  options_.compaction_filter_factory = filter_;
   RETURN_IF_ERROR(MakeDirectories());
+  // Otherwise a compaction that does not fit could start before SpaceReclaimer can hold it back.
+  options_.disable_auto_compactions =
+      options.measure_volume && SpaceReclaimer::IsTight(options.measure_volume(), TableFileBytes());
   const rocksdb::Status status = Try(options_);
   if (status.ok()) return {};
   if (status.IsBusy()) {
@@ -202,8 +228,10 @@ rocksdb::Status RocksFiles::Ingest(const std::vector<std::string>& paths) {
 
 Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
   (void)disk_->TakeFailure();
-  const rocksdb::Status status = Ingest(paths);
-  if (status.ok() && merger_) merger_->NoteIngestion();
+  const auto ingest = [this, &paths] { return Ingest(paths); };
+  const rocksdb::Status status = reclaimer_ ? reclaimer_->Ingest(ingest) : ingest();
+  const bool may_merge = merger_ && !(reclaimer_ && reclaimer_->holds_compactions());
+  if (status.ok() && may_merge) merger_->NoteIngestion();
   if (status.ok() || status.IsCorruption() || !disk_->TakeFailure().ok()) return FromRocksStatus(status);
   return {StatusCode::kAborted, "RocksDB has stopped writing after an earlier failure: " + status.ToString()};
 }

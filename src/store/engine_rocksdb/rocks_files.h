@@ -19,6 +19,7 @@
 #include "store/engine_rocksdb/guarded_file_system.h"
 #include "store/engine_rocksdb/rocks_engine.h"
 #include "store/engine_rocksdb/small_file_merger.h"
+#include "store/engine_rocksdb/space_reclaimer.h"
 
 namespace quorate::store {
 
@@ -51,6 +52,8 @@ class RocksFiles {
 
   Status MakeDirectories();
   Status OpenDb(const RocksOptions& options);
+  std::uint64_t TableFileBytes() const;
+  Status StartReclaimer(const RocksOptions& options);
   Status OpenLastWhole(const RocksOptions& options, const std::string& why);
   bool KnowsAllTables(rocksdb::DB& db) const;
   rocksdb::Status Try(const rocksdb::Options& options);
@@ -65,6 +68,8 @@ class RocksFiles {
   std::unique_ptr<rocksdb::DB> db_;
   CompactionGate gate_;
   std::optional<SmallFileMerger> merger_;  // Exists once the database has opened and has the right format.
+  const std::shared_ptr<NextCompactionFilter> filter_ = std::make_shared<NextCompactionFilter>();
+  std::optional<SpaceReclaimer> reclaimer_;
   std::uint64_t next_file_ = 0;
   bool set_back_ = false;
 };

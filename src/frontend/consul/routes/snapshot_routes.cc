@@ -186,12 +186,13 @@ class SnapshotRestore final : public Call::Transfer {
     is_staging_ = true;
     const Note part{id_, EncodeOperations(part_).operations, staged_parts_};
     // The quota ignores staged parts, so each part declares by how much the restore so far would grow the state.
-    const std::uint64_t bytes = staged_bytes_ + part_bytes_;
+    const std::uint64_t bytes = staged_bytes_ + part_bytes_ + part_.size() * Store::kRowOverheadBytes;
     coord::ChangeConsul change = EncodeOperations({Op(Verb::kStage, part)});
     change.adds_bytes = bytes - std::min(bytes, group_.feed.bytes());
-    const auto resume = call.BindCallback([this](Call& resumed) {
+    const auto resume = call.BindCallback([this, bytes](Call& resumed) {
       part_.clear();
-      staged_bytes_ += std::exchange(part_bytes_, 0);
+      part_bytes_ = 0;
+      staged_bytes_ = bytes;
       ++staged_parts_;
       return resumed.ContinueTransfer();
     });

@@ -1,0 +1,34 @@
+// The amounts of memory and disk space that a node keeps free, so that it can still read, delete and compact when it is
+// full. docs/guide/operate.md states them for operators. Any thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+namespace quorate {
+
+struct MemoryUse {
+  std::uint64_t limit_bytes = 0;
+  std::uint64_t resident_bytes = 0;  // Without the page cache and mapped files.
+  std::uint64_t used_bytes = 0;      // Also without what the allocator can hand out again.
+};
+
+struct VolumeSpace {
+  std::uint64_t free_bytes = 0;
+  std::uint64_t size_bytes = 0;  // Zero if unknown.
+};
+
+// A node that uses this much has no memory left for more data. The rest is for requests, flushes and snapshots.
+constexpr std::uint64_t MemoryThresholdBytes(std::uint64_t limit_bytes) {
+  constexpr std::uint64_t kHeadroomBytesMax = std::uint64_t{2} << 30;
+  return limit_bytes - std::min(limit_bytes / 4, kHeadroomBytesMax);
+}
+
+// A node with less free space than this has none left for more data. The rest is for the log of deletions, and for
+// rewriting the files that hold deleted data.
+constexpr std::uint64_t DiskReserveBytes(const VolumeSpace& volume, std::uint64_t keyspace_bytes) {
+  constexpr std::uint64_t kReserveBytesMax = 1 << 30;
+  return std::min({2 * keyspace_bytes, volume.size_bytes / 4, kReserveBytesMax});
+}
+
+}  // namespace quorate

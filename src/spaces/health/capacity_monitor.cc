@@ -1,0 +1,229 @@
+#include "spaces/health/capacity_monitor.h"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "base/log.h"
+
+namespace quorate::spaces {
+namespace {
+
+constexpr std::uint64_t kCapacityTicksPerSecond = 10;
+constexpr std::uint64_t kTicksPerCacheIncrease = 50;
+constexpr std::uint64_t kTicksPerFlushRound = 10;
+constexpr std::uint64_t kLoggedBytesPerMeasurement = 256 << 10;
+
+// These are percentages of the memory threshold.
+constexpr std::uint64_t kGrowCachesBelow = 70;
+constexpr std::uint64_t kShrinkCachesAbove = 80;
+constexpr std::uint64_t kResumeBelow = 90;
+
+std::string MebibytesText(std::uint64_t bytes) {
+  return std::to_string(bytes >> 20) + " MiB";
+}
+
+}  // namespace
+
+CapacityMonitor::CapacityMonitor(SpaceContext& context, ReplicaSet& replicas, ResourceBudget& budget)
+    : context_(context), replicas_(replicas), budget_(budget) {
+  context_.router.Listen(Channel::kCapacity, this);
+  replicas_.AddObserver(this);
+  if (options_.measure_volume) volume_ = options_.measure_volume();
+}
+
+CapacityMonitor::~CapacityMonitor() {
+  replicas_.RemoveObserver(this);
+  context_.router.Listen(Channel::kCapacity, nullptr);
+}
+
+void CapacityMonitor::Tick() {
+  if (!options_.measure_memory) return;
+  ObserveMemory();
+  ObserveDisk();
+  ++ticks_;
+
+  if (std::exchange(announced_, OwnCapacity()) != OwnCapacity()) {
+    for (const auto& [tag, peer] : context_.router.peers()) {
+      if (peer.link) SendNotice(peer.node);
+    }
+  }
+  Publish();
+}
+
+// ---- Memory
+
+void CapacityMonitor::ObserveMemory() {
+  // The limit of a running container can be changed.
+  const std::uint64_t limit = ticks_ % kCapacityTicksPerSecond == 0 ? options_.memory_limit() : memory_.limit_bytes;
+  const std::uint64_t threshold = MemoryThresholdBytes(limit);
+  const std::uint64_t resident_max = threshold + (limit - threshold) / 2;
+  memory_ = options_.measure_memory(limit);
+  if (memory_.resident_bytes >= resident_max && ticks_ % kCapacityTicksPerSecond == 0) {
+    options_.release_unused_memory();
+    memory_ = options_.measure_memory(limit);
+  }
+  AdjustCaches(threshold);
+
+  // Freed memory may be in pieces that new data cannot use, so the resident memory has a bound of its own.
+  const std::uint64_t used_max = lacks_memory_ ? threshold / 100 * kResumeBelow : threshold;
+  const bool lacks_memory = memory_.used_bytes >= used_max || memory_.resident_bytes >= resident_max;
+  if (std::exchange(lacks_memory_, lacks_memory) != lacks_memory) {
+    const std::string use = "it uses " + MebibytesText(memory_.used_bytes) + " of " + MebibytesText(limit);
+    if (lacks_memory) {
+      LogWarn("this node has no memory left for more data: " + use + ". quorate doctor shows which data that is");
+    } else {
+      LogInfo("this node has memory for more data again: " + use);
+    }
+  }
+
+  constexpr std::uint64_t kMarginShare = 32;
+  const std::uint64_t taken = std::min(limit, memory_.resident_bytes + limit / kMarginShare);
+  if (options_.guards_memory) *context_.options.host.memory_left_bytes = limit - taken;
+}
+
+// The caches shrink within a second, and grow slowly.
+void CapacityMonitor::AdjustCaches(std::uint64_t threshold_bytes) {
+  constexpr std::uint64_t kIncreasePercent = 10;
+  std::uint64_t percent = cache_percent_;
+  if (memory_.used_bytes > threshold_bytes / 100 * kShrinkCachesAbove) {
+    percent = percent * 3 / 4;
+  } else if (memory_.used_bytes < threshold_bytes / 100 * kGrowCachesBelow && ticks_ % kTicksPerCacheIncrease == 0) {
+    percent = std::min<std::uint64_t>(percent + kIncreasePercent, 100);
+  }
+  if (std::exchange(cache_percent_, percent) != percent) budget_.ScaleCaches(percent);
+}
+
+std::vector<CapacityMonitor::Consumer> CapacityMonitor::LargestConsumers(std::size_t count) const {
+  std::vector<Consumer> consumers;
+  const auto add = [&consumers](const std::string& space, std::uint64_t index_bytes, const coord::Contents& contents) {
+    consumers.push_back({space, "etcd", index_bytes});
+    consumers.push_back({space, "zookeeper", contents.znode_bytes});
+    consumers.push_back({space, "consul", contents.consul_bytes});
+  };
+  const coord::Machine& machine = context_.system_group.machine();
+  add(std::string(coord::kDefaultSpace), machine.stats().keyspace.index_bytes, machine.contents());
+  for (const auto& [group, replica] : replicas_.all()) {
+    const Replica::Stats stats = replica->stats();
+    const coord::Space* row = context_.table().Find(group);
+    if (row != nullptr) add(row->name, stats.index_bytes, stats.contents.value_or(coord::Contents()));
+  }
+
+  std::ranges::sort(consumers, std::greater(), &Consumer::bytes);
+  consumers.resize(std::min(consumers.size(), count));
+  std::erase_if(consumers, [](const Consumer& consumer) { return consumer.bytes == 0; });
+  return consumers;
+}
+
+// ---- Disk space
+
+void CapacityMonitor::ObserveDisk() {
+  const std::uint64_t logged = context_.node.log.stats().bytes;
+  recently_logged_bytes_ -= recently_logged_bytes_ / kCapacityTicksPerSecond;
+  recently_logged_bytes_ += logged - std::exchange(logged_at_tick_, logged);
+  const std::uint64_t unmeasured = logged - logged_at_measurement_;
+  if (unmeasured >= kLoggedBytesPerMeasurement || ticks_ % kCapacityTicksPerSecond == 0) MeasureVolume(logged);
+  if (volume_.size_bytes == 0) return;
+
+  // A write takes space in the log and in the keyspace. The recent ones are not flushed yet, and more are in flight.
+  const std::uint64_t reserve = DiskReserveBytes(volume_, options_.keyspace_bytes());
+  const std::uint64_t pending = std::min(2 * unmeasured + recently_logged_bytes_, reserve);
+  const std::uint64_t needed = reserve + std::max(pending, lacks_disk_space_ ? reserve / 4 : 0);
+  const bool lacks_disk_space = volume_.free_bytes < needed;
+  if (std::exchange(lacks_disk_space_, lacks_disk_space) != lacks_disk_space) {
+    const std::string free_space = MebibytesText(volume_.free_bytes) + " are free";
+    if (lacks_disk_space) {
+      LogWarn("this node's disk is full, apart from a reserve for deletions and compaction: " + free_space);
+    } else {
+      LogInfo("this node's disk has space for more data again: " + free_space);
+    }
+  }
+  if (lacks_disk_space && ticks_ % kTicksPerFlushRound == 0) budget_.FreeDiskSpace();
+}
+
+// The call may hang with the disk, so it runs in the background.
+void CapacityMonitor::MeasureVolume(std::uint64_t logged_bytes) {
+  if (std::exchange(is_measuring_volume_, true)) return;
+  const auto volume = std::make_shared<VolumeSpace>();
+  const auto measure = [volume, measure_volume = options_.measure_volume] {
+    *volume = measure_volume();
+    return Status::Ok();
+  };
+  context_.node.disk.InBackground(measure, lifetime_.Guard([this, volume, logged_bytes](const Status&) {
+    is_measuring_volume_ = false;
+    volume_ = *volume;
+    logged_at_measurement_ = logged_bytes;
+  }));
+}
+
+// ---- Peers and groups
+
+host::NodeCapacity CapacityMonitor::OwnCapacity() const {
+  return {.is_reachable = true,
+          .lacks_memory = lacks_memory_ && options_.guards_memory,
+          .lacks_disk_space = lacks_disk_space_};
+}
+
+void CapacityMonitor::SendNotice(NodeId node) {
+  Writer frame = PeerRouter::NewFrame(Channel::kCapacity);
+  frame.PutBool(announced_.lacks_memory);
+  frame.PutBool(announced_.lacks_disk_space);
+  context_.router.Send(node, std::move(frame));
+}
+
+// Bytes after the known fields are ignored, so that a later version can add fields.
+void CapacityMonitor::OnFrame(NodeId node, Bytes body) {
+  Reader in(body.view());
+  const host::NodeCapacity capacity{true, in.GetBool(), in.GetBool()};
+  if (!in.ok()) return;
+
+  full_peers_.erase(node);
+  if (capacity.is_full()) full_peers_.emplace(node, capacity);
+  Publish();
+}
+
+void CapacityMonitor::OnLinkUp(NodeId node) {
+  full_peers_.erase(node);
+  if (announced_.is_full()) SendNotice(node);
+}
+
+void CapacityMonitor::OnLinkDown(NodeId node) {
+  full_peers_.erase(node);
+}
+
+void CapacityMonitor::OnReplicaStarted(Replica& replica) {
+  replica.host().backend().growth_guard().SetCapacities(capacity_of_);
+}
+
+void CapacityMonitor::Publish() {
+  Capacities capacities = full_peers_;
+  if (!capacities.empty() || announced_.is_full()) {
+    capacities.emplace(context_.self, announced_);
+    for (const auto& [tag, peer] : context_.router.peers()) {
+      if (context_.router.IsReachable(tag)) capacities.try_emplace(tag, host::NodeCapacity{.is_reachable = true});
+    }
+  }
+  if (capacities == published_) return;
+
+  published_ = capacities;
+  context_.full_nodes.clear();
+  for (const auto& [tag, capacity] : capacities) {
+    if (capacity.is_full()) context_.full_nodes.insert(tag);
+  }
+
+  capacity_of_ = nullptr;
+  if (!capacities.empty()) {
+    capacity_of_ = [capacities = std::move(capacities)](ReplicaId replica) {
+      const auto found = capacities.find(replica);
+      return found == capacities.end() ? host::NodeCapacity() : found->second;
+    };
+  }
+  const auto tell = [capacity_of = capacity_of_](host::GroupHost& host) {
+    host.backend().growth_guard().SetCapacities(capacity_of);
+  };
+  tell(context_.system_group);
+  for (const auto& [group, replica] : replicas_.all()) replica->RunOnHost(tell);
+}
+
+}  // namespace quorate::spaces

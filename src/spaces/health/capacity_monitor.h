@@ -1,0 +1,86 @@
+// CapacityMonitor measures this node's memory and free disk space, and tells every local group which nodes are full.
+// host/growth_guard.h explains what the groups do with that, and base/limits/capacity.h has the thresholds.
+//
+// Before the node runs out of memory, the monitor shrinks the caches. While it lacks disk space, the monitor has the
+// groups flush their deletions and release their log.
+//
+// A full node sends a notice to each peer when its state changes, and on each new link. Other nodes send nothing, so a
+// node of an older version counts as having capacity.
+//
+// Runs on the main thread. Without CapacityOptions, as in the simulator, the node is never full.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/lifetime_guard.h"
+#include "base/limits/capacity.h"
+#include "spaces/replicas/replica_set.h"
+#include "spaces/replicas/resource_budget.h"
+
+namespace quorate::spaces {
+
+class CapacityMonitor final : private ChannelListener, private ReplicaSetObserver {
+ public:
+  struct Consumer {
+    std::string space;
+    std::string model;  // "etcd", "zookeeper" or "consul".
+    std::uint64_t bytes = 0;
+  };
+
+  CapacityMonitor(SpaceContext& context, ReplicaSet& replicas, ResourceBudget& budget);
+  ~CapacityMonitor() override;
+  CapacityMonitor(const CapacityMonitor&) = delete;
+  CapacityMonitor& operator=(const CapacityMonitor&) = delete;
+
+  void Tick();  // Call about every 100 ms.
+
+  const MemoryUse& memory() const { return memory_; }
+  bool lacks_memory() const { return lacks_memory_; }  // Also true if CapacityOptions::guards_memory is off.
+  bool lacks_disk_space() const { return lacks_disk_space_; }
+  // Returns the data that uses most memory on this node, the largest first. It visits all replicas.
+  std::vector<Consumer> LargestConsumers(std::size_t count) const;
+
+ private:
+  using Capacities = std::map<coord::NodeTag, host::NodeCapacity>;
+
+  void OnFrame(NodeId node, Bytes body) override;
+  void OnLinkUp(NodeId node) override;
+  void OnLinkDown(NodeId node) override;
+  void OnReplicaStarted(Replica& replica) override;
+
+  void ObserveMemory();
+  void AdjustCaches(std::uint64_t threshold_bytes);
+  void ObserveDisk();
+  void MeasureVolume(std::uint64_t logged_bytes);
+  host::NodeCapacity OwnCapacity() const;
+  void SendNotice(NodeId node);
+  void Publish();
+
+  SpaceContext& context_;
+  ReplicaSet& replicas_;
+  ResourceBudget& budget_;
+  const CapacityOptions& options_ = context_.options.capacity;
+  std::uint64_t ticks_ = 0;
+
+  MemoryUse memory_;
+  bool lacks_memory_ = false;
+  std::uint64_t cache_percent_ = 100;
+
+  VolumeSpace volume_;
+  bool lacks_disk_space_ = false;
+  bool is_measuring_volume_ = false;
+  std::uint64_t logged_at_measurement_ = 0;  // The bytes that the log had written when `volume_` was measured.
+  std::uint64_t logged_at_tick_ = 0;
+  std::uint64_t recently_logged_bytes_ = 0;  // A moving sum over about a second.
+
+  std::map<coord::NodeTag, host::NodeCapacity> full_peers_;
+  host::NodeCapacity announced_ = OwnCapacity();
+  Capacities published_;  // Empty while no node is full.
+  host::GrowthGuard::CapacityOf capacity_of_;
+  LifetimeGuard lifetime_;
+};
+
+}  // namespace quorate::spaces

@@ -1,0 +1,87 @@
+// SpaceReclaimer frees the space of deleted rows on a disk that is nearly full. Elsewhere it does nothing.
+//
+// Problem: a deletion is a small file above the large files of the last level. RocksDB may not merge the two for a long
+// time. When it does, it needs space for all surviving rows of the range before it removes a single file. A compaction
+// that runs out of space cannot be given up (retrying_file.h), so it would keep the disk full permanently.
+//
+// Rule: while less than three times the disk's reserve (base/limits/capacity.h) is free,
+//  - RocksDB's compactions are held back unless the largest one that it could choose fits;
+//  - a thread rewrites the files of the last level that hold many deleted rows, one at a time and without those rows.
+//    That needs space for one file only;
+//  - while compactions are held back, that thread also moves the other files down, in the steps that fit.
+//
+// Why it is safe: a row is left out only if a snapshot shows that it is deleted, and if no older snapshot is open. The
+// deletion stays where it is, so no reader can see a difference. A row that cannot be looked up is kept.
+//
+// Ingest is for the writer's thread.
+#pragma once
+
+#include <rocksdb/compaction_filter.h>
+#include <rocksdb/db.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <stop_token>
+#include <thread>
+#include <utility>
+
+#include "base/limits/capacity.h"
+#include "store/engine_rocksdb/compaction_gate.h"
+
+namespace quorate::store {
+
+// Gives a filter to one compaction. Set it inside the CompactionGate, so that no other compaction can take it.
+class NextCompactionFilter final : public rocksdb::CompactionFilterFactory {
+ public:
+  void Set(std::unique_ptr<rocksdb::CompactionFilter> filter) { filter_ = std::move(filter); }
+
+  std::unique_ptr<rocksdb::CompactionFilter> CreateCompactionFilter(
+      const rocksdb::CompactionFilter::Context&) override {
+    return filter_ == nullptr ? nullptr : std::move(filter_);
+  }
+  const char* Name() const override { return "NextCompactionFilter"; }
+
+ private:
+  std::unique_ptr<rocksdb::CompactionFilter> filter_;
+};
+
+class SpaceReclaimer {
+ public:
+  // `filter` is the database's compaction filter factory.
+  SpaceReclaimer(rocksdb::DB& db, CompactionGate& gate, NextCompactionFilter& filter,
+                 std::function<VolumeSpace()> measure_volume);
+
+  static bool IsTight(const VolumeSpace& volume, std::uint64_t keyspace_bytes);
+
+  // Runs `ingest`. No compaction starts on the new files unless it fits.
+  rocksdb::Status Ingest(const std::function<rocksdb::Status()>& ingest);
+  bool holds_compactions() const;
+
+ private:
+  std::uint64_t KeyspaceBytes() const;
+  bool Fits(std::uint64_t bytes) const;
+  bool AnyCompactionFits() const;
+  void HoldCompactions(bool hold);  // REQUIRES mutex_.
+
+  void Run(const std::stop_token& stop);
+  void Sleep(const std::stop_token& stop, std::chrono::nanoseconds duration);
+  bool MoveOneFileDown();  // Returns false if no step fits.
+  void RewriteFiles(const std::stop_token& stop);
+  void Rewrite(const rocksdb::SstFileMetaData& file, int level, const rocksdb::Snapshot* snapshot);
+
+  rocksdb::DB& db_;
+  CompactionGate& gate_;
+  NextCompactionFilter& filter_;
+  const std::function<VolumeSpace()> measure_volume_;
+  mutable std::mutex mutex_;
+  std::condition_variable_any wake_;
+  bool holds_compactions_ = false;  // Guarded by mutex_.
+  bool has_new_files_ = false;      // Guarded by mutex_.
+  std::jthread thread_;             // Starts when space first gets tight. Declared last, so that it ends first.
+};
+
+}  // namespace quorate::store
