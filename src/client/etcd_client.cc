@@ -84,7 +84,17 @@ void AdvanceStartRevision(const etcdserverpb::WatchResponse& response, etcdserve
   if (seen != 0 && !response.fragment()) create->set_start_revision(seen + 1);
 }
 
-Status CancellationOf(const etcdserverpb::WatchResponse& response) {
+// Returns the result of the watch if this response ends it.
+std::optional<Status> DeliverWatchResponse(std::string_view message, const Endpoint& sender,
+                                           const std::function<bool(const etcdserverpb::WatchResponse&)>& on_response,
+                                           etcdserverpb::WatchCreateRequest* create) {
+  etcdserverpb::WatchResponse response;
+  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size())))
+    return Status::Internal(sender.ToString() + " sent a watch response that cannot be read");
+
+  AdvanceStartRevision(response, create);
+  if (!on_response(response)) return Status::Ok();
+  if (!response.canceled()) return std::nullopt;
   return response.compact_revision() != 0 ? Status::OutOfRange("etcdserver: mvcc: required revision has been compacted")
                                           : Status(StatusCode::kCancelled, response.cancel_reason());
 }
@@ -242,6 +252,12 @@ class EtcdClient::Impl {
     return headers;
   }
 
+  // Returns true, after a pause, if `status` is the refusal by a limit and the call may go on waiting.
+  bool WaitForLimit(const Status& status, std::uint64_t began_ns) {
+    if (status.message() != "etcdserver: too many requests" || !Pause(began_ns + options_.limit_wait_ns)) return false;
+    return !options_.on_limit_wait || options_.on_limit_wait();
+  }
+
   // Waits a little before every member is tried again.
   bool Pause(std::uint64_t limit_ns) {
     const std::uint64_t until = Reactor::NowNs() + kPauseBetweenRoundsNs;
@@ -292,7 +308,8 @@ const Endpoint& EtcdClient::current() const {
 
 Status EtcdClient::Invoke(std::string_view path, const google::protobuf::MessageLite& request,
                           google::protobuf::MessageLite* response, Effect effect) {
-  const std::uint64_t limit = Reactor::NowNs() + impl_->options().timeout_ns;
+  const std::uint64_t began_ns = Reactor::NowNs();
+  std::uint64_t limit = began_ns + impl_->options().timeout_ns;
   const std::string bytes = request.SerializeAsString();
   if (const std::size_t max = impl_->options().max_request_bytes; max != 0 && bytes.size() > max) {
     return Status::ResourceExhausted("trying to send message larger than max (" + std::to_string(bytes.size()) +
@@ -328,6 +345,10 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
       return Status::Ok();
     }
     if (impl_->SignInAgain(call.end.status, &again)) continue;
+    if (impl_->WaitForLimit(call.end.status, began_ns)) {
+      limit = Reactor::NowNs() + impl_->options().timeout_ns;
+      continue;
+    }
     if (require_leader && IsRefusedWithoutLeader(path, call.end)) {
       refusal = call.end.status;
       impl_->ContinueSearch();
@@ -496,24 +517,15 @@ Status EtcdClient::Watch(const etcdserverpb::WatchCreateRequest& create,
   std::uint64_t limit = Reactor::NowNs() + impl_->options().timeout_ns;
   auto on_message = [&](std::string_view message) {
     if (verdict) return;
-    etcdserverpb::WatchResponse response;
-    if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
-      verdict = Status::Internal(impl_->current().ToString() + " sent a watch response that cannot be read");
-      return;
-    }
     limit = Reactor::NowNs() + impl_->options().timeout_ns;
-    AdvanceStartRevision(response, request.mutable_create_request());
-    if (!on_response(response)) {
-      verdict = Status::Ok();
-    } else if (response.canceled()) {
-      verdict = CancellationOf(response);
-    }
+    verdict = DeliverWatchResponse(message, impl_->current(), on_response, request.mutable_create_request());
   };
   const auto restart_timeout = [&] {
     limit = Reactor::NowNs() + impl_->options().timeout_ns;
     impl_->StartSearch();
   };
   impl_->StartSearch();
+  std::uint64_t served_ns = Reactor::NowNs();
   for (bool frozen = false;;) {
     Status connected = impl_->Connect(limit);
     if (!connected.ok()) {
@@ -549,6 +561,11 @@ Status EtcdClient::Watch(const etcdserverpb::WatchCreateRequest& create,
     if (stopped) return Status::Ok();
     if (frozen || (require_leader && IsRefusedWithoutLeader(path::kWatch, watch.end))) {
       impl_->ContinueSearch();
+      continue;
+    }
+    if (watch.messages > 0) served_ns = Reactor::NowNs();
+    if (impl_->WaitForLimit(watch.end.status, served_ns)) {
+      restart_timeout();
       continue;
     }
     if (watch.end.status.code() != StatusCode::kUnavailable) return watch.end.status;

@@ -3,7 +3,8 @@
 // For the command line and for tests; the load generator speaks to net::GrpcChannel itself with the paths below. It
 // runs its own event loop inside the calls, so nothing happens between them. Thread rule: one thread. Invariants:
 //  1. A request whose outcome is unknown is sent again only if it is a read.
-//  2. A call ends within ClientOptions::timeout_ns and one timer tick, connecting and failing over included.
+//  2. A call ends within ClientOptions::timeout_ns and one timer tick, connecting and failing over included. Only
+//     ClientOptions::limit_wait_ns extends that.
 #pragma once
 
 #include <atomic>
@@ -39,6 +40,9 @@ struct ClientOptions {
   // A larger request or response fails with RESOURCE_EXHAUSTED. Zero means no limit.
   std::size_t max_request_bytes = 0;
   std::size_t max_response_bytes = 0;
+  // For up to this long, a call that is refused with "too many requests" starts again, with a new timeout.
+  std::uint64_t limit_wait_ns = 0;
+  std::function<bool()> on_limit_wait = nullptr;  // Called before each such attempt. Returns false to give up.
 };
 
 // How the error of a write ends that may have happened all the same.

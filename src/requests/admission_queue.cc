@@ -8,13 +8,17 @@ namespace quorate::requests {
 namespace {
 
 constexpr std::uint64_t kSmallRequestBytes = 64 << 10;
-constexpr char kDuringCongestion = '!';  // Starts the name of a set of writes for invariant 3.
+constexpr std::uint64_t kProbesPerSecond = 100;
+constexpr std::uint64_t kProbeBytesPerSecond = 64 << 10;
+constexpr std::size_t kProbingCallersMax = 256;
+
+enum class Obstacle : std::uint8_t { kNone, kLimit, kWindow };
 
 std::uint64_t CostOf(const Ticket& ticket) {
   return kRequestOverheadBytes + ticket.bytes;
 }
 
-// Gives the first ticket of a connection its turn. A limit on requests alone makes all requests cost the same.
+// Gives the first ticket of a lane its turn. A limit on requests alone makes all requests cost the same.
 void AssignTurn(Ticket& ticket, std::uint64_t tag_min) {
   SpaceQueue& space = *ticket.space;
   std::uint64_t start = space.current_tag, cost = CostOf(ticket);
@@ -28,7 +32,50 @@ void AssignTurn(Ticket& ticket, std::uint64_t tag_min) {
   }
   ticket.tag = std::max(tag_min, start + cost);
   if (!ticket.charges.empty()) space.caller_tags[ticket.caller] = ticket.tag;
-  space.turns.emplace(ticket.tag, ticket.connection);
+  space.turns.emplace(ticket.tag, ticket.lane);
+}
+
+// Returns null if the caller has used up its allowance.
+std::shared_ptr<RateLimiter> ProbeAllowanceOf(SpaceQueue& space, const std::string& caller, std::uint64_t now_ns) {
+  auto& allowances = space.probe_allowances;
+  if (!allowances.contains(caller)) {
+    if (allowances.size() >= kProbingCallersMax)
+      std::erase_if(allowances, [now_ns](const auto& entry) { return entry.second->Allows(now_ns); });
+    if (allowances.size() >= kProbingCallersMax) return nullptr;
+    allowances[caller] = std::make_shared<RateLimiter>(RateLimit{
+        .space = space.name, .requests_per_second = kProbesPerSecond, .bytes_per_second = kProbeBytesPerSecond});
+  }
+  const std::shared_ptr<RateLimiter>& allowance = allowances.at(caller);
+  return allowance->Allows(now_ns) ? allowance : nullptr;
+}
+
+void AddCharges(Ticket& ticket, std::string_view caller, std::string_view host, std::uint64_t now_ns) {
+  SpaceQueue& space = *ticket.space;
+  for (const std::shared_ptr<RateLimiter>& limiter : space.limiters) {
+    if (limiter->Covers(caller, host)) ticket.charges.push_back({limiter});
+  }
+  if (ticket.charges.empty()) return;
+
+  ticket.caller = caller == kAnonymous ? "@" + std::string(host) : "=" + std::string(caller);
+  if (const auto allowance = ticket.is_probe ? ProbeAllowanceOf(space, ticket.caller, now_ns) : nullptr)
+    ticket.charges = {{allowance}};
+  ticket.is_under_limit = std::ranges::any_of(
+      ticket.charges, [](const Ticket::Charge& charge) { return !charge.limiter->limit().report_only; });
+}
+
+Obstacle FindObstacle(Ticket& ticket, std::uint64_t now_ns) {
+  for (const Ticket::Charge& charge : ticket.charges) {
+    RateLimiter& limiter = *charge.limiter;
+    if (limiter.limit().report_only || (!limiter.has_waiters && limiter.Allows(now_ns))) continue;
+    limiter.has_waiters = true;
+    ticket.over_limit = true;
+    return Obstacle::kLimit;
+  }
+
+  WriteWindow& window = ticket.space->window;
+  if (!ticket.needs_window || (!window.has_waiters && window.HasCapacity(now_ns))) return Obstacle::kNone;
+  window.has_waiters = true;
+  return Obstacle::kWindow;
 }
 
 void StartTicket(Ticket& ticket, std::uint64_t now_ns) {
@@ -75,11 +122,13 @@ void AdmissionQueue::SetLimits(const std::vector<RateLimit>& limits) {
       space->limiters.push_back(same != before.end() ? *same : std::make_shared<RateLimiter>(limit));
     }
     space->has_limits = !space->limiters.empty();
-    const auto is_lifted = [&limiters = space->limiters](const Ticket::Charge& charge) {
-      return std::ranges::count(limiters, charge.limiter) == 0;
-    };
-    for (const auto& [connection, tickets] : space->by_connection) {
-      for (Ticket* ticket : tickets) std::erase_if(ticket->charges, is_lifted);
+  }
+
+  for (const auto& [lane, tickets] : lanes_) {
+    for (Ticket* ticket : tickets) {
+      std::erase_if(ticket->charges, [ticket](const Ticket::Charge& charge) {
+        return std::ranges::count(ticket->space->limiters, charge.limiter) == 0;
+      });
     }
   }
 }
@@ -88,18 +137,12 @@ bool AdmissionQueue::Enter(Ticket& ticket, std::string_view caller, std::string_
                            std::uint64_t now_ns) {
   const std::lock_guard lock(mutex_);
   ticket.arrival_ns = now_ns;
-  ticket.sequence = ++last_sequence_;
-  for (const std::shared_ptr<RateLimiter>& limiter : ticket.space->limiters) {
-    if (ticket.is_limitable && limiter->Covers(caller, host)) ticket.charges.push_back({limiter});
-  }
-  ticket.caller = ticket.space->name + (caller == kAnonymous ? "@" + std::string(host) : "=" + std::string(caller));
-  if (ticket.is_release) ticket.awaited_sets = {std::to_string(ticket.connection), ticket.caller};
-  if (ticket.may_release) ticket.awaited_sets = {kDuringCongestion + ticket.caller};
-  const Obstacle obstacle = FindObstacle(ticket, now_ns);
-  if (obstacle == Obstacle::kNone && (!must_queue || ticket.is_release)) {
+  if (ticket.is_limitable) AddCharges(ticket, caller, host, now_ns);
+  if (FindObstacle(ticket, now_ns) == Obstacle::kNone && !must_queue) {
     StartTicket(ticket, now_ns);
     return true;
   }
+
   // A small request is refused later than a large one, so that a flood of large writes cannot shut it out.
   const std::uint64_t bytes_max = ticket.bytes > kSmallRequestBytes ? kQueuedBytesMax : kQueuedBytesMax / 4 * 5;
   if (queued_bytes_ + CostOf(ticket) > bytes_max && ticket.start_anyway_after_ns == 0) {
@@ -107,77 +150,53 @@ bool AdmissionQueue::Enter(Ticket& ticket, std::string_view caller, std::string_
     MoveToInbox(ticket);
     return false;
   }
-  if (ticket.is_write && !ticket.is_release) {
-    ticket.joined_sets = {std::to_string(ticket.connection), ticket.caller};
-    const bool is_congested = obstacle != Obstacle::kNone || ticket.space->window.has_waiters;
-    if (is_congested && !ticket.may_release) ticket.joined_sets.push_back(kDuringCongestion + ticket.caller);
-    for (const std::string& set : ticket.joined_sets) unfinished_writes_.emplace(set, ticket.sequence);
-  }
-  if (ticket.is_release) ticket.connection = UINT64_MAX - ticket.sequence;  // It gets a queue of its own.
   Enqueue(ticket);
   return false;
 }
 
-AdmissionQueue::Obstacle AdmissionQueue::FindObstacle(Ticket& ticket, std::uint64_t now_ns) const {
-  const auto has_earlier_write = [&](const std::string& set) {
-    const auto oldest = unfinished_writes_.lower_bound({set, 0});
-    return oldest != unfinished_writes_.end() && oldest->first == set && oldest->second < ticket.sequence;
-  };
-  if (std::ranges::any_of(ticket.awaited_sets, has_earlier_write)) return Obstacle::kEarlierWrite;
-  for (const Ticket::Charge& charge : ticket.charges) {
-    RateLimiter& limiter = *charge.limiter;
-    if (limiter.limit().report_only || (!limiter.has_waiters && limiter.Allows(now_ns))) continue;
-    limiter.has_waiters = true;
-    ticket.over_limit = true;
-    return Obstacle::kLimit;
-  }
-  WriteWindow& window = ticket.space->window;
-  if (!ticket.needs_window || (!window.has_waiters && window.HasCapacity(now_ns))) return Obstacle::kNone;
-  window.has_waiters = true;
-  return Obstacle::kWindow;
-}
-
 void AdmissionQueue::Enqueue(Ticket& ticket) {
-  SpaceQueue& space = *ticket.space;
-  std::list<Ticket*>& tickets = space.by_connection[ticket.connection];
+  std::list<Ticket*>& tickets = lanes_[ticket.lane];
   ticket.state = Ticket::State::kQueued;
   ticket.position = tickets.insert(tickets.end(), &ticket);
   queued_bytes_ += CostOf(ticket);
   if (tickets.size() > 1) return;
   AssignTurn(ticket, 0);
-  busy_spaces_.insert(ticket.space);
+  busy_spaces_.try_emplace(ticket.space->name, ticket.space);
 }
 
 void AdmissionQueue::Dequeue(Ticket& ticket) {
   CHECK(ticket.state == Ticket::State::kQueued);
-  SpaceQueue& space = *ticket.space;
-  std::list<Ticket*>& tickets = space.by_connection.at(ticket.connection);
+  std::list<Ticket*>& tickets = lanes_.at(ticket.lane);
   const bool was_first = ticket.position == tickets.begin();
   tickets.erase(ticket.position);
   queued_bytes_ -= CostOf(ticket);
   if (!was_first) return;
-  space.turns.erase({ticket.tag, ticket.connection});
+
+  ticket.space->turns.erase({ticket.tag, ticket.lane});
   if (tickets.empty()) {
-    space.by_connection.erase(ticket.connection);
+    lanes_.erase(ticket.lane);
     return;
   }
-  AssignTurn(*tickets.front(), ticket.tag);
+  Ticket& next = *tickets.front();
+  AssignTurn(next, next.space == ticket.space ? ticket.tag : 0);
+  busy_spaces_.try_emplace(next.space->name, next.space);
 }
 
 void AdmissionQueue::Serve(SpaceQueue& space, bool visit_all, std::uint64_t now_ns) {
   space.window.has_waiters = false;
   for (auto turn = space.turns.begin(); turn != space.turns.end();) {
-    Ticket& ticket = *space.by_connection.at(turn->second).front();
+    Ticket& ticket = *lanes_.at(turn->second).front();
     const Obstacle obstacle = FindObstacle(ticket, now_ns);
     if (obstacle == Obstacle::kWindow && !visit_all) return;
-    const bool starts_anyway = ticket.start_anyway_after_ns != 0 && obstacle != Obstacle::kEarlierWrite;
+
+    const bool starts_anyway = ticket.start_anyway_after_ns != 0;
     std::uint64_t wait_max_ns = obstacle == Obstacle::kLimit ? kLimitWaitMaxNs : wait_max_ns_;
-    if (obstacle == Obstacle::kEarlierWrite) wait_max_ns = 2 * wait_max_ns_;  // That write may wait and time out.
     if (starts_anyway) wait_max_ns = ticket.start_anyway_after_ns;
     if (obstacle != Obstacle::kNone && now_ns < ticket.arrival_ns + wait_max_ns) {
       ++turn;
       continue;
     }
+
     ticket.refused = obstacle != Obstacle::kNone && !starts_anyway;
     if (!ticket.refused) {
       space.current_tag = std::max(space.current_tag, ticket.tag);
@@ -185,13 +204,14 @@ void AdmissionQueue::Serve(SpaceQueue& space, bool visit_all, std::uint64_t now_
     }
     Dequeue(ticket);
     MoveToInbox(ticket);
-    turn = space.turns.lower_bound({ticket.tag, ticket.connection});
+    turn = space.turns.lower_bound({ticket.tag, ticket.lane});
   }
 }
 
 void AdmissionQueue::Poll(std::uint64_t now_ns) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(busy_spaces_, [&](const std::shared_ptr<SpaceQueue>& space) {
+  std::erase_if(busy_spaces_, [&](const auto& busy) {
+    const std::shared_ptr<SpaceQueue>& space = busy.second;
     for (const std::shared_ptr<RateLimiter>& limiter : space->limiters) limiter->has_waiters = false;
     Serve(*space, /*visit_all=*/true, now_ns);
     std::erase_if(space->caller_tags,
@@ -213,7 +233,6 @@ void AdmissionQueue::Leave(Ticket& ticket, Outcome outcome, std::uint64_t respon
   const std::lock_guard lock(mutex_);
   if (ticket.state == Ticket::State::kQueued) Dequeue(ticket);
   if (ticket.state == Ticket::State::kInInbox) ticket.inbox->tickets.erase(ticket.position);
-  for (const std::string& set : ticket.joined_sets) unfinished_writes_.erase({set, ticket.sequence});
   for (const Ticket::Charge& charge : ticket.charges) {
     if (!charge.paid) continue;
     // A client without credentials must not use up the limit that the users of a space share.
@@ -224,8 +243,17 @@ void AdmissionQueue::Leave(Ticket& ticket, Outcome outcome, std::uint64_t respon
       charge.limiter->Settle(now_ns, charge.advance, static_cast<double>(response_bytes));
     }
   }
+  ReleaseSlot(ticket, outcome == Outcome::kSucceeded, now_ns);
+}
+
+void AdmissionQueue::LeaveWindow(Ticket& ticket, std::uint64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  ReleaseSlot(ticket, /*succeeded=*/false, now_ns);
+}
+
+void AdmissionQueue::ReleaseSlot(Ticket& ticket, bool succeeded, std::uint64_t now_ns) {
   WriteWindow& window = ticket.space->window;
-  window.Release(now_ns, ticket.slot, outcome == Outcome::kSucceeded);
+  window.Release(now_ns, std::exchange(ticket.slot, {}), succeeded);
   if (window.has_waiters && window.HasCapacity(now_ns)) Serve(*ticket.space, /*visit_all=*/false, now_ns);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "base/hex.h"
 #include "base/limits/log_topics.h"
@@ -78,39 +79,53 @@ bool Request::Admit() {
   UpdateClient();
   client.is_disconnecting_others_ = Has(kDisconnect);
   if (Has(kWaits)) Report();
-  if (Has(kUnlimited) && !Has(kRelease)) return true;
+  if (Has(kUnlimited) && !Has(kWrite)) return true;
 
-  const std::uint64_t cost = kRequestOverheadBytes + bytes_in_;
-  const bool needs_window = Has(kWrite) && client.bytes_beside_window_ + cost > kBytesBesideWindowMax;
-  if (Has(kWrite) && !needs_window) {
-    bytes_beside_window_ = cost;
-    client.bytes_beside_window_ += cost;
-  }
   if (client.queue_ == nullptr) client.queue_ = gate.node_.queue.SpaceNamed(space);
-  const bool follows_queued_request = client.queued_bytes_ > 0;
-  const bool follows_writes = Has(kRelease) || Has(kMayRelease);
-  if (!needs_window && !follows_queued_request && !follows_writes && !client.queue_->has_limits) return true;
+  const bool needs_window = NeedsWindow();
+  const bool may_be_limited = !Has(kUnlimited) && client.queue_->has_limits;
+  const bool follows_queued_write =
+      Has(kWrite) && client.queued_writes_ > 0 && !(Has(kUnlimited) && QUORATE_BUG(admission_release_overtakes));
+  if (!needs_window && !may_be_limited && !follows_queued_write) return true;
 
   ticket_ = std::make_unique<Ticket>();
   ticket_->request = this;
   ticket_->inbox = &gate.inbox_;
   ticket_->space = client.queue_;
-  ticket_->connection = client.id_;
+  ticket_->lane = 2 * client.id_ + (Has(kWrite) ? 1 : 0);
   ticket_->bytes = bytes_in_;
   ticket_->is_limitable = !Has(kUnlimited);
   ticket_->is_write = Has(kWrite);
-  ticket_->is_release = Has(kRelease);
-  ticket_->may_release = Has(kMayRelease);
+  ticket_->is_probe = Has(kProbe);
   ticket_->needs_window = needs_window;
   ticket_->start_anyway_after_ns = start_anyway_after_ns;
   admitted_ns_ = gate.now_ns();
-  if (gate.node_.queue.Enter(*ticket_, caller_name(), client.host, follows_queued_request, admitted_ns_)) {
+  if (gate.node_.queue.Enter(*ticket_, caller_name(), client.host, follows_queued_write, admitted_ns_)) {
     if (Has(kStream)) LeaveQueue(admitted_ns_);
     return true;
   }
+
   is_queued_ = true;
-  if (!ticket_->is_release) client.queued_bytes_ += cost;
+  held_bytes_ = cost();
+  client.queued_bytes_ += held_bytes_;
+  if (Has(kWrite)) ++client.queued_writes_;
   gate.OnRequestQueued();
+  return false;
+}
+
+std::uint64_t Request::cost() const {
+  return kRequestOverheadBytes + bytes_in_;
+}
+
+// If a write needs no place in the window because it fits beside it, this counts it there.
+bool Request::NeedsWindow() {
+  // A wait for a lock would fill the window for long. A release is usually tiny, and must not be refused.
+  const bool is_small_release = Has(kUnlimited) && cost() <= kBytesBesideWindowMax;
+  if (!Has(kWrite) || Has(kWaits) || is_small_release) return false;
+  if (client_->bytes_beside_window_ + cost() > kBytesBesideWindowMax) return true;
+
+  bytes_beside_window_ = cost();
+  client_->bytes_beside_window_ += bytes_beside_window_;
   return false;
 }
 
@@ -124,6 +139,7 @@ void Request::Respond(StatusCode code) {
   outcome = code;
   client_->bytes_beside_window_ -= bytes_beside_window_;
   if (ticket_ != nullptr) LeaveQueue(now_ns);
+  if (place_) OnProposed();
   if (counter_ != nullptr) counter_->CountEnd(code, Has(kWaits) ? std::nullopt : std::optional(now_ns - begin_ns_));
   const bool failed = code != StatusCode::kOk && !(Has(kWaits) && code == StatusCode::kCancelled);
   if (failed) ++unreported_.errors;
@@ -147,6 +163,10 @@ void Request::End() {
 
 // ---- Waiting for admission
 
+bool Request::is_queued_under_limit() const {
+  return is_queued_ && ticket_->is_under_limit;
+}
+
 void Request::OnAdmission() {
   const bool refused = ticket_->refused;
   if (refused) CountRefusal(ticket_->over_limit ? Limit::kRate : Limit::kPendingRequests, client_->address);
@@ -158,7 +178,8 @@ void Request::OnAdmission() {
 void Request::StopWaiting(std::uint64_t now_ns) {
   is_queued_ = false;
   admitted_ns_ = now_ns;
-  if (!ticket_->is_release) client_->queued_bytes_ -= kRequestOverheadBytes + ticket_->bytes;
+  client_->queued_bytes_ -= std::exchange(held_bytes_, 0);
+  if (ticket_->is_write) --client_->queued_writes_;
   --client_->gate_->queued_requests_;
 }
 
@@ -171,6 +192,53 @@ void Request::LeaveQueue(std::uint64_t now_ns) {
   over_limit_ = ticket_->over_limit;
   if (over_limit_) ++unreported_.limited;
   ticket_.reset();
+}
+
+// ---- The order of proposals
+
+bool Request::has_turn() const {
+  const std::list<Request*>& unproposed = client_->unproposed_writes_;
+  return unproposed.empty() || unproposed.front() == this;
+}
+
+void Request::KeepPlace() {
+  if (place_ || responded_) return;
+  std::list<Request*>& unproposed = client_->unproposed_writes_;
+  place_ = unproposed.insert(unproposed.end(), this);
+  if (has_turn()) return;
+
+  client_->pipelines_writes_ = true;
+  held_bytes_ = cost();
+  client_->queued_bytes_ += held_bytes_;
+  if (unproposed.front()->waits_for_client_) LeaveWindow();
+}
+
+void Request::AwaitTurn(std::function<void()> proceed) {
+  CHECK(!has_turn());
+  KeepPlace();
+  if (place_) on_turn_ = std::move(proceed);
+}
+
+void Request::OnProposed() {
+  if (!place_) return;
+  std::list<Request*>& unproposed = client_->unproposed_writes_;
+  const bool had_turn = has_turn();
+  unproposed.erase(*std::exchange(place_, std::nullopt));
+  client_->queued_bytes_ -= std::exchange(held_bytes_, 0);
+  on_turn_ = nullptr;
+  if (had_turn && !unproposed.empty() && unproposed.front()->on_turn_) client_->gate_->ResumeWritesSoon(client_->id_);
+}
+
+void Request::OnWaitingForClient() {
+  if (!active() || std::exchange(waits_for_client_, true) || QUORATE_BUG(admission_frozen_client_fills_window)) return;
+  LeaveWindow();
+  if (!place_) return;
+  for (Request* later : client_->unproposed_writes_) later->LeaveWindow();
+}
+
+void Request::LeaveWindow() {
+  RequestGate& gate = *client_->gate_;
+  if (ticket_ != nullptr && !is_queued_) gate.node_.queue.LeaveWindow(*ticket_, gate.now_ns());
 }
 
 // ---- Accounting

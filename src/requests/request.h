@@ -7,13 +7,17 @@
 //   4. Respond   The response is complete. This updates the metrics, and logs refusals and administrative changes.
 //   5. End       The response has been sent. This updates `quorate top`, and logs a slow request.
 //
-// A request that fails early skips steps 2 or 3. Steps 4 and 5 take effect exactly once. If the client has no gate, as
-// in the simulator, every request is admitted and none is accounted for.
+// A request that fails early skips steps 2 or 3. Steps 4 and 5 take effect exactly once. If the client has no gate,
+// every request is admitted and none is accounted for.
+//
+// The writes of a connection are admitted in order, and most are proposed at once. A write that cannot be, for example
+// because its response needs buffer space first, keeps its place. Later writes then wait for their turn behind it.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,6 +31,7 @@
 
 namespace quorate::requests {
 
+class Request;
 class RequestGate;
 struct SpaceQueue;
 struct Ticket;
@@ -48,7 +53,8 @@ class Client {
 
   void Detach();  // Call it when the connection has closed and its requests have ended.
   bool has_gate() const { return gate_ != nullptr; }
-  std::uint64_t queued_bytes() const { return queued_bytes_; }  // Of its requests that wait for admission.
+  std::uint64_t queued_bytes() const { return queued_bytes_; }  // Of its requests that wait to start.
+  bool pipelines_writes() const { return pipelines_writes_; }   // A write has once arrived behind an unproposed one.
   // Accounts for a watch event that belongs to no request.
   void CountEvent(std::string_view key, std::size_t bytes);
 
@@ -73,20 +79,22 @@ class Client {
   std::shared_ptr<SpaceQueue> queue_;  // That of `space_`, or null.
 
   std::uint64_t queued_bytes_ = 0;
+  std::uint64_t queued_writes_ = 0;
+  std::list<Request*> unproposed_writes_;  // Those that keep their place, in order.
+  bool pipelines_writes_ = false;
   std::uint64_t bytes_beside_window_ = 0;
   std::array<UsageTable::Hint, 3> hints_;
 };
 
 enum Trait : unsigned {
-  kWrite = 1,         // It takes its turn in the write queue.
-  kRelease = 2,       // It stays behind the earlier writes of its connection and caller.
-  kUnlimited = 4,     // No rate limit applies. Unless it is a release, it never waits.
+  kWrite = 1,         // It keeps its place among the writes of its connection.
+  kProbe = 2,         // It may be a health check, so no rate limit applies within a fixed allowance.
+  kUnlimited = 4,     // No rate limit applies. Unless it is a write, it never waits.
   kWaits = 8,         // It waits on purpose, so its duration is no latency.
   kStream = 16,       // It stays open. Only its start counts against a limit.
   kLogin = 32,        // A failure is logged as a failed login.
   kAdminChange = 64,  // It is always logged.
   kDisconnect = 128,  // It closes connections, but must keep its own.
-  kMayRelease = 256,  // A write that lock recipes also use as a release, such as a deletion.
 };
 
 class Request {
@@ -106,7 +114,15 @@ class Request {
   void Respond(StatusCode code);
   void End();
 
+  // ---- For a write, between its admission and its proposal. These require active().
+  bool has_turn() const;  // Returns true if no earlier write of the connection keeps its place.
+  void KeepPlace();       // Holds back the later writes until OnProposed or Respond.
+  // Keeps the place, and runs `proceed` from the event loop once the write has its turn. REQUIRES !has_turn().
+  void AwaitTurn(std::function<void()> proceed);
+  void OnProposed();
+
   // ---- Between Begin and End
+  void OnWaitingForClient();       // The request cannot go on until its client has read earlier responses.
   void CountAs(std::size_t type);  // Makes the request count in the metrics of its space.
   void SetKey(std::string_view text) { key_size_ = text.copy(key_.data(), key_.size()); }
   void SetTraceParent(std::string_view header);
@@ -120,6 +136,7 @@ class Request {
 
   bool active() const { return client_ != nullptr && client_->has_gate(); }
   bool is_queued() const { return is_queued_; }
+  bool is_queued_under_limit() const;
   Client& client() const { return *client_; }  // REQUIRES active().
   std::string_view key() const { return {key_.data(), key_size_}; }
   std::string_view caller_name() const;
@@ -147,6 +164,9 @@ class Request {
  private:
   friend class RequestGate;
 
+  std::uint64_t cost() const;
+  bool NeedsWindow();
+  void LeaveWindow();
   void UpdateClient();
   void OnAdmission();
   void StopWaiting(std::uint64_t now_ns);
@@ -160,6 +180,9 @@ class Request {
   std::shared_ptr<RequestCounters> counters_;
   RequestCounter* counter_ = nullptr;
   std::unique_ptr<Ticket> ticket_;
+  std::optional<std::list<Request*>::iterator> place_;  // In Client::unproposed_writes_.
+  std::function<void()> on_turn_;
+  std::uint64_t held_bytes_ = 0;  // Its share of Client::queued_bytes_.
   std::uint64_t begin_ns_ = 0, admitted_ns_ = 0, first_output_ns_ = 0;
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0, bytes_beside_window_ = 0;
   std::array<char, kKeyBytesMax> key_;
@@ -167,6 +190,7 @@ class Request {
   WorkTimes work_;
   Traffic unreported_;
   bool is_queued_ = false, responded_ = false, over_limit_ = false, client_updated_ = false;
+  bool waits_for_client_ = false;
 };
 
 }  // namespace quorate::requests

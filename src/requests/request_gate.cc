@@ -91,4 +91,15 @@ void RequestGate::StartAdmittedRequests() {
   while (const Ticket* ticket = node_.queue.Take(inbox_)) ticket->request->OnAdmission();
 }
 
+void RequestGate::ResumeWritesSoon(std::uint64_t client_id) {
+  Post([this, client_id] {
+    // A write may close its connection, so the client is looked up again for each one.
+    for (auto found = clients_.find(client_id); found != clients_.end(); found = clients_.find(client_id)) {
+      const std::list<Request*>& unproposed = found->second->unproposed_writes_;
+      if (unproposed.empty() || !unproposed.front()->on_turn_) return;
+      std::exchange(unproposed.front()->on_turn_, nullptr)();
+    }
+  });
+}
+
 }  // namespace quorate::requests

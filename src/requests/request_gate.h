@@ -65,6 +65,7 @@ class RequestGate {
   void OnRequestQueued();
   void PollQueue();
   void StartAdmittedRequests();
+  void ResumeWritesSoon(std::uint64_t client_id);
 
   NodeContext& node_;
   env::Executor& executor_;

@@ -73,7 +73,7 @@ TEST_F(RequestPathTest, FloodDelaysNoRenewalSmallWriteReadOrOtherSpace) {
   EXPECT_TRUE(Send(flooder, kUnlimited).started);
   EXPECT_TRUE(Send(quiet, kWrite).started);
   EXPECT_TRUE(Send(quiet, 0).started);
-  EXPECT_TRUE(Send(quiet, kRelease | kUnlimited).started);
+  EXPECT_TRUE(Send(quiet, kWrite | kUnlimited).started);
   EXPECT_TRUE(Send(quiet, kWrite, kLarge, "", "b").started);
 }
 
@@ -107,27 +107,83 @@ TEST_F(RequestPathTest, StalledWritesDoNotCloseTheWindowPermanently) {
   EXPECT_TRUE(write.started);
 }
 
-TEST_F(RequestPathTest, ReleaseWaitsForEarlierWritesOfItsConnectionOrCaller) {
+TEST_F(RequestPathTest, RequestWaitsOnlyForTheEarlierWritesOfItsOwnConnection) {
   struct Case {
-    const char* writer;
+    const char* name;
     Client& client;
-    const char *releaser, *space;
+    unsigned traits;
+    const char* space;
     bool waits;
   };
-  for (const Case& row : {Case{"ann", flooder, "bob", "a", true}, Case{"ann", quiet, "ann", "a", true},
-                          Case{"ann", flooder, "ann", "b", true}, Case{"ann", quiet, "ann", "b", false},
-                          Case{"", same_host, "", "a", true}, Case{"ann", same_host, "bob", "a", false},
-                          Case{"", quiet, "", "a", false}}) {
-    Flood(flooder, 40, row.writer);
+  for (const Case& row :
+       {Case{"its own release", flooder, kWrite | kUnlimited, "a", true},
+        Case{"its own write in another space", flooder, kWrite, "b", true},
+        Case{"its own read", flooder, 0, "a", false}, Case{"its own renewal", flooder, kUnlimited, "a", false},
+        Case{"a release of the same caller", same_host, kWrite | kUnlimited, "a", false},
+        Case{"a small write of the same caller", same_host, kWrite, "a", false}}) {
+    Flood(flooder, 40, "ann");
     const Sent& last_write = all.back();
-    const Sent& release = Send(row.client, kRelease | kUnlimited, 10, row.releaser, row.space);
-    for (; last_write.request.active(); Pass(3)) {
-      ASSERT_EQ(release.started, !row.waits);
+    const Sent& next = Send(row.client, row.traits, 10, "ann", row.space);
+    for (; !last_write.started; Pass(3)) {
+      ASSERT_EQ(next.started, !row.waits) << row.name;
       FinishOldest();
     }
-    EXPECT_TRUE(release.started);
+    EXPECT_TRUE(next.started) << row.name;
     while (!running.empty()) FinishOldest();
   }
+}
+
+TEST_F(RequestPathTest, WriteAfterAReleaseDoesNotOvertakeItUnderALimit) {
+  port.node.queue.SetLimits({{.space = "a", .requests_per_second = 10}});
+  for (int i = 0; i < 5; ++i) Send(flooder, kWrite);
+  Sent& unlock = Send(flooder, kWrite | kUnlimited);
+  Sent& lock = Send(flooder, kWrite | kWaits);
+  Pass(900);
+  ASSERT_EQ(running.size(), 7U);
+  EXPECT_EQ(running.back(), &lock);
+  EXPECT_EQ(*std::next(running.rbegin()), &unlock);
+}
+
+TEST_F(RequestPathTest, WritesBehindOneThatKeepsItsPlaceGoOnInOrder) {
+  Request& first = Send(flooder, kWrite).request;
+  first.KeepPlace();
+  std::string order;
+  for (const char name : {'b', 'c', 'd'}) {
+    Request& later = Send(flooder, kWrite).request;
+    ASSERT_FALSE(later.has_turn());
+    later.AwaitTurn([&order, &later, name] {
+      order += name;
+      later.OnProposed();
+    });
+    if (name == 'c') later.End();
+  }
+  EXPECT_TRUE(Send(same_host, kWrite).request.has_turn());
+  Pass(1);
+  EXPECT_EQ(order, "");
+
+  first.OnProposed();
+  Pass(1);
+  EXPECT_EQ(order, "bd");
+  EXPECT_EQ(flooder.queued_bytes(), 0U);
+}
+
+TEST_F(RequestPathTest, WritesThatWaitForTheirClientLeaveTheWindowToOtherConnections) {
+  Flood(flooder, 4);
+  for (Sent* sent : running) sent->request.KeepPlace();
+  const Sent& write = Send(same_host, kWrite, kLarge);
+  EXPECT_FALSE(write.started);
+
+  running.front()->request.OnWaitingForClient();
+  port.executor.RunDue();
+  EXPECT_TRUE(write.started);
+}
+
+TEST_F(RequestPathTest, HealthChecksPassALimitOnlyWithinTheirAllowance) {
+  port.node.queue.SetLimits({{.space = "a", .requests_per_second = 1}});
+  for (int i = 0; i < 10; ++i) Send(flooder, 0);
+  for (int i = 0; i < 1'000; ++i) Send(same_host, kProbe);
+  EXPECT_LT(Started(), 20);
+  EXPECT_TRUE(Send(quiet, kProbe).started);
 }
 
 TEST_F(RequestPathTest, LimitDelaysAndThenRefusesOnlyWhatItCovers) {
@@ -139,7 +195,7 @@ TEST_F(RequestPathTest, LimitDelaysAndThenRefusesOnlyWhatItCovers) {
   EXPECT_TRUE(Send(quiet, 0, 10, "bob").started);
   EXPECT_TRUE(Send(quiet, 0, 10, "ann", "b").started);
   EXPECT_TRUE(Send(flooder, kUnlimited, 10, "ann").started);
-  EXPECT_TRUE(Send(flooder, kUnlimited | kRelease, 10, "ann").started);
+  EXPECT_TRUE(Send(flooder, kWrite | kUnlimited, 10, "ann").started);
   Pass(110);
   EXPECT_NEAR(static_cast<double>(std::ranges::count(all, true, &Sent::refused)), 190, 2);
 }
@@ -153,19 +209,6 @@ TEST_F(RequestPathTest, LimitOfASpaceIsSharedAmongCallersWhateverTheirSizesAndCo
   Pass(25);
   EXPECT_TRUE(write.started);
   all.clear();
-}
-
-TEST_F(RequestPathTest, DeletionWaitsForItsCallersQueuedWritesAndKeepsItsConnectionsOrder) {
-  Flood(flooder, 20);
-  const Sent& last_write = all.back();
-  const Sent& deletion = Send(same_host, kWrite | kMayRelease);
-  const Sent& next = Send(same_host, kWrite);
-  EXPECT_TRUE(Send(quiet, kWrite | kMayRelease).started);
-  for (; last_write.request.active(); Pass(3)) {
-    ASSERT_FALSE(deletion.started || next.started);
-    FinishOldest();
-  }
-  EXPECT_TRUE(deletion.started && next.started);
 }
 
 TEST_F(RequestPathTest, ClientWithoutCredentialsDoesNotUseUpTheLimitOfASpace) {
@@ -209,12 +252,12 @@ TEST_F(RequestPathTest, RemovingALimitStartsItsWaitersAndReportingDelaysNothing)
   EXPECT_EQ(usage.callers.At({"a", Protocol::kEtcd, "late"}).limited, 9);
 }
 
-TEST_F(RequestPathTest, RandomLoadKeepsEachConnectionsOrderAndLeavesNothingQueued) {
+TEST_F(RequestPathTest, RandomLoadKeepsTheOrderOfEachLaneAndLeavesNothingQueued) {
   port.node.queue.SetLimits({{.space = "a", .host = "192.0.2.1", .bytes_per_second = 30 * kLarge}});
   std::mt19937 random(7);
   const std::vector<Client*> clients{&flooder, &same_host, &quiet};
   std::map<const Sent*, int> arrival;
-  std::map<const Client*, int> last_started;
+  std::map<std::pair<const Client*, bool>, int> last_started;
   for (int step = 1; step < 12'000; ++step) {
     if (step < 3'000) {
       Sent& sent = Send(*clients[random() % 3], random() % 2 == 0 ? unsigned{kWrite} : 0, kLarge >> (random() % 16));
@@ -223,7 +266,7 @@ TEST_F(RequestPathTest, RandomLoadKeepsEachConnectionsOrderAndLeavesNothingQueue
     }
     for (auto count = random() % 2; count > 0 && !running.empty(); --count) {
       ASSERT_TRUE(running.front()->request.active()) << "a cancelled request has started";
-      int& last = last_started[&running.front()->request.client()];
+      int& last = last_started[{&running.front()->request.client(), running.front()->request.Has(kWrite)}];
       ASSERT_LT(last, arrival[running.front()]);
       last = arrival[running.front()];
       FinishOldest();

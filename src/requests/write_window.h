@@ -4,7 +4,7 @@
 // A write that started behind N bytes and took the time T shows a drain rate of N / T. The window holds 100 ms at that
 // rate. Up to 4 MiB it holds 500 ms, so that a long round trip between sites does not shrink it.
 //
-// A write can also stall for a reason of its own, such as an intent lock or a client that does not read. If no write
+// A write can also stall for a reason of its own, such as an intent lock. If no write
 // has started or ended for a second, the window therefore forgets the writes in flight.
 #pragma once
 

@@ -1,6 +1,7 @@
 #include "toolkit/connection.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <map>
@@ -9,6 +10,7 @@
 #include "node/config/zoo_cfg.h"
 #include "node/directory/admin_socket_path.h"
 #include "toolkit/connection_report.h"
+#include "toolkit/interrupt.h"
 #include "toolkit/json.h"
 #include "toolkit/password.h"
 #include "toolkit/program_name.h"
@@ -36,6 +38,13 @@ int FailAsEtcdctl(const std::string& why) {
 }
 
 }  // namespace
+
+void ReportWaitForLimit() {
+  static std::atomic_flag reported;
+  if (reported.test_and_set()) return;
+  const std::string note = "The server has too many requests, so this command waits. See `quorate limit list`.\n";
+  std::fputs(WithProgramName(note).c_str(), stderr);
+}
 
 void SpeakAsEtcdctl() {
   as_etcdctl = true;
@@ -110,6 +119,11 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   if (const std::optional<double> seconds = arguments.max_staleness_seconds)
     options.metadata.emplace_back("quorate-max-staleness", std::to_string(*seconds) + "s");
   options.patient = arguments.patient;
+  options.limit_wait_ns = as_etcdctl ? 0 : kLimitWaitNs;  // Scripts for etcdctl expect its error.
+  options.on_limit_wait = [] {
+    ReportWaitForLimit();
+    return Interrupted() == 0;
+  };
   options.max_request_bytes = arguments.max_request_bytes;
   options.max_response_bytes = arguments.max_response_bytes;
   options.user = arguments.user;

@@ -18,6 +18,10 @@ inline constexpr int kExitGood = 0;
 inline constexpr int kExitRefused = 1;      // the server or a check said no
 inline constexpr int kExitCouldNotRun = 2;  // bad input, or nobody there
 
+// How long a request waits for a rate limit. One large response can use up a limit for a minute.
+inline constexpr std::uint64_t kLimitWaitNs = 120'000'000'000;
+void ReportWaitForLimit();  // Prints a note, once in the life of the process. Any thread.
+
 struct ConnectionArguments {
   std::string endpoints = "127.0.0.1:2379";
   double timeout_seconds = 5;

@@ -149,7 +149,7 @@ class ConsulKeys final : public DataModel {
     consul::ServerRequest request = fits && !is_large ? MakeTransaction(steps) : MakeSingleWrite(steps[0]);
     for (const std::string& token : options_.fences) request.http.target += "&fence=" + token;
     request.idempotent = false;
-    ASSIGN_OR_RETURN(const net::HttpReply reply, servers_.SendAndWait(std::move(request)));
+    ASSIGN_OR_RETURN(const net::HttpReply reply, servers_.SendAndWait(request));
     if (reply.status == 429) return Status::Unavailable(reply.body);
     const bool is_stale = reply.status == 409 && reply.body.find("index is stale") != std::string::npos;
     if (is_stale || (reply.status == 200 && reply.body.starts_with("false"))) return ChangedSincePlan();

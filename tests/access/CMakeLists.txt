@@ -5,5 +5,6 @@ quorate_labelled_test(access.routes_slow matrix raft /usr/bin/python3 ${CMAKE_CU
 quorate_labelled_test(access.require_auth process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/require_auth_test.py)
 quorate_labelled_test(access.accounting process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/accounting_test.py)
 quorate_labelled_test(access.traffic process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/traffic_test.py)
+quorate_labelled_test(access.admission process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/admission_test.py)
 quorate_labelled_test(access.history process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 quorate_labelled_test(access.undo process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/undo_test.py)

@@ -82,11 +82,11 @@ void Call::Start(const Status& parse_status, bool cache_hit) {
     if (described != nullptr) described->traits &= ~requests::kAdminChange;  // It was not authorized yet.
     return Finish(validation);
   }
-  if (described == nullptr || described->Admit()) return Finish(Serve());
+  if (described == nullptr || described->Admit()) return Finish(ServeInTurn());
   described->on_admission = [weak = weak_from_this()](bool admitted) {
     const auto call = weak.lock();
     if (call == nullptr) return;
-    if (admitted) return call->Finish(call->Serve());
+    if (admitted) return call->Finish(call->ServeInTurn());
     call->SetOutcome(StatusCode::kResourceExhausted);
     call->exchange_.Respond({.status = 429, .body = "Rate limit reached, try again later"});
   };
@@ -106,6 +106,18 @@ std::optional<coord::Origin> Call::origin() const {
     return coord::Origin{request.console->user.empty() ? AccessorId() : request.console->user, peer()};
   if (description() == nullptr || !description()->active()) return std::nullopt;
   return coord::Origin{std::string(description()->caller_name()), peer()};
+}
+
+// A write may wait for a barrier or a time slice before it is proposed. Over HTTP/2, later ones must not overtake it.
+Status Call::ServeInTurn() {
+  requests::Request* const described = description();
+  if (described == nullptr || !described->active() || !described->Has(requests::kWrite)) return Serve();
+  if (described->has_turn()) {
+    described->KeepPlace();
+    return Serve();
+  }
+  described->AwaitTurn([serve = BindCallback(&Call::Serve)] { serve({}); });
+  return {};
 }
 
 Status Call::Serve() {
@@ -325,7 +337,10 @@ Status Call::Propose(Operations operations, OutcomeHandler then) {
   if (change.operations.size() > kCommandBytesMax)
     return Status::OutOfRange("quorate: one request writes at most 16 MiB");
   proposed_ = true;
-  if (description() != nullptr) DescribeWrite(operations, description());
+  if (description() != nullptr) {
+    DescribeWrite(operations, description());
+    description()->OnProposed();
+  }
   const bool is_put = route_.path == "/v1/kv/" && route_.method == "PUT";
   const bool needs_origin = !is_put || description() == nullptr || description()->journals_all_writes();
   const std::uint64_t start_ns = api.group().clock.MonotonicNs();

@@ -129,6 +129,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   void NameCaller() const;
   std::string AccessorId() const;  // Empty unless the request has a known token.
   bool IsFromRoot() const { return request.console && request.console->is_root; }
+  Status ServeInTurn();
   Status Serve();
   Status Validate() const;
   Status CheckRequiredCredentials() const;

@@ -39,9 +39,9 @@ unsigned TransactionTraitsOf(std::string_view body) {
     const auto is_unlock = [](const Value& item) {
       return item["KV"]["Verb"].Text() == "unlock" && !item["Node"] && !item["Service"] && !item["Check"];
     };
-    if (std::ranges::all_of(input.root().Items(), is_unlock)) return kWrite | kRelease | kUnlimited;
+    if (std::ranges::all_of(input.root().Items(), is_unlock)) return kWrite | kUnlimited;
   }
-  return may_unlock || body.find("\"delete") != std::string_view::npos ? kWrite | kMayRelease : unsigned{kWrite};
+  return kWrite;
 }
 
 }  // namespace
@@ -51,11 +51,10 @@ unsigned TransactionTraitsOf(std::string_view body) {
   const bool is_read = route.method.empty() || route.method == "GET";
   if (route.path == "/v1/kv/") {
     if (is_read) return 0;
-    if (route.method == "DELETE") return kWrite | kMayRelease;
-    return request.Has("release") ? kWrite | kRelease | kUnlimited : unsigned{kWrite};
+    return route.method == "PUT" && request.Has("release") ? kWrite | kUnlimited : unsigned{kWrite};
   }
   if (route.path == "/v1/txn") return TransactionTraitsOf(request.body);
-  if (route.path == "/v1/session/destroy/") return kRelease | kUnlimited;
+  if (route.path == "/v1/session/destroy/") return kWrite | kUnlimited;
   if (route.Is(Route::kLogin)) return kLogin;
   if (!is_read && IsBelowAny(route, {"/v1/operator/raft/", "/v1/agent/force-leave/", "/v1/snapshot"}))
     return kAdminChange | kUnlimited;
@@ -63,6 +62,7 @@ unsigned TransactionTraitsOf(std::string_view body) {
                                              "/v1/agent/check/fail/", "/v1/agent/check/update/"});
   const bool is_about_members =
       IsBelowAny(route, {"/v1/status/", "/v1/operator/", "/v1/agent/members", "/v1/agent/join/"});
+  if (IsBelowAny(route, {"/v1/agent/self", "/v1/agent/metrics", "/v1/agent/health/"})) return kUnlimited;
   if (is_renewal || is_about_members || IsBelowAny(route, {"/v1/snapshot", "/v1/internal/agent/"})) return kUnlimited;
   return is_read ? 0 : unsigned{kWrite};
 }

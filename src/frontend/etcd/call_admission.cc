@@ -35,14 +35,15 @@ struct MethodTraits {
       {"KV/Range, KV/RangeStream, KV/Put, KV/DeleteRange, Lock/, Election/, Locks/", 0, KeyField::kFirst},
       {"Watch/Watch, Election/Proclaim, Election/Resign", 0, KeyField::kNested},
       {"KV/Txn", 0, KeyField::kTransaction},
-      {"KV/Put, KV/DeleteRange, KV/Txn, Lease/LeaseGrant, Election/Proclaim, Locks/Guard, Locks/Unguard, "
-       "Transactions/Begin, Transactions/Decide, Transactions/Run, Transactions/Prepare, Znodes/Import",
+      {"KV/Put, KV/DeleteRange, KV/Txn, Lease/LeaseGrant, Lock/Lock, Election/Campaign, Election/Proclaim, "
+       "Locks/Acquire, Locks/Hold, Locks/Guard, Locks/Unguard, Transactions/Begin, Transactions/Decide, "
+       "Transactions/Run, Transactions/Prepare, Znodes/Import",
        kWrite},
-      {"KV/DeleteRange", kMayRelease},
-      {"Lease/LeaseRevoke, Lock/Unlock, Election/Resign, Locks/Release", kRelease | kUnlimited},
-      {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Locks/Break, Transactions/Abort, Transactions/Finish, "
-       "Transactions/Resolve, KV/Compact, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, Journal/, "
-       "Health/",
+      {"Lease/LeaseRevoke, Lock/Unlock, Election/Resign, Locks/Release, Locks/Break, Transactions/Abort, "
+       "Transactions/Finish, Transactions/Resolve, KV/Compact",
+       kWrite | kUnlimited},
+      {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, "
+       "Journal/, Health/",
        kUnlimited},
       {"Lock/Lock, Election/Campaign, Locks/Acquire, Locks/AwaitEnd, Traffic/Top, Traffic/Storage, Journal/", kWaits},
       {"Watch/Watch, Lease/LeaseKeepAlive, Election/Observe, Locks/Hold, Maintenance/Snapshot, Health/Watch, "
@@ -103,12 +104,26 @@ std::string_view PeekField(std::string_view message, std::uint64_t first, std::u
   return NextField(in, first, last);
 }
 
-bool TransactionDeletes(std::string_view message) {
-  Reader in(message);
-  for (std::string_view operation = NextField(in, 2, 3); !operation.empty(); operation = NextField(in, 2, 3)) {
-    if (!PeekField(operation, 3, 3).empty()) return true;
+// Returns false for anything unexpected, so that no write can pass for a read.
+bool IsReadOnlyTransaction(std::string_view message) {
+  constexpr std::uint64_t kCompareTag = 0x0a, kSuccessTag = 0x12, kFailureTag = 0x1a, kRangeTag = 0x0a;
+  for (Reader in(message); !in.AtEnd();) {
+    const std::uint64_t tag = in.GetVarint();
+    Reader operation(in.GetBytes());
+    if (!in.ok() || (tag != kCompareTag && tag != kSuccessTag && tag != kFailureTag)) return false;
+    if (tag == kCompareTag) continue;
+
+    const bool is_range = operation.GetVarint() == kRangeTag;
+    operation.GetBytes();
+    if (!is_range || !operation.Done()) return false;
   }
-  return false;
+  return true;
+}
+
+// `etcdctl endpoint health` reads the key "health". Kubernetes reads it below its own prefix.
+bool IsHealthCheck(std::string_view range) {
+  const std::string_view key = PeekField(range, 1, 1);
+  return (key == "health" || key.ends_with("/health")) && PeekField(range, 2, 2).empty();
 }
 
 std::string_view PeekKey(KeyField where, std::string_view message) {
@@ -179,6 +194,8 @@ class AdmissionHandler final : public net::CallHandler {
 
  private:
   static constexpr std::size_t kLaterBytesMax = 256 << 10;
+  static constexpr std::array<std::string_view, 4> kTransactionEnds = {"Transactions/Decide", "Transactions/Abort",
+                                                                       "Transactions/Finish", "Transactions/Resolve"};
 
   struct HeldInput {
     std::vector<std::string> messages;
@@ -192,20 +209,61 @@ class AdmissionHandler final : public net::CallHandler {
     const bool continues_upload = traits.operation == "Backups/Plant" && PeekField(message, 1, 1).empty();
     if (!continues_upload) request_.traits = traits.traits;
     if (traits.key != KeyField::kNone) request_.SetKey(PeekKey(traits.key, message));
-    if (traits.key == KeyField::kTransaction && TransactionDeletes(message)) request_.traits |= requests::kMayRelease;
+    if (traits.key == KeyField::kTransaction && IsReadOnlyTransaction(message)) request_.traits &= ~requests::kWrite;
+    if (request_.key().ends_with("health") && traits.operation == "KV/Range" && IsHealthCheck(message))
+      request_.traits |= requests::kProbe;
     if (request_.Has(requests::kLogin)) request_.target = PeekField(message, 1, 1).substr(0, requests::kKeyBytesMax);
     if (request_.Has(requests::kAdminChange)) request_.target = TargetOf(method_, message);
-    if (request_.Admit()) return;
+
+    const bool admitted = request_.Admit();
+    if (admitted && !MustAwaitTurn()) {
+      TakeTurn();
+      return;
+    }
     held_ = std::make_unique<HeldInput>();
-    request_.on_admission = held_->lifetime.Guard([this](bool admitted) { Resume(admitted); });
+    if (admitted) {
+      OnAdmission(true);
+    } else {
+      request_.on_admission = held_->lifetime.Guard([this](bool is_admitted) { OnAdmission(is_admitted); });
+    }
   }
 
-  void Resume(bool admitted) {
+  // KvService waits for a write's turn itself, so that it can find out the size of the response meanwhile. The end of a
+  // transaction with databases does not wait, because an earlier write may be waiting for that transaction's locks.
+  bool MustAwaitTurn() const {
+    if (!request_.Has(requests::kWrite) || !request_.active() || request_.has_turn()) return false;
+    return !request_.operation.starts_with("KV/") && std::ranges::count(kTransactionEnds, request_.operation) == 0;
+  }
+
+  // Some calls write through an inner call, which may be authorized and proposed in a later turn of the event loop.
+  void TakeTurn() {
+    if (!request_.Has(requests::kWrite) || !request_.active()) return;
+    const std::string_view name = request_.operation;
+    const bool proposes_later =
+        name == "Election/Resign" || name == "Election/Proclaim" || (name == "Lock/Unlock" && !request_.caller.empty());
+    if (proposes_later) {
+      request_.KeepPlace();
+    } else {
+      request_.OnProposed();  // The later writes go on only after the present task has ended.
+    }
+  }
+
+  void OnAdmission(bool admitted) {
+    const auto proceed = [this] {
+      TakeTurn();
+      Resume();
+    };
     if (!admitted) {
       held_->messages.clear();
       call_.Finish(TooManyRequests());
-      return;
+    } else if (MustAwaitTurn()) {
+      request_.AwaitTurn(held_->lifetime.Guard(proceed));
+    } else {
+      proceed();
     }
+  }
+
+  void Resume() {
     const std::unique_ptr<HeldInput> held = std::move(held_);
     for (const std::string& message : held->messages) handler_->OnMessage(message);
     if (held->half_closed) handler_->OnHalfClose();

@@ -54,12 +54,15 @@ Connection::Connection(Service& service, ConnectionId id, std::string peer, std:
 void Connection::Receive(std::string_view bytes) {
   if (closed() || (bytes.empty() && !stalled_)) return;
   service_.traffic_.bytes_received += bytes.size();
-  if (has_backlog_ && !bytes.empty()) KeepAlive();
+  if (has_backlog_ && !bytes.empty()) OnBytesBehindBacklog(bytes.size());
   if (input_.empty()) {
     input_ = bytes.substr(ProcessFrames(bytes));
   } else {
-    input_.erase(0, ProcessFrames(input_.append(bytes)));
+    const std::size_t consumed = ProcessFrames(input_.append(bytes));
+    input_.erase(0, consumed);
+    scanned_bytes_ -= std::min(scanned_bytes_, consumed);
   }
+  if (has_backlog_) AnswerPingsBehindBacklog();
   if (input_.empty() || closed()) ClearAndShrink(&input_);
   UpdateBufferAccounting();
   service_.EnforceMemoryLimits();
@@ -108,15 +111,17 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
 }
 
 bool Connection::HandleFrame(std::string_view frame) {
-  if (state_ == State::kWaiting || awaits_turn_ || output().size() >= kOutputFullBytes) return false;
-  last_activity_ns_ = service_.context_.clock.MonotonicNs();
+  if (state_ == State::kWaiting || awaits_turn_ || IsOutputFull()) return false;
+  const std::uint64_t now_ns = service_.context_.clock.MonotonicNs();
+  if (AwaitsSignOfLife(now_ns)) return false;
+  last_activity_ns_ = now_ns;
   if (state_ == State::kNew) {
     exclusive_request_ = Describe(Op::kCreateSession, frame);
     HandleConnect(frame);
     return true;
   }
   if (CloseIfPastDeadline(last_activity_ns_)) return true;
-  if (!ReadsBehindBacklog() && (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty())) ScheduleRenewal();
+  if (!QUORATE_BUG(zk_reads_do_not_renew) || !queue_.empty()) ScheduleRenewal();
   JuteReader in(frame);
   Request request{in.Int(), static_cast<Op>(in.Int()), last_activity_ns_};
   if (!AdmitNextFrame(request.op, in.rest())) return false;
@@ -124,6 +129,10 @@ bool Connection::HandleFrame(std::string_view frame) {
   if (!HandleRequest(request, in)) return false;
   if (!closed()) described_input_.pop_back();
   return true;
+}
+
+bool Connection::IsOutputFull() const {
+  return output().size() >= kOutputFullBytes;
 }
 
 bool Connection::HandleRequest(const Request& request, JuteReader in) {
@@ -242,7 +251,7 @@ void Connection::ServeQueuedReads() {
     QueuedRequest read = Dequeue();
     if (write_follows) {
       ServeRead(read.request, read.body, /*may_be_long=*/true);
-    } else if (output().size() >= kOutputFullBytes || !ServeReadOrWait(read.request, read.body)) {
+    } else if (IsOutputFull() || !ServeReadOrWait(read.request, read.body)) {
       return ReturnReadsToInput(std::move(read));
     }
   }
@@ -264,6 +273,7 @@ void Connection::ReturnReadsToInput(QueuedRequest first) {
     if (queue_.empty()) break;
   }
   input_.insert(0, frames);
+  scanned_bytes_ = 0;
   stalled_ = true;
   UpdateBufferAccounting();
 }
@@ -386,7 +396,7 @@ void Connection::OnSent(std::size_t bytes) {
   UpdateBufferAccounting();
   if (closed()) last_activity_ns_ = service_.context_.clock.MonotonicNs();
   if (!stalled_) return;
-  if (!ReadsBehindBacklog()) KeepAlive();
+  KeepAlive();
   wake_();
 }
 

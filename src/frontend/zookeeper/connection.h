@@ -5,7 +5,7 @@
 // owner must then call ProcessPendingInput, and check output(), wants_input() and closed().
 //
 // Invariants:
-// 1. Responses are sent in request order.
+// 1. Responses are sent in request order. Only a ping may overtake, and only under a rate limit.
 // 2. Writes are numbered and proposed as they arrive, and are answered when this member applies them. A read that is
 //    queued behind a write is answered before the next write is applied, so it sees all earlier writes of the session
 //    and no later one. A long read may have to wait (read_scheduler.h), so no write is proposed behind one.
@@ -123,6 +123,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::size_t ProcessFrames(std::string_view bytes);
   bool HandleFourLetterWord(std::string_view input);
   bool HandleFrame(std::string_view frame);
+  bool IsOutputFull() const;
   bool HandleRequest(const Request& request, JuteReader in);
   bool HandleRead(const Request& request, std::string_view body);
   bool HandleWrite(const Request& request, std::string_view body);
@@ -155,6 +156,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Description Describe(Op op, std::string_view body);
   bool AdmitNextFrame(Op op, std::string_view body);
   bool ReadsBehindBacklog() const;
+  void OnBytesBehindBacklog(std::size_t bytes);
+  bool AwaitsSignOfLife(std::uint64_t now_ns) const;
+  bool CloseIfSilentBehindBacklog(std::uint64_t now_ns);
+  void AnswerPingsBehindBacklog();
   void Account(requests::Request& description, Code code, std::size_t response_bytes);
 
   // The handshake and the requests that are not pipelined, in connection_session.cc.
@@ -188,8 +193,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Description exclusive_request_;             // For the handshake, or a request that is not pipelined.
   State state_ = State::kNew;
   bool stalled_ = false;      // A complete frame is waiting in input_.
-  bool has_backlog_ = false;  // Frames are still waiting in input_ since one had to wait for admission.
-  bool read_only_ = false;    // Accepted in read-only mode, without writing to the log.
+  bool has_backlog_ = false;  // Frames are still waiting in input_ since one had to wait under a rate limit.
+  bool has_exceeded_backlog_bound_ = false;
+  bool read_only_ = false;  // Accepted in read-only mode, without writing to the log.
   bool attached_ = false;
   bool draining_ = false;
   bool is_clickhouse_ = false;       // See ReadContext.
@@ -202,6 +208,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::uint64_t sequence_ = 0;          // The number of the last proposed write.
   std::uint64_t last_activity_ns_ = 0;  // After Close, the time of closing or of the last send.
   std::uint64_t next_renewal_ns_ = 0;   // A scheduled renewal already covers activity before this time.
+  std::uint64_t sign_of_life_ns_ = 0;   // Meaningful while has_backlog_.
   SessionDeadline deadline_;            // Meaningful while attached_.
   env::TimerId deadline_timer_ = 0;
   Identity identity_;
@@ -209,6 +216,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::list<QueuedRequest> queue_;  // The first entry is always a write.
   std::size_t queued_reads_ = 0;
   std::string input_, output_;
+  std::size_t scanned_bytes_ = 0;       // The part of input_ that has been searched for pings.
   std::size_t sent_bytes_ = 0;          // The part of output_ that has been sent.
   std::size_t unread_event_bytes_ = 0;  // An upper bound on the event bytes in output().
   std::uint64_t buffered_bytes_ = 0;

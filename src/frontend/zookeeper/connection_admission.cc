@@ -1,15 +1,24 @@
 // The part of Connection that passes its requests through the request path (requests/request.h).
 //
-// A request that must wait stays in the input, and so do all later ones, including pings. A client reconnects if it
-// gets no response for a part of its session timeout, so a request waits for at most a quarter of that timeout.
+// A request that must wait stays in the input, and so do all later ones. A client reconnects if it gets no response for
+// a part of its session timeout T, so a request waits for at most T/4.
 //
-// The connection goes on reading meanwhile, and only new bytes renew the session. A client that has frozen must not
-// keep its locks until its backlog is served. If the input is full, the client's bytes cannot arrive, and so each
-// request that starts renews the session instead.
+// Problem: under a rate limit, such a backlog can last for many timeouts, and each request that starts renews the
+// session. A client that has frozen would keep its locks for all that time. Its silence proves nothing, because some
+// clients send no ping while they receive responses.
+//
+// Rule: the connection goes on reading behind the backlog, and answers pings at once. New bytes are a sign of life.
+//  - After T without a sign of life, the connection stops serving the backlog. A live client pings within T/3.
+//  - After another T/2, the connection closes, and the session gets one more timeout in which to reconnect.
+// A frozen client therefore loses its session within 3 T.
+//
+// Once the backlog has exceeded kBacklogBytesMax, the bytes that arrive may have waited in the kernel for long, so they
+// do not count. A live client then loses its connection too, but can resume its session.
 #include <algorithm>
 #include <array>
 #include <utility>
 
+#include "base/bug.h"
 #include "base/time_units.h"
 #include "frontend/zookeeper/connection.h"
 #include "frontend/zookeeper/service.h"
@@ -17,6 +26,8 @@
 
 namespace quorate::frontend::zookeeper {
 namespace {
+
+constexpr std::size_t kBacklogBytesMax = 2 << 20;
 
 struct OpTraits {
   Op op;
@@ -31,7 +42,7 @@ OpTraits TraitsOf(Op op) {
       {Op::kSetData, "setData", kWrite},
       {Op::kPing, "ping", kUnlimited},
       {Op::kExists, "exists"},
-      {Op::kCloseSession, "closeSession", kRelease | kUnlimited},
+      {Op::kCloseSession, "closeSession", kUnlimited},
       {Op::kCreateSession, "createSession", kUnlimited},
       {Op::kCreate, "create", kWrite},
       {Op::kDelete, "delete", kWrite},
@@ -104,17 +115,65 @@ bool Connection::AdmitNextFrame(Op op, std::string_view body) {
   requests::Request& description = *described_input_.emplace_back(Describe(op, body));
   description.start_anyway_after_ns = timeout_ms_ * kMillisecond / 4;
   if (description.Admit()) return true;
-  has_backlog_ = true;
-  description.on_admission = [this](bool admitted) {
-    if (!admitted) Close("it closed its session while earlier writes of its caller were stuck");
-    wake_();
-  };
+
+  if (description.is_queued_under_limit() && !std::exchange(has_backlog_, true)) {
+    sign_of_life_ns_ = service_.context_.clock.MonotonicNs();
+    has_exceeded_backlog_bound_ = false;
+  }
+  description.on_admission = [this](bool) { wake_(); };
   return false;
 }
 
 bool Connection::ReadsBehindBacklog() const {
-  constexpr std::size_t kBacklogBytesMax = 256 << 10;
   return has_backlog_ && input_.size() < kBacklogBytesMax;
+}
+
+void Connection::OnBytesBehindBacklog(std::size_t bytes) {
+  if (input_.size() + bytes >= kBacklogBytesMax) has_exceeded_backlog_bound_ = true;
+  if (has_exceeded_backlog_bound_) return;
+  KeepAlive();
+  sign_of_life_ns_ = last_activity_ns_;
+}
+
+bool Connection::AwaitsSignOfLife(std::uint64_t now_ns) const {
+  return has_backlog_ && now_ns >= sign_of_life_ns_ + timeout_ms_ * kMillisecond &&
+         !QUORATE_BUG(zk_backlog_keeps_frozen_session);
+}
+
+bool Connection::CloseIfSilentBehindBacklog(std::uint64_t now_ns) {
+  const std::uint64_t pause_ns = timeout_ms_ * kMillisecond / 2;
+  if (now_ns < pause_ns || !AwaitsSignOfLife(now_ns - pause_ns)) return false;
+  KeepAlive();
+  CloseForLimit(Limit::kRate, "it has shown no sign of life behind its requests that wait for a rate limit");
+  return true;
+}
+
+// Removes the pings from the input. The first frames stay in any case, because they have their descriptions.
+void Connection::AnswerPingsBehindBacklog() {
+  const std::uint64_t now_ns = service_.context_.clock.MonotonicNs();
+  if (state_ != State::kOpen || described_input_.size() > 1 || CloseIfPastDeadline(now_ns)) return;
+
+  std::size_t next = scanned_bytes_;
+  while (!IsOutputFull()) {
+    JuteReader frames(std::string_view(input_).substr(next));
+    const std::string_view frame = frames.String();
+    if (!frames.ok()) break;
+
+    JuteReader header(frame);
+    const std::int32_t xid = header.Int();
+    const auto op = static_cast<Op>(header.Int());
+    const std::size_t frame_bytes = kLengthBytes + frame.size();
+    if (header.ok() && op == Op::kPing && next != 0) {
+      ++traffic_.received;
+      ++service_.traffic_.received;
+      Reply({xid, op, now_ns, Describe(op, {})}, Code::kOk);
+    } else {
+      std::string::traits_type::move(&input_[scanned_bytes_], &input_[next], frame_bytes);
+      scanned_bytes_ += frame_bytes;
+    }
+    next += frame_bytes;
+  }
+  input_.erase(scanned_bytes_, next - scanned_bytes_);
 }
 
 void Connection::Account(requests::Request& description, Code code, std::size_t response_bytes) {

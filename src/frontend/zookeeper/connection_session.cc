@@ -23,6 +23,7 @@ namespace {
 // one renewal interval late.
 constexpr std::uint64_t kRenewalsPerTimeout = 8;
 constexpr std::uint64_t kRenewalIntervalMaxNs = kSecond;
+constexpr std::uint64_t kBacklogChecksPerTimeout = 16;
 
 bool PasswordMatches(const coord::ZnodeTree& tree, SessionId session, std::string_view password) {
   const auto found = tree.sessions().find(session);
@@ -156,9 +157,12 @@ bool Connection::CloseIfPastDeadline(std::uint64_t now_ns) {
 void Connection::WatchDeadline() {
   deadline_timer_ = 0;
   const std::uint64_t now_ns = service_.context_.clock.MonotonicNs();
-  if (CloseIfPastDeadline(now_ns)) return;
+  if (CloseIfSilentBehindBacklog(now_ns) || CloseIfPastDeadline(now_ns)) return;
+
+  std::uint64_t delay_ns = deadline_.NextCheckNs(now_ns) - now_ns;
+  if (has_backlog_) delay_ns = std::min(delay_ns, timeout_ms_ * kMillisecond / kBacklogChecksPerTimeout);
   // A timer can fire slightly early. Without a minimum delay, it could then be set again without time advancing.
-  const std::uint64_t delay_ns = std::max(deadline_.NextCheckNs(now_ns) - now_ns, kMillisecond);
+  delay_ns = std::max(delay_ns, kMillisecond);
   deadline_timer_ = service_.context_.executor.After(delay_ns, [this] { WatchDeadline(); });
 }
 

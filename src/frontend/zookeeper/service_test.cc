@@ -205,20 +205,41 @@ TEST(ZooKeeperServiceTest, RequestCountersSkipPingsAndCountErrorsAboutTheDataAsS
   EXPECT_EQ(requests->watches.load(), 2);
 }
 
-TEST(ZooKeeperServiceTest, DelayedSessionLivesOnlyWhileItsConnectionDeliversBytes) {
-  for (const bool pings : {true, false}) {
+TEST(ZooKeeperServiceTest, BehindABacklogOnlyAClientThatPingsKeepsItsConnection) {
+  struct Case {
+    std::size_t path_bytes;
+    bool pings, is_closed;
+  };
+  // The last backlog exceeds the bound up to which the connection goes on reading.
+  for (const Case& row : {Case{1, true, false}, Case{1, false, true}, Case{10'000, true, true}}) {
     TestPort port({}, {}, std::make_shared<RequestCounters>(2));
     port.accounting.node.queue.SetLimits({{.space = "default", .requests_per_second = 1}});
     TestClient client(port);
-    for (int i = 0; i < 500; ++i) client.connection->Receive(ReadFrame(Op::kExists, "/"));
-    for (std::uint64_t ms = 0; ms < 2 * client.connection->timeout_ms(); ms += 100) {
+    client.connection->Receive(Repeat(500, ReadFrame(Op::kExists, "/" + std::string(row.path_bytes, 'p'))));
+
+    std::size_t rounds = 0, responses = 0;
+    for (; rounds * 100 < 2 * client.connection->timeout_ms(); ++rounds) {
       port.AdvanceTime(100 * kMillisecond);
       port.accounting.executor.RunFor(100 * kMillisecond);
-      EXPECT_TRUE(client.connection->wants_input());
-      client.Exchange(pings ? RequestFrame(Op::kPing) : "");
+      const bool pings = row.pings && client.connection->wants_input();
+      responses += client.Exchange(pings ? RequestFrame(Op::kPing) : "").empty() ? 0 : 1;
     }
-    EXPECT_EQ(client.connection->closed(), !pings);
+    EXPECT_EQ(client.connection->closed(), row.is_closed) << row.path_bytes << " " << row.pings;
+    EXPECT_EQ(responses == rounds, !row.is_closed) << "each ping is answered at once";
+    EXPECT_EQ(port.machine->znodes().tree().sessions().size(), 1U) << "the client may still resume its session";
   }
+}
+
+TEST(ZooKeeperServiceTest, RefusedGrowthKeepsTheOrderOfItsSession) {
+  TestPort port;
+  TestClient client(port);
+  client.Exchange(CreateFrame("/old"));
+  port.backend.growth_guard().SetCapacities([](ReplicaId) { return host::NodeCapacity{true, true, false}; });
+  EXPECT_EQ(ResponseCodes(client.Exchange(CreateFrame("/new") + DeleteFrame("/old") + ReadFrame(Op::kExists, "/new"))),
+            "-125 0 -101 ");
+
+  port.backend.growth_guard().SetCapacities(nullptr);
+  EXPECT_EQ(ResponseCodes(client.Exchange(CreateFrame("/new"))), "0 ");
 }
 
 TEST(ZooKeeperServiceTest, WriteBehindLostWriteClosesConnectionAndBothCountAsFailures) {

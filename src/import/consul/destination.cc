@@ -32,7 +32,7 @@ void AddConflictingKeys(const Rows& existing, const Rows& desired, std::string R
 Status Destination::Read() {
   ServerRequest server_request = servers_.MakeGet(kImportRoute);
   server_request.timeout_ns = kReadTimeoutNs;
-  ASSIGN_OR_RETURN(std::string body, BodyOf(servers_.SendAndWait(std::move(server_request))));
+  ASSIGN_OR_RETURN(std::string body, BodyOf(servers_.SendAndWait(server_request)));
   const std::optional<state::Operations> operations = state::DecodeOperations({std::move(body)});
   if (!operations)
     return Status::InvalidArgument("cannot decode the response: the server is not this version of Quorate");

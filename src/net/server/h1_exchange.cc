@@ -121,6 +121,7 @@ void H1Exchange::WhenRoom(AnswerSize size, std::function<void()> start) {
   if (HasRoom(size)) return start();
   start_ = std::move(start);
   start_size_ = size;
+  request_.OnWaitingForClient();
   session_.Starve();
 }
 

@@ -59,6 +59,8 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
     return over_total_cap() ? kLargeAnswerBytes : context_.limits.connection_output_bytes;
   }
   bool over_output_cap() const { return output_bytes_ + unsent_bytes() > output_cap(); }
+  // Later requests stay behind those that were held back, so that the writes of the connection keep their order.
+  bool holds_back_requests() const { return held_calls_ > 0 || over_output_cap(); }
   void AddUnfinished(std::size_t before, std::size_t now);  // of one call
   void ThrottleIfNeeded();
   // Bounds what still arrives after throttling has begun.
@@ -87,6 +89,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   std::vector<std::unique_ptr<ServerCallImpl>> calls_;
   std::vector<std::int32_t> waiting_;        // streams whose requests wait for output to drain
   std::vector<std::int32_t> want_writable_;  // streams over their queue's cap
+  std::size_t held_calls_ = 0;               // The calls whose input is held back.
   std::size_t output_bytes_ = 0;
   std::size_t excess_bytes_ = 0;        // Unreserved output that was added over the cap, less what was sent since.
   std::uint64_t taken_at_ns_ = 0;       // when kTakenBytesLeast more of it had left, or there was none

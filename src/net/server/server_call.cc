@@ -177,7 +177,7 @@ void ServerCallImpl::OnHeadersEnd(RequestHead& head) {
   if (!good.ok()) return End(http_status, good);
   if (!head.metadata.empty()) metadata_ = std::move(head.metadata);
   if (deadline_ns_ != 0) session_.reactor().Arm(*this, deadline_ns_);
-  if (session_.over_output_cap()) {
+  if (session_.holds_back_requests()) {
     Wait();
     waiting_->path = head.path;
     return;
@@ -199,7 +199,7 @@ void ServerCallImpl::OpenPlain(RequestHead& head) {
   request.goes_on = session_.context_.http->StreamsBody(request);
   state_.streamed = request.goes_on;
   handler_ = std::make_unique<H2Exchange>(*this, *session_.context_.http, std::move(request), std::move(filtered));
-  if (session_.over_output_cap()) Wait();
+  if (session_.holds_back_requests()) Wait();
   if (state_.streamed) handler_->OnHalfClose();  // The head is all that the service needs to start.
 }
 
@@ -243,6 +243,7 @@ void ServerCallImpl::OpenHandler(std::string_view path) {
 
 void ServerCallImpl::Wait() {
   waiting_ = std::make_unique<Waiting>();
+  ++session_.held_calls_;
   Queue();
 }
 
@@ -257,6 +258,7 @@ void ServerCallImpl::WhenRoom(AnswerSize size, std::function<void()> start) {
   if (HasRoom(size)) return start();
   start_ = std::move(start);
   start_size_ = size;
+  request_.OnWaitingForClient();
   Queue();
 }
 
@@ -310,7 +312,7 @@ void ServerCallImpl::OnData(std::string_view data) {
     UpdateWindow();
     return;
   }
-  if (waiting_ == nullptr && session_.over_output_cap()) Wait();
+  if (waiting_ == nullptr && session_.holds_back_requests()) Wait();
   if (waiting_ != nullptr) {
     waiting_->input.append(data);
     return;
@@ -365,6 +367,7 @@ bool ServerCallImpl::Resume() {
   }
   if (waiting_ == nullptr) return true;
   const std::unique_ptr<Waiting> waited = std::move(waiting_);
+  --session_.held_calls_;
   Consume(waited->input.size());
   if (state_.finished) return true;
   if (handler_ == nullptr) OpenHandler(waited->path);
@@ -596,7 +599,7 @@ void ServerCallImpl::OnStreamClosed() {
   if (waiting_ != nullptr && !session_.closed()) {
     nghttp2_session_consume_connection(session_.session(), waiting_->input.size());
   }
-  waiting_ = nullptr;
+  if (std::exchange(waiting_, nullptr) != nullptr) --session_.held_calls_;
   HandlerDone();
   request_.End();
 }

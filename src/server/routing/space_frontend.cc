@@ -41,6 +41,7 @@ class SpaceFrontend::TrackedCall final : public net::CallHandler {
     return true;
   }
   bool may_write() const { return may_write_; }
+  std::uint64_t arrival() const { return arrival_; }
   void Resume() {
     const std::unique_ptr<BufferedCall> buffered = std::move(buffered_);
     if (call_ == nullptr || !Open(buffered->path)) return;
@@ -96,6 +97,7 @@ class SpaceFrontend::TrackedCall final : public net::CallHandler {
   };
 
   SpaceFrontend* owner_;
+  const std::uint64_t arrival_ = ++owner_->calls_opened_;
   std::size_t slot_;
   net::ServerCall* call_;  // Null once the call has ended.
   std::unique_ptr<BufferedCall> buffered_;
@@ -123,7 +125,9 @@ void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceReg
   }
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*backend, wiring.executor, wiring.random,
                                                              std::move(wiring.options));
-  for (TrackedCall* tracked : open_calls_) tracked->Resume();
+  std::vector<TrackedCall*> buffered = open_calls_;  // A call that has ended has given its slot to a later one.
+  std::ranges::sort(buffered, {}, &TrackedCall::arrival);
+  for (TrackedCall* tracked : buffered) tracked->Resume();
   for (QueuedHttpRequest& queued : std::exchange(queued_http_requests_, {}))
     Handle(queued.request, std::move(queued.done));
 }

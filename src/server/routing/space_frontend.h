@@ -56,6 +56,7 @@ class SpaceFrontend {
   std::shared_ptr<worker::WorkerBackend> worker_backend_;
   std::unique_ptr<frontend::etcd::EtcdFrontend> frontend_;
   std::vector<TrackedCall*> open_calls_;
+  std::uint64_t calls_opened_ = 0;
   std::vector<QueuedHttpRequest> queued_http_requests_;
   std::size_t http_in_flight_ = 0;  // HTTP requests that the frontend has not answered yet.
   std::uint64_t call_count_ = 0;

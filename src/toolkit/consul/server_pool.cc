@@ -1,7 +1,9 @@
 #include "toolkit/consul/server_pool.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "base/stable_hash.h"
@@ -9,6 +11,7 @@
 #include "env/posix/text_file.h"
 #include "frontend/consul/input.h"
 #include "toolkit/blocking_http.h"
+#include "toolkit/interrupt.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli::consul {
@@ -123,11 +126,20 @@ ServerPool::Id ServerPool::Send(ServerRequest request, net::HttpClient::Done don
   return id;
 }
 
-Result<net::HttpReply> ServerPool::SendAndWait(ServerRequest request) {
-  std::optional<Result<net::HttpReply>> reply;
-  Send(std::move(request), [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
-  while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kSecond);
-  return *std::move(reply);
+Result<net::HttpReply> ServerPool::SendAndWait(const ServerRequest& request) {
+  constexpr int kTooManyRequests = 429;
+  constexpr std::chrono::milliseconds kLimitPause(100);
+  const std::uint64_t give_up_ns = net::Reactor::NowNs() + kLimitWaitNs;
+  for (;;) {
+    std::optional<Result<net::HttpReply>> reply;
+    Send(request, [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
+    while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kSecond);
+    const bool is_limited = reply->ok() && (*reply)->status == kTooManyRequests;
+    if (!is_limited || Interrupted() != 0 || net::Reactor::NowNs() >= give_up_ns) return *std::move(reply);
+
+    ReportWaitForLimit();
+    std::this_thread::sleep_for(kLimitPause);
+  }
 }
 
 void ServerPool::SendTo(Id id, PendingRequest& pending, Server server) {

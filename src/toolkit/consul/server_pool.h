@@ -74,8 +74,8 @@ class ServerPool {
   Id Send(ServerRequest request, net::HttpClient::Done done);
   void StopRetrying(Id id) { pending_.at(id).request.idempotent = false; }
   void Cancel(Id id) { pending_.erase(id); }
-  // Runs the event loop until the result arrives. Do not call it from a handler.
-  Result<net::HttpReply> SendAndWait(ServerRequest request);
+  // Runs the event loop until the result arrives, and waits for a rate limit. Do not call it from a handler.
+  Result<net::HttpReply> SendAndWait(const ServerRequest& request);
 
   std::function<void(bool failed)> on_attempt;  // If set, called whenever an attempt to reach a server has ended.
 

@@ -86,15 +86,35 @@ Result<Client::Reply> Client::NextReply() {
   if (!output_.empty()) last_send_ = std::chrono::steady_clock::now();
   RETURN_IF_ERROR(connection_->Send(std::exchange(output_, {})));
   for (Reply reply;;) {
+    RETURN_IF_ERROR(PingIfSilent());
     ASSIGN_OR_RETURN(const bool is_reply, ReadFrame(&reply));
     if (is_reply) return reply;
   }
 }
 
+// Under a rate limit, a reply may take longer than the timeout. The server then answers a ping at once, and needs one
+// to go on with a long backlog.
+Status Client::PingIfSilent() {
+  const Milliseconds silence = std::min(connection_->timeout() / 2, session_timeout_ / 4);
+  // The first call may only find out that nothing more has arrived, without waiting.
+  if (connection_->Readable(Milliseconds(0)) || connection_->Readable(silence)) return Status::Ok();
+
+  std::string ping;
+  JuteWriter(&ping).Count(2 * sizeof(std::int32_t)).Int(frontend::zookeeper::kPingXid).Int(Op::kPing);
+  ++extra_pings_;
+  return connection_->Send(ping);
+}
+
 Result<bool> Client::ReadFrame(Reply* reply) {
   ASSIGN_OR_RETURN(const std::string frame, connection_->Receive());
   JuteReader in(frame);
-  const bool is_event = in.Int() == frontend::zookeeper::kEventXid;
+  const std::int32_t xid = in.Int();
+  if (xid == frontend::zookeeper::kPingXid && extra_pings_ > 0) {
+    --extra_pings_;
+    return false;
+  }
+
+  const bool is_event = xid == frontend::zookeeper::kEventXid;
   last_zxid_ = std::max<Revision>(last_zxid_, in.Long());
   reply->code = static_cast<Code>(in.Int());
   if (is_event) {

@@ -59,13 +59,14 @@ class Client {
  private:
   Status Handshake(const std::string& login);
   void EndRequest();
-  Result<bool> ReadFrame(Reply* reply);  // Returns false if the frame was a watch event.
+  Status PingIfSilent();
+  Result<bool> ReadFrame(Reply* reply);  // Returns false for a watch event, and for the reply to PingIfSilent.
 
   const std::unique_ptr<Connection> connection_;
   std::string request_, output_;
   std::vector<Event> events_;
   std::int32_t xid_ = 0;
-  int pending_replies_ = 0;
+  int pending_replies_ = 0, extra_pings_ = 0;
   Revision last_zxid_ = 0;
   Milliseconds session_timeout_{};  // Zero if there is no session.
   std::chrono::steady_clock::time_point last_send_;

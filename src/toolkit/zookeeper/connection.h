@@ -25,8 +25,9 @@ class Connection final : private env::TlsWire {
   ~Connection() override;
 
   Status Send(std::string_view bytes);
-  Result<std::string> Receive();     // Returns the next frame, without its length prefix.
-  std::string ReceiveText();         // Returns what arrives until the connection ends or stalls, up to about 1 MiB.
+  Result<std::string> Receive();  // Returns the next frame, without its length prefix.
+  std::string ReceiveText();      // Returns what arrives until the connection ends or stalls, up to about 1 MiB.
+  Milliseconds timeout() const { return timeout_; }
   bool Readable(Milliseconds wait);  // Returns whether data arrived or the connection ended within `wait`.
   Status Failure(const std::string& reason) const { return Status::Unavailable(name_ + ": " + reason); }
 

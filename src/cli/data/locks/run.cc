@@ -6,10 +6,12 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <future>
+#include <memory>
 #include <utility>
 
 #include "cli/data/locks/lock_print.h"
@@ -148,6 +150,44 @@ int ReportClaimedPeriod(const std::string& name) {
   return 0;
 }
 
+// Repeats `attempt` while a rate limit refuses it, unless a signal arrives. Such a request has had no effect.
+template <class Attempt>
+auto RetryUnderLimit(EventWaiter& waiter, const Attempt& attempt) {
+  const auto give_up_at = std::chrono::steady_clock::now() + std::chrono::nanoseconds(kLimitWaitNs);
+  for (;;) {
+    auto reply = attempt();
+    const bool is_limited = !reply.ok() && reply.error().text == "etcdserver: too many requests";
+    if (!is_limited || std::chrono::steady_clock::now() >= give_up_at) return reply;
+
+    ReportWaitForLimit();
+    waiter.Wait();
+    if (waiter.TakeSignal()) return reply;
+  }
+}
+
+// A signal cancels the request, and its number is stored in `interrupted`.
+Reply<quorate::Grant> AwaitGrant(quorate::Client& client, const quorate::TakeLock& request, EventWaiter& waiter,
+                                 int* interrupted) {
+  const auto promise = std::make_shared<std::promise<Reply<quorate::Grant>>>();
+  auto future = promise->get_future();
+  const auto on_reply = [promise, &waiter](Reply<quorate::Grant> reply) {
+    promise->set_value(std::move(reply));
+    waiter.Wake();
+  };
+  std::stop_source cancel;
+  if (*interrupted != 0) cancel.request_stop();
+  client.Start(request, on_reply, {.stop = cancel.get_token()});
+
+  while (future.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+    waiter.Wait();
+    if (const auto signal = waiter.TakeSignal()) {
+      *interrupted = static_cast<int>(signal->ssi_signo);
+      cancel.request_stop();
+    }
+  }
+  return future.get();
+}
+
 int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions& options,
                       const LockRequestArguments& arguments, const std::vector<std::string>& command,
                       EventWaiter& waiter) {
@@ -157,33 +197,21 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
   const Status forked = supervisor.Fork(command, grace, waiter.original_mask());
   if (!forked.ok()) return FailToRun(kLocksRunCommand, forked.message());
 
-  std::promise<Reply<quorate::Grant>> promise;
-  auto future = promise.get_future();
-  std::stop_source cancel;
   quorate::Client client(endpoints, options);
   if (arguments.once_per) {  // Do not wait for the lock while this period's run holds it.
-    const Reply<bool> unclaimed = IsPeriodUnclaimed(client, arguments.name, *arguments.once_per);
+    const Reply<bool> unclaimed =
+        RetryUnderLimit(waiter, [&] { return IsPeriodUnclaimed(client, arguments.name, *arguments.once_per); });
     if (!unclaimed.ok()) return ReportRunFailure(unclaimed.error());
     if (!*unclaimed) return ReportClaimedPeriod(arguments.name);
   }
-  const auto on_reply = [&](Reply<quorate::Grant> reply) {
-    promise.set_value(std::move(reply));
-    waiter.Wake();
-  };
-  client.Start(request, on_reply, {.stop = cancel.get_token()});
+
   int interrupted = 0;
-  while (future.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-    waiter.Wait();
-    if (const auto signal = waiter.TakeSignal()) {
-      interrupted = static_cast<int>(signal->ssi_signo);
-      cancel.request_stop();
-    }
-  }
-  Reply<quorate::Grant> grant = future.get();
+  Reply<quorate::Grant> grant =
+      RetryUnderLimit(waiter, [&] { return AwaitGrant(client, request, waiter, &interrupted); });
   if (interrupted != 0) return 128 + interrupted;
   if (!grant.ok()) return ReportRunFailure(grant.error());
   if (arguments.once_per) {
-    const Reply<bool> won = ClaimPeriod(client, *grant, *arguments.once_per);
+    const Reply<bool> won = RetryUnderLimit(waiter, [&] { return ClaimPeriod(client, *grant, *arguments.once_per); });
     if (!won.ok()) return ReportRunFailure(won.error());
     if (!*won) return ReportClaimedPeriod(arguments.name);
   }

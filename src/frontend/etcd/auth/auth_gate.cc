@@ -1,5 +1,8 @@
 #include "frontend/etcd/auth/auth_gate.h"
 
+#include <deque>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -50,6 +53,7 @@ struct Admission {
   std::vector<std::string> held;
   std::size_t held_bytes = 0;
   bool half_closed = false;
+  std::optional<Status> verdict;
 };
 
 // Is the call's own handler from its admission on.
@@ -83,6 +87,31 @@ class WaitingHandler final : public net::CallHandler {
 
 }  // namespace
 
+// Holds the writes of each connection until they are authorized, so that they go on in order. A token that this member
+// has not applied yet makes one write wait for a read barrier, but perhaps not the next one.
+class AuthGate::PendingWrites {
+ public:
+  void Add(const requests::Client* client, std::shared_ptr<Admission> write) {
+    by_client_[client].push_back(std::move(write));
+  }
+
+  void Resume(const requests::Client* client) {
+    for (auto found = by_client_.find(client); found != by_client_.end(); found = by_client_.find(client)) {
+      const std::shared_ptr<Admission> first = found->second.front();
+      if (!first->verdict && first->call != nullptr) return;
+      found->second.pop_front();
+      if (found->second.empty()) by_client_.erase(found);
+      if (first->verdict) first->Answer(*first->verdict);
+    }
+  }
+
+ private:
+  std::map<const requests::Client*, std::deque<std::shared_ptr<Admission>>> by_client_;
+};
+
+AuthGate::AuthGate(const Wiring& wiring, TokenProvider& tokens)
+    : wiring_(wiring), tokens_(tokens), pending_writes_(std::make_shared<PendingWrites>()) {}
+
 std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open) {
   std::shared_ptr<CallAuth> who;
   if (rule != Rule::kAnyone || auth_enabled) who = Identify(call);
@@ -96,10 +125,19 @@ std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, n
   auto admission = std::make_shared<Admission>(rule == Rule::kAnyone ? nullptr : std::move(who), std::move(open), call);
   const coord::Privilege right =
       NeedsEnabledUsers(wiring_.options.auth, context.who) ? StrictRightOf(rule) : RightOf(rule);
-  wiring_.backend.Admit(context, right, [admission, rule](coord::AuthResult result) {
+  const requests::Request* const described = call.request();
+  const bool is_write = described != nullptr && described->active() && described->Has(requests::kWrite);
+  const requests::Client* const writer = is_write ? &described->client() : nullptr;
+  if (is_write) pending_writes_->Add(writer, admission);
+  wiring_.backend.Admit(context, right, [admission, rule, writer, writes = pending_writes_](coord::AuthResult result) {
     requests::Request* const request = admission->call == nullptr ? nullptr : admission->call->request();
     if (request != nullptr) request->caller = std::move(result.user);
-    admission->Answer(rule == Rule::kAnyone ? Status() : result.status);
+    admission->verdict = rule == Rule::kAnyone ? Status() : result.status;
+    if (writer != nullptr) {
+      writes->Resume(writer);
+    } else {
+      admission->Answer(*admission->verdict);
+    }
   });
   if (admission->handler != nullptr) return std::move(admission->handler);
   return std::make_unique<WaitingHandler>(std::move(admission));

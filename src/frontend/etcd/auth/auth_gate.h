@@ -35,7 +35,7 @@ class AuthGate {
  public:
   using Open = std::function<std::unique_ptr<net::CallHandler>(net::ServerCall&, std::shared_ptr<CallAuth>)>;
 
-  AuthGate(const Wiring& wiring, TokenProvider& tokens) : wiring_(wiring), tokens_(tokens) {}
+  AuthGate(const Wiring& wiring, TokenProvider& tokens);
 
   // The handler that `open` makes, now or once it is certain that the call may be made, or one that refuses it.
   // `auth_enabled`: as far as this member knows; the group has the last word.
@@ -43,8 +43,11 @@ class AuthGate {
   std::shared_ptr<CallAuth> Identify(const net::ServerCall& call) const;  // null: nobody
 
  private:
+  class PendingWrites;
+
   const Wiring& wiring_;
   TokenProvider& tokens_;
+  const std::shared_ptr<PendingWrites> pending_writes_;
 };
 
 }  // namespace quorate::frontend::etcd

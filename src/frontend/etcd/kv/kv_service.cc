@@ -46,10 +46,27 @@ void WithCapacityFor(std::uint64_t bytes, const Reply& reply, Start start) {
   });
 }
 
+// Returns null unless the call is a client's own, and is still open.
+requests::Request* ActiveRequestOf(const Reply& reply) {
+  requests::Request* const request = reply.request();
+  return request != nullptr && request->active() ? request : nullptr;
+}
+
+// Proposes the command after the earlier writes of its connection, and once there is capacity for `bytes`.
 template <class Answer>
-void ProposeWithCapacity(const Wiring& wiring, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
-                         const Answer& answer) {
+void ProposeInTurn(const Wiring& wiring, coord::CommandBody&& body, std::uint64_t bytes, const Reply& reply,
+                   const Answer& answer) {
+  requests::Request* const request = ActiveRequestOf(reply);
+  if (request != nullptr && !request->has_turn()) {
+    request->AwaitTurn([&wiring, body = std::move(body), bytes, reply, answer]() mutable {
+      ProposeInTurn(wiring, std::move(body), bytes, reply, answer);
+    });
+    return;
+  }
+
   WithCapacityFor(bytes, reply, [&wiring, body = std::move(body), reply, answer]() mutable {
+    if (!reply.live()) return;
+    if (requests::Request* const proposed = ActiveRequestOf(reply)) proposed->OnProposed();
     ProposeThen(wiring.backend, std::move(body), reply, answer);
   });
 }
@@ -70,14 +87,26 @@ void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody bo
 // If the command's response contains stored values, the command is proposed only once the connection has capacity.
 template <class Answer>
 void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& reply, Answer answer) {
-  if (!coord::ReadsValues(body)) return ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
-  if (worker::FastPath* shortcuts = wiring_.options.shortcuts) {
+  requests::Request* const request = ActiveRequestOf(reply);
+  if (!coord::ReadsValues(body)) {
+    if (request == nullptr || request->has_turn()) {
+      ProposeThen(wiring_.backend, std::move(body), reply, std::move(answer));
+    } else {
+      ProposeInTurn(wiring_, std::move(body), 0, reply, answer);
+    }
+    return;
+  }
+
+  // The fast path saves a round trip, but the later writes of the connection must wait until it has answered.
+  if (request != nullptr) request->KeepPlace();
+  const bool delays_other_writes = request != nullptr && request->client().pipelines_writes();
+  if (worker::FastPath* shortcuts = wiring_.options.shortcuts; shortcuts != nullptr && !delays_other_writes) {
     coord::Command command{.envelope = {}, .body = std::move(body)};
     if (!reply.FillEnvelope(&command)) return;
     return shortcuts->ProposeIfSmall(reply.context(), std::move(command), [this, reply, answer](auto result) {
       if (!reply.live()) return;
       if (auto* large = std::get_if<worker::TooLarge<coord::CommandBody>>(&result)) {
-        return ProposeWithCapacity(wiring_, std::move(large->request), large->bytes, reply, answer);
+        return ProposeInTurn(wiring_, std::move(large->request), large->bytes, reply, answer);
       }
       const auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
       if (!outcome.ok()) return reply.Fail(outcome.status());
@@ -88,7 +117,7 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
   auto shared_body = std::make_shared<coord::CommandBody>(std::move(body));
   ReadThen<std::uint64_t>(wiring_.backend, coord::SizeQuery{shared_body}, reply,
                           [this, reply, shared_body, answer = std::move(answer)](std::uint64_t bytes, Revision) {
-                            ProposeWithCapacity(wiring_, std::move(*shared_body), bytes, reply, answer);
+                            ProposeInTurn(wiring_, std::move(*shared_body), bytes, reply, answer);
                           });
 }
 
