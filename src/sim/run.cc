@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <fstream>
 #include <memory>
+#include <optional>
 #include <set>
 #include <sstream>
 #include <utility>
@@ -19,6 +20,7 @@
 #include "sim/faults/churn.h"
 #include "sim/faults/nemesis.h"
 #include "sim/trace/recorder.h"
+#include "sim/workloads/admission/admission_drill.h"
 #include "sim/workloads/background.h"
 #include "sim/workloads/collections.h"
 #include "sim/workloads/consul/clients.h"
@@ -89,13 +91,22 @@ class Simulation {
     const bool calm = cluster_.RunUntil(DrawChaosNs(options_, random_)) && Heal() && sites_.AwaitLeaders() &&
                       tenants_.AwaitConvergence() && transactions_.StopAndCheck() && Settle() && Rest();
     if (calm) Judge();
-    if (options_.scenario.lasting && !cluster_.monitor().violated()) lasting_fault_ = lasting_.Run();
-    if (!options_.scenario.lasting && !cluster_.monitor().violated()) sites_.LoseSiteAndBringItBack();
+    if (!cluster_.monitor().violated()) RunFinalDrill();
     if (recorder_ != nullptr) EndTrace(cluster_.monitor().violations());
     return MakeReport();
   }
 
  private:
+  void RunFinalDrill() {
+    if (options_.scenario.lasting) {
+      lasting_fault_ = lasting_.Run();
+    } else if (options_.scenario.limits) {
+      admission_.emplace(options_.seed, cluster_).Run();
+    } else {
+      sites_.LoseSiteAndBringItBack();
+    }
+  }
+
   // A CHECK ends the process, and the page is wanted then most of all.
   void BeginTrace() {
     recorder_ = std::make_unique<Recorder>(options_.protocol);
@@ -399,6 +410,7 @@ class Simulation {
   SiteWorkload sites_;
   LastingFault lasting_;
   std::string lasting_fault_;  // Its name, if the run ended with one.
+  std::optional<AdmissionDrill> admission_;
   Churn churn_;
   Nemesis nemesis_;
   std::uint64_t extra_turns_ = 0;

@@ -46,6 +46,7 @@ const std::vector<SeededBug>& SeededBugs() {
     AddReadRequestBugs(&bugs);
     for (SeededBug& bug : PastBugs()) bugs.push_back(std::move(bug));
     for (SeededBug& bug : PastMemberBugs()) bugs.push_back(std::move(bug));
+    for (SeededBug& bug : PastAdmissionBugs()) bugs.push_back(std::move(bug));
 #endif
     return bugs;
   }();

@@ -33,7 +33,8 @@ std::vector<SeededBug> FleetBugs();
 std::vector<SeededBug> TransactionBugs();
 std::vector<SeededBug> SharedBugs();
 std::vector<SeededBug> PastBugs();  // Faults that the simulator has found in Quorate. Each names its own protocol.
-std::vector<SeededBug> PastMemberBugs();  // The same for members that are damaged, behind or copied.
+std::vector<SeededBug> PastMemberBugs();     // The same for members that are damaged, behind or copied.
+std::vector<SeededBug> PastAdmissionBugs();  // The same for the admission queue.
 #endif
 
 // Empty but in the `bugs` preset.

@@ -38,6 +38,23 @@ std::vector<SeededBug> PastMemberBugs() {
   };
 }
 
+std::vector<SeededBug> PastAdmissionBugs() {
+  return {
+      {"admission_release_overtakes",
+       "a release overtakes the earlier writes of its connection",
+       kEarlierVersion,
+       {"admission"}},
+      {"admission_frozen_client_fills_window",
+       "writes that wait for their frozen client stay in the window of all connections",
+       kEarlierVersion,
+       {"admission"}},
+      {"zk_backlog_keeps_frozen_session",
+       "a backlog under a rate limit renews the session of a frozen client",
+       kEarlierVersion,
+       {"admission"}},
+  };
+}
+
 std::vector<SeededBug> PastBugs() {
   return {
       {"paxos_phase1_interrupted",

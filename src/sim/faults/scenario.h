@@ -65,6 +65,7 @@ struct Scenario {
   std::optional<Span> gap_ms;                       // the longest time from one fault to the next
   std::optional<std::uint64_t> storm_permille;
   bool lasting = false;  // The run ends with a fault that never heals (sim/workloads/sites/lasting_fault.h).
+  bool limits = false;   // The run ends with rate limits and frozen clients (sim/workloads/admission).
 
   bool has_spaces() const { return spaces.high != 0 || transactions.high != 0 || sites || lasting; }
   bool needs_flexible_quorums() const { return phase1_quorum != 0 || phase2_quorum != 0; }
