@@ -106,13 +106,25 @@ void Housekeeping::DetectStandstill(std::uint64_t now_ns) {
   const bool holds_proposals = backend_.IsLeader() && machine.backlogged();
   const bool waits = backend_.group().IsWaitingForStorage() && !machine.is_preparing_bulk_change();
   apply_stall_.Sample(now_ns, waits || holds_proposals, machine.applied().value + flushes);
+  const std::uint64_t flush_allowance_ns = UpdateFlushAllowance();
+
   // A former leader applies again for a while as a follower. Its disk has recovered only when a flush finishes.
-  if (apply_stall_.stalled_ns() >= standstill_ns_) {
+  if (apply_stall_.stalled_ns() >= standstill_ns_ + flush_allowance_ns) {
     flushes_at_standstill_ = flushes;
   } else if (!machine.backlogged() || flushes_at_standstill_ != flushes) {
     flushes_at_standstill_.reset();
   }
   if (flushes_at_standstill_) storage_progress_->standstill_seen_ns = now_ns;
+}
+
+// One command on millions of keys leaves a batch that even a good disk needs seconds for, on every member alike.
+std::uint64_t Housekeeping::UpdateFlushAllowance() {
+  constexpr std::uint64_t kOrdinaryStepBytes = 48 << 20, kFlushBytesPerMillisecond = 16 << 10;
+  const std::uint64_t backlog = backend_.machine().backlog_bytes();
+  const std::uint64_t before = std::exchange(backlog_bytes_, backlog);
+  if (backlog > before + kOrdinaryStepBytes) bulk_bytes_ += backlog - before;
+  bulk_bytes_ = backend_.machine().backlogged() ? std::min(bulk_bytes_, backlog) : 0;
+  return bulk_bytes_ / kFlushBytesPerMillisecond * kMillisecond;
 }
 
 // A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for

@@ -39,6 +39,7 @@ class Housekeeping {
   void ObserveMembers();
   void PauseClockIfStalled(std::uint64_t now_ns);
   void DetectStandstill(std::uint64_t now_ns);
+  std::uint64_t UpdateFlushAllowance();
   bool UpdateStallWait(std::uint64_t now_ns);  // Returns whether due commands must still wait.
   void ProposeDue();
   void Publish();
@@ -62,6 +63,8 @@ class Housekeeping {
   StallTracker apply_stall_;
   LogIndex flushed_;
   std::optional<std::uint64_t> flushes_at_standstill_;  // Set while applying is at a standstill.
+  std::uint64_t backlog_bytes_ = 0;                     // At the last tick.
+  std::uint64_t bulk_bytes_ = 0;                        // The part of the backlog that has arrived in very large steps.
   env::TimerId timer_ = 0;
   std::uint64_t tick_due_ns_ = 0;
   std::uint64_t waiting_since_ns_ = 0;
