@@ -74,7 +74,7 @@ test-full: packages-client-packages packages-arm64
 test-full: packages-zookeeper-users packages-zookeeper-3.9 packages-chdb
 test-ci test-full test-sanitize bench: packages-consul
 test-ci test-full test-sanitize bench: packages-dns
-test-full: packages-consul-users packages-consul-acl-users packages-traefik packages-resolvers
+test-full: packages-consul-users packages-consul-acl-users packages-traefik packages-resolvers packages-file-systems
 
 test: packages-build packages-test packages-databases packages-peers
 	@tools/run-tests
@@ -117,6 +117,7 @@ bench: build packages-newest-peers packages-failures
 	@bench/scale.py
 	@bench/cores.py
 	@bench/floods.py floods
+	@bench/bulk.py
 	@bench/undo.py
 	@bench/failures.py --write
 	@bench/summary.py
