@@ -115,6 +115,8 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
     network.doubled_permille = scenario.doubled_permille.value_or(0);
     network.stray_permille = scenario.stray_permille.value_or(0);
   }
+  // A forwarded write that is lost or overtaken rightly costs a ZooKeeper client its connection.
+  if (scenario.limits) network.unordered = false;
   Set(network.reset_per_million, scenario.reset_per_million);
   if (asked && fifo) network.reset_per_million += kLinkLostPerFrameLost * network.lost_permille;
   Set(network.far_permille, scenario.far_permille);

@@ -22,7 +22,7 @@ constexpr std::uint64_t kRoundNs = 10 * kMillisecond;
 constexpr std::uint64_t kSendingNs = 4 * kSecond;
 constexpr std::uint64_t kDrainingNs = 30 * kSecond;
 constexpr std::uint64_t kUnexplainedWaitMaxNs = 50 * kMillisecond;
-constexpr std::size_t kLargeWriteBytes = 256 << 10;
+constexpr std::size_t kLargeWriteBytes = 256 << 10, kFrozenWriteBytes = 1 << 20;
 
 constexpr std::int32_t kSessionTimeoutMs = 4'000;
 constexpr std::uint64_t kSessionTimeoutNs = kSessionTimeoutMs * kMillisecond;
@@ -81,7 +81,8 @@ void AdmissionDrill::SendBurst(Caller& caller) {
     Caller::Call& call = caller.calls.emplace_back();
     call.number = caller.calls.size();
     call.bytes = traits == kWrite && random_.Chance(500) ? kLargeWriteBytes : 10;
-    call.has_large_response = traits == kWrite && random_.Chance(300);
+    call.has_large_response = traits == kWrite && (caller.is_frozen || random_.Chance(300));
+    if (caller.is_frozen && traits == kWrite) call.bytes = kFrozenWriteBytes;  // It is never proposed.
 
     requests::Request& request = call.request;
     request.Begin(caller.client);
@@ -157,7 +158,8 @@ void AdmissionDrill::CheckCommits(const Caller& caller) {
 // ---- Connections to ZooKeeper's port
 
 void AdmissionDrill::RunZooKeeperClients() {
-  // A leader that has stepped down during a stall would cost the live client its connection.
+  // A leader that has stepped down during a stall, or a flush of seconds, would cost the live client its connection.
+  for (Member* member : cluster_.WithStanding(Standing::kMember)) member->set_flush_max_ns(kMillisecond);
   if (!cluster_.RunUntil(now() + 10 * kSecond)) return;
   frontend::zookeeper::Options options;
   options.server_id = member_.id().value;
