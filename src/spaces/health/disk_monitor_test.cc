@@ -102,6 +102,15 @@ TEST_F(DiskMonitorTest, PeersProbeTheirDisksOnlyDuringAFaultAndForgetItAfterward
   for (TestNode& each : nodes_) EXPECT_TRUE(each.manager->context().degraded_nodes.empty());
 }
 
+TEST_F(DiskMonitorTest, DegradedNodeStopsServingForwardedRequests) {
+  ASSERT_TRUE(replica(2, a_)->is_serving());
+  HangFor(kHour, {2});
+  TouchLog(2);
+  RunFor(5 * kSecond);
+  EXPECT_FALSE(replica(2, a_)->is_serving());
+  EXPECT_TRUE(replica(3, a_)->is_serving());
+}
+
 TEST_F(DiskMonitorTest, HungLeaderTransfersAQuiescedSpaceToo) {
   ASSERT_TRUE(replica(1, a_)->stats().quiesced);
   HangFor(kHour, {1});
