@@ -5,6 +5,7 @@ import contextlib
 import functools
 import itertools
 import os
+import time
 
 from harness.capacity import fill_file_system, memory_limit, small_file_system
 from harness.cluster import CommandFailed, free_ports, run, wait_for
@@ -236,6 +237,16 @@ def check_volume_that_another_program_has_filled(kind):
         cluster.put("default", "after", "kept")
 
 
+def sessions_still_open_after_another_program_has_taken_the_reserve():
+    with cluster_on_volumes(1, 150, "tmpfs") as cluster:
+        (member,) = cluster.members
+        fill_file_system(member.data_dir.parent)
+        wait_for("the member to notice", lambda: member.metric("quorate_disk_full"))
+        for _ in range(10):  # The member decides once a second whether to flush.
+            zk.Connection(f"127.0.0.1:{cluster.zookeeper_port}").close()
+            time.sleep(0.3)
+
+
 def consul_restore_that_exceeds_the_quota_leaves_nothing_behind():
     with CapacityCluster(1) as source, CapacityCluster(1, "--quota-backend-bytes", "3000000") as target:
         for cluster in (source, target):
@@ -256,7 +267,7 @@ if __name__ == "__main__":
     add_small_znodes = functools.partial(add_znodes, value_bytes=100)
     run([named_case("znodes_are_refused_before_the_memory_limit", check_memory_limit, add_znodes, delete_znodes, "znodes", False),
          named_case("three_full_volumes_are_emptied", check_full_volumes, 3, "tmpfs", 150, add_values, delete_keys),
-         consul_restore_that_exceeds_the_quota_leaves_nothing_behind],
+         sessions_still_open_after_another_program_has_taken_the_reserve, consul_restore_that_exceeds_the_quota_leaves_nothing_behind],
         slow=[full_member_loads_a_snapshot_under_the_same_limit, one_small_member_only_alerts_and_the_guard_can_be_turned_off,
               named_case("small_znodes_in_a_space_are_refused", check_memory_limit, add_small_znodes, delete_znodes, "znodes", True),
               named_case("key_names_are_refused", check_memory_limit, add_key_names, delete_key_names_in_parts, "and history", False),

@@ -14,6 +14,7 @@ constexpr std::uint64_t kCapacityTicksPerSecond = 10;
 constexpr std::uint64_t kTicksPerCacheIncrease = 50;
 constexpr std::uint64_t kTicksPerFlushRound = 10;
 constexpr std::uint64_t kLoggedBytesPerMeasurement = 256 << 10;
+constexpr std::uint64_t kFlushOverheadBytes = 1 << 20;
 
 // These are percentages of the memory threshold.
 constexpr std::uint64_t kGrowCachesBelow = 70;
@@ -139,7 +140,12 @@ void CapacityMonitor::ObserveDisk() {
       LogInfo("this node's disk has space for more data again: " + free_space);
     }
   }
-  if (lacks_disk_space && ticks_ % kTicksPerFlushRound == 0) budget_.FreeDiskSpace();
+  if (!lacks_disk_space || ticks_ % kTicksPerFlushRound != 0) return;
+
+  // Another program may have taken the reserve. After a failed flush, the node would refuse even new sessions.
+  std::uint64_t flush_bytes = kFlushOverheadBytes + context_.system_group.machine().backlog_bytes();
+  for (const auto& [group, replica] : replicas_.all()) flush_bytes += replica->backlog_bytes();
+  if (flush_bytes <= volume_.free_bytes) budget_.FreeDiskSpace();
 }
 
 // The call may hang with the disk, so it runs in the background.
