@@ -90,8 +90,8 @@ void Housekeeping::ObserveMembers() {
 // disks may hang. A refusal by another member is not seen here, because its clients can renew elsewhere.
 void Housekeeping::PauseClockIfStalled(std::uint64_t now_ns) {
   const replica::Group& group = backend_.group();
-  // During a bulk change, renewals commit but are not answered, so ZooKeeper's clients lose their connections.
-  const bool is_bulk = backend_.IsLeader() && backend_.machine().is_preparing_bulk_change();
+  // During a bulk change, renewals commit but are not answered. During its flush, they are not even proposed.
+  const bool is_bulk = backend_.IsLeader() && (backend_.machine().is_preparing_bulk_change() || bulk_bytes_ != 0);
   const LogIndex progress = is_bulk ? backend_.machine().applied() : group.decided();
   const std::uint64_t added_ns = commit_stall_.Sample(now_ns, is_bulk || group.IsWaitingToCommit(), progress.value);
   if (commit_stall_.stalled_ns() > kCommitLatencyMaxNs) backend_.machine().PauseClock(now_ns, added_ns);
