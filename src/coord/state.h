@@ -34,7 +34,8 @@ struct State {
   // Reads what the engine holds; blocks, on any thread. The owner calls timeline->Start().
   static Result<std::unique_ptr<State>> Open(const MachineOptions& options, store::Engine& engine);
   std::uint64_t ResidentBytes() const;  // The part of the state that must be in memory.
-  // Divides memory_bytes anew: what the index and the buffer leave is the cache's. Zero leaves it to cache_limit.
+  // Sizes the value cache from the part of `memory_bytes` that the resident state and the write buffer do not use, up
+  // to cache_limit. If `memory_bytes` is zero, the size is cache_limit.
   void Balance(std::uint64_t memory_bytes);
 
   std::unique_ptr<store::WriteBuffer> buffer;
