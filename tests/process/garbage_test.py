@@ -241,7 +241,9 @@ class Caller:
 def a_caller_who_is_not_who_belongs_here_is_refused_with_the_reason():
     with Cluster(3) as cluster:
         cluster.etcdctl("put", "before", "callers")
-        target, sender = cluster.members[0], cluster.members[2]
+        # The sender is a follower, because a member lets strangers of its cluster in for a moment after each election.
+        target = cluster.leader()
+        sender, third = (member for member in cluster.members if member is not target)
         sender.kill()
         caller = Caller(cluster, target, sender)
         other_cluster = caller.cluster_id ^ 2
@@ -249,7 +251,7 @@ def a_caller_who_is_not_who_belongs_here_is_refused_with_the_reason():
             "malformed": frame(HELLO, b"?"),
             "wrong_cluster": frame(HELLO, caller.hello(cluster=other_cluster)),
             "no_common_version": frame(HELLO, caller.hello(versions=(9, 9))),
-            "wrong_receiver": frame(HELLO, caller.hello(receiver=caller.ids["n2"])),
+            "wrong_receiver": frame(HELLO, caller.hello(receiver=caller.ids[third.name])),
             "unknown_sender": frame(HELLO, caller.hello(sender=77)),
             "other_protocol": frame(HELLO, caller.hello(protocol=OTHER_PROTOCOLS[0])),
             "other_directory": frame(HELLO, caller.hello(directory=caller.directory ^ 1)),
