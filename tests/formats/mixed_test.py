@@ -24,7 +24,8 @@ ROOT = HERE.parent.parent
 LOAD_SECONDS = 4
 # A cluster can also go back to these, when the new members stay at their feature level.
 RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
-            "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11, "4f43e3dcb584": 11, "7def72c573f5": 11, "85c2a0e96c5d": 12}
+            "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11, "4f43e3dcb584": 11, "7def72c573f5": 11, "85c2a0e96c5d": 12,
+            "3a8e5584f2de": 12}
 LAST_WITHOUT_DEGRADED_STATE = "7def72c573f5"
 LOCKS_LEVEL, ZNODES_LEVEL, CONSUL_AND_SPACES_LEVEL = 6, 7, 10  # The level of the first release that has each.
 TABLE_CONSUL, TABLE_LOCK = 4, 7
