@@ -51,6 +51,7 @@ endmacro()
 
 quorate_find_header(cli11 CLI/CLI.hpp "CLI11")
 quorate_find_header(fmt fmt/format.h "fmt")
+quorate_find_header(msgpack msgpack.hpp "MessagePack for C++")
 quorate_find_header(spdlog spdlog/spdlog.h "spdlog")
 quorate_find_header(toml toml++/toml.h "toml++ 3")
 quorate_find_library(crypt crypt.h "libxcrypt")
@@ -117,6 +118,9 @@ add_library(quorate_boost INTERFACE)
 target_include_directories(quorate_boost SYSTEM INTERFACE ${QUORATE_BOOST_HEADERS})
 target_compile_definitions(quorate_boost INTERFACE BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_NO_TS_EXECUTORS)
 target_link_libraries(quorate_boost INTERFACE Threads::Threads)
+
+add_library(quorate_msgpack INTERFACE)
+target_compile_definitions(quorate_msgpack INTERFACE MSGPACK_NO_BOOST)
 
 add_library(quorate_openssl INTERFACE)
 target_link_libraries(quorate_openssl INTERFACE lib::ssl lib::crypto ${CMAKE_DL_LIBS} Threads::Threads)

@@ -87,11 +87,11 @@ class Agent {
         signals_(executor.context(), SIGHUP),
         servers_(executor, reactor_),
         link_(executor, servers_, [this] { return IsStopping(); }),
-        rights_(link_, state),
+        rights_(link_, state, config_.tokens, config_.node.name, arguments.token_ttl_ns),
         heartbeat_(
             executor, link_, state,
             {config_.node, arguments.servers.connection, static_cast<std::uint64_t>(arguments.ttl_seconds * kSecond),
-             [this] { anti_entropy_.RequestComparison(); }}),
+             [this] { anti_entropy_.RequestComparison(); }, arguments.ignored_settings}),
         checks_(reactor_, executor, config_.networks, link_, state, [this] { anti_entropy_.RequestComparison(); }),
         registry_(state, checks_),
         anti_entropy_(link_, state, checks_, registry_,
@@ -123,6 +123,8 @@ class Agent {
       executor_.RunUntil([this] { return IsStopping() || link_.has_queued() || !pending_reloads_.empty(); },
                          kAgentTickNs);
       link_.RunQueued();
+      ReloadIfFilesChanged();
+      dns_.RefreshCache();
       if (!IsStopping()) status = pending_reloads_.empty() ? Reconcile() : Reload();
     }
     if (status.code() == StatusCode::kAlreadyExists) return status;
@@ -160,6 +162,7 @@ class Agent {
     }
     for (const std::string& warning : config_.tokens.warnings()) LogWarn(warning);
     RETURN_IF_ERROR(dns_.Listen(arguments_));
+    checks_.SetTls(arguments_.check_tls);
     if (!arguments_.embedding) {
       signals_.add(SIGINT);
       signals_.add(SIGTERM);
@@ -189,6 +192,18 @@ class Agent {
                          (signal == SIGINT && arguments_.leave_on_interrupt);
       AwaitSignal();
     });
+  }
+
+  // Waits until the files are the same in two polls, because an editor or a role may still be writing them.
+  void ReloadIfFilesChanged() {
+    if (!arguments_.describe_files || net::Reactor::NowNs() < next_file_poll_ns_) return;
+    next_file_poll_ns_ = net::Reactor::NowNs() + kSecond;
+
+    const std::string files = arguments_.describe_files();
+    const bool is_stable = std::exchange(polled_files_, files) == files;
+    if (!is_stable || files == loaded_files_) return;
+    loaded_files_ = files;
+    pending_reloads_.emplace_back([](const net::HttpResponse&) {});
   }
 
   bool IsStopping() const { return stop_requested_ || (arguments_.embedding && arguments_.embedding->stopping()); }
@@ -234,6 +249,7 @@ class Agent {
     for (const std::string& warning : config_.tokens.warnings()) reload.notices.push_back(warning);
     UseAgentToken();
     heartbeat_.set_meta(config.node.meta);
+    checks_.SetTls(arguments.check_tls);
     watches_.Set(config_.files.watches);
     const Status saved = registry_.SetFiles(config_.files.definitions, config_.tokens.for_files());
     if (!saved.ok()) reload.notices.push_back("the definitions are in use, but are not saved: " + saved.message());
@@ -311,6 +327,9 @@ class Agent {
   AgentConfig config_;
   bool stop_requested_ = false, leave_requested_ = false, drained_ = false;
   std::uint64_t next_join_ns_ = 0;
+  std::uint64_t next_file_poll_ns_ = 0;
+  std::string loaded_files_ = arguments_.describe_files ? arguments_.describe_files() : "";
+  std::string polled_files_;
   std::string last_logged_error_;
   std::vector<Proxy::ResponseCallback> pending_reloads_;
   env::AsioExecutor& executor_;

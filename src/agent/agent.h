@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "env/posix/tls_context.h"
+#include "frontend/consul/options.h"
 #include "net/http/http_filter.h"
+#include "node/process/ignored_setting.h"
 #include "toolkit/consul/definitions.h"
 #include "toolkit/consul/server_pool.h"
 
@@ -45,6 +47,10 @@ struct AgentArguments {
   std::function<Status(const std::string& path)> on_socket_file;  // If set, called after each socket file is bound.
   std::string dns;  // The DNS settings, in the syntax of `quorate serve --dns`.
   std::vector<std::string> recursors;
+  bool dns_cache = false;     // Answers from earlier responses while no server does.
+  env::TlsOptions check_tls;  // The CAs that health checks trust, and the certificate that they show.
+  std::string version = frontend::consul::kConsulVersion;  // The version of Consul that the agent reports.
+  std::vector<server::IgnoredSetting> ignored_settings;
   std::string node_id;                    // If empty, the agent keeps a generated id in its data directory.
   coord::consul::Pairs tagged_addresses;  // These replace or add to the defaults, which repeat the node's address.
   bool adopts_entries = false;  // At its first start, the agent keeps the entries that its node has in the catalog.
@@ -52,6 +58,9 @@ struct AgentArguments {
   std::string agent_token, default_token;  // Each is used if its file is not given.
   std::string dns_token;           // Used for lookups instead of the default token, unless `dns` names a token file.
   std::string registration_token;  // For the definitions in files that have no token of their own.
+  std::string recovery_token;      // May manage this agent, even without servers.
+  // If set, a token's rights are not used for longer than this after a server has confirmed them.
+  std::optional<std::uint64_t> token_ttl_ns;
   bool default_token_is_fallback = false;  // The default token stands in for a missing agent or registration token.
   std::string token_directory;             // If set, tokens that are set through the API are persisted there.
   bool acls_disabled = false;              // Lets a new agent accept registrations before it has ever reached a server.
@@ -63,6 +72,8 @@ struct AgentArguments {
   std::optional<AgentFiles> files;  // If set, replaces `definitions`.
   // If set, each reload calls it to update a copy of these arguments.
   std::function<Result<PreparedReload>(AgentArguments*)> prepare_reload;
+  // If set, the agent reloads its files whenever the result of this function changes.
+  std::function<std::string()> describe_files;
   // Where `consul agent` exchanges the servers' addresses with other agents (address_exchange.h).
   struct Lan {
     env::HostPort bind;

@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <memory>
 
+#include "base/sha256.h"
 #include "env/posix/posix_disk.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/input.h"
@@ -18,6 +19,14 @@ Result<std::string> TokenFromFileOr(const std::string& file, const std::string& 
   return file.empty() ? token : env::ReadTokenFile(file);
 }
 
+// Translates the names of older versions of Consul.
+std::string CurrentKindOf(const std::string& kind) {
+  if (kind == "acl_token") return "default";
+  if (kind == "acl_agent_token") return "agent";
+  if (kind == "agent_master" || kind == "acl_agent_master_token") return "agent_recovery";
+  return kind;
+}
+
 }  // namespace
 
 Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
@@ -30,14 +39,16 @@ Result<AgentTokens> AgentTokens::Load(const AgentArguments& arguments) {
   tokens.tokens_ = {{"agent", *own},
                     {"default", *for_clients},
                     {"dns", arguments.dns_token},
+                    {"agent_recovery", arguments.recovery_token},
                     {"config_file_service_registration", arguments.registration_token}};
   tokens.configured_ = tokens.tokens_;
   const std::string path = tokens.directory_ + "/" + kPersistedTokensFile;
   if (std::error_code ignored; tokens.directory_.empty() || !std::filesystem::exists(path, ignored)) return tokens;
   ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
   frontend::consul::Input input(text);
-  for (const auto& [kind, token] : input.root().Map()) {
+  for (const auto& [name, token] : input.root().Map()) {
     if (token.empty()) continue;
+    const std::string kind = CurrentKindOf(name);
     if (!tokens.tokens_[kind].empty() && tokens.tokens_[kind] != token)
       tokens.warnings_.push_back(("acl.tokens." + kind).append(" has no effect: it is overridden by ").append(path));
     tokens.tokens_[kind] = tokens.persisted_[kind] = token;
@@ -52,14 +63,19 @@ void AgentTokens::KeepReplacements(const AgentTokens& before) {
   }
 }
 
+// Only hashes are compared, so the time of the comparison reveals nothing about the token.
+bool AgentTokens::IsRecoveryToken(const std::string& token) const {
+  const std::string& recovery = tokens_.at("agent_recovery");
+  return !recovery.empty() && Sha256::Of(token) == Sha256::Of(recovery);
+}
+
 const std::string& AgentTokens::Find(const std::string& kind, bool may_use_default) const {
   const std::string& token = tokens_.at(kind);
   return token.empty() && may_use_default ? tokens_.at("default") : token;
 }
 
 Status AgentTokens::Set(std::string kind, const std::string& token, env::Executor& executor) {
-  if (kind == "acl_token") kind = "default";  // These are the names before Consul 1.4.3.
-  if (kind == "acl_agent_token") kind = "agent";
+  kind = CurrentKindOf(kind);
   if (!directory_.empty()) {
     persisted_[kind] = token;
     JsonObject json;

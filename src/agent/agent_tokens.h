@@ -21,6 +21,7 @@ class AgentTokens {
   const std::string& for_agent() const { return Find("agent", default_is_fallback_); }
   const std::string& for_dns() const { return Find("dns", true); }
   const std::string& for_files() const { return Find("config_file_service_registration", default_is_fallback_); }
+  bool IsRecoveryToken(const std::string& token) const;
 
   // Keeps the tokens that were set through the API, unless their files have changed.
   void KeepReplacements(const AgentTokens& before);

@@ -14,7 +14,8 @@ void WriteCheckToRegister(frontend::consul::Output& out, const coord::consul::Ch
   const coord::consul::CheckDefinition& definition = check.definition;
   out.Object().Text("CheckID", check.id).Text("Name", check.name).Text("Notes", check.notes);
   out.Text("Status", check.status).Text("ServiceID", check.service_id);
-  out.Text("HTTP", definition.http).Text("TCP", definition.tcp).Text("GRPC", definition.grpc);
+  out.Text("HTTP", definition.http).Text("GRPC", definition.grpc);
+  out.Text(frontend::consul::IsUdp(definition) ? "UDP" : "TCP", definition.tcp);
   if (check.type == "script") out.List("Args", {"script"});
   out.Text("AliasNode", definition.alias_node).Text("AliasService", definition.alias_service);
   out.Number("Interval", definition.interval_ns).Number("TTL", definition.ttl_ns);

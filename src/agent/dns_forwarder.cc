@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "agent/external_alias.h"
+#include "agent/dns/external_alias.h"
 #include "base/log.h"
 #include "env/posix/os_random.h"
 #include "frontend/consul/text_util.h"
@@ -39,7 +39,9 @@ Status DnsForwarder::Configure(const AgentArguments& arguments) {
   if (!settings.ok()) return Status::InvalidArgument("--dns: " + settings.status().message());
   RETURN_IF_ERROR(recursors_.Open(arguments.recursors));
   settings_ = *std::move(settings);
+  if (settings_text_ != arguments.dns || !arguments.dns_cache) cache_.Clear();
   settings_text_ = arguments.dns;
+  uses_cache_ = arguments.dns_cache;
   return Status::Ok();
 }
 
@@ -82,9 +84,10 @@ void DnsForwarder::Answer(const std::string& message, const net::IpAddress& from
     reply(response);
   };
   if (kind == Kind::kOutOfZone) return recursors_.Resolve(message, over_tcp, finish);
-  if (recursors_.empty()) return AskServers(message, from, over_tcp, finish);
-  AskServers(message, from, over_tcp,
-             [=, this](const std::string& response) { CompleteWithRecursors(message, response, over_tcp, finish); });
+  if (recursors_.empty()) return AskServersOrCache({message, from, over_tcp}, finish);
+  AskServersOrCache({message, from, over_tcp}, [=, this](const std::string& response) {
+    CompleteWithRecursors(message, response, over_tcp, finish);
+  });
 }
 
 void DnsForwarder::CompleteWithRecursors(const std::string& message, const std::string& response, bool over_tcp,
@@ -101,9 +104,33 @@ void DnsForwarder::CompleteWithRecursors(const std::string& message, const std::
                      [=](const std::string& resolved) { done(AddAliasAddresses(response, resolved, bytes_max)); });
 }
 
-void DnsForwarder::AskServers(const std::string& message, const net::IpAddress& from, bool over_tcp,
-                              Recursors::Done done) {
+void DnsForwarder::RefreshCache() {
+  if (link_.offline()) return;
+  for (const DnsCache::Lookup& lookup : cache_.DueForRefresh(net::Reactor::NowNs()))
+    AskServers(lookup,
+               [this, lookup](const std::string& response) { cache_.Store(lookup, response, net::Reactor::NowNs()); });
+}
+
+void DnsForwarder::AskServersOrCache(const DnsCache::Lookup& lookup, Recursors::Done done) {
+  if (!uses_cache_) {
+    AskServers(lookup, std::move(done));
+    return;
+  }
+
+  std::optional<std::string> cached = cache_.Find(lookup, net::Reactor::NowNs());
+  if (cached && link_.offline()) {
+    done(*std::move(cached));
+    return;
+  }
+  AskServers(lookup, [this, lookup, cached = std::move(cached), done = std::move(done)](const std::string& response) {
+    cache_.Store(lookup, response, net::Reactor::NowNs());
+    done(response.empty() ? cached.value_or("") : response);
+  });
+}
+
+void DnsForwarder::AskServers(const DnsCache::Lookup& lookup, Recursors::Done done) {
   using frontend::consul::EscapeUrl;
+  const auto& [message, from, over_tcp] = lookup;
   // The client's address selects a subset of a large service, which must differ from host to host.
   const net::IpAddress client =
       IsLoopbackAddress(from) ? net::IpAddress::Parse(state_.header.address).value_or(from) : from;

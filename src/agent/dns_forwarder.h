@@ -2,7 +2,7 @@
 //
 // A query in Consul's domain goes to a server, together with the agent's settings and token
 // (server/consul/dns/forwarded_queries.h). The recursors resolve other names, reverse names that the catalog does not
-// know, and the targets of CNAME records. If nobody answers, the response is SERVFAIL.
+// know, and the targets of CNAME records. If nobody answers, the response comes from DnsCache, or is SERVFAIL.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +10,8 @@
 #include <string>
 
 #include "agent/agent_tokens.h"
-#include "agent/recursors.h"
+#include "agent/dns/dns_cache.h"
+#include "agent/dns/recursors.h"
 #include "agent/server_link.h"
 #include "env/pacer.h"
 #include "env/posix/posix_clock.h"
@@ -27,12 +28,14 @@ class DnsForwarder {
 
   Status Listen(const AgentArguments& arguments);     // Call once.
   Status Configure(const AgentArguments& arguments);  // Replaces the settings and the recursors, unless it fails.
+  void RefreshCache();                                // Call it a few times a second.
 
  private:
   using Reply = server::consul::DnsUdpServer::Reply;
 
   void Answer(const std::string& message, const net::IpAddress& from, bool over_tcp, const Reply& reply);
-  void AskServers(const std::string& message, const net::IpAddress& from, bool over_tcp, Recursors::Done done);
+  void AskServersOrCache(const DnsCache::Lookup& lookup, Recursors::Done done);
+  void AskServers(const DnsCache::Lookup& lookup, Recursors::Done done);
   void CompleteWithRecursors(const std::string& message, const std::string& response, bool over_tcp,
                              const Recursors::Done& done);
   std::string MakeEmptyResponse(const std::string& message, const frontend::dns::ResponseSummary& summary) const;
@@ -45,6 +48,8 @@ class DnsForwarder {
   std::string settings_text_;
   frontend::dns::AmplificationLimiter limiter_;
   Recursors recursors_;
+  bool uses_cache_ = false;
+  DnsCache cache_;
   env::PosixClock clock_;
   env::Pacer pacer_;
   std::size_t in_flight_ = 0;

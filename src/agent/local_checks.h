@@ -54,6 +54,7 @@ class LocalChecks {
   void SendPending();  // Sends the reports that an outage has delayed.
 
   ScriptRunner& scripts() { return scripts_; }  // A second runner could reap the children of this one.
+  void SetTls(env::TlsOptions options) { schedule_.SetTls(std::move(options)); }  // See Prober::SetTls.
 
  private:
   struct Tracked {

@@ -108,7 +108,8 @@ Status NodeHeartbeat::Join() {
 Status NodeHeartbeat::Register(const coord::consul::Node& node, bool replaces_id) {
   frontend::consul::Output body;
   WriteNodeFields(body, node, node.id);
-  body.Text("FormerAddress", state_.header.address).Number("TTL", options_.ttl_ns);
+  body.Text("FormerAddress", state_.header.address).Number("TTL", options_.ttl_ns).Array("IgnoredSettings");
+  for (const server::IgnoredSetting& setting : options_.ignored_settings) body.Text({}, setting.name);
   const auto reply = link_.Call(link_.AsAgent(link_.servers().MakePut("internal/agent/join", body.Take())));
   if (IsOutage(reply)) return StatusOfReply(reply);
   uses_ttl_check_ = HasHttpStatus(reply, 404);

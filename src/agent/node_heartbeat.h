@@ -14,10 +14,12 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "agent/server_link.h"
 #include "coord/consul/records.h"
 #include "env/scoped_timer.h"
+#include "node/process/ignored_setting.h"
 
 namespace quorate::cli::consul {
 
@@ -28,6 +30,7 @@ class NodeHeartbeat {
     ConnectionArguments servers;
     std::uint64_t ttl_ns = 0;
     std::function<void()> on_recovery;  // Called when a heartbeat succeeds after one has failed.
+    std::vector<server::IgnoredSetting> ignored_settings = {};
   };
 
   NodeHeartbeat(env::Executor& executor, ServerLink& link, AgentState& state, Options options);

@@ -23,6 +23,7 @@ constexpr std::size_t kTtlOutputBytesMax = 4'096;
 constexpr std::uint64_t kSlowReadNs = 500 * kMillisecond, kOfflineReadNs = 50 * kMillisecond, kSlowUpdateNs = kSecond;
 constexpr int kCacheRefreshesMax = 16;
 constexpr char kSelfPath[] = "/v1/agent/self", kAgentMetricsPath[] = "/v1/agent/metrics";
+constexpr char kMembersPath[] = "/v1/agent/members";
 constexpr std::string_view kTokenPath = "/v1/agent/token/", kJoinPath = "/v1/agent/join/";
 constexpr std::string_view kHopByHopHeaders[] = {
     "connection", "content-length",    "expect",  "host",          "keep-alive",
@@ -106,6 +107,11 @@ Proxy::RequestPtr Proxy::Prepare(const net::HttpRequest& http, ResponseCallback 
   request->upstream.needs_quorum = !is_read || is_blocking || !parsed.Has("stale");
   // Losing a renewal can expire a session, so it is retried on another server.
   request->upstream.idempotent = is_read || target.starts_with("/v1/session/renew/");
+
+  const bool describes_agent =
+      request->path == kSelfPath || request->path == kMembersPath || request->path == kAgentMetricsPath;
+  if (is_read && describes_agent && HasRecoveryToken(*request))
+    request->upstream = context_.link.AsAgent(std::move(request->upstream));
   return request;
 }
 
@@ -156,11 +162,11 @@ std::unique_ptr<net::HttpHandler> Proxy::OpenHttp(net::HttpRequest& http, net::H
   if (!query.ok()) {
     response = ResponseFor(query.status());
   } else if (request->path == "/v1/agent/version") {
-    response = net::HttpResponse{200, "application/json", frontend::consul::VersionJson()};
+    response = net::HttpResponse{200, "application/json", frontend::consul::VersionJson(context_.arguments.version)};
   } else if (OwnsAnswer(*request) && !context_.link.offline()) {
     if (context_.rights.IsFresh(request->parsed.token)) response = ReadLocally(*request, rights);
     if (response && response->status == 403) response.reset();  // The token may just have gained the right.
-  } else if (LocalReads::Serves(request->path) && catalog_is_behind) {
+  } else if (LocalReads::Serves(request->path) && (catalog_is_behind || HasRecoveryToken(*request))) {
     response = ReadLocally(*request, rights);
   } else {
     request->cache_query = *query;
@@ -219,7 +225,9 @@ void Proxy::OnSlowRead(ClientRequest& request) {
 void Proxy::OnReadReply(ClientRequest& request, Result<net::HttpReply> reply) {
   if (request.refreshes_cache) --cache_refreshes_;
   context_.rights.OnReply(request.parsed.token, reply);
-  const bool outage = IsOutage(reply);
+  // The servers refuse the secret of an agent that has not joined, which is when the recovery token is needed most.
+  const bool is_unknown_agent = reply.ok() && reply->status == 403 && HasRecoveryToken(request);
+  const bool outage = IsOutage(reply) || is_unknown_agent;
   std::optional<net::HttpResponse> response;
   if (outage) {
     response = ReadWithoutServers(request, /*outage=*/true);
@@ -361,6 +369,11 @@ void Proxy::UpdateCheck(const RequestPtr& request, const EntryKey& key, const Ch
 
 // A server only authorizes the request.
 void Proxy::Reload(const RequestPtr& request) {
+  if (HasRecoveryToken(*request)) {
+    context_.reload(request->done);
+    return;
+  }
+
   request->upstream.idempotent = true;
   if (context_.rights.Find(request->parsed.token) != nullptr) request->upstream.timeout_ns = kFallbackTimeoutNs;
   context_.link.servers().Send(std::move(request->upstream), [this, request](Result<net::HttpReply> reply) {
@@ -373,23 +386,43 @@ void Proxy::Reload(const RequestPtr& request) {
 
 // A server only authorizes and validates the request.
 void Proxy::SetToken(const ClientRequest& request) {
+  if (HasRecoveryToken(request)) {
+    SetAuthorizedToken(request);
+    return;
+  }
+
   ServerRequest upstream = request.upstream;
   upstream.idempotent = true;
   Result<net::HttpReply> reply = context_.link.Call(std::move(upstream));
-  frontend::consul::Input input(request.parsed.body);
-  const std::string kind = request.path.substr(kTokenPath.size()), token = input["Token"].Text();
   const frontend::consul::Rights* rights = IsOutage(reply) ? context_.rights.Find(request.parsed.token) : nullptr;
-  const bool valid =
-      !context_.rights.acls_disabled() && input.status().ok() && frontend::consul::IsAgentTokenKind(kind);
-  const bool allowed = rights != nullptr ? valid && rights->CanWrite(frontend::consul::Resource::kAgent, context_.node)
+  const bool allowed = rights != nullptr ? !context_.rights.acls_disabled() &&
+                                               rights->CanWrite(frontend::consul::Resource::kAgent, context_.node)
                                          : reply.ok() && reply->status == 200;
-  if (!allowed) return request.done(ToClientResponse(std::move(reply)));
-  const Status status = context_.set_token(kind, token);
-  request.done(ResponseFor(status.ok() ? status : Status::Internal(status.message())));
+  if (allowed) {
+    SetAuthorizedToken(request);
+  } else {
+    request.done(ToClientResponse(std::move(reply)));
+  }
+}
+
+void Proxy::SetAuthorizedToken(const ClientRequest& request) {
+  frontend::consul::Input input(request.parsed.body);
+  const std::string kind = request.path.substr(kTokenPath.size());
+  const std::string token = input["Token"].Text();
+  Status status = frontend::consul::FinishRequest(input);
+  if (!frontend::consul::IsAgentTokenKind(kind))
+    status = Status::NotFound("Token " + coord::consul::Quote(kind) + " is unknown");
+  if (status.ok()) {
+    const Status saved = context_.set_token(kind, token);
+    if (!saved.ok()) status = Status::Internal(saved.message());
+  }
+  request.done(ResponseFor(status));
 }
 
 // A reload needs the right to write the agent, and has no effect on a server.
 Status Proxy::AuthorizeAgentWrite(const ClientRequest& request) {
+  if (HasRecoveryToken(request)) return Status::Ok();
+
   const Status authorized =
       StatusOfReply(context_.link.Call(context_.link.MakePut("agent/reload", "", request.parsed.token)));
   if (authorized.code() == StatusCode::kPermissionDenied) return frontend::consul::Denied();

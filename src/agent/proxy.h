@@ -8,7 +8,8 @@
 // The health of the local services and the metrics of a client are answered without a server, unless the token is due
 // for verification. Other reads fall back to LocalReads or ResponseCache if no server answers within half a second.
 //
-// The agent's own token is never attached to a client's request.
+// The agent's own token is never attached to a client's request. The servers do not know the recovery token, so Proxy
+// authorizes that token's requests alone.
 #pragma once
 
 #include <functional>
@@ -88,6 +89,10 @@ class Proxy final : public net::HttpService {
   void Join(const ClientRequest& request);
   void Leave(const ClientRequest& request);
   void SetToken(const ClientRequest& request);
+  void SetAuthorizedToken(const ClientRequest& request);
+  bool HasRecoveryToken(const ClientRequest& request) const {
+    return context_.rights.IsRecoveryToken(request.parsed.token);
+  }
 
   const Context context_;
   const LocalReads reads_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "env/posix/posix_clock.h"
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/input.h"
 
 namespace quorate::cli::consul {
@@ -15,18 +16,30 @@ constexpr std::uint64_t kVerifyTimeoutNs = 4 * kSecond;
 
 }  // namespace
 
+TokenRights::TokenRights(ServerLink& link, AgentState& state, const AgentTokens& own_tokens, const std::string& node,
+                         std::optional<std::uint64_t> ttl_ns)
+    : link_(link),
+      state_(state),
+      own_tokens_(own_tokens),
+      ttl_ns_(ttl_ns),
+      recovery_rights_(frontend::consul::RecoveryRights(node)) {}
+
 const frontend::consul::Rights* TokenRights::Find(const std::string& token) const {
   if (acls_disabled()) return &all_rights_;
+  if (IsRecoveryToken(token)) return &recovery_rights_;
+
   const auto found = tokens_.find(token);
   if (found == tokens_.end()) return nullptr;
+  if (ttl_ns_ && net::Reactor::NowNs() - found->second.verified_ns > *ttl_ns_) return nullptr;
   const std::int64_t expires_ns = found->second.expires_ns;
   return expires_ns != 0 && expires_ns <= env::PosixClock().WallNs() ? nullptr : &found->second.rights;
 }
 
 bool TokenRights::IsFresh(const std::string& token) const {
+  if (acls_disabled() || IsRecoveryToken(token)) return true;
   const auto found = tokens_.find(token);
-  return acls_disabled() ||
-         (found != tokens_.end() && net::Reactor::NowNs() - found->second.verified_ns <= kUsedTokenAgeMaxNs);
+  const std::uint64_t age_max_ns = std::min(kUsedTokenAgeMaxNs, ttl_ns_.value_or(UINT64_MAX));
+  return found != tokens_.end() && net::Reactor::NowNs() - found->second.verified_ns <= age_max_ns;
 }
 
 void TokenRights::Verify(const std::string& token, net::HttpClient::Done done) {

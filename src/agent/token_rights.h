@@ -7,15 +7,18 @@
 // 2. A token is forgotten when it expires or a server rejects it. While the servers are available, each token is
 //    verified again every five minutes.
 // 3. Rights are kept in memory only. The fact that ACLs are disabled is stored.
+// 4. The one exception to the first rule is the agent's recovery token, which no server knows.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
+#include "agent/agent_tokens.h"
 #include "agent/server_link.h"
 #include "frontend/consul/rights.h"
 
@@ -23,9 +26,14 @@ namespace quorate::cli::consul {
 
 class TokenRights {
  public:
-  TokenRights(ServerLink& link, AgentState& state) : link_(link), state_(state) {}
+  // If `ttl_ns` is set, rights that are older count as unverified. That is Consul's acl.down_policy = "deny".
+  TokenRights(ServerLink& link, AgentState& state, const AgentTokens& own_tokens, const std::string& node,
+              std::optional<std::uint64_t> ttl_ns);
 
   bool acls_disabled() const { return state_.header.acls_disabled; }
+  bool IsRecoveryToken(const std::string& token) const {
+    return !acls_disabled() && own_tokens_.IsRecoveryToken(token);
+  }
   // Returns null if the token is not verified. The result is valid until the event loop runs.
   const frontend::consul::Rights* Find(const std::string& token) const;
   bool IsFresh(const std::string& token) const;  // Returns true if the token needs no new verification yet.
@@ -47,7 +55,10 @@ class TokenRights {
 
   ServerLink& link_;
   AgentState& state_;
+  const AgentTokens& own_tokens_;
+  const std::optional<std::uint64_t> ttl_ns_;
   const frontend::consul::Rights all_rights_{true};
+  const frontend::consul::Rights recovery_rights_;
   std::map<std::string, Verified> tokens_;
   std::set<std::string> in_flight_;
   std::uint64_t next_mode_check_ns_ = 0;

@@ -102,8 +102,10 @@ void AddAgent(CLI::App& app, Action* action) {
 void AddImport(CLI::App& parent, Action* action) {
   CLI::App* const command = parent.add_subcommand("consul", "Import a Consul datacenter, including its sessions.");
   const auto arguments = std::make_shared<ImportArguments>();
-  command->add_option("SERVERS", arguments->from.connection.endpoints, "HTTP ports of the old servers: host:port,...")
-      ->required();
+  CLI::Option* const servers = command->add_option("SERVERS", arguments->from.connection.endpoints,
+                                                   "HTTP ports of the old servers: host:port,...");
+  command->add_option("--from-snapshot", arguments->snapshot, "import this file from Consul's `consul snapshot save`")
+      ->excludes(servers);
   command
       ->add_option("--to", arguments->to.connection.endpoints, "Consul ports of the destination cluster: host:port,...")
       ->required();
@@ -126,9 +128,12 @@ void AddImport(CLI::App& parent, Action* action) {
       "Copies and verifies keys, sessions, the catalog, queries and ACLs, then follows\n"
       "changes. To finish, stop all writes to Consul and press Ctrl-C. SIGTERM aborts.\n"
       "Examples:\n"
-      "  quorate import consul a:8500,b:8500,c:8500 --to a:8510,b:8510,c:8510");
+      "  quorate import consul a:8500,b:8500,c:8500 --to a:8510,b:8510,c:8510\n"
+      "  quorate import consul --from-snapshot backup.snap --to a:8500");
   command->callback([arguments, action] {
     *action = [arguments] {
+      if (arguments->from.connection.endpoints.empty() && arguments->snapshot.empty())
+        return FailToRun("import consul", "name the old SERVERS, or a file with --from-snapshot");
       const Status space = RefuseSelectedSpace("--to");
       return space.ok() ? RunImport(*arguments) : FailToRun("import consul", space.message());
     };

@@ -49,7 +49,8 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--fence --force-write --who --owner --listen-probes --service-account --scratch --confirm --from --zone PREFIX "
      "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
      "--kind --since --until --zookeeper-user --cluster-id --adopt-cluster --recover-cluster "
-     "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "}};
+     "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "
+     "--from-backup --from-snapshot DIR "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an
 // integer. Returns an error message, or an empty string on success.

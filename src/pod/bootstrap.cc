@@ -6,6 +6,7 @@
 #include "backup/restore/restore.h"
 #include "base/log.h"
 #include "pod/new_cluster.h"
+#include "server/ports/startup_probe_server.h"
 #include "toolkit/json.h"
 
 namespace quorate::cli::kubernetes {
@@ -112,12 +113,15 @@ Status CheckScaledToZero(const Pod& pod) {
 }  // namespace
 
 Status BootstrapVolume(Pod& pod, VolumeRecovery& recovery, TerminationSignal& termination) {
+  // A restart does not help a pod that waits, and would hide the reason. So the pod passes its liveness probe.
+  server::StartupProbeServer probes(pod.config);
   ReplicaId id(NewRandomId());
   for (StallLogger stall_logger; !termination.requested(); termination.WaitFor(kBootstrapPollInterval)) {
     const Result<ClusterRecord> record = pod.api.ReadRecord();
     ASSIGN_OR_RETURN(const std::optional<Status> recovering, recovery.Advance(record));
     if (recovering) {
       stall_logger.Report(*recovering);
+      probes.SetStatus(recovering->message());
       continue;
     }
     if (record.ok()) RETURN_IF_ERROR(ReconcileVolume(pod, *record));
@@ -126,6 +130,7 @@ Status BootstrapVolume(Pod& pod, VolumeRecovery& recovery, TerminationSignal& te
     const Status status = record.ok() ? CreateOrJoinCluster(pod, *record, &id) : record.status();
     if (status.ok()) break;
     stall_logger.Report(status);
+    probes.SetStatus(status.message());
   }
   return Status::Ok();
 }

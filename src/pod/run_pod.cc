@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/quantities.h"
 #include "pod/bootstrap.h"
 #include "pod/ownership.h"
 #include "pod/pod_controller.h"
@@ -22,10 +23,16 @@ Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
   }
   settings.flags.join = "true";  // The member's identity comes only from the volume.
   Result<server::ServeConfig> config = server::Validate(settings.flags);
-  if (!config.ok() || arguments.listen_probes.empty()) return config;
-  const Result<env::HostPort> probes = env::ParseHostPort(arguments.listen_probes);
-  if (!probes.ok()) return Status::InvalidArgument("--listen-probes: " + probes.status().message());
-  config->listen_metrics = {{*probes, false}};
+  RETURN_IF_ERROR(config.status());
+  config->in_pod = true;
+  if (arguments.listen_probes.empty()) return config;
+
+  config->listen_metrics.clear();
+  for (const std::string_view address : SplitList(arguments.listen_probes)) {
+    const Result<env::HostPort> probes = env::ParseHostPort(address);
+    if (!probes.ok()) return Status::InvalidArgument("--listen-probes: " + probes.status().message());
+    config->listen_metrics.push_back({*probes, false});
+  }
   return config;
 }
 

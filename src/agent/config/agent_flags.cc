@@ -1,5 +1,8 @@
 #include "agent/config/agent_flags.h"
 
+#include <fmt/format.h>
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <string_view>
@@ -149,11 +152,29 @@ Status AddFileSources(const std::string& path, ConfigFormat forced_format, std::
 
 }  // namespace
 
+std::string DescribeConfigFiles(const GoArguments& arguments) {
+  std::string description;
+  for (const auto& [name, path] : arguments.flags) {
+    if (name != "config-dir" && name != "config-file") continue;
+    const Result<std::vector<std::string>> listed = ListConfigDirectory(path);
+    for (const std::string& file : listed.ok() ? *listed : std::vector{path}) {
+      struct stat info {};
+      const bool is_skipped =
+          listed.ok() && FormatOfFileName(file) == ConfigFormat::kUnknown && arguments.Text("config-format").empty();
+      if (is_skipped || ::stat(file.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) continue;
+      description +=
+          fmt::format("{} {} {} {}.{}\n", file, info.st_ino, info.st_size, info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
+    }
+  }
+  return description;
+}
+
 std::vector<GoFlag> ConsulAgentFlags() {
   std::vector<GoFlag> flags{{"config-dir", false, "Read the .hcl and .json files in a directory. May be repeated."},
                             {"config-file", false, "Read a configuration file. May be repeated."},
                             {"config-format", false, "Read all files as hcl or as json, whatever their names."},
                             {"dev", true, "Run a single server for development, which keeps no data."},
+                            {"dry-run", true, "Fail if a setting that matters has no effect in Quorate, then exit."},
                             {"hcl", false, "Apply a fragment of HCL after all other settings. May be repeated."}};
   for (const SettingFlag& flag : kSettingFlags) {
     const SettingType type = TypeOfFlag(flag);

@@ -16,4 +16,7 @@ std::vector<GoFlag> ConsulAgentFlags();
 // flags, and the -hcl fragments. Adds a warning for each file in a directory that is skipped. Blocks.
 Result<std::vector<ConfigSource>> ReadConfigSources(const GoArguments& arguments, std::vector<std::string>* warnings);
 
+// Returns a text that changes whenever one of the configuration files is written, added or removed.
+std::string DescribeConfigFiles(const GoArguments& arguments);
+
 }  // namespace quorate::cli::consul

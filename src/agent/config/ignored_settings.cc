@@ -13,18 +13,27 @@ struct IgnoredSettings {
   std::string_view prefixes, consequence;
 };
 
+// The ignored settings that health, safety or access may depend on. The first list matters unless the value is false or
+// 0, and the second only if it is.
+constexpr std::string_view kImportantIfOn =
+    "acl.enable_token_replication, acl.tokens.managed, auto_config.authorization.enabled, autopilot.min_quorum,"
+    "autopilot.redundancy, config_entries, connect.enabled, default_intention_policy, discovery_max_stale,"
+    "enable_acl_replication, enable_syslog, limits.request_limits.read_rate, limits.request_limits.write_rate,"
+    "limits.rpc_rate, peering.enabled, primary_gateways, read_replica, retry_join_wan, snapshot_agent, start_join_wan,"
+    "telemetry.circonus_api, telemetry.circonus_submission_url, telemetry.dogstatsd_addr, telemetry.statsd_address,"
+    "telemetry.statsite_address";
+constexpr std::string_view kImportantIfOff = "dns_config.allow_stale, encrypt_verify";
+
 // The first match counts.
 constexpr IgnoredSettings kIgnoredSettings[] = {
-    {"acl.down_policy", "without servers, an agent uses the rights that it last saw for a token"},
     {"acl.token_ttl, acl.policy_ttl, acl.role_ttl",
      "a change applies at once, or within 30 seconds to local health reads"},
-    {"acl.tokens.agent_recovery, acl.tokens.managed", "this token grants nothing"},
+    {"acl.tokens.managed", "this token grants nothing"},
     {"acl.enable_token_replication, acl.tokens.replication, enable_acl_replication, primary_gateways, retry_join_wan,"
      "start_join_wan, retry_max_wan, translate_wan_addrs, peering.",
      "this datacenter is independent of all others"},
     {"advertise_reconnect_timeout", "the servers' reconnect_timeout applies to all nodes"},
     {"auto_config.authorization., auto_encrypt.", "the servers hand out no tokens, keys or certificates"},
-    {"auto_reload_config", "run `consul reload` after a change"},
     {"autopilot.min_quorum", "dead servers are removed as long as bootstrap_expect servers, and three, remain"},
     {"autopilot.disable, autopilot.redundancy, autopilot.upgrade, read_replica", "every server becomes a voter"},
     {"autopilot.last, autopilot.max, autopilot.server, gossip_lan.", "the thresholds for a node's health are fixed"},
@@ -39,11 +48,11 @@ constexpr IgnoredSettings kIgnoredSettings[] = {
     {"discovery_max_stale", "a read needs a leader unless it has ?stale"},
     {"dns_config.a_record_limit, dns_config.udp_answer, dns_config.enable_truncate",
      "the size of a DNS response does not depend on it"},
-    {"dns_config.allow_stale, dns_config.max_stale, dns_config.use_cache, dns_config.cache",
+    {"dns_config.cache", "the cache is used only while no server answers, whatever its age"},
+    {"dns_config.allow_stale, dns_config.max_stale",
      "a server answers each DNS query from its own replica, even without a leader"},
     {"dns_config.recursor", "recursors are tried in order, with a fixed timeout"},
     {"dns_config.", "DNS responses do not depend on it"},
-    {"enable_agent_tls_for_checks", "checks show no certificate, and trust only the system's CAs"},
     {"enable_debug", "there is no /debug/pprof"},
     {"enable_syslog, syslog_facility", "the log goes only to standard output and log_file"},
     {"encrypt_verify", "agents with and without the encrypt key never connect to each other"},
@@ -63,16 +72,20 @@ constexpr IgnoredSettings kIgnoredSettings[] = {
 
 }  // namespace
 
-void WarnOfIgnoredSettings(const MergedSettings& settings, std::vector<std::string>* warnings) {
+void WarnOfIgnoredSettings(const MergedSettings& settings, ConsulConfig* config) {
+  std::vector<std::string>* const warnings = &config->warnings;
   std::string others;
   for (const auto& unread : settings.UnreadNames()) {
     const IgnoredSettings* row = std::ranges::find_if(
         kIgnoredSettings, [&](const IgnoredSettings& one) { return PathStartsWithAny(unread.first, one.prefixes); });
     if (row == std::end(kIgnoredSettings)) {
       others.append(others.empty() ? "" : ", ").append(unread.second);
-    } else {
-      warnings->push_back((unread.second + " has no effect: ").append(row->consequence));
+      continue;
     }
+
+    warnings->push_back((unread.second + " has no effect: ").append(row->consequence));
+    if (PathStartsWithAny(unread.first, settings.IsOff(unread.first) ? kImportantIfOff : kImportantIfOn))
+      server::AddUnlessAccepted({unread.second, std::string(row->consequence)}, &config->agent.ignored_settings);
   }
   if (!others.empty()) warnings->push_back("these settings have no effect: " + others);
 }

@@ -12,6 +12,7 @@
 #include "agent/config/agent_flags.h"
 #include "agent/config/http_settings.h"
 #include "agent/config/ignored_settings.h"
+#include "agent/config/reported_version.h"
 #include "agent/config/security_settings.h"
 #include "base/quantities.h"
 #include "frontend/consul/parse.h"
@@ -23,7 +24,7 @@ namespace {
 // Prefixes of the settings that Consul reloads and that have an effect here, apart from TLS.
 constexpr std::string_view kReloadedSettings =
     "acl.enable_token_persistence, acl.tokens.agent, acl.tokens.config_file, acl.tokens.default, acl.tokens.dns,"
-    "dns_config., log_level, node_meta, recursors";
+    "dns_config., enable_agent_tls_for_checks, log_level, node_meta, recursors";
 
 std::uint32_t ReadCount(MergedSettings& settings, std::string_view path) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(settings.Integer(path), 0, INT32_MAX));
@@ -93,6 +94,7 @@ void ReadDnsSettings(MergedSettings& settings, ConsulConfig* config) {
     if (!ns.ok()) return settings.Fail("dns_config.service_ttl", "is invalid: " + ns.status().message());
     add("dns_config.service_ttl", "service_ttl." + service, whole_seconds(std::max<std::int64_t>(*ns, 0)));
   }
+  config->agent.dns_cache = settings.Bool("dns_config.use_cache");
   config->member.dns = *frontend::dns::ParseSettings(list);
   config->domain = config->member.dns.domain;
 }
@@ -149,6 +151,10 @@ void ReadLogSettings(MergedSettings& settings, ConsulConfig* config) {
 
 Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, MergedSettings settings, LoadPurpose purpose) {
   ConsulConfig config;
+  ASSIGN_OR_RETURN(config.agent.version, ReportedConsulVersion());
+  config.member.api.version = config.agent.version;
+  if (settings.Bool("auto_reload_config"))
+    config.agent.describe_files = [arguments] { return DescribeConfigFiles(arguments); };
   ReadModeSettings(settings, arguments.IsOn("dev"), &config);
   ReadNodeSettings(settings, &config);
   ReadAddressSettings(settings, ListInterfaceAddresses(), &config);
@@ -158,7 +164,7 @@ Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, MergedSetti
   if (config.server) ReadServerSettings(settings, &config);
   ReadLogSettings(settings, &config);
   RETURN_IF_ERROR(settings.status());
-  WarnOfIgnoredSettings(settings, &config.warnings);
+  WarnOfIgnoredSettings(settings, &config);
   config.arguments = arguments;
   config.settings = std::move(settings);
   return config;

@@ -135,6 +135,11 @@ std::vector<std::string> MergedSettings::Revert(const MergedSettings& running,
   return names;
 }
 
+bool MergedSettings::IsOff(std::string_view path) const {
+  const auto found = settings_.find(path);
+  return found != settings_.end() && (found->second.text == "false" || found->second.text == "0");
+}
+
 bool MergedSettings::Has(std::string_view path) const {
   CHECK(ConsulSettingTypes().contains(path)) << path;
   return settings_.contains(path);

@@ -31,8 +31,9 @@ class MergedSettings {
   std::vector<std::string> Revert(const MergedSettings& running,
                                   const std::function<bool(std::string_view)>& reloadable);
 
-  // `path` must be a current name in schema.h. All but Has mark the setting as read.
+  // `path` must be a current name in schema.h. All but Has and IsOff mark the setting as read.
   bool Has(std::string_view path) const;
+  bool IsOff(std::string_view path) const;  // The value is false or 0.
   bool Bool(std::string_view path, bool fallback = false);
   std::int64_t Integer(std::string_view path, std::int64_t fallback = 0);
   std::uint64_t Duration(std::string_view path, std::uint64_t fallback_ns = 0);  // Negative values read as zero.

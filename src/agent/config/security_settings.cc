@@ -63,6 +63,11 @@ class TlsBlockReader {
 void ReadInternalTls(MergedSettings& settings, bool open_files, ConsulConfig* config) {
   TlsBlockReader block(settings, "internal_rpc");
   const env::TlsOptions options = block.ReadOptions(open_files, &config->warnings);
+  if (settings.Bool("enable_agent_tls_for_checks")) {
+    config->agent.check_tls = options;
+    config->agent.check_tls.client_cert_auth = false;
+  }
+
   InternalTls& tls = config->tls;
   tls.ca_file = options.ca_file;
   tls.cert_file = options.certificate_file;
@@ -95,6 +100,9 @@ void ReadHttpsTls(MergedSettings& settings, bool open_files, ConsulConfig* confi
   agent.https.self_signed = config->tls.auto_encrypt && !config->server;
   if (agent.https.self_signed) {
     config->warnings.emplace_back("HTTPS uses a self-signed certificate, because auto_encrypt issues none here");
+    server::AddUnlessAccepted(
+        {"auto_encrypt.tls", "HTTPS uses a self-signed certificate, which clients that verify it refuse"},
+        &agent.ignored_settings);
   } else {
     config->warnings.emplace_back("the HTTPS port stays closed, because cert_file is not set");
     agent.listen_https.clear();
@@ -110,6 +118,18 @@ void ReadEncryptKey(MergedSettings& settings, ConsulConfig* config) {
     settings.Fail("encrypt", "has invalid key: key size must be 16, 24 or 32 bytes");
 }
 
+// Quorate's default is Consul's: without servers, an agent uses the rights that it last saw for a token.
+void ReadDownPolicy(MergedSettings& settings, ConsulConfig* config) {
+  constexpr std::uint64_t kDefaultTokenTtlNs = 30 * kSecond;
+  const std::string policy = settings.Text("acl.down_policy", "extend-cache");
+  if (policy == "deny") {
+    config->agent.token_ttl_ns = settings.Duration("acl.token_ttl", kDefaultTokenTtlNs);
+  } else if (policy != "extend-cache" && policy != "async-cache") {
+    config->warnings.emplace_back(
+        "acl.down_policy has no effect: without servers, an agent uses the rights that it last saw for a token");
+  }
+}
+
 void ReadAclSettings(MergedSettings& settings, ConsulConfig* config) {
   // Each agent adds its default token to requests. The member gets none, or it would apply it for other agents too.
   AgentArguments& agent = config->agent;
@@ -117,6 +137,7 @@ void ReadAclSettings(MergedSettings& settings, ConsulConfig* config) {
   agent.dns_token = settings.Text("acl.tokens.dns");
   agent.agent_token = settings.Text("acl.tokens.agent");
   agent.registration_token = settings.Text("acl.tokens.config_file_service_registration");
+  agent.recovery_token = settings.Text("acl.tokens.agent_recovery");
   agent.default_token_is_fallback = true;
   if (settings.Bool("acl.enable_token_persistence") && !config->dev) agent.token_directory = config->data_dir;
 
@@ -130,6 +151,7 @@ void ReadAclSettings(MergedSettings& settings, ConsulConfig* config) {
   }
   if (policy != "allow" && policy != "deny") settings.Fail("acl.default_policy", "must be allow or deny");
   acl.default_allow = policy == "allow";
+  ReadDownPolicy(settings, config);
   if (!config->server) return;
   acl.key_list_policy = settings.Bool("acl.enable_key_list_policy");
   acl.master_token = settings.Text("acl.tokens.initial_management");
@@ -143,6 +165,8 @@ void RefuseUnenforceableSettings(MergedSettings& settings, ConsulConfig* config)
   if (!primary.empty() && primary != config->datacenter) {
     if (config->member.api.acl.enabled) refuse("primary_datacenter", "ACLs are not replicated from another datacenter");
     config->warnings.emplace_back("primary_datacenter has no effect: this datacenter is independent of all others");
+    server::AddUnlessAccepted({"primary_datacenter", "this datacenter is independent of all others"},
+                              &config->agent.ignored_settings);
   }
   if (settings.Bool("auto_config.enabled"))
     refuse("auto_config.enabled", "the servers hand out no tokens, keys or certificates, so put them in this file");
@@ -174,6 +198,9 @@ void ReadSecuritySettings(MergedSettings& settings, bool open_files, ConsulConfi
     config->agent.enable_local_script_checks = true;
     config->warnings.emplace_back(
         "enable_script_checks acts as enable_local_script_checks: scripts cannot be registered through the API");
+    server::AddUnlessAccepted(
+        {"enable_script_checks", "programs cannot register script checks; those in files still run"},
+        &config->agent.ignored_settings);
   }
 }
 

@@ -1,5 +1,5 @@
 // Reads the settings of `consul agent` for ACLs, encryption and TLS, and refuses the restrictions that Quorate cannot
-// enforce. A setting that only grants something, such as a recovery token, is not refused: it merely has no effect.
+// enforce. A setting that only grants something, such as a replication token, is not refused: it merely has no effect.
 // Not thread-safe.
 #pragma once
 

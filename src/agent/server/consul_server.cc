@@ -22,6 +22,7 @@
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/lineage.h"
+#include "node/process/lock_out.h"
 #include "node/process/service_manager.h"
 #include "server/node.h"
 #include "toolkit/output.h"
@@ -57,6 +58,7 @@ Result<server::ServeConfig> MakeMemberConfig(const ConsulConfig& config, const A
   flags.election_timeout = std::to_string(config.raft_multiplier * server::kDefaultElectionNs / kMillisecond);
   Result<server::ServeConfig> member = server::Validate(flags);
   RETURN_IF_ERROR(member.status());
+  member->ignored_settings = config.agent.ignored_settings;
   member->peer_tls = security.peer.value_or(env::TlsOptions());
   member->etcd_tls = security.lan_accept.value_or(env::TlsOptions());
   return member;
@@ -268,12 +270,24 @@ class ConsulServer {
       if (agent.leave_requested()) leave();
       if (agent.exited() && !std::exchange(stopping_, true)) std::raise(SIGINT);
       autopilot.Tick(host, linked);
+      if (!consul_locked_out_) LockOutConsul(host.machine().consul().store());
       PublishMembership(host.backend().cluster().self, server::AddressesOf(host.backend().members()));
     };
     parts.on_join_refused = std::bind_front(&Autopilot::Admit, &autopilot);
     parts.seen_members = [this] { return SeenMembers(); };
     parts.on_dismissed = [dismissed] { *dismissed = true; };
     return server::RunNode(member, std::move(parts));
+  }
+
+  // Consul's own data stays in place until an import or a restore has raised the indexes, and Consul has stopped.
+  void LockOutConsul(const coord::consul::Store& store) {
+    const std::string folder = config_.data_dir + "/" + kConsulRaftFolder;
+    const bool is_imported = store.Find<coord::consul::TopicMark>("") != nullptr;
+    if (HasConsulData(context_.disk, kConsulRaftFolder) && (!is_imported || server::IsBeingWritten(folder))) return;
+
+    consul_locked_out_ = true;
+    if (const Status locked = server::LockOut(folder, "Consul"); !locked.ok())
+      LogWarn("Consul could still be started here, and would serve outdated data: " + locked.message());
   }
 
   void PublishMembership(ReplicaId id, const std::vector<server::Member>& members) {
@@ -314,6 +328,7 @@ class ConsulServer {
   const Context context_;
   const ConsulConfig& config_;
   bool stopping_ = false;
+  bool consul_locked_out_ = false;
   env::PosixClock clock_;
   env::OsRandom random_;
   env::AsioExecutor executor_;
@@ -324,6 +339,10 @@ class ConsulServer {
 };
 
 }  // namespace
+
+bool HasConsulData(const env::Disk& disk, const std::string& folder) {
+  return disk.Exists(folder + "/raft.db") || disk.Exists(folder + "/wal");
+}
 
 Status RunConsulServer(const ConsulConfig& config, const AgentSecurity& security, env::Disk& disk,
                        DiscoveryFile& file) {

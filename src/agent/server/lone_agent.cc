@@ -9,7 +9,7 @@ namespace {
 JsonObject SerfMemberOf(const ConsulConfig& config, const std::string& name, const env::HostPort& lan, bool is_server) {
   constexpr int kAlive = 1, kProtocol = 2;
   JsonObject tags, member;
-  tags.Add("build", std::string(frontend::consul::kConsulVersion) + ":quorate").Add("dc", config.datacenter);
+  tags.Add("build", config.agent.version + ":quorate").Add("dc", config.datacenter);
   tags.Add("role", is_server ? "consul" : "node").Add("segment", "").Add("vsn", "2");
   member.Add("Name", name).Add("Addr", lan.host).Add("Port", int{lan.port});
   return member.Add("Tags", tags).Add("Status", kAlive).Add("ProtocolCur", kProtocol);
@@ -34,7 +34,7 @@ std::optional<std::string> DescribeWithoutCluster(const ConsulConfig& config, co
   if (path != "/v1/agent/self" || (acl.enabled && !acl.default_allow && !may_read_agent)) return std::nullopt;
   JsonObject settings, debug, stats;
   settings.Add("Datacenter", config.datacenter).Add("NodeName", config.agent.node).Add("Server", config.server);
-  settings.Add("Version", frontend::consul::kConsulVersion).Add("Revision", "quorate");
+  settings.Add("Version", config.agent.version).Add("Revision", "quorate");
   debug.Add("AdvertiseAddrLAN", config.agent.advertise).Add("ConnectEnabled", false);
   stats.Add("leader", "false").Add("leader_addr", "").Add("server", config.server ? "true" : "false");
   return JsonObject()

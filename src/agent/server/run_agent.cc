@@ -19,7 +19,9 @@
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "frontend/consul/text_util.h"
+#include "node/directory/data_archive.h"
 #include "node/process/init_process.h"
+#include "node/process/lock_out.h"
 
 namespace quorate::cli::consul {
 namespace {
@@ -49,8 +51,12 @@ Status UseTemporaryDirectory(ConsulConfig* config, RemovedAtExit* directory) {
   return Status::InvalidArgument("-dev cannot create a temporary directory: set TMPDIR to one that is writable");
 }
 
-Status CheckDataDirectory(const ConsulConfig& config, const env::Disk& disk) {
-  if (config.server && !disk.Exists("cluster") && (disk.Exists("raft/raft.db") || disk.Exists("raft/wal"))) {
+Status CheckDataDirectory(const ConsulConfig& config, env::Disk& disk) {
+  // A server that has left its cluster has an archive, and never founds another.
+  const bool was_member = disk.Exists("cluster") || server::HasArchive(disk);
+  const bool has_consul_data = HasConsulData(disk, kConsulRaftFolder) ||
+                               HasConsulData(disk, kConsulRaftFolder + std::string(server::kLockedOutSuffix));
+  if (config.server && !was_member && has_consul_data) {
     return Status::FailedPrecondition(
         config.data_dir +
         " holds the data of a Consul server, which Quorate cannot read. Start Consul again, and copy "

@@ -24,6 +24,7 @@ struct ServeArguments {
   Settings settings;
   std::string config_file;
   bool check = false;
+  bool dry_run = false;
   bool example = false;
   std::map<std::string_view, CLI::Option*> options;
 };
@@ -57,7 +58,7 @@ void AddEnvVariables(const CLI::App& command, std::set<std::string>* variables) 
 // A misspelt variable is otherwise ignored silently. Variables that any command of `program` reads are not reported.
 void WarnAboutUnknownVariables(const CLI::App& program) {
   std::set<std::string> known{"QUORATE_FENCING_TOKEN", "QUORATE_LOCK_THREAD"};  // `quorate locks run` sets these.
-  known.insert(kCrashLogVariable);
+  known.insert({kCrashLogVariable, server::kAcceptIgnoredVariable, "QUORATE_CONSUL_VERSION"});
   AddEnvVariables(program, &known);
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) known.insert(EnvVariableName(spec.name));
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -69,11 +70,25 @@ void WarnAboutUnknownVariables(const CLI::App& program) {
   }
 }
 
+// The check before a switch from ZooKeeper. The old server may be running, and nothing is imported yet.
+int DryRunServe(Settings settings) {
+  std::string& overrides = settings.flags.zookeeper;
+  if (!settings.flags.zoo_cfg.empty()) overrides += overrides.empty() ? "awaitImport=true" : ",awaitImport=true";
+  const Result<server::ServeConfig> config = server::Validate(settings.flags);
+  const Status valid = config.ok() ? CheckAndDescribeMember(*config).status() : config.status();
+  if (!valid.ok()) return Refuse(valid);
+
+  const std::string objections = server::DescribeForDryRun(config->ignored_settings);
+  std::fputs(objections.empty() ? "verdict: this server can be switched\n" : objections.c_str(), stdout);
+  return objections.empty() ? 0 : 1;
+}
+
 int Serve(const CLI::App& program, ServeArguments& arguments) {
   NoteTyped(&arguments);
   if (arguments.example) return PrintOrRefuse(ExampleConfigFile(arguments.settings));
   const Status filled = LoadSettings(arguments.config_file, &arguments.settings);
   if (!filled.ok()) return Refuse(filled);
+  if (arguments.dry_run) return DryRunServe(arguments.settings);
   if (arguments.check) {
     WarnAboutUnknownVariables(program);
     return PrintOrRefuse(CheckSettings(arguments.settings));
@@ -101,6 +116,10 @@ void AddServe(CLI::App& app, Action* action) {
       ->envname("QUORATE_CONFIG")
       ->group("Settings");
   serve->add_flag("--check-config", arguments->check, "print the effective settings and the source of each, then exit")
+      ->group("Settings");
+  serve
+      ->add_flag("--dry-run", arguments->dry_run,
+                 "fail if a setting of --zoo-cfg that matters has no effect, then exit")
       ->group("Settings");
   serve->add_flag("--example-config", arguments->example, "print an example --config file with every flag, then exit")
       ->group("Settings");

@@ -1,6 +1,9 @@
 // Implements the commands of `consul` that contact no agent.
+#include <cstdio>
+
 #include "agent/config/agent_flags.h"
 #include "agent/config/load_config.h"
+#include "agent/config/reported_version.h"
 #include "agent/server/run_agent.h"
 #include "base/version.h"
 #include "cli/consul_compat/command.h"
@@ -11,8 +14,18 @@
 namespace quorate::cli::consul {
 namespace {
 
+// The check before a switch. `consul validate` must not fail for these settings, because unit files run it at each
+// start.
+int DryRunConsulAgent(const ConsulConfig& config) {
+  for (const std::string& warning : config.warnings) FailConsulCommand(Printable(warning));
+  const std::string objections = server::DescribeForDryRun(config.agent.ignored_settings);
+  std::fputs(objections.empty() ? "verdict: this agent can be switched\n" : objections.c_str(), stdout);
+  return objections.empty() ? 0 : 1;
+}
+
 int RunConsulAgentCommand(const GoArguments& arguments) {
   const Result<ConsulConfig> config = LoadConsulConfig(arguments, LoadPurpose::kStart);
+  if (config.ok() && arguments.IsOn("dry-run")) return DryRunConsulAgent(*config);
   const Status status = config.ok() ? RunConsulAgent(*config) : config.status();
   return status.ok() ? 0 : FailConsulCommand("==> " + Printable(status.message()));
 }
@@ -38,10 +51,13 @@ int RunConsulKeygen(const GoArguments&) {
   return 0;
 }
 
-// Scripts parse the first line, so it names the version of Consul whose API Quorate reproduces.
+// Scripts parse the first line, so it names a version of Consul.
 int RunConsulVersion(const GoArguments& arguments) {
   const std::string format = arguments.Find("format").value_or("pretty");
-  const std::string version = frontend::consul::kConsulVersion;
+  const Result<std::string> reported = ReportedConsulVersion();
+  if (!reported.ok()) return FailConsulCommand(reported.status().message());
+
+  const std::string& version = *reported;
   if (format == "pretty") {
     PrintLine("Consul v" + version + "\nProtocol 2 spoken by default, understands 2 to 3\nQuorate " +
               VersionAndCommit());

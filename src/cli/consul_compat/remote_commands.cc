@@ -135,6 +135,15 @@ int RunConsulListPeers(const GoArguments& arguments) {
   return 0;
 }
 
+int RunConsulTransferLeader(const GoArguments& arguments) {
+  const std::string target =
+      ConsulApiTarget(arguments, "operator/raft/transfer-leader", {{"id", arguments.Text("id")}});
+  const auto body = CallConsulApi(arguments, {"POST", target, ""});
+  if (!body.ok()) return FailConsulCommand("Error transferring leadership: " + body.status().message());
+  PrintLine("Success");
+  return 0;
+}
+
 int RunConsulRemovePeer(const GoArguments& arguments) {
   const bool by_id = !arguments.Text("id").empty();
   if (by_id != arguments.Text("address").empty()) {
@@ -164,6 +173,8 @@ std::vector<ConsulCommand> RemoteConsulCommands() {
            WithConsulServerFlags({{"address", false, "Remove the server with this IP:PORT."},
                                   {"id", false, "Remove the server with this id."}}),
            RunConsulRemovePeer},
+          {"operator raft transfer-leader", "", "Make another server the leader.",
+           WithConsulServerFlags({{"id", false, "Choose the server with this id."}}), RunConsulTransferLeader},
           {"leave", "", "Make an agent leave the cluster and exit.", WithConsulApiFlags({}), RunConsulLeave},
           {"members", "", "List the servers and the client agents.",
            WithConsulApiFlags({{"detailed", true, "Print each member's tags."},

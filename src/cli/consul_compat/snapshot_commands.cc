@@ -1,5 +1,7 @@
 // Implements `consul snapshot save`, `restore` and `inspect`.
+#include <cstdio>
 #include <functional>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -56,6 +58,10 @@ int RestoreConsulSnapshot(const GoArguments& arguments, const std::string& path)
   if (!reply.ok())
     return FailConsulCommand("Error restoring snapshot: " +
                              (file.status().ok() ? reply.status() : file.status()).message());
+
+  // The server names what it could not keep of one of Consul's own snapshots.
+  for (const auto line : std::views::split(*reply, '\n'))
+    std::fprintf(stderr, "%s\n", Printable(std::string_view(line.begin(), line.end())).c_str());
   PrintLine("Restored snapshot");
   return 0;
 }

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "env/pacer.h"
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/blocking_queries.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/group_client.h"
@@ -69,6 +70,9 @@ class Api final : public net::HttpService {
   Strings dns_addresses;  // The owner's DNS listeners, which the API only reports.
   // Passes the heartbeat of a node's agent to the leader, and tells `done` whether it arrived. May be null.
   std::function<void(const std::string& node_key, std::function<void(bool)> done)> deliver_heartbeat;
+  // Asks the leader to hand over to `to`. Null for a space.
+  std::function<void(ReplicaId to, std::function<void(const Status&)> done)> transfer_leadership;
+  IdConflicts id_conflicts;
 
  private:
   void Tick();

@@ -44,8 +44,10 @@ void BuiltinRegistrar::AddLocalNode(const std::vector<Member>& members, Operatio
                         .id = kConsulService,
                         .name = kConsulService,
                         .port = self == members.end() ? 0 : self->port,
-                        .meta = {{"version", kConsulVersion}}};
-  if (store.Find<Service>(KeyOf(service)) == nullptr) missing->push_back(Op(Verb::kSet, service));
+                        .meta = {{"version", options_.version}}};
+  const Service* stored_service = store.Find<Service>(KeyOf(service));
+  const bool is_outdated = stored_service != nullptr && !registered_ && stored_service->meta != service.meta;
+  if (stored_service == nullptr || is_outdated) missing->push_back(Op(Verb::kSet, service));
   const Check serf_check{node.name, kSerfHealth, "Serf Health Status", kPassing, "", "Agent alive and reachable"};
   const Check* stored_check = store.Find<Check>(KeyOf(serf_check));
   if (stored_check == nullptr || stored_check->status != kPassing) missing->push_back(Op(Verb::kSet, serf_check));

@@ -232,6 +232,9 @@ Status Call::RunHandler() {
     const auto own_node = std::make_shared<Rights>(/*default_allow=*/false);
     own_node->Add({Resource::kNode, request.node, /*prefix=*/false, AccessLevel::kWrite});
     rights_ = own_node;
+  } else if (route_.Is(Route::kRecovery) && !options().acl.required &&
+             HoldsNode(store(), options(), request.node, request.node_secret)) {
+    rights_ = std::make_shared<Rights>(RecoveryRights(request.node));
   } else if (!route_.Is(Route::kNoToken)) {
     auto found = api.acl_resolver().RightsOf(store(), request.token);
     if (!found.ok()) return refuse(found.status());

@@ -64,8 +64,9 @@ void WriteDefinition(Output& out, const CheckDefinition& definition) {
   if (!header.empty()) out.End().End();
   out.TextIfNotEmpty("Method", definition.method)
       .TextIfNotEmpty("Body", definition.body)
-      .TextIfNotEmpty("TCP", definition.tcp)
+      .TextIfNotEmpty(IsUdp(definition) ? "UDP" : "TCP", definition.tcp)
       .TextIfNotEmpty("GRPC", definition.grpc);
+  if (UsesTcpWithTls(definition)) out.Bool("TCPUseTLS", true);
   if (definition.grpc_tls) out.Bool("GRPCUseTLS", true);
   out.TextIfNotEmpty("AliasNode", definition.alias_node).TextIfNotEmpty("AliasService", definition.alias_service);
   if (definition.ttl_ns != 0) out.Number("TTL", definition.ttl_ns);

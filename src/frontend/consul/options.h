@@ -13,7 +13,7 @@ namespace quorate::frontend::consul {
 
 using namespace coord::consul;  // Every file in this directory works with these types.
 
-inline constexpr char kConsulVersion[] = "1.8.7";  // The Consul version whose responses the API reproduces.
+inline constexpr char kConsulVersion[] = "1.8.7";  // The version whose responses the API reproduces.
 inline constexpr std::uint64_t kBodyBytesMax = 16 << 20;
 inline constexpr std::size_t kNameBytesMax = 1'024;  // Names and ids are copied into many records.
 
@@ -29,7 +29,8 @@ struct AclOptions {
 
 struct Options {
   std::string datacenter = "dc1";
-  std::string node;  // This member's name.
+  std::string version = kConsulVersion;  // The version that responses report.
+  std::string node;                      // This member's name.
   std::string address = "127.0.0.1";
   Pairs node_meta;
   std::function<Pairs()> current_node_meta = {};  // If set, replaces `node_meta`, which a reload can then change.

@@ -11,6 +11,8 @@ constexpr std::size_t kMetaPairsMax = 64, kMetaKeyBytesMax = 128, kMetaValueByte
 constexpr std::int64_t kWeightMax = 65'535;
 constexpr char kServerNameField[] = ":server-name";
 constexpr char kNoRedirectsValue[] = ":disable-redirects";
+constexpr char kUdpValue[] = ":udp";
+constexpr char kTcpWithTlsValue[] = ":tls";
 constexpr char kScriptArgumentField[] = ":argument";
 
 template <class Record>
@@ -25,12 +27,34 @@ std::uint64_t EitherDuration(Value json, const char* name, const char* alias) {
   return std::max(json[name].Duration(), json[alias].Duration());
 }
 
+// Stores the settings that CheckDefinition has no field for. parse.h explains how.
+void AddLaterSettings(Value json, CheckDefinition* definition) {
+  Strings switches;
+  if (json["DisableRedirects"].Bool() && !definition->http.empty()) switches.emplace_back(kNoRedirectsValue);
+  const bool tcp_with_tls = json["TCPUseTLS"].Bool() && !definition->tcp.empty();
+  if (tcp_with_tls) switches.emplace_back(kTcpWithTlsValue);
+  if (std::string udp = json["UDP"].Text(); !udp.empty() && definition->tcp.empty()) {
+    definition->tcp = std::move(udp);
+    switches.emplace_back(kUdpValue);
+  }
+
+  std::string name = ParseName(json["TLSServerName"]);
+  if (!definition->grpc_tls && !tcp_with_tls && !Lower(definition->http).starts_with("https:")) name.clear();
+  if (name.empty() && switches.empty()) return;
+  definition->header.push_back({kServerNameField, std::move(name)});
+  for (std::string& value : switches) definition->header.push_back({kServerNameField, std::move(value)});
+}
+
+bool HasSwitch(const CheckDefinition& definition, const char* value) {
+  return std::ranges::count(definition.header, Pair{kServerNameField, value}) != 0;
+}
+
 CheckDefinition ParseDefinition(Value json, Scripts scripts = Scripts::kRefuse) {
-  for (const char* name : {"Args", "ScriptArgs", "Script", "DockerContainerID", "UDP", "H2PING", "OSService"}) {
+  for (const char* name : {"Args", "ScriptArgs", "Script", "DockerContainerID", "H2PING", "OSService"}) {
     if (scripts == Scripts::kAccept && std::string_view(name).ends_with("Args")) continue;
     if (!json[name] || json[name].raw() == "\"\"" || json[name].raw() == "[]") continue;
     json.Fail(std::string("quorate runs no scripts, and no check with ") + name +
-              ": use HTTP, TCP, GRPC, TTL or an alias, or Args in a config file of an agent");
+              ": use HTTP, TCP, UDP, GRPC, TTL or an alias, or Args in a config file of an agent");
   }
   CheckDefinition definition{.http = json["HTTP"].Text(),
                              .method = json["Method"].Text(),
@@ -60,11 +84,7 @@ CheckDefinition ParseDefinition(Value json, Scripts scripts = Scripts::kRefuse) 
   for (std::string& argument :
        scripts == Scripts::kAccept ? json[json["Args"] ? "Args" : "ScriptArgs"].List() : Strings())
     definition.header.push_back({kScriptArgumentField, std::move(argument)});
-  std::string name = ParseName(json["TLSServerName"]);
-  if (!definition.grpc_tls && !Lower(definition.http).starts_with("https:")) name.clear();
-  const bool disable_redirects = json["DisableRedirects"].Bool() && !definition.http.empty();
-  if (!name.empty() || disable_redirects) definition.header.push_back({kServerNameField, std::move(name)});
-  if (disable_redirects) definition.header.push_back({kServerNameField, kNoRedirectsValue});
+  AddLaterSettings(json, &definition);
   return definition;
 }
 
@@ -308,7 +328,7 @@ Result<Registration> ParseAgentService(std::string_view body, Scripts scripts) {
   RejectMeshFields(in.root());
   RejectNonDefaultTenant(in.root());
   in.root().RejectUnknownFields({"Token", "Proxy", "Locality"});
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   RETURN_IF_ERROR(ValidateAgentService(service));
   AddDefaultTaggedAddresses(&service);
   for (std::size_t i = 0; i < checks.size(); ++i) {
@@ -327,7 +347,7 @@ Result<Registration> ParseAgentService(std::string_view body, Scripts scripts) {
 Result<Check> ParseAgentCheck(std::string_view body, Scripts scripts) {
   Input in(body);
   Check check = ParseFlatCheck(in.root(), scripts);
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   if (check.name.empty()) return BadRequest("Missing check name");
   if (check.id.empty()) check.id = check.name;
   if (check.status.empty()) check.status = kCritical;
@@ -356,7 +376,15 @@ std::string ServerNameOf(const CheckDefinition& definition) {
 }
 
 bool FollowsRedirects(const CheckDefinition& definition) {
-  return std::ranges::count(definition.header, Pair{kServerNameField, kNoRedirectsValue}) == 0;
+  return !HasSwitch(definition, kNoRedirectsValue);
+}
+
+bool IsUdp(const CheckDefinition& definition) {
+  return HasSwitch(definition, kUdpValue);
+}
+
+bool UsesTcpWithTls(const CheckDefinition& definition) {
+  return HasSwitch(definition, kTcpWithTlsValue);
 }
 
 std::string ValidateMeta(const Pairs& meta) {
@@ -411,7 +439,7 @@ std::string CheckTypeOf(const CheckDefinition& definition) {
   if (periodic && !definition.grpc.empty()) return "grpc";
   if (periodic && !definition.http.empty()) return "http";
   if (definition.ttl_ns != 0) return "ttl";
-  if (periodic && !definition.tcp.empty()) return "tcp";
+  if (periodic && !definition.tcp.empty()) return IsUdp(definition) ? "udp" : "tcp";
   return definition.alias_node.empty() && definition.alias_service.empty() ? "" : "alias";
 }
 

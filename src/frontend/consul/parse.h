@@ -11,6 +11,10 @@
 
 namespace quorate::frontend::consul {
 
+// Returns the error of a request body, in place of Input::status. Call it after all fields have been read. It also
+// refuses the non-empty fields that must not be dropped in silence (known_fields.cc).
+Status FinishRequest(Input& input, const char* prefix = "Request decode failed: ");
+
 // Reads a name or id, which must have at most kNameBytesMax bytes and no zero byte.
 std::string ParseName(Value json);
 // Returns the items of the "Checks" array, of which there may be at most 1,024.
@@ -51,11 +55,13 @@ Status NormalizeNode(const Options& options, Node* node);
 Status NormalizeService(Service* service);
 
 // A definition stores its TLSServerName among its HTTP headers, under a name that is not a valid header name, so that
-// all versions store the same row. DisableRedirects is a second value under that name, which version 0.6 ignores.
-// These functions return the real headers and the two settings.
+// all versions store the same row. DisableRedirects, TCPUseTLS and the use of UDP are further values under that name,
+// which older versions ignore. These functions return the real headers and those settings.
 Pairs HeaderOf(const CheckDefinition& definition);
 std::string ServerNameOf(const CheckDefinition& definition);
 bool FollowsRedirects(const CheckDefinition& definition);
+bool IsUdp(const CheckDefinition& definition);  // If so, CheckDefinition::tcp holds the UDP address.
+bool UsesTcpWithTls(const CheckDefinition& definition);
 
 // Returns Consul's error message if `meta` is invalid, or else an empty string.
 std::string ValidateMeta(const Pairs& meta);

@@ -24,6 +24,7 @@ struct Route {
     kNeedsAcls = 32,  // Fails if ACLs are disabled.
     kLogin = 64,      // The body holds the credentials, so --require-auth demands no token.
     kOwnNode = 128,   // An agent's secret stands in for node:write on the agent's node (agent_identity.h).
+    kRecovery = 256,  // An agent's secret stands in for its recovery token, which only the agent knows.
   };
 
   std::string_view method;  // Empty matches any method.

@@ -13,10 +13,16 @@
 #include <string>
 
 #include "coord/consul/operations.h"
-#include "import/consul/rows.h"
+#include "frontend/consul/migration/rows.h"
 #include "toolkit/consul/server_pool.h"
 
 namespace quorate::cli::consul {
+
+using frontend::consul::migration::AddRow;
+using frontend::consul::migration::RecordsIn;
+using frontend::consul::migration::RowKey;
+using frontend::consul::migration::RowKeyOf;
+using frontend::consul::migration::Rows;
 
 class Destination {
  public:

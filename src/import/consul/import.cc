@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <memory>
 #include <set>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "frontend/consul/parse.h"
 #include "frontend/consul/rights.h"
 #include "import/consul/destination.h"
+#include "import/consul/snapshot_file.h"
 #include "import/consul/source.h"
 #include "toolkit/consul/definitions.h"
 #include "toolkit/interrupt.h"
@@ -20,13 +22,14 @@ namespace quorate::cli::consul {
 namespace {
 
 namespace api = frontend::consul;
+using api::migration::DroppedFields;
+using api::migration::LacksDefinition;
 
 constexpr char kImportConsul[] = "import consul";
 constexpr std::uint64_t kPollIntervalNs = 200 * kMillisecond;
 constexpr std::uint64_t kRenewIntervalNs = kSecond;
 constexpr std::uint64_t kQuietPeriodNs =
     500 * kMillisecond;  // Consul must see no writes for this long before a switchover.
-constexpr std::size_t kNamesShown = 10;
 
 void PrintNotice(const std::string& text) {
   std::fprintf(stderr, "%s\n", Printable(text).c_str());
@@ -56,11 +59,7 @@ Result<Datacenter> InspectDatacenter(ServerPool& servers, const std::string& tok
 }
 
 void PrintNames(const std::string& heading, const std::vector<std::string>& names) {
-  std::string list;
-  for (std::size_t i = 0; i < std::min(names.size(), kNamesShown); ++i)
-    list.append(i == 0 ? "" : ", ").append(names[i]);
-  if (names.size() > kNamesShown) list += " and " + std::to_string(names.size() - kNamesShown) + " more";
-  if (!names.empty()) PrintNotice(heading + ": " + list + ".");
+  if (!names.empty()) PrintNotice(api::migration::ListSomeNames(heading, names));
 }
 
 class ConsulImporter {
@@ -68,11 +67,11 @@ class ConsulImporter {
   explicit ConsulImporter(const ImportArguments& arguments) : arguments_(arguments) {}
 
   Status Prepare() {
-    RETURN_IF_ERROR(from_.Open(arguments_.from));
     RETURN_IF_ERROR(to_.Open(arguments_.to));
-    const Result<Datacenter> source_dc = InspectDatacenter(from_, "--from-token-file"),
-                             target_dc = InspectDatacenter(to_, "--token-file");
-    RETURN_IF_ERROR(WithPrefix("Consul", source_dc.status()));
+    const Result<Datacenter> target_dc = InspectDatacenter(to_, "--token-file");
+    const Result<Datacenter> source_dc =
+        arguments_.snapshot.empty() ? OpenServers() : OpenSnapshot(target_dc.ok() ? target_dc->name : "");
+    RETURN_IF_ERROR(source_dc.status());
     RETURN_IF_ERROR(WithPrefix("the cluster", target_dc.ok() ? destination_.Read() : target_dc.status()));
     if (source_dc->name != target_dc->name)
       return Status::FailedPrecondition("start the members with --consul datacenter=" + source_dc->name);
@@ -85,20 +84,41 @@ class ConsulImporter {
       return Status::FailedPrecondition("the cluster already has " + std::to_string(existing) +
                                         " keys, sessions or catalog entries; use --replace to discard them");
     }
-    source_.emplace(from_, source_dc->has_acls);
     return Status::Ok();
   }
 
   Status Run() {
     RETURN_IF_ERROR(CopyAll());
-    if (!arguments_.once) FollowUntilSwitch();
+    if (source_ && !arguments_.once) FollowUntilSwitch();
     PrintSummary();
     return Status::Ok();
   }
 
  private:
+  Result<Datacenter> OpenServers() {
+    RETURN_IF_ERROR(from_.Open(arguments_.from));
+    Result<Datacenter> datacenter = InspectDatacenter(from_, "--from-token-file");
+    RETURN_IF_ERROR(WithPrefix("Consul", datacenter.status()));
+    source_ = std::make_unique<Source>(from_, datacenter->has_acls);
+    return datacenter;
+  }
+
+  Result<Datacenter> OpenSnapshot(const std::string& default_datacenter) {
+    ASSIGN_OR_RETURN(snapshot_, ReadConsulSnapshot(arguments_.snapshot, default_datacenter));
+    if (!snapshot_.skipped.empty()) PrintNotice(snapshot_.skipped);
+
+    // Any node may be registered under another datacenter, so the members' is right if one node has it.
+    const std::vector<api::Node> nodes = RecordsIn<api::Node>(snapshot_.records.rows);
+    const bool matches = nodes.empty() || std::ranges::count(nodes, default_datacenter, &api::Node::datacenter) != 0;
+    return Datacenter{matches ? default_datacenter : nodes.front().datacenter,
+                      !RecordsIn<api::Token>(snapshot_.records.rows).empty()};
+  }
+
+  ConvertedRecords SourceRecords() const { return source_ ? source_->records() : snapshot_.records; }
+  api::Index SourceIndex() const { return source_ ? source_->index() : snapshot_.index; }
+
   Status CopyAll() {
-    RETURN_IF_ERROR(WithPrefix("Consul", source_->ReadAll().status()));
+    if (source_) RETURN_IF_ERROR(WithPrefix("Consul", source_->ReadAll().status()));
     RETURN_IF_ERROR(RequireNothingDropped());
     RETURN_IF_ERROR(ReadDirectories());
     RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Read()));
@@ -157,7 +177,7 @@ class ConsulImporter {
 
   // A field that appears while the import follows changes does not stop the copying, but it does stop the switchover.
   Status RequireNothingDropped() {
-    const DroppedFields dropped = source_->records().dropped;
+    const DroppedFields dropped = SourceRecords().dropped;
     PrintDroppedFields(dropped);
     if (dropped.empty() || arguments_.drop_unsupported) return Status::Ok();
     return Status::FailedPrecondition(
@@ -174,39 +194,20 @@ class ConsulImporter {
   }
 
   Status Write() {
-    ConvertedRecords records = source_->records();
+    ConvertedRecords records = SourceRecords();
     PrintDroppedFields(records.dropped);
     desired_ = std::move(records.rows);
     for (api::Check& check : RecordsIn<api::Check>(desired_)) {
-      if (!LacksDefinition(check) && check.id != api::kSerfHealth) continue;
-      CompleteCheck(&check);
+      const auto known = definitions_.find(KeyOf(check));
+      api::migration::AdoptCheck(destination_.IsMember(check.node),
+                                 known == definitions_.end() ? nullptr : &known->second,
+                                 static_cast<std::uint64_t>(arguments_.grace_seconds * kSecond), &check);
       AddRow(check, &desired_);
     }
-    RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Write(desired_, source_->index())));
-    written_index_ = source_->index();
+    RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Write(desired_, SourceIndex())));
+    written_index_ = SourceIndex();
     write_pending_ = false;
     return Status::Ok();
-  }
-
-  // A check that nobody runs must not stay healthy. Agents and applications get a grace period to report.
-  void CompleteCheck(api::Check* check) const {
-    const bool is_serf = check->id == api::kSerfHealth;
-    const bool on_member = destination_.IsMember(check->node);
-    check->definition_hidden = true;
-    check->run_by_agent = !on_member && !is_serf;
-    if (const auto known = definitions_.find(KeyOf(*check)); known != definitions_.end()) {
-      check->definition = known->second;
-    } else if (is_serf || check->type == "ttl") {
-      check->definition.ttl_ns = static_cast<std::uint64_t>(arguments_.grace_seconds * kSecond);
-    } else if (on_member) {
-      check->status = api::kCritical;
-      check->output = api::kNoDefinitionOutput;
-    }
-  }
-
-  // Consul's API does not return the definitions of checks that its agents run.
-  static bool LacksDefinition(const api::Check& check) {
-    return !check.type.empty() && check.type != "maintenance" && check.definition == api::CheckDefinition();
   }
 
   Status Renew() {
@@ -259,7 +260,7 @@ class ConsulImporter {
   }
 
   void PrintSummary() const {
-    if (source_->leaderless())
+    if (source_ && source_->leaderless())
       PrintNotice("Consul has no leader. The copy is complete if the remaining server was the last leader.");
     PrintUnmanagedChecks();
     if (!arguments_.json)
@@ -276,7 +277,8 @@ class ConsulImporter {
   env::AsioExecutor executor_;
   net::Reactor reactor_{executor_.context()};
   ServerPool from_{executor_, reactor_}, to_{executor_, reactor_};
-  std::optional<Source> source_;
+  std::unique_ptr<Source> source_;  // Null if a snapshot is imported.
+  SnapshotContents snapshot_;
   Destination destination_{to_};
   std::map<std::string, api::CheckDefinition> definitions_;  // From --from-dir, indexed by the check's key.
   Rows desired_;

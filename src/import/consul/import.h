@@ -13,6 +13,7 @@ namespace quorate::cli::consul {
 
 struct ImportArguments {
   ServerPoolArguments from, to;
+  std::string snapshot;  // A file of Consul's to import in place of `from`.
   std::vector<std::string> directories;
   double grace_seconds = 900;  // For how long after the import a node or TTL check may go without a report.
   bool once = false, replace = false, drop_unsupported = false, json = false;

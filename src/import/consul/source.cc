@@ -12,6 +12,8 @@ namespace {
 
 namespace api = frontend::consul;
 using api::RecordKind;
+using api::migration::RecordsIn;
+using api::migration::RowKeyOf;
 
 constexpr std::uint64_t kListTimeoutNs = 120 * kSecond;
 

@@ -11,10 +11,12 @@
 #include <vector>
 
 #include "frontend/consul/input.h"
-#include "import/consul/records.h"
+#include "frontend/consul/migration/records.h"
 #include "toolkit/consul/server_pool.h"
 
 namespace quorate::cli::consul {
+
+using frontend::consul::migration::ConvertedRecords;
 
 class Source {
  public:

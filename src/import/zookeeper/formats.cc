@@ -13,7 +13,6 @@ namespace {
 using frontend::zookeeper::JuteReader;
 
 constexpr std::size_t kFileHeaderBytes = 16;  // The magic, the version and an unused database id.
-constexpr std::string_view kSnapshotMagic("ZKSN\0\0\0\2", 8);
 constexpr std::string_view kLogMagic("ZKLG\0\0\0\2", 8);
 constexpr std::string_view kSnappyMagic("\x82SNAPPY\0", 8);  // snappy-java's header, also 16 bytes.
 constexpr char kEndOfRecord = 'B';

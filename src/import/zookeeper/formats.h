@@ -5,11 +5,14 @@
 #include <filesystem>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "base/result.h"
 #include "import/zookeeper/image.h"
 
 namespace quorate::cli::zookeeper {
+
+inline constexpr std::string_view kSnapshotMagic("ZKSN\0\0\0\2", 8);  // With the format's version.
 
 // Returns the file's contents, decompressed if it is a gzip file.
 Result<std::string> ReadWholeFile(const std::filesystem::path& file);

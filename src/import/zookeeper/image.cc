@@ -1,7 +1,6 @@
 #include "import/zookeeper/image.h"
 
 #include <algorithm>
-#include <limits>
 
 #include "coord/session/sessions.h"
 
@@ -19,12 +18,9 @@ coord::Acl UnknownAcl() {
   return {coord::AclEntry{}};
 }
 
-// In a snapshot, the ephemeral owner field also encodes container and TTL znodes.
 void SetOwner(std::int64_t owner, ImportedZnode* node) {
-  constexpr std::uint64_t kTtlMark = std::uint64_t{0xff} << 56;
-  constexpr std::uint64_t kTtlBits = (std::uint64_t{1} << 40) - 1;
   const auto bits = static_cast<std::uint64_t>(owner);
-  if (owner == std::numeric_limits<std::int64_t>::min()) {
+  if (owner == kContainerOwner) {
     node->lifetime = Lifetime::kContainer;
   } else if ((bits & ~kTtlBits) == kTtlMark) {
     node->lifetime = Lifetime::kTtl;
@@ -35,8 +31,9 @@ void SetOwner(std::int64_t owner, ImportedZnode* node) {
   }
 }
 
-// ZooKeeper does not store session passwords. It derives them from a java.util.Random that is seeded with the session
-// id and a constant.
+}  // namespace
+
+// The password comes from a java.util.Random that is seeded with the session id and a constant.
 std::string PasswordOf(std::uint64_t session) {
   constexpr std::uint64_t kSecret = 0xb3415c00, kMultiplier = 0x5deece66d, kAddend = 11;
   Writer password;
@@ -46,8 +43,6 @@ std::string PasswordOf(std::uint64_t session) {
   }
   return std::move(password).Take();
 }
-
-}  // namespace
 
 void ReadData(JuteReader& in, ImportedZnode* node) {
   const std::optional<std::string_view> data = in.Buffer();

@@ -27,6 +27,14 @@ auto DescendantRange(Map& map, std::string_view path) {
   return std::pair(map.upper_bound(stem + '/'), map.lower_bound(stem + static_cast<char>('/' + 1)));
 }
 
+// In a snapshot, the ephemeral owner field also encodes container and TTL znodes.
+inline constexpr std::int64_t kContainerOwner = INT64_MIN;
+inline constexpr std::uint64_t kTtlMark = std::uint64_t{0xff} << 56;
+inline constexpr std::uint64_t kTtlBits = (std::uint64_t{1} << 40) - 1;
+
+// Returns the password that ZooKeeper expects for a session. ZooKeeper does not store passwords.
+std::string PasswordOf(std::uint64_t session);
+
 // These functions convert to Quorate's representation, in which the open ACL (world:anyone, all permissions) is empty.
 void ReadData(frontend::zookeeper::JuteReader& in, coord::ImportedZnode* node);
 coord::Acl ReadAcl(frontend::zookeeper::JuteReader& in);

@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "import/zookeeper/formats.h"
+#include "node/process/lock_out.h"
 #include "toolkit/json.h"
 
 namespace quorate::cli::zookeeper {
@@ -18,9 +19,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kVersionFolder = "version-2";
 // These file systems may refuse a file lease even if no process has the file open for writing.
 constexpr std::int64_t kNetworkFileSystems[] = {NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
+
+// A member that has taken over the directory has renamed the folder.
+fs::path VersionFolderIn(const fs::path& directory) {
+  const fs::path folder = directory / kVersionFolder;
+  return server::IsLockedOut(folder) ? fs::path(folder.string() + server::kLockedOutSuffix) : folder;
+}
 
 // Lists the files whose name is `prefix`, a hexadecimal zxid, and an optional compression suffix.
 Status ListByZxid(const fs::path& folder, std::string_view prefix, ServerFiles::ByZxid* files) {
@@ -105,10 +111,10 @@ Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
   const bool separate_log_dir = colon != std::string::npos;
   ServerFiles files;
   files.name = directories.substr(0, colon);
-  const fs::path data = fs::path(files.name) / kVersionFolder;
+  const fs::path data = VersionFolderIn(files.name);
   RETURN_IF_ERROR(ListByZxid(data, "snapshot.", &files.snapshots));
-  RETURN_IF_ERROR(ListByZxid(separate_log_dir ? fs::path(directories.substr(colon + 1)) / kVersionFolder : data, "log.",
-                             &files.logs));
+  RETURN_IF_ERROR(
+      ListByZxid(separate_log_dir ? VersionFolderIn(directories.substr(colon + 1)) : data, "log.", &files.logs));
   if (files.snapshots.empty()) return Status::NotFound(data.string() + " has no snapshot");
   if (files.logs.empty() && !separate_log_dir) {
     return Status::NotFound(data.string() + " has no log: name the server's dataLogDir too, as DATADIR:DATALOGDIR");

@@ -12,7 +12,8 @@
 
 namespace quorate::cli::zookeeper {
 
-inline constexpr int kCounterBits = 32;  // The low bits of a zxid. The high bits are its epoch.
+inline constexpr const char* kVersionFolder = "version-2";  // The folder in dataDir that holds ZooKeeper's files.
+inline constexpr int kCounterBits = 32;                     // The low bits of a zxid. The high bits are its epoch.
 std::string FormatZxid(Revision zxid);
 
 struct ServerFiles {

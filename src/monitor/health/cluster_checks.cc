@@ -308,6 +308,7 @@ void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds,
   CheckVersions(cluster, out);
   CheckLayout(cluster, out);
   CheckBlockedProbes(cluster, out);
+  CheckSwitch(cluster, out);
 }
 
 }  // namespace quorate::server::health

@@ -55,6 +55,7 @@ void CheckMember(const HealthReport& member, Findings* out);
 void CheckIntegrity(const ClusterHealth& cluster, Findings* out);
 // Checks quota and alarms, backups, transactions, clocks, versions, member placement and Consul's health checks
 // (cluster_checks.cc).
+void CheckSwitch(const ClusterHealth& cluster, Findings* out);
 void CheckCluster(const ClusterHealth& cluster, std::int64_t backup_age_seconds, Findings* out);
 // Lists the round-trip times between zones, and checks that the election timeout allows for them
 // (round_trip_checks.cc).

@@ -13,10 +13,11 @@ std::string_view SeverityName(Severity severity) {
 
 const std::vector<std::string>& CheckNames() {
   static const std::vector<std::string> names = {
-      "clusters",    "directory",  "diverged", "certificate",    "disk-full",   "memory",    "degraded", "quorum",
-      "split",       "alarm",      "replaced", "member-down",    "unreachable", "slow-disk", "behind",   "room",
-      "quota",       "compaction", "spaces",   "transactions",   "descriptors", "clocks",    "versions", "one-place",
-      "even-voters", "backup",     "access",   "check-networks", "round-trip",  "zones",     "limits",   "journal"};
+      "clusters",   "directory", "diverged",  "certificate", "disk-full",   "memory",       "degraded",
+      "quorum",     "split",     "alarm",     "replaced",    "member-down", "unreachable",  "slow-disk",
+      "behind",     "room",      "quota",     "compaction",  "spaces",      "transactions", "descriptors",
+      "clocks",     "versions",  "one-place", "even-voters", "backup",      "access",       "check-networks",
+      "round-trip", "zones",     "limits",    "journal",     "settings",    "agents"};
   return names;
 }
 

@@ -56,6 +56,8 @@ enum class Check : std::uint8_t {
   kZones,
   kLimits,
   kJournal,
+  kSettings,
+  kAgents,
 };
 // Returns the names that --json and --ignore use, in the order of the enum.
 const std::vector<std::string>& CheckNames();

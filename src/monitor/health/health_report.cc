@@ -124,6 +124,15 @@ void ForEachField(Is<BlockedChecks> auto& record, auto visit) {
   visit("refused", record.refused);
 }
 
+void ForEachField(Is<ConsulHosts> auto& record, auto visit) {
+  visit("space", record.space);
+  visit("waiting_count", record.waiting_count);
+  visit("waiting", record.waiting);
+  visit("ignoring_count", record.ignoring_count);
+  visit("ignoring", record.ignoring);
+  visit("id_conflicts", record.id_conflicts);
+}
+
 void ForEachField(Is<Refusals> auto& record, auto visit) {
   visit("limit", record.limit);
   visit("count", record.count);
@@ -194,6 +203,9 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("integrity", record.integrity);
   visit("access", record.access);
   visit("blocked_checks", record.blocked_checks);
+  visit("consul_hosts", record.consul_hosts);
+  visit("ignored_settings", record.ignored_settings);
+  visit("in_pod", record.in_pod);
 }
 
 template <class T>
@@ -296,6 +308,13 @@ void RedactReport(HealthReport* report) {
   for (BlockedChecks& blocked : report->blocked_checks) {
     if (blocked.space != "default") blocked.space.clear();
   }
+  for (ConsulHosts& hosts : report->consul_hosts) {
+    if (hosts.space != "default") hosts.space.clear();
+    hosts.waiting.clear();
+    hosts.ignoring.clear();
+    if (!hosts.id_conflicts.empty()) hosts.id_conflicts = {"the status page names the hosts"};
+  }
+  for (std::string& setting : report->ignored_settings) setting = "the status page names the setting";
   for (MemoryConsumer& consumer : report->memory.consumers) {
     if (consumer.space != "default") consumer.space.clear();
   }

@@ -109,6 +109,16 @@ struct BlockedChecks {
   std::int64_t refused = 0;  // Their targets are outside the networks.
 };
 
+// The hosts in the Consul catalog of one space that need an operator. The lists name only the first few.
+struct ConsulHosts {
+  std::string space;
+  std::int64_t waiting_count = 0;  // Imported hosts whose agent has not been replaced yet.
+  std::vector<std::string> waiting = {};
+  std::int64_t ignoring_count = 0;  // Hosts whose agents have settings that matter and have no effect.
+  std::vector<std::string> ignoring = {};
+  std::vector<std::string> id_conflicts = {};
+};
+
 // A peer address of the site that a promotion has replaced (node/membership/old_site.h).
 struct OldAddress {
   std::string address;
@@ -197,6 +207,10 @@ struct HealthReport {
   std::vector<Refusals> refusals;
   AccessReport access;
   std::vector<BlockedChecks> blocked_checks;  // For the first few spaces that have any.
+  std::vector<ConsulHosts> consul_hosts;      // Likewise.
+  std::vector<std::string>
+      ignored_settings;  // Lines of the form "NAME: consequence". See node/process/ignored_setting.h.
+  bool in_pod = false;   // The member runs as `quorate kubernetes serve`.
 
   const MemberStatus* FindMember(ReplicaId member) const;  // Null if not found.
   bool CanReach(ReplicaId member) const;

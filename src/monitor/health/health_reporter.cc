@@ -241,7 +241,10 @@ HealthReport HealthReporter::LocalReport() const {
   for (const std::string& problem : Abridge(ports, 5, "ports"))
     report.port_problem += (report.port_problem.empty() ? "" : "; ") + problem;
   report.integrity = sources_.integrity();
-  report.blocked_checks = sources_.blocked_checks();
+  sources_.fill_consul_state(&report);
+  for (const IgnoredSetting& setting : sources_.config.ignored_settings)
+    report.ignored_settings.push_back(setting.name + ": " + setting.consequence);
+  report.in_pod = sources_.config.in_pod;
   return report;
 }
 

@@ -46,7 +46,7 @@ class HealthReporter {
     std::function<std::vector<std::string>()> port_problems;
     std::function<Integrity()> integrity;
     const AccessReport& access;
-    std::function<std::vector<BlockedChecks>()> blocked_checks;
+    std::function<void(HealthReport*)> fill_consul_state;
     std::function<OldSite()> old_site;
   };
 

@@ -269,6 +269,7 @@ Status SetZooKeeper(const ServeFlags& flags, zookeeper::Properties properties, S
   }
   Result<zookeeper::Settings> settings = zookeeper::ReadSettings(std::move(listen), std::move(properties));
   if (!settings.ok()) return settings.status();
+  config->ignored_settings = settings->ensemble.ignored_settings;
   config->zookeeper = std::make_shared<const zookeeper::Settings>(*std::move(settings));
   return Status::Ok();
 }

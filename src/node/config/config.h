@@ -25,6 +25,7 @@
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
 #include "host/auto_compaction.h"
+#include "node/process/ignored_setting.h"
 
 namespace quorate::server {
 
@@ -273,6 +274,8 @@ struct ServeConfig {
   HttpAccess http;
   bool require_auth = false;   // No listener serves data without credentials. See node/config/require_auth.h.
   bool anonymous_dns = false;  // DNS ports are exempt from require_auth.
+  bool in_pod = false;         // Started by `quorate kubernetes serve`.
+  std::vector<IgnoredSetting> ignored_settings;
   LogSetup log;
   std::shared_ptr<const zookeeper::Settings> zookeeper;  // Null if the ZooKeeper port is not configured.
   std::shared_ptr<const consul::Settings> consul;

@@ -1,5 +1,7 @@
 #include "node/config/consul_settings.h"
 
+#include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "base/time_units.h"
@@ -53,6 +55,8 @@ void TakeOptions(Properties& properties, Options* options) {
   options->datacenter = coord::consul::Lower(properties.Take("datacenter").value_or(options->datacenter));
   if (!frontend::consul::IsPlainName(options->datacenter))
     properties.Refuse("datacenter", "letters, digits, - and _ only");
+  options->version = properties.Take("version").value_or(options->version);
+  if (!IsConsulVersion(options->version)) properties.Refuse("version", "write it like 1.21.4");
   TakeDuration(properties, "session_ttl_min", &options->session_ttl_min_ns);
   TakeDuration(properties, "check_deregister_interval_min", &options->deregister_after_min_ns);
   TakeDuration(properties, "member_timeout", &options->member_timeout_ns);
@@ -96,6 +100,14 @@ Result<Settings> ReadSettings(const ServeFlags& flags, std::vector<ClientAddress
   }
   RETURN_IF_ERROR(properties.status());
   return settings;
+}
+
+bool IsConsulVersion(std::string_view text) {
+  constexpr std::size_t kVersionBytesMax = 64;
+  const bool is_plain = std::ranges::all_of(
+      text, [](unsigned char c) { return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '+'; });
+  return is_plain && text.size() <= kVersionBytesMax && std::ranges::count(text, '.') >= 2 &&
+         std::isdigit(text[0]) != 0;
 }
 
 }  // namespace quorate::server::consul

@@ -40,4 +40,6 @@ struct Settings {
 // `listen` is the parsed --listen-consul. Returns INVALID_ARGUMENT with the flag, the key and the reason.
 Result<Settings> ReadSettings(const ServeFlags& flags, std::vector<ClientAddress> listen);
 
+bool IsConsulVersion(std::string_view text);  // Such as 1.21.4 or 1.21.4+ent.
+
 }  // namespace quorate::server::consul

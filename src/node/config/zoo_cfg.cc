@@ -5,8 +5,10 @@
 #include <array>
 #include <cerrno>
 #include <climits>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 #include <utility>
 
 #include "base/quantities.h"
@@ -14,6 +16,8 @@
 #include "node/config/zookeeper/ensemble_settings.h"
 #include "node/config/zookeeper/java_properties.h"
 #include "node/config/zookeeper/jvm_flags.h"
+#include "node/config/zookeeper/old_data.h"
+#include "node/process/lock_out.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -125,29 +129,48 @@ void FillInClientPort(env::HostPort address, Properties& properties, ServeFlags*
   }
 }
 
-// Ignores snapshot.0, which even a server that never had a client writes. A directory that we have no permission to
-// list is assumed to hold data.
-bool HasZooKeeperData(const std::string& directory) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end; it.increment(error)) {
-    const std::string name = it->path().filename().string();
-    if (name.starts_with("log.") || (name.starts_with("snapshot.") && !name.starts_with("snapshot.0"))) return true;
-  }
-  return error == std::errc::permission_denied;
-}
-
 Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
   if (properties.Take("awaitImport") || HasMemberData(flags.data_dir)) return Status::Ok();
   for (const char* const key : {"dataDir", "dataLogDir"}) {
     const auto directory = properties.all().find(key);
-    if (directory == properties.all().end() || !HasZooKeeperData(directory->second.text + "/version-2")) continue;
+    if (directory == properties.all().end()) continue;
+    std::string folder = directory->second.text + "/" + kZooKeeperFolder;
+    if (IsLockedOut(folder)) folder += kLockedOutSuffix;
+    if (!HasZooKeeperData(folder)) continue;
     return Status::FailedPrecondition(
-        directory->second.text +
-        "/version-2 holds ZooKeeper's data, and this member would serve an empty tree. To import the data, start with "
+        folder +
+        " holds ZooKeeper's data, and this member would serve an empty tree. To import the data, start with "
         "--zookeeper awaitImport=true and --listen-etcd, and run quorate import zookeeper "
         "(docs/guide/from-zookeeper.md). To begin without it, start with --zookeeper awaitImport=false");
   }
   return Status::Ok();
+}
+
+Status CheckNoHiddenVolume(const ServeFlags& flags) {
+  const char* const image_volumes = std::getenv("ZOO_IMAGE_VOLUMES");
+  if (image_volumes == nullptr || HasMemberData(flags.data_dir)) return Status::Ok();
+  std::ostringstream mounts;
+  mounts << std::ifstream("/proc/self/mounts").rdbuf();
+  return RefuseHiddenVolume(flags.data_dir, image_volumes, mounts.str());
+}
+
+// With these two settings, ZooKeeper does not mistake a lost volume for a new ensemble.
+void ApplyAutocreate(const std::string& data_dir, std::size_t server_count, Properties& properties, ServeFlags* flags) {
+  bool creates_directory = true;
+  bool creates_database = true;
+  properties.TakeBool("datadir.autocreate", &creates_directory);
+  properties.TakeBool("db.autocreate", &creates_database);
+  if (HasMemberData(flags->data_dir)) return;
+
+  std::error_code ignored;
+  if (!creates_directory && !std::filesystem::is_directory(data_dir, ignored))
+    properties.Refuse("datadir.autocreate", "the dataDir " + data_dir + " is missing");
+
+  // Members that await an import serve nothing, so they may found the cluster that it needs.
+  const auto awaits_import = properties.all().find("awaitImport");
+  const bool may_found = creates_database || std::filesystem::exists(data_dir + "/" + kInitializeFile, ignored) ||
+                         (awaits_import != properties.all().end() && awaits_import->second.text == "true");
+  if (!may_found && server_count > 1) SetIfEmpty(&flags->join, "true");
 }
 
 Status FillInFlags(Properties& properties, ServeFlags* flags) {
@@ -170,7 +193,9 @@ Status FillInFlags(Properties& properties, ServeFlags* flags) {
   if (listed) FillInMembers(ensemble, myid, properties, flags);
   if (listed) FillInSecurePort(ensemble.servers.at(myid).secure_client, flags->zoo_cfg, properties);
   FillInClientPort(listed ? ensemble.servers.at(myid).client : env::HostPort(), properties, flags);
+  ApplyAutocreate(data_dir, ensemble.servers.size(), properties, flags);
   RETURN_IF_ERROR(properties.status());
+  RETURN_IF_ERROR(CheckNoHiddenVolume(*flags));
   return CheckNoUnimportedData(properties, *flags);
 }
 
@@ -196,10 +221,13 @@ Result<Properties> LoadProperties(ServeFlags* flags) {
 }
 
 std::string MemberDirectoryOf(const std::string& path) {
-  const std::string inside = std::filesystem::path(path) / "quorate";
-  std::error_code error;
-  const bool was_used = HasMemberData(inside) || std::filesystem::exists(inside + "/lock", error);
-  return !HasMemberData(path) && was_used ? inside : path;
+  if (HasMemberData(path)) return path;
+  for (const char* name : {"quorate", "member"}) {
+    const std::string inside = std::filesystem::path(path) / name;
+    std::error_code error;
+    if (HasMemberData(inside) || std::filesystem::exists(inside + "/lock", error)) return inside;
+  }
+  return path;
 }
 
 bool HasMemberData(const std::string& data_dir) {

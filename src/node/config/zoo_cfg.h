@@ -15,7 +15,8 @@ namespace quorate::server::zookeeper {
 Result<Properties> LoadProperties(ServeFlags* flags);
 // Returns true if a node has been started in `data_dir` before.
 bool HasMemberData(const std::string& data_dir);
-// Returns the member's directory inside `path` if `path` is the dataDir of a zoo.cfg. Otherwise returns `path`.
+// Returns the member's directory inside `path` if that is the dataDir of a zoo.cfg, or the volume of a pod. Otherwise
+// returns `path`.
 std::string MemberDirectoryOf(const std::string& path);
 
 }  // namespace quorate::server::zookeeper

@@ -6,8 +6,10 @@
 #include "base/time_units.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/indexes.h"
+#include "frontend/consul/agent_identity.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/parse.h"
+#include "monitor/health/finding.h"
 #include "monitor/metrics/exposition.h"
 #include "server/consul/checks/alias.h"
 #include "server/consul/checks/network_policy.h"
@@ -53,6 +55,7 @@ CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::O
       scheduler_(context.reactor, context.executor, networks, connections_max,
                  [this](const std::string& key) { unreported_.insert(key); }),
       blocked_{context.space},
+      hosts_{context.space},
       tick_timer_(context.executor) {
   tick_timer_.Set(kCheckTickNs, [this] { Tick(); });
 }
@@ -112,14 +115,30 @@ void CheckRunner::CountIfBlocked(const Check& check) {
   }
 }
 
+void CheckRunner::NoteHost(const Check& serf_check) {
+  constexpr std::size_t kWaitingNamedMax = 50, kIgnoringNamedMax = 10;
+  if (frontend::consul::AwaitsAgent(serf_check)) {
+    ++hosts_.waiting_count;
+    if (hosts_.waiting.size() < kWaitingNamedMax) hosts_.waiting.push_back(serf_check.node);
+  }
+
+  const coord::consul::Strings ignored = frontend::consul::IgnoredSettingsOf(serf_check);
+  if (ignored.empty() || serf_check.status == coord::consul::kCritical) return;
+  ++hosts_.ignoring_count;
+  if (hosts_.ignoring.size() < kIgnoringNamedMax)
+    hosts_.ignoring.push_back(serf_check.node + ": " + health::FormatNames(ignored));
+}
+
 void CheckRunner::ScanChecks(const coord::consul::Store& store) {
   scanned_index_ = IndexOfCatalog(store);
   const bool had_targets = std::exchange(has_targets_, false);
   ProbeScheduler::Checks assigned;
   derived_results_.clear();
   blocked_.not_run = blocked_.refused = 0;
+  hosts_ = {hosts_.space};
   AliasEvaluator aliases(store, redact_output_);
   for (const Check& check : store.All<Check>()) {
+    if (check.id == coord::consul::kSerfHealth) NoteHost(check);
     if (IsAlias(check.definition)) {
       if (is_leader_) derived_results_[KeyOf(check)] = aliases.Evaluate(check);
     } else if (check.run_by_agent) {

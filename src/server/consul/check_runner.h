@@ -36,6 +36,7 @@ class CheckRunner {
 
   std::string Metrics() const;
   const health::BlockedChecks& blocked() const { return blocked_; }
+  const health::ConsulHosts& hosts() const { return hosts_; }  // Without the conflicts of ids.
 
  private:
   void Tick();
@@ -43,6 +44,7 @@ class CheckRunner {
   bool HaveProbesLapsed() const;
   void ScanChecks(const coord::consul::Store& store);
   void CountIfBlocked(const coord::consul::Check& check);
+  void NoteHost(const coord::consul::Check& serf_check);
   void AddReports(const coord::consul::Store& store, coord::consul::Operations* operations);
 
   host::GroupHost& host_;
@@ -57,6 +59,7 @@ class CheckRunner {
   coord::consul::Index scanned_index_ = 0;
   bool is_leader_ = false, has_targets_ = false, no_member_probes_ = false, probes_lapsed_ = false;
   health::BlockedChecks blocked_;
+  health::ConsulHosts hosts_;
 
   int ticks_to_heartbeat_ = 0;
   std::uint64_t ticks_without_heartbeat_ = 0;

@@ -92,6 +92,7 @@ class PortImpl final : public Port {
         reaper_(api_.options().reconnect_timeout_ns, api_.group(), [this] { return caught_up(); }) {
     api_.answer_dns = [this](const frontend::consul::Call& call) { return forwarded_queries_.Answer(call.request); };
     api_.deliver_heartbeat = std::bind_front(&AgentMonitor::Deliver, &agent_monitor_);
+    api_.transfer_leadership = context_.transfer_leadership;
   }
   ~PortImpl() override { listener_.Close(); }
 
@@ -137,6 +138,11 @@ class PortImpl final : public Port {
   bool drained() const override { return listener_.open_connections() == 0 && monitor_.stop_announced(); }
   AgentMonitor& agent_monitor() override { return agent_monitor_; }
   const health::BlockedChecks& blocked_checks() const override { return checks_.blocked(); }
+  health::ConsulHosts DescribeHosts() const override {
+    health::ConsulHosts hosts = checks_.hosts();
+    hosts.id_conflicts = api_.id_conflicts.Describe(context_.clock.MonotonicNs());
+    return hosts;
+  }
 
   std::string Metrics() const override {
     const coord::consul::Store& store = context_.host.machine().consul().store();

@@ -48,6 +48,8 @@ class Port {
     // Counts the frames from a peer. Set if `connected_peers` includes the peers that are silent.
     std::function<std::uint64_t(ReplicaId)> frames_from = nullptr;
     AgentMonitor::Sender send_heartbeats = nullptr;
+    // Set for `default`. See frontend::consul::Api::transfer_leadership.
+    std::function<void(ReplicaId to, std::function<void(const Status&)> done)> transfer_leadership = nullptr;
   };
 
   static bool IsEnabled(const ServeConfig& config);
@@ -77,6 +79,7 @@ class Port {
   virtual AgentMonitor& agent_monitor() = 0;
   virtual std::string Metrics() const = 0;  // In Prometheus format.
   virtual const health::BlockedChecks& blocked_checks() const = 0;
+  virtual health::ConsulHosts DescribeHosts() const = 0;
 };
 
 }  // namespace quorate::server::consul

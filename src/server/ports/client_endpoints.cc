@@ -258,7 +258,7 @@ std::size_t ClientEndpoints::ConsulDescriptors() const {
 
 Status ClientEndpoints::OpenConsul() {
   SpaceServices& services = space_endpoints_->services();
-  const consul::AgentMonitor::Sender send_heartbeats = services.heartbeats().SenderFor(coord::kSystemGroup);
+  const consul::AgentMonitor::Sender send_heartbeats = services.leader_relay().SenderFor(coord::kSystemGroup);
   if (!consul::Port::IsEnabled(config_)) {
     agent_monitor_.emplace(frontend::consul::ApiContext{*backend_, machine().consul(), executor_, clock_, random_},
                            send_heartbeats);
@@ -270,6 +270,7 @@ Status ClientEndpoints::OpenConsul() {
       clock_,  random_,     ConsulDescriptors(), deps_->linked, NewCounters(ClientProtocol::kConsul)};
   context.frames_from = [this](ReplicaId peer) { return deps_->transport.peers()[peer].frames; };
   context.send_heartbeats = send_heartbeats;
+  context.transfer_leadership = std::bind_front(&SpaceServices::TransferLeadership, &services);
   ASSIGN_OR_RETURN(consul_, consul::Port::Open(context));
   services.SetDefaultAgentMonitor(&consul_->agent_monitor());
   return Status::Ok();
@@ -353,7 +354,7 @@ void ClientEndpoints::StartHealthReporter() {
       deps_->node.disk, clock_, *reactors_, backup_wall_ns_, *recovery_, descriptors_.client_connections,
       [this](health::HealthReport* report) { FillDiskState(report); }, [this] { return Problems(); },
       [this] { return deps_->spaces.integrity().Report(); }, access_->report(),
-      [this] { return space_endpoints_->services().BlockedChecks(consul_.get()); },
+      [this](health::HealthReport* report) { space_endpoints_->services().FillConsulState(consul_.get(), report); },
       [this] { return deps_->old_site.Report(); }});
   fronts_.admin.ServeVitals([this] {
     access_->Refresh(clock_.MonotonicNs());

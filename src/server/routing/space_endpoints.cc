@@ -37,7 +37,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
 
   void Tick() override {
     relay_.Poll();
-    services_.heartbeats().Tick();
+    services_.leader_relay().Tick();
     if (ports_.TakeOpened()) OnPortsChanged();
     if (++ticks_ % kTicksPerSecond != 0) return;
     registry_.Sweep();

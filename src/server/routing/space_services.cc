@@ -14,6 +14,7 @@ ServeConfig ConfigForSpaces(ServeConfig config) {
   zookeeper::Settings zookeeper_settings = config.zookeeper ? *config.zookeeper : *zookeeper::ReadSettings({}, {});
   zookeeper_settings.listen.clear();
   zookeeper_settings.auth.listen_secure.reset();
+  zookeeper_settings.auth.more_secure.clear();
   zookeeper_settings.auth.initial_acl.clear();
   zookeeper_settings.await_import = false;
   zookeeper_settings.admin.admin_server = zookeeper_settings.admin.metrics = {};
@@ -83,7 +84,7 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
          NewCounters(group, ClientProtocol::kConsul), [this, group] { return ReplicaNodes(group); },
          context_.table().Find(group)->name, [this, group] { return PortsOf(group); },
          [this] { return context_.system_group.backend().members(); }, /*frames_from=*/nullptr,
-         heartbeats_.SenderFor(group)},
+         leader_relay_.SenderFor(group)},
         {}, {});
     if (draining_) services->consul->Drain();
   }
@@ -147,17 +148,36 @@ bool SpaceServices::drained() const {
   });
 }
 
-std::vector<health::BlockedChecks> SpaceServices::BlockedChecks(const consul::Port* default_port) const {
+void SpaceServices::TransferLeadership(ReplicaId to, consul::LeaderRelay::Done done) {
+  const coord::ClusterView cluster = context_.system_group.backend().cluster();
+  if (cluster.leader && cluster.leader != cluster.self) {
+    leader_relay_.RequestTransfer(cluster.leader, to, std::move(done));
+  } else {
+    MoveOwnLeadership(to, std::move(done));
+  }
+}
+
+void SpaceServices::MoveOwnLeadership(ReplicaId to, consul::LeaderRelay::Done done) {
+  constexpr std::uint64_t kTransferTimeoutNs = 10 * kSecond;
+  coord::RequestContext request;
+  request.deadline_ns = context_.now_ns() + kTransferTimeoutNs;
+  context_.system_group.backend().MoveLeader(request, to, std::move(done));
+}
+
+void SpaceServices::FillConsulState(const consul::Port* default_port, health::HealthReport* report) const {
   constexpr std::size_t kSpacesMax = 8;
-  std::vector<health::BlockedChecks> spaces;
-  const auto add = [&spaces](const consul::Port* port) {
-    if (port == nullptr || spaces.size() == kSpacesMax) return;
+  const auto add = [report](const consul::Port* port) {
+    if (port == nullptr) return;
     const health::BlockedChecks& blocked = port->blocked_checks();
-    if (blocked.not_run > 0 || blocked.refused > 0) spaces.push_back(blocked);
+    if ((blocked.not_run > 0 || blocked.refused > 0) && report->blocked_checks.size() < kSpacesMax)
+      report->blocked_checks.push_back(blocked);
+
+    health::ConsulHosts hosts = port->DescribeHosts();
+    const bool needs_attention = hosts.waiting_count > 0 || hosts.ignoring_count > 0 || !hosts.id_conflicts.empty();
+    if (needs_attention && report->consul_hosts.size() < kSpacesMax) report->consul_hosts.push_back(std::move(hosts));
   };
   add(default_port);
   for (const auto& [group, services] : services_) add(services.consul.get());
-  return spaces;
 }
 
 std::shared_ptr<RequestCounters> SpaceServices::NewCounters(GroupId group, ClientProtocol protocol) {

@@ -16,7 +16,7 @@
 
 #include "monitor/metrics/traffic_meter.h"
 #include "net/stream.h"
-#include "server/consul/liveness/heartbeat_relay.h"
+#include "server/consul/liveness/leader_relay.h"
 #include "server/consul/port.h"
 #include "server/zookeeper/port.h"
 #include "spaces/manager/space_manager.h"
@@ -39,7 +39,9 @@ class SpaceServices {
   std::shared_ptr<coord::Backend> LocalBackend(GroupId group);
   const coord::ZnodeFeed* LocalZnodes(GroupId group);
   const ServeConfig& config() const { return config_; }
-  consul::HeartbeatRelay& heartbeats() { return heartbeats_; }
+  consul::LeaderRelay& leader_relay() { return leader_relay_; }
+  void TransferLeadership(ReplicaId to,
+                          consul::LeaderRelay::Done done);  // Of the system group, wherever its leader is.
   void SetDefaultAgentMonitor(consul::AgentMonitor* monitor) { default_agent_monitor_ = monitor; }  // May be null.
   void OnRouteChanged(GroupId group);  // Stops the services if the route has left this node.
   void Sweep();                        // Stops the services that are unused or no longer local.
@@ -47,7 +49,7 @@ class SpaceServices {
   void DrainClients(GroupId group, const std::set<std::string>& clients);
   bool drained() const;
   // Returns the numbers of `default_port`, which may be null, and of the first few spaces that have blocked checks.
-  std::vector<health::BlockedChecks> BlockedChecks(const consul::Port* default_port) const;
+  void FillConsulState(const consul::Port* default_port, health::HealthReport* report) const;
 
  private:
   struct Services {
@@ -59,6 +61,7 @@ class SpaceServices {
 
   bool IsServedLocally(GroupId group) const;
   Services* Open(GroupId group);
+  void MoveOwnLeadership(ReplicaId to, consul::LeaderRelay::Done done);
   consul::AgentMonitor* FindAgentMonitor(GroupId group);
   std::shared_ptr<RequestCounters> NewCounters(GroupId group, ClientProtocol protocol);
   std::set<ReplicaId> LinkedNodes() const;
@@ -73,7 +76,8 @@ class SpaceServices {
   TrafficMeter& traffic_;
   const std::size_t connections_max_;
   consul::AgentMonitor* default_agent_monitor_ = nullptr;
-  consul::HeartbeatRelay heartbeats_{context_, [this](GroupId group) { return FindAgentMonitor(group); }};
+  consul::LeaderRelay leader_relay_{context_, [this](GroupId group) { return FindAgentMonitor(group); },
+                                    std::bind_front(&SpaceServices::MoveOwnLeadership, this)};
   std::map<GroupId, Services> services_;
   bool draining_ = false;
 };

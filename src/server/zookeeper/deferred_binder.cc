@@ -22,6 +22,7 @@ DeferredBinder::DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed,
 void DeferredBinder::Stop() {
   if (!unbound_.empty()) executor_.Cancel(timer_);
   unbound_.clear();
+  stopped_ = true;
 }
 
 Status DeferredBinder::Add(const std::string& host, Bind bind) {

@@ -34,6 +34,9 @@ class DeferredBinder {
   // Abandons the ports that are not bound yet.
   void Stop();
 
+  bool imported() const;
+  bool all_bound() const { return unbound_.empty() && !stopped_; }
+
  private:
   struct PendingBind {
     std::string host;
@@ -43,12 +46,12 @@ class DeferredBinder {
     std::shared_ptr<net::Resolver::Done> lookup = nullptr;  // Set while the host name is being looked up.
   };
 
-  bool imported() const;
   void ScheduleRetry();
   void TryBindAll();
   static void TryBind(PendingBind& pending, const Result<std::string>& host);
 
   const bool awaits_import_;
+  bool stopped_ = false;
   const coord::ZnodeFeed& feed_;
   env::Executor& executor_;
   net::Resolver resolver_{executor_};

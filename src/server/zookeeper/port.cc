@@ -11,6 +11,7 @@
 #include "node/config/zookeeper/settings.h"
 #include "server/zookeeper/admin_http_ports.h"
 #include "server/zookeeper/deferred_binder.h"
+#include "server/zookeeper/directory_guard.h"
 #include "server/zookeeper/four_letter_words.h"
 #include "server/zookeeper/initial_acl.h"
 #include "server/zookeeper/monitor_metrics.h"
@@ -57,6 +58,8 @@ class PortImpl final : public Port {
     RETURN_IF_ERROR(http_.Open(binder_));
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     if (const auto& secure = settings_.auth.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
+    for (const env::HostPort& address : settings_.auth.more_secure) RETURN_IF_ERROR(Listen(address, true));
+    if (!context_.space_quota_bytes) directory_guard_.Start(settings_.directories);
     return Status::Ok();
   }
 
@@ -124,6 +127,7 @@ class PortImpl final : public Port {
   AdminHttpPorts http_{context_, server_info_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
   DeferredBinder binder_{settings_.await_import, context_.host.machine().znodes(), context_.executor};
+  DirectoryGuard directory_guard_{binder_, context_.executor};
 };
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <utility>
 
@@ -94,6 +95,7 @@ Result<Facts> GatherFacts(const DoctorArguments& arguments) {
 
   Facts facts;
   facts.wall_ms = NsToMs(env::PosixClock().WallNs());
+  facts.in_pod = std::getenv("POD_NAMESPACE") != nullptr && std::getenv("QUORATE_ADVERTISE_PEER") != nullptr;
   std::vector<std::string> local_urls = config ? LocalMemberUrls(*config) : std::vector<std::string>();
   std::optional<ConnectionArguments> socket;
   if (inspect_local && !arguments.endpoints_given)

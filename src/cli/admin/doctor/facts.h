@@ -58,6 +58,7 @@ struct Facts {
   ConnectionArguments admin_connection;      // To the space `default`, on a member that has responded.
   std::vector<ServingSpace> serving_spaces;  // Those that the doctor was asked about, without `default`.
   bool needs_admin_socket = false;           // The local member responded on its admin socket, and has no etcd port.
+  bool in_pod = false;                       // The doctor itself runs in a member's pod.
 };
 
 }  // namespace quorate::cli::doctor

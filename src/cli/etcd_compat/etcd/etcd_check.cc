@@ -33,6 +33,7 @@ void WarnAboutUnreadVariables(const EtcdSettings& settings, const std::vector<st
     const std::string name = line.substr(0, line.find('='));
     if (name == server::etcd_switch::kTrustVariable || name == server::kAcceptLossVariable || name == kCrashLogVariable)
       continue;
+    if (name == server::kAcceptIgnoredVariable) continue;
     const bool was_read = std::ranges::any_of(settings.origins, [&](const auto& one) { return one.second == name; });
     if (name.starts_with("QUORATE_") && !was_read && line != name + "=")
       PrintCheckWarning(name + " is not a setting of a member with etcd's flags, and is ignored");
@@ -87,14 +88,16 @@ int DryRunSwitch(const EtcdMember& member) {
     return FailToRun("etcd", report.status().message() + (concerns_scratch ? ". Set TMPDIR to another folder" : ""));
   }
   const auto format = [](std::uint64_t bytes) { return server::health::FormatBytes(static_cast<std::int64_t>(bytes)); };
-  std::string out = report->verdict.ok()
-                        ? "verdict: this member can be switched\n"
-                        : Concat("verdict: this member CANNOT be switched: ", report->verdict.message(), "\n");
+  std::string out = server::DescribeForDryRun(member.config.ignored_settings);
+  const bool can_switch = report->verdict.ok() && out.empty();
+  if (can_switch) out = "verdict: this member can be switched\n";
+  if (!report->verdict.ok())
+    out += Concat("verdict: this member CANNOT be switched: ", report->verdict.message(), "\n");
   if (report->needed_bytes != 0)
     out += Concat("disk space: ", format(report->needed_bytes), " needed, ", format(report->free_bytes), " free\n");
   if (report->pause_ns != 0) out += Concat("expected pause: about ", report->pause_ns / kSecond + 1, " s\n");
   if (std::fputs(out.c_str(), stdout) < 0) return kExitCouldNotRun;
-  return report->verdict.ok() ? kExitGood : kExitRefused;
+  return can_switch ? kExitGood : kExitRefused;
 }
 
 }  // namespace quorate::cli

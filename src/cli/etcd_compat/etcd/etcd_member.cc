@@ -59,6 +59,9 @@ Status CheckUnsupportedOptions(bool has_data, EtcdSettings* settings) {
     if (option.effect == EtcdEffect::kRefused) {
       return Status::InvalidArgument(std::move(flag.append(": ").append(option.help)));
     }
+    // The other ignored flags tune mechanisms that Quorate lacks, or ask for less safety than it has.
+    if (name.ends_with("memory-mlock"))
+      server::AddUnlessAccepted({name, "secrets in memory may be written to swap"}, &settings->ignored_settings);
     if (option.effect == EtcdEffect::kIgnored) {
       settings->warnings.push_back(std::move(flag.append(" has no effect: ").append(option.help)));
     }
@@ -209,6 +212,7 @@ Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
   config.log.rotation = ReadLogRotation(settings);
   config.force_new_cluster = *ParseBoolValue(settings.Get("force-new-cluster"));
   RETURN_IF_ERROR(SetEtcdCluster(ports.advertised_peer, used, &settings, &config));
+  config.ignored_settings = std::move(settings.ignored_settings);
   return EtcdMember{std::move(config), std::move(settings.warnings)};
 }
 

@@ -94,6 +94,9 @@ Result<EtcdSettings> MergeEtcdEnvironment(const EtcdArguments& arguments, const 
           variable);
     } else if (option->name == "enable-v2") {  // etcd 3.6 ignores this variable too.
       settings.warnings.push_back(variable + " is ignored: there is no v2 API");
+      if (const Result<bool> enabled = ParseBoolValue(value); enabled.ok() && *enabled)
+        server::AddUnlessAccepted({variable, "clients of the v2 API fail, and its keys are not carried over"},
+                                  &settings.ignored_settings);
     } else if (!value.empty()) {
       const Status status = CheckEtcdValue(*option, value);
       if (!status.ok()) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "node/process/ignored_setting.h"
 
 namespace quorate::cli {
 
@@ -17,6 +18,7 @@ struct EtcdSettings {
   // Flags of `quorate serve` that etcd lacks, read from QUORATE_ variables.
   std::map<std::string, std::string, std::less<>> quorate_flags;
   std::vector<std::string> warnings;  // To be logged.
+  std::vector<server::IgnoredSetting> ignored_settings;
   bool from_file = false;
   std::map<std::string, std::string, std::less<>> origins;  // For flags of both kinds: the file, variable or flag.
 

@@ -276,7 +276,7 @@ Status ValidateAndAssignId(const Call& call, Record* record) {
 Status PutPolicy(Call& call) {
   Input in(call.request.body);
   Policy policy = ParsePolicy(in.root());
-  RETURN_IF_ERROR(in.status("Bad request: Policy decoding failed: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: Policy decoding failed: "));
   RETURN_IF_ERROR(ValidateAndAssignId(call, &policy));
   if (const std::string builtin = BuiltinPolicyName(policy.id);
       !builtin.empty() && (!policy.datacenters.empty() || policy.rules != FindAcl<Policy>(call, policy.id)->rules)) {
@@ -289,7 +289,7 @@ Status PutPolicy(Call& call) {
 Status PutRole(Call& call) {
   Input in(call.request.body);
   Role role = ParseRole(in.root());
-  RETURN_IF_ERROR(in.status("Bad request: Role decoding failed: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: Role decoding failed: "));
   RETURN_IF_ERROR(ValidateAndAssignId(call, &role));
   RETURN_IF_ERROR(ResolveGrants(call, &role.grants));
   return SaveAcl(call, std::move(role));
@@ -363,7 +363,7 @@ Status PutToken(Call& call) {
   Token token = ParseToken(in.root());
   const std::uint64_t ttl_ns = in["ExpirationTTL"].Duration();
   if (in["ExpirationTTL"].raw().find('-') < 2) return Error("Token Expiration TTL should be > 0");
-  RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: Token decoding failed: "));
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
   if (call.request.name.empty() && !token.auth_method.empty())
@@ -404,7 +404,7 @@ Status Bootstrap(Call& call) {
               .description = "Bootstrap Token (Global Management)",
               .grants = {{kManagementPolicy}},
               .legacy_type = "management"};
-  RETURN_IF_ERROR(in.status("Bad request: Token decoding failed: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: Token decoding failed: "));
   RETURN_IF_ERROR(InitNewToken(call, 0, &token));
   return call.Propose(
       {Op(Verb::kSet, token), Op(Verb::kCas, Note{kBootstrapNote})}, [](Call& resumed, const Outcome& outcome) {

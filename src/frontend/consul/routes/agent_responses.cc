@@ -98,9 +98,9 @@ std::string ContentHashOf(const Service& service) {
   return HexBytes(Sha256::Of(out.Take()).substr(0, 8));
 }
 
-std::string VersionJson() {
+std::string VersionJson(const std::string& version) {
   Output out;
-  out.Object().Text("SHA", "quorate").Text("BuildDate", "").Text("HumanVersion", kConsulVersion).Text("FIPS", "");
+  out.Object().Text("SHA", "quorate").Text("BuildDate", "").Text("HumanVersion", version).Text("FIPS", "");
   return out.Take();
 }
 

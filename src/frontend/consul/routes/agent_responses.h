@@ -23,7 +23,7 @@ struct ServiceHealth {
 // Returns the check that puts a service into maintenance mode, or the node if `service_id` is empty.
 Check MaintenanceCheck(const std::string& node, const std::string& service_id, const std::string& reason);
 std::string ContentHashOf(const Service& service);
-std::string VersionJson();
+std::string VersionJson(const std::string& version);
 bool IsAgentTokenKind(const std::string& kind);  // `kind` follows /v1/agent/token/.
 // Adds the fields of DebugConfig that describe ports. Each address is HOST:PORT.
 void WritePorts(Output& out, const Strings& dns_addresses);

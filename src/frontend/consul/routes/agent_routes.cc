@@ -187,7 +187,7 @@ Status ReportAs(Call& call) {
 Status UpdateCheck(Call& call) {
   Input in(call.request.body);
   const std::string status = in["Status"].Text(), output = in["Output"].Text();
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   return IsValidCheckStatus(status) ? ReportCheckStatus(call, status, output)
                                     : BadRequest("Invalid check status: '" + status + "'");
 }

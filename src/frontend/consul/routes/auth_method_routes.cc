@@ -107,7 +107,7 @@ Status PutAuthMethod(Call& call) {
   AuthMethod method = ParseAuthMethod(in.root());
   if (!in["NamespaceRules"].Items().empty()) in.root().Fail("quorate has only the default Namespace");
   if (in["MaxTokenTTL"].raw().find('-') < 2) in.root().Fail("MaxTokenTTL cannot be negative");
-  RETURN_IF_ERROR(in.status("Bad request: AuthMethod decoding failed: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: AuthMethod decoding failed: "));
   RETURN_IF_ERROR(IdentifyAuthMethod(call, &method));
   ASSIGN_OR_RETURN(const JwtConfig config, ValidateAuthMethod(method));
   SignatureVerifier* const verifier = call.api.group().signature_verifier;
@@ -149,7 +149,7 @@ Status PutBindingRule(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   Input in(call.request.body);
   BindingRule rule = ParseBindingRule(in.root());
-  RETURN_IF_ERROR(in.status("Bad request: BindingRule decoding failed: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: BindingRule decoding failed: "));
   RETURN_IF_ERROR(IdentifyBindingRule(call, &rule));
   const AuthMethod* method = call.store().Find<AuthMethod>(Lower(rule.auth_method));
   if (method == nullptr) return Error("cannot find auth method with name " + Quote(rule.auth_method));

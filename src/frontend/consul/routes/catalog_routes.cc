@@ -57,7 +57,7 @@ Status RegisterInCatalog(Call& call) {
   std::vector<Check> checks;
   for (const Value& check : CheckValuesOf(in.root())) checks.push_back(ParseCheck(check));
   if (in["Check"]) checks.push_back(ParseCheck(in["Check"]));
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   Operations operations;
   RETURN_IF_ERROR(AddNodeTo(&operations, call, node, skip_update));
   if (in["Service"]) {
@@ -92,7 +92,7 @@ Status DeregisterFromCatalog(Call& call) {
   const std::string node = ParseName(in["Node"]), service = ParseName(in["ServiceID"]),
                     check = ParseName(in["CheckID"]);
   const std::string datacenter = in["Datacenter"].Text();
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   if (!datacenter.empty() && datacenter != call.options().datacenter) return Error("No path to datacenter");
   if (node.empty()) return Error("Must provide node");
   if (!service.empty()) return DeregisterRecord(call, "service", Service{node, service});

@@ -4,6 +4,7 @@
 
 #include "base/quantities.h"
 #include "frontend/consul/call.h"
+#include "frontend/consul/parse.h"
 #include "frontend/consul/routes/agent_responses.h"
 #include "frontend/consul/routes/coordinates.h"
 #include "frontend/consul/telemetry.h"
@@ -61,7 +62,7 @@ void WriteMember(Output& out, const Member& member, const Node* node, const Opti
       .Text("Name", wan ? member.name + "." + datacenter : member.name)
       .Text("Addr", node == nullptr ? member.host : node->address)
       .Number("Port", options.lan_port != 0 ? options.lan_port : member.port);
-  out.Object("Tags").Text("build", std::string(kConsulVersion) + ":quorate").Text("dc", datacenter);
+  out.Object("Tags").Text("build", options.version + ":quorate").Text("dc", datacenter);
   out.Text("id", node == nullptr ? NodeIdOf(member.name) : node->id).Text("port", std::to_string(member.port));
   out.Text("role", member.id ? "consul" : "node").Text("segment", "").Text("vsn", "2").End();
   out.Number("Status", member.alive ? kSerfAlive : kSerfFailed);
@@ -96,7 +97,7 @@ void WriteStats(Output& out, const Call& call, const Member& self) {
   const GroupClient::View view = call.api.group().view();
   const bool is_leader = self.id && view.leader == self.id;
   const std::string index = std::to_string(view.index);
-  out.Object("Stats").Object("build").Text("revision", "quorate").Text("version", kConsulVersion).End();
+  out.Object("Stats").Object("build").Text("revision", "quorate").Text("version", call.options().version).End();
   out.Object("consul").Text("acl", call.options().acl.enabled ? "enabled" : "disabled").Text("known_datacenters", "1");
   out.Text("leader", is_leader ? "true" : "false")
       .Text("leader_addr", LeaderAddress(call.api))
@@ -123,7 +124,7 @@ Status GetSelf(Call& call) {
         .Text("NodeName", node.name)
         .Text("NodeID", node.id)
         .Text("Revision", "quorate")
-        .Text("Version", kConsulVersion);
+        .Text("Version", call.options().version);
   };
   out.Object();
   begin("Config").Bool("Server", member != members.end()).End();
@@ -162,7 +163,7 @@ Status SetAgentToken(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAgent, call.node()));
   Input in(call.request.body);
   std::string secret = in["Token"].Text();
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   const std::string& kind = call.request.name;
   if (kind == "default" || kind == "acl_token") {
     if (call.request.node.empty()) call.api.acl_resolver().SetDefaultToken(std::move(secret));
@@ -237,6 +238,26 @@ Status RemovePeer(Call& call) {
   return Error(parameter + " " + Quote(call.request[parameter]) + " was not found in the Raft configuration");
 }
 
+// Without an id, any other healthy voter may become the leader.
+Status TransferLeader(Call& call) {
+  RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kOperator));
+  if (!call.api.transfer_leadership) return Unsupported("in a space, use `quorate move-leader --space`");
+
+  const std::string& id = call.request["id"];
+  const ReplicaId leader = call.api.group().view().leader;
+  for (const Member& member : call.api.group().members()) {
+    const bool is_chosen =
+        id.empty() ? member.voter && member.alive && member.id != leader : id == NodeIdOf(member.name);
+    if (!is_chosen) continue;
+    const auto respond = call.BindCallback([](Call& resumed) { return resumed.SendJson(R"({"Success":true})"); });
+    call.api.transfer_leadership(member.id, [respond](const Status& moved) {
+      respond(moved.ok() ? moved : Error("failed to transfer leadership: " + moved.message()));
+    });
+    return {};
+  }
+  return Error(id.empty() ? "cannot find peer" : "id " + Quote(id) + " was not found in the Raft configuration");
+}
+
 Status GetAutopilotHealth(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kRead, Resource::kOperator));
   const auto [healthy, failure_tolerance] = AutopilotHealthOf(call);
@@ -244,7 +265,7 @@ Status GetAutopilotHealth(Call& call) {
   out.Object().Bool("Healthy", healthy).Signed("FailureTolerance", failure_tolerance).Array("Servers");
   for (const Member& member : call.api.group().members()) {
     out.Object().Text("ID", NodeIdOf(member.name)).Text("Name", member.name).Text("Address", AddressOf(member));
-    out.Text("SerfStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);
+    out.Text("SerfStatus", member.alive ? "alive" : "failed").Text("Version", call.options().version);
     out.Bool("Leader", member.id == call.api.group().view().leader)
         .Bool("Healthy", IsHealthyServer(member))
         .Bool("Voter", member.voter)
@@ -267,7 +288,7 @@ Status GetAutopilotState(Call& call) {
     if (member.voter) voters.push_back(id);
     const char* suffrage = member.voter ? "voter" : "non-voter";
     out.Key(id).Object().Text("ID", id).Text("Name", member.name).Text("Address", AddressOf(member));
-    out.Text("NodeStatus", member.alive ? "alive" : "failed").Text("Version", kConsulVersion);
+    out.Text("NodeStatus", member.alive ? "alive" : "failed").Text("Version", call.options().version);
     out.Bool("Healthy", IsHealthyServer(member)).Text("Status", id == leader ? "leader" : suffrage);
     out.Map("Meta", node == nullptr ? Pairs() : node->meta, "{}");
     out.Text("NodeType", member.voter || member.staging ? "voter" : "read-replica").End();
@@ -300,16 +321,18 @@ Routes ClusterRoutes() {
       {"GET", "/v1/status/leader", [](Call& call) { return call.SendJson(Output().Text({}, LeaderAddress(call.api))); },
        kPublic},
       {"GET", "/v1/status/peers", ListPeers, kPublic},
-      {"GET", "/v1/agent/self", GetSelf, Route::kLocal},
-      {"GET", "/v1/agent/members", ListMembers, Route::kLocal},
-      {"GET", "/v1/agent/metrics", GetMetrics, Route::kLocal},
-      {"GET", "/v1/agent/version", [](Call& call) { return call.SendJson(VersionJson()); }, kPublic},
+      {"GET", "/v1/agent/self", GetSelf, Route::kLocal | Route::kRecovery},
+      {"GET", "/v1/agent/members", ListMembers, Route::kLocal | Route::kRecovery},
+      {"GET", "/v1/agent/metrics", GetMetrics, Route::kLocal | Route::kRecovery},
+      {"GET", "/v1/agent/version", [](Call& call) { return call.SendJson(VersionJson(call.options().version)); },
+       kPublic},
       {"PUT", "/v1/agent/token/", SetAgentToken, Route::kNeedsAcls},
       {"PUT", "/v1/agent/reload", Reload, Route::kLocal},
       {"PUT", "/v1/agent/join/", Join},
       {"PUT", "/v1/agent/force-leave/", ForceLeave},
       {"GET", "/v1/operator/raft/configuration", GetRaftConfiguration},
       {"DELETE", "/v1/operator/raft/peer", RemovePeer},
+      {"POST", "/v1/operator/raft/transfer-leader", TransferLeader},
       {"GET", "/v1/operator/autopilot/health", GetAutopilotHealth},
       {"GET", "/v1/operator/autopilot/state", GetAutopilotState},
       {"GET", "/v1/operator/autopilot/configuration", GetAutopilotConfiguration},

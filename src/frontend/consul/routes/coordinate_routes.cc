@@ -18,7 +18,7 @@ Status UpdateCoordinate(Call& call) {
   Input in(call.request.body);
   const std::string node = ParseName(in["Node"]);
   const Coordinate coordinate(in["Coord"]);
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   if (coordinate.vec.size() != Coordinate::kDimensions) return Error("incompatible coordinate");
   if (!call.rights().CanChange(call.store(), Node{node})) return Denied();
   if (call.store().Find<Node>(Lower(node)) == nullptr) return call.Send(200);

@@ -2,6 +2,7 @@
 // its secret and contains its own rules.
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/parse.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -34,7 +35,7 @@ Status PutLegacy(Call& call, bool is_update) {
               .description = in["Name"].Text(),
               .legacy_type = in["Type"].Text(),
               .legacy_rules = in["Rules"].Text()};
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   if (is_update && token.secret.empty()) return BadRequest("ACL ID must be set");
   return SaveLegacy(call, std::move(token));
 }

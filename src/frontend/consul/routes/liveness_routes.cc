@@ -10,11 +10,13 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kReinstallWaitNsMax = 15 * kSecond;
+constexpr std::size_t kIgnoredSettingsMax = 16, kSettingNameBytesMax = 64;
 
 struct NodeClaim {
   Node node = {};
   std::string former_address = {};  // Empty if the agent has never joined.
   std::uint64_t timeout_ns = 0;
+  Strings ignored_settings = {};
   bool may_write = false;  // The agent's token has node:write.
   bool is_holder = false;  // The agent has the node's secret.
 };
@@ -64,16 +66,31 @@ Status AuthorizeClaimOfLiveNode(const NodeClaim& claim, const Node& existing, co
   return {StatusCode::kAborted, "a live agent at " + address + " has the name " + existing.name};
 }
 
+// Taking the id of another node deletes that node. Two hosts with one id would do that to each other in turn.
+Status AuthorizeNodeId(const Call& call, const NodeClaim& claim) {
+  const Store& store = call.store();
+  const Node* holder = store.Lookup<Node>(By::kName, Lower(claim.node.id)).first();
+  if (holder == nullptr || KeyOf(*holder) == KeyOf(claim.node) || HasFailed(store, *holder)) return {};
+
+  const Check* serf = store.Find<Check>(NodeScopedKey(holder->name, kSerfHealth));
+  const bool is_member = store.Find<Service>(NodeScopedKey(holder->name, kConsulService)) != nullptr;
+  const bool sends_heartbeats = is_member || (serf != nullptr && serf->run_by_agent);
+  if (claim.may_write && !sends_heartbeats) return {};
+
+  call.api.id_conflicts.Record(KeyOf(claim.node),
+                               claim.node.name + " at " + claim.node.address + " cannot join, because " + holder->name +
+                                   " at " + holder->address + " has its id " + claim.node.id,
+                               call.api.group().clock.MonotonicNs());
+  return {StatusCode::kAborted, "another live node has the id " + claim.node.id};
+}
+
 Status AuthorizeClaim(const Call& call, const NodeClaim& claim) {
   const Store& store = call.store();
   const std::string& name = claim.node.name;
   if (!claim.may_write && !IsAdmittedWithoutToken(call, claim)) return Denied("Missing node:write on " + name);
   if (store.Find<Service>(NodeScopedKey(name, kConsulService)) != nullptr)
     return {StatusCode::kAborted, name + " is the name of a member"};
-  // Taking the id of another node deletes that node.
-  const Node* same_id = store.Lookup<Node>(By::kName, Lower(claim.node.id)).first();
-  if (same_id != nullptr && KeyOf(*same_id) != KeyOf(claim.node) && !claim.may_write && !HasFailed(store, *same_id))
-    return {StatusCode::kAborted, "another live node has the id " + claim.node.id};
+  RETURN_IF_ERROR(AuthorizeNodeId(call, claim));
   const Node* existing = store.Find<Node>(KeyOf(claim.node));
   if (existing == nullptr || HasFailed(store, *existing)) return {};
   return AuthorizeClaimOfLiveNode(claim, *existing, store.Find<Check>(NodeScopedKey(name, kSerfHealth)));
@@ -90,7 +107,7 @@ bool IsStoredAs(const Record* stored, Record record) {
 // The operations fail if the serfHealth check has changed meanwhile, so only one of two agents gets a name.
 Operations OperationsOfClaim(const Call& call, const NodeClaim& claim) {
   Node node = claim.node;
-  Check check = MakeMonitoredCheck(node, call.request.node_secret, claim.timeout_ns);
+  Check check = MakeMonitoredCheck(node, call.request.node_secret, claim.timeout_ns, claim.ignored_settings);
   const Node* existing = call.store().Find<Node>(KeyOf(node));
   const Check* serf = call.store().Find<Check>(KeyOf(check));
   const bool replaces_id = existing != nullptr && Lower(existing->id) != Lower(node.id);
@@ -121,6 +138,10 @@ Status JoinAgent(Call& call) {
   RETURN_IF_ERROR(RequireAgentIdentityLevel(call));
   Input in(request.body);
   NodeClaim claim{ParseNode(in.root()), in["FormerAddress"].Text(), in["TTL"].Duration()};
+  for (const Value& name : in["IgnoredSettings"].Items()) {
+    if (claim.ignored_settings.size() < kIgnoredSettingsMax)
+      claim.ignored_settings.push_back(name.Text().substr(0, kSettingNameBytesMax));
+  }
   RETURN_IF_ERROR(in.status());
   Node& node = claim.node;
   node.datacenter.clear();

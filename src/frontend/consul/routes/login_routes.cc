@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/parse.h"
 #include "frontend/consul/routes/acl_routes.h"
 #include "frontend/consul/routes/bindings.h"
 
@@ -72,7 +73,7 @@ Status Login(Call& call) {
   std::string jwt(Trim(in["BearerToken"].Text()));  // A token from a file may end with a newline.
   const Pairs meta = in["Meta"].Map();
   if (in["Meta"].raw().size() > kLoginMetaBytesMax) in.root().Fail("Meta has more than 4 KiB");
-  RETURN_IF_ERROR(in.status("Bad request: Failed to decode request body: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Bad request: Failed to decode request body: "));
   if (std::ranges::count(jwt, '.') != 2) return Denied("the bearer token is not a JWT");
   if (call.WaitForBarrier()) return {};
   const AuthMethod* method = call.store().Find<AuthMethod>(Lower(method_name));

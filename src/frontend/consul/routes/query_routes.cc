@@ -63,7 +63,7 @@ Status PutQuery(Call& call) {
   Input in(call.request.body);
   PreparedQuery query = ParseQuery(in.root());
   if (in["Service"]["Connect"].Bool()) return Unsupported("there is no service mesh: leave Connect out");
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   if (is_create && !query.id.empty()) return Error("ID must be empty when creating a new prepared query");
   RETURN_IF_ERROR(AuthorizeWrite(call, query));
   if (!is_create) RETURN_IF_ERROR(AuthorizeReplace(call));

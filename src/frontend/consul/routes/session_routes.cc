@@ -35,7 +35,7 @@ Status ValidateTtl(const Session& session, std::uint64_t min_ns) {
 Status CreateSession(Call& call) {
   Input in(call.request.BodyOrEmptyObject());
   Session session = ParseSession(in.root());
-  RETURN_IF_ERROR(in.status());
+  RETURN_IF_ERROR(FinishRequest(in));
   AddDefaults(in.root(), &session);
   if (session.node.empty()) session.node = call.node();
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kSession, session.node));

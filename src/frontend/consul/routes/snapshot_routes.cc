@@ -1,5 +1,5 @@
 // Handlers that export and import the whole Consul state: /v1/snapshot, and the route that `quorate import consul`
-// uses. Both encode the state as a list of import operations.
+// uses. Both encode the state as a list of import operations. /v1/snapshot also restores Consul's own snapshots.
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -10,9 +10,12 @@
 #include <vector>
 
 #include "base/codec.h"
+#include "base/log.h"
 #include "coord/rows.h"
+#include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/migration/snapshot_decoder.h"
 #include "frontend/consul/routes/archive.h"
 
 namespace quorate::frontend::consul {
@@ -20,6 +23,14 @@ namespace {
 
 constexpr std::string_view kStateMagic = "quorate consul state\n";
 constexpr std::size_t kExportPieceBytes = 128 << 10, kStagedPartBytes = 1 << 20;
+// Consul's leader panics on a state that it cannot decode, but it first refuses a version that it does not know.
+constexpr std::uint64_t kArchiveVersion = 1'001;
+
+void PutImport(const PackedRecord& packed, Writer* out) {
+  out->Put8(static_cast<std::uint8_t>(Verb::kImport));
+  out->Put8(static_cast<std::uint8_t>(packed.kind));
+  out->PutBytes(packed.bytes);
+}
 
 // StateExport sends the state as it was when the request started. Its bytes are those of EncodeOperations.
 class StateExport final : public Call::Transfer {
@@ -42,7 +53,7 @@ class StateExport final : public Call::Transfer {
     measuring_ = false;
     next_ = 0;
     Output meta;
-    meta.Object().Number("Version", 1).Text("ID", "quorate-" + std::to_string(view_.index));
+    meta.Object().Number("Version", kArchiveVersion).Text("ID", "quorate-" + std::to_string(view_.index));
     meta.Number("Index", view_.index).Number("Term", view_.term).Number("Size", state_bytes_);
     return call.SendPiece(archive_.emplace(meta.Take(), state_bytes_).Add(kStateMagic), /*is_last=*/false);
   }
@@ -70,12 +81,8 @@ class StateExport final : public Call::Transfer {
       out.Put8(coord::kFieldsRowVersion);
       out.PutVarint(records_.size());
     }
-    for (; next_ < records_.size() && out.str().size() < kExportPieceBytes; ++next_) {
-      const PackedRecord packed = records_[next_].pack(records_[next_].record);
-      out.Put8(static_cast<std::uint8_t>(Verb::kImport));
-      out.Put8(static_cast<std::uint8_t>(packed.kind));
-      out.PutBytes(packed.bytes);
-    }
+    for (; next_ < records_.size() && out.str().size() < kExportPieceBytes; ++next_)
+      PutImport(records_[next_].pack(records_[next_].record), &out);
     return std::move(out).Take();
   }
 
@@ -103,11 +110,51 @@ Result<Operations> DecodeImport(std::string bytes) {
   return *std::move(operations);
 }
 
-// An import may have replaced or deleted this member's node.
-Status RegisterBuiltinsAndRespond(Call& call, const Outcome&) {
-  call.api.registrar().WhenRegistered(call.BindCallback([](Call& resumed) { return resumed.Send(200); }));
-  return {};
+// An import may have replaced or deleted this member's node. `losses` becomes the body of the response.
+Call::OutcomeHandler RegisterBuiltinsAndRespond(std::string losses = {}) {
+  return [losses = std::move(losses)](Call& call, const Outcome&) {
+    if (!losses.empty()) LogWarn("a snapshot of Consul was restored. " + losses);
+    call.api.registrar().WhenRegistered(call.BindCallback([losses](Call& resumed) {
+      return resumed.Send(200, losses.empty() ? "" : "text/plain; charset=utf-8", losses);
+    }));
+    return Status();
+  };
 }
+
+// SnapshotTranslator turns the state in one of Consul's own snapshots into the import operations of Quorate's.
+class SnapshotTranslator {
+ public:
+  explicit SnapshotTranslator(const std::string& datacenter) : decoder_(datacenter) {}
+
+  // Appends the operations for the next piece of the state to `encoded`, and returns their number.
+  Result<std::uint64_t> Translate(std::string_view state, bool is_last, const Store& store, std::string* encoded) {
+    RETURN_IF_ERROR(decoder_.Add(state, &converted_));
+    if (is_last) RETURN_IF_ERROR(decoder_.Finish(&converted_));
+
+    migration::Rows rows = std::exchange(converted_.rows, {});
+    for (Check& check : migration::RecordsIn<Check>(rows)) {
+      const bool on_member = store.Find<Service>(NodeScopedKey(check.node, kConsulService)) != nullptr;
+      migration::AdoptCheck(on_member, nullptr, migration::kDefaultGraceNs, &check);
+      migration::AddRow(check, &rows);
+    }
+
+    Writer out;
+    for (const auto& [key, packed] : rows) PutImport(packed, &out);
+    encoded->append(out.str());
+    return rows.size();
+  }
+
+  std::string DescribeLosses() const {
+    std::string text = decoder_.DescribeSkipped();
+    for (const auto& [field, names] : converted_.dropped)
+      text += (text.empty() ? "" : "\n") + migration::ListSomeNames("Cannot carry over from " + field, names);
+    return text;
+  }
+
+ private:
+  migration::SnapshotDecoder decoder_;
+  migration::ConvertedRecords converted_;  // Only the dropped fields stay between calls.
+};
 
 // SnapshotRestore replicates a snapshot in parts while it arrives, and replaces the state once the whole file is
 // verified (coord/consul/transaction_restore.cc).
@@ -129,7 +176,7 @@ class SnapshotRestore final : public Call::Transfer {
     if (archive_.verified()) return Commit(call);
     if (archive_.needs_input()) return call.ReadPiece([this](std::string piece) { archive_.Feed(std::move(piece)); });
     ASSIGN_OR_RETURN(const std::string state, archive_.Read());
-    undecoded_ += state;
+    RETURN_IF_ERROR(TakeState(call, state));
     return call.ContinueTransfer();
   }
 
@@ -145,13 +192,29 @@ class SnapshotRestore final : public Call::Transfer {
  private:
   static constexpr int kRetries = 2, kRetriesAfterElections = 60;
 
+  Status TakeState(const Call& call, const std::string& state) {
+    const bool is_first_piece = !records_left_ && undecoded_.empty() && !state.empty();
+    if (is_first_piece && state.front() != kStateMagic.front()) {
+      translator_.emplace(call.options().datacenter);
+      records_left_ = 0;
+    }
+    if (!translator_) {
+      undecoded_ += state;
+      return {};
+    }
+
+    ASSIGN_OR_RETURN(const std::uint64_t records,
+                     translator_->Translate(state, archive_.verified(), group_.store(), &undecoded_));
+    records_left_ = records_left_.value_or(0) + records;
+    return {};
+  }
+
   // Moves whole records from undecoded_ to part_. Returns true if the next one does not fit.
   Result<bool> DecodeRecords() {
     if (undecoded_.size() > kBodyBytesMax + kStagedPartBytes) return UnreadableOperations();
     Reader in(undecoded_);
     if (!records_left_) {
-      if (!kStateMagic.starts_with(in.rest().substr(0, kStateMagic.size())))
-        return Error("quorate: this snapshot is Consul's own: restore it there, and use `quorate import consul`");
+      if (!kStateMagic.starts_with(in.rest().substr(0, kStateMagic.size()))) return UnreadableOperations();
       in.GetRaw(kStateMagic.size());
       const std::uint8_t version = in.Get8();
       const std::uint64_t count = in.GetVarint();
@@ -204,7 +267,8 @@ class SnapshotRestore final : public Call::Transfer {
   // blocking queries wake up.
   Status Commit(Call& call) {
     if (records_left_ != 0 || !undecoded_.empty()) return UnreadableOperations();
-    if (HasTakenEffect()) return RegisterBuiltinsAndRespond(call, {});
+    const auto respond = RegisterBuiltinsAndRespond(translator_ ? translator_->DescribeLosses() : "");
+    if (HasTakenEffect()) return respond(call, {});
     Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive_.meta())["Index"].Unsigned() + 1})};
     if (staged_parts_ == 0) {
       operations.push_back(Op(Verb::kClear, TopicMark()));
@@ -213,7 +277,7 @@ class SnapshotRestore final : public Call::Transfer {
       operations.push_back(Op(Verb::kImport, Note{kStagedNotePrefix + id_}));
     }
     operations.insert(operations.end(), part_.begin(), part_.end());
-    return call.Write(operations, RegisterBuiltinsAndRespond);
+    return call.Write(operations, respond);
   }
 
   bool HasTakenEffect() const { return group_.store().Find<Note>(kStagedNotePrefix + id_) != nullptr; }
@@ -222,6 +286,7 @@ class SnapshotRestore final : public Call::Transfer {
   const std::string id_;
   const bool can_stage_;
   ArchiveReader archive_;
+  std::optional<SnapshotTranslator> translator_;  // Set if the snapshot is Consul's own.
   std::string undecoded_;
   std::optional<std::uint64_t> records_left_;  // Unset until the start of the state has been decoded.
   Operations part_;
@@ -248,7 +313,7 @@ Status ExportState(Call& call) {
 Status ImportState(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   const Result<Operations> operations = DecodeImport(std::move(call.request.body));
-  return operations.ok() ? call.Write(*operations, RegisterBuiltinsAndRespond) : operations.status();
+  return operations.ok() ? call.Write(*operations, RegisterBuiltinsAndRespond()) : operations.status();
 }
 
 }  // namespace

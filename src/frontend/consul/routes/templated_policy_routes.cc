@@ -42,7 +42,7 @@ Status PreviewTemplate(Call& call) {
   RETURN_IF_ERROR(base.status());
   Input in(call.request.BodyOrEmptyObject());
   const TemplatedPolicy policy{call.request.name, ParseTemplateVariables(in.root())};
-  RETURN_IF_ERROR(in.status("Failed to decode request body: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Failed to decode request body: "));
   if (const Status valid = ValidateTemplatedPolicy(policy); !valid.ok()) return BadRequest(valid.message());
   const std::string rules = FormatRules((*base)->Instantiate(policy.variables.name));
   const std::string hash = Sha256::Of(rules), id = UuidOf(hash);

@@ -177,7 +177,7 @@ Status RunTxn(Call& call) {
       break;
     }
   }
-  RETURN_IF_ERROR(in.status("Failed to parse body: "));
+  RETURN_IF_ERROR(FinishRequest(in, "Failed to parse body: "));
   if (!refused.failures.empty()) return RespondToTxn(call, refused, has_writes);
   if (has_writes && !call.ReserveResponse(EstimateBytesRead(call.store(), operations))) return {};
   if (has_writes)

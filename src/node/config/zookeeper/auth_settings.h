@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "coord/znode/types.h"
 #include "env/posix/host_port.h"
@@ -22,6 +23,7 @@ namespace quorate::server::zookeeper {
 struct AuthSettings {
   SaslMechanism sasl;                          // Empty if SASL is not offered.
   std::optional<env::HostPort> listen_secure;  // From secureClientPort.
+  std::vector<env::HostPort> more_secure;      // The other hosts of secureClientPortAddress, with the same port.
   bool port_unification = false;               // The plaintext ports also accept TLS.
   std::shared_ptr<env::TlsContext> tls;        // Null unless one of the two options above is set.
   std::optional<env::TlsOptions> quorum_tls;   // Set if sslQuorum is enabled.

@@ -37,6 +37,33 @@ constexpr auto kSecurityKeys = std::to_array<SecurityKey>({
     {"sslQuorum", "false"},
 });
 
+struct ImportantKey {
+  std::string_view prefix;
+  const char* consequence;
+};
+
+// The ignored keys that matter, unless their value is "false" or "0". The rest tune mechanisms that Quorate lacks.
+constexpr auto kImportantKeys = std::to_array<ImportantKey>({
+    {"audit.impl.class", "Java classes are not loaded, so writes are recorded only in the change journal"},
+    {"connection_throttle_tokens", "new connections are not throttled; maxCnxns limits their number"},
+    {"group.", "a quorum is always a majority of all voters"},
+    {"metricsProvider.className", "Java classes are not loaded, so metrics are available only in Prometheus's format"},
+    {"multiAddress.enabled", "members use only the first address of each server"},
+    {"ssl.ciphersuites", "TLS offers its default ciphers"},
+    {"ssl.context.supplier.class", "Java classes are not loaded, so TLS uses only the key store and the trust store"},
+    {"ssl.quorum.ciphersuites", "TLS offers its default ciphers"},
+    {"ssl.quorum.context.supplier.class", "Java classes are not loaded, so TLS uses only the stores"},
+    {"weight.", "every voter has one vote"},
+});
+
+void NoteIfImportant(const std::string& key, const std::string& value, EnsembleSettings* settings) {
+  const bool is_off = value == "false" || value == "0";
+  for (const ImportantKey& important : kImportantKeys) {
+    if (!is_off && key.starts_with(important.prefix))
+      AddUnlessAccepted({key, important.consequence}, &settings->ignored_settings);
+  }
+}
+
 const SecurityKey* FindSecurityKey(std::string_view key) {
   for (const SecurityKey& security_key : kSecurityKeys) {
     if (security_key.key.ends_with('.') ? key.starts_with(security_key.key) : key == security_key.key)
@@ -98,6 +125,7 @@ void IgnoreUnusedKeys(Properties& properties, EnsembleSettings* settings) {
       properties.Refuse(key, "Quorate does not have this protection; remove the key to run without it");
     }
     properties.Take(key);
+    NoteIfImportant(key, value.text, settings);
     settings->ignored_keys.append(settings->ignored_keys.empty() ? "" : ", ").append(key);
   }
 }

@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "node/config/zookeeper/server_lines.h"
+#include "node/process/ignored_setting.h"
 
 namespace quorate::server::zookeeper {
 
@@ -22,10 +24,11 @@ struct EnsembleSettings {
   bool defines_members = false;  // True if there is a zoo.cfg, and --initial-cluster does not override its lines.
   bool reconfig_enabled = false;
   bool standalone_enabled = true;
-  std::string dynamic_file;  // Set if the server keeps its dynamicConfigFile up to date.
-  bool rewritten = false;    // That file begins with either comment.
-  bool removed = false;      // That file begins with kRemovedServerComment.
-  std::string ignored_keys;  // Comma-separated, for the log.
+  std::string dynamic_file;                      // Set if the server keeps its dynamicConfigFile up to date.
+  bool rewritten = false;                        // That file begins with either comment.
+  bool removed = false;                          // That file begins with kRemovedServerComment.
+  std::string ignored_keys;                      // Comma-separated, for the log.
+  std::vector<IgnoredSetting> ignored_settings;  // Those of them that matter.
 
   // Returns the server's quorum address plus `peer_port_offset`. The port is 0 if the sum exceeds 65535.
   env::HostPort PeerAddress(const ServerLine& line) const;

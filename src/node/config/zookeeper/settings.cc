@@ -76,6 +76,11 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   Settings settings;
   settings.listen = std::move(listen);
   properties.TakeBool("awaitImport", &settings.await_import);
+  for (const char* key : {"dataDir", "dataLogDir"}) {
+    const auto directory = properties.all().find(key);
+    if (directory != properties.all().end() && !directory->second.text.empty())
+      settings.directories.push_back(directory->second.text);
+  }
   ReadTimeouts(properties, &settings);
   settings.admin = ReadAdminSettings(properties, settings.listen);
   settings.ensemble = ReadEnsemble(properties);

@@ -16,8 +16,9 @@
 namespace quorate::server::zookeeper {
 
 struct Settings {
-  std::vector<env::HostPort> listen;  // The plaintext addresses.
-  bool await_import = false;          // See server/zookeeper/deferred_binder.h.
+  std::vector<env::HostPort> listen;     // The plaintext addresses.
+  bool await_import = false;             // See server/zookeeper/deferred_binder.h.
+  std::vector<std::string> directories;  // The dataDir and dataLogDir of a zoo.cfg.
 
   frontend::zookeeper::Options service;
   AuthSettings auth;

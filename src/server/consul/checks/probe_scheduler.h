@@ -44,6 +44,7 @@ class ProbeScheduler {
   using ProbeStarter =
       std::function<std::unique_ptr<Prober::Probe>(const coord::consul::CheckDefinition&, const Prober::Done&)>;
   void SetProbeStarter(ProbeStarter start) { start_probe_ = std::move(start); }
+  void SetTls(env::TlsOptions options) { prober_.SetTls(std::move(options)); }
   const CheckResult* LastResult(const std::string& key) const;    // The last reported result, or null.
   const CheckResult* LatestResult(const std::string& key) const;  // The same, but with the latest output.
   std::size_t size() const { return entries_.size(); }

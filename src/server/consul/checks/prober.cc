@@ -12,6 +12,7 @@
 #include "net/client/http_client.h"
 #include "server/consul/checks/grpc_health.h"
 #include "server/consul/checks/network_policy.h"
+#include "server/consul/checks/socket_probes.h"
 #include "server/consul/checks/target.h"
 
 namespace quorate::server::consul {
@@ -89,7 +90,12 @@ class Prober::ProbeImpl final : public Probe {
 
   std::uint64_t remaining_ns() const { return deadline_ns_ - std::min(deadline_ns_, net::Reactor::NowNs()); }
   void ArmDeadline() {
-    timer_.Set(remaining_ns(), [this] { FinishWithTitle(kCritical, "no answer in time"); });
+    timer_.Set(remaining_ns(), [this] {
+      // As in Consul, a UDP check passes unless the host rejects the datagram.
+      const bool is_unrejected_datagram = target_.protocol == ProbeTarget::Protocol::kUdp && socket_probe_ != nullptr;
+      FinishWithTitle(is_unrejected_datagram ? kPassing : kCritical,
+                      is_unrejected_datagram ? "Success" : "no answer in time");
+    });
   }
 
   void OnResolved(const Result<net::Resolver::Addresses>& resolved) {
@@ -108,6 +114,8 @@ class Prober::ProbeImpl final : public Probe {
     switch (target_.protocol) {
       case ProbeTarget::Protocol::kTcp:
         return ProbeTcp(endpoint, connect_ns);
+      case ProbeTarget::Protocol::kUdp:
+        return ProbeUdp(endpoint);
       case ProbeTarget::Protocol::kHttp:
         return ProbeHttp(endpoint, connect_ns);
       case ProbeTarget::Protocol::kGrpc:
@@ -118,9 +126,29 @@ class Prober::ProbeImpl final : public Probe {
   void ProbeTcp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
     dial_ = env::TcpDial::Start(
         prober_.reactor_.context(), prober_.executor_, endpoint, connect_ns,
-        [this](env::TcpDial::Outcome outcome, const auto& /*socket*/, const std::string& error) {
-          outcome == env::TcpDial::Outcome::kConnected ? FinishWithTitle(kPassing, "Success") : TryNextAddress(error);
+        [this](env::TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string& error) {
+          if (outcome != env::TcpDial::Outcome::kConnected) {
+            TryNextAddress(error);
+          } else if (tls_ == nullptr) {
+            FinishWithTitle(kPassing, "Success");
+          } else {
+            socket_probe_ =
+                StartTlsHandshake(std::move(socket), tls_, std::bind_front(&ProbeImpl::OnSocketProbe, this));
+          }
         });
+  }
+
+  void ProbeUdp(const env::HostPort& endpoint) {
+    socket_probe_ =
+        StartUdpExchange(prober_.reactor_.context(), endpoint, std::bind_front(&ProbeImpl::OnSocketProbe, this));
+  }
+
+  void OnSocketProbe(const Status& status) {
+    if (status.ok()) {
+      FinishWithTitle(kPassing, "Success");
+    } else {
+      TryNextAddress(status.message());
+    }
   }
 
   void ProbeHttp(const env::HostPort& endpoint, std::uint64_t connect_ns) {
@@ -177,6 +205,7 @@ class Prober::ProbeImpl final : public Probe {
   env::ScopedTimer timer_;
   std::shared_ptr<net::Resolver::Done> resolve_handle_;
   std::shared_ptr<env::TcpDial> dial_;
+  std::shared_ptr<void> socket_probe_;
   std::unique_ptr<net::HttpClient::Call> http_;
   std::optional<GrpcHealthCheck> grpc_;
 };
@@ -188,10 +217,15 @@ std::unique_ptr<Prober::Probe> Prober::Start(const coord::consul::CheckDefinitio
   return std::make_unique<ProbeImpl>(*this, definition, std::move(done));
 }
 
+void Prober::SetTls(env::TlsOptions options) {
+  tls_options_ = std::move(options);
+  for (auto& contexts : tls_) std::ranges::fill(contexts, nullptr);
+}
+
 Result<std::shared_ptr<env::TlsContext>> Prober::GetTlsContext(bool skip_verify, bool http2) {
   std::shared_ptr<env::TlsContext>& context = tls_[skip_verify][http2];
   if (context != nullptr) return context;
-  env::TlsOptions options;
+  env::TlsOptions options = tls_options_;
   options.skip_verify = skip_verify;
   options.http = http2;
   auto opened = env::TlsContext::Open(options);

@@ -1,4 +1,4 @@
-// Prober runs single probes of HTTP, TCP and gRPC checks. It runs on the reactor's thread.
+// Prober runs single probes of HTTP, TCP, UDP and gRPC checks. It runs on the reactor's thread.
 //
 // Invariants:
 // 1. A probe resolves the host name once for each request, and connects only to addresses that network_policy.h allows.
@@ -37,6 +37,9 @@ class Prober {
   // cancels it, and `done` is not called. The probe must not outlive the Prober.
   // REQUIRES: HasTarget(definition); see target.h.
   [[nodiscard]] std::unique_ptr<Probe> Start(const coord::consul::CheckDefinition& definition, Done done);
+  // Sets the CAs that later probes trust, and the certificate that they show. The default is the system's CAs, and
+  // none.
+  void SetTls(env::TlsOptions options);
 
  private:
   class ProbeImpl;
@@ -46,6 +49,7 @@ class Prober {
   env::Executor& executor_;
   const std::vector<net::IpNetwork> allowed_networks_;
   net::Resolver resolver_;
+  env::TlsOptions tls_options_;
   std::shared_ptr<env::TlsContext> tls_[2][2];  // Cached by [skip_verify][http2]. Loading system CAs is slow.
 };
 

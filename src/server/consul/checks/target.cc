@@ -107,7 +107,15 @@ void EraseHeaders(std::initializer_list<std::string_view> names, net::HttpReques
 
 Result<ProbeTarget> ParseTarget(const coord::consul::CheckDefinition& definition) {
   if (!definition.http.empty()) return ParseHttpTarget(definition);
-  if (!definition.tcp.empty()) return WithEndpoint(definition.tcp, {.title = "TCP connect " + definition.tcp});
+  if (frontend::consul::IsUdp(definition))
+    return WithEndpoint(definition.tcp,
+                        {.protocol = ProbeTarget::Protocol::kUdp, .title = "UDP connect " + definition.tcp});
+  if (!definition.tcp.empty()) {
+    const bool tls = frontend::consul::UsesTcpWithTls(definition);
+    return WithEndpoint(definition.tcp,
+                        {.title = (tls ? "TCP+TLS connect " : "TCP connect ") + definition.tcp, .tls = tls});
+  }
+
   const std::size_t slash = definition.grpc.find('/');
   return WithEndpoint(definition.grpc.substr(0, slash),
                       {.protocol = ProbeTarget::Protocol::kGrpc,

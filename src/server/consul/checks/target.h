@@ -1,4 +1,4 @@
-// ProbeTarget holds the endpoint and the request of an HTTP, TCP or gRPC check, parsed from the check's definition.
+// ProbeTarget holds the endpoint and the request of an HTTP, TCP, UDP or gRPC check, parsed from its definition.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@
 namespace quorate::server::consul {
 
 struct ProbeTarget {
-  enum class Protocol { kTcp, kHttp, kGrpc };
+  enum class Protocol { kTcp, kUdp, kHttp, kGrpc };
   Protocol protocol = Protocol::kTcp;
   std::string title;  // The prefix of the check's output. Omits the credentials of a URL.
   env::HostPort endpoint = {};

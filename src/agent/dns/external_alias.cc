@@ -1,4 +1,4 @@
-#include "agent/external_alias.h"
+#include "agent/dns/external_alias.h"
 
 #include <vector>
 

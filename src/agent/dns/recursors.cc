@@ -1,4 +1,4 @@
-#include "agent/recursors.h"
+#include "agent/dns/recursors.h"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>

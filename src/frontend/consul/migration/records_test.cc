@@ -1,12 +1,10 @@
 // Tests that an import from Consul names everything that it drops, and nothing else.
-#include "import/consul/records.h"
+#include "frontend/consul/migration/records.h"
 
 #include <gtest/gtest.h>
 
-namespace quorate::cli::consul {
+namespace quorate::frontend::consul::migration {
 namespace {
-
-using coord::consul::RecordKind;
 
 struct ConversionCase {
   const char* title;
@@ -48,7 +46,7 @@ const ConversionCase kConversionCases[] = {
 
 TEST(ConvertRecordTest, EverythingThatIsNotKeptIsReported) {
   for (const ConversionCase& one : kConversionCases) {
-    frontend::consul::Input input(one.json);
+    Input input(one.json);
     ConvertedRecords converted;
     ConvertRecord(one.kind, input.root(), &converted);
     EXPECT_TRUE(input.status().ok()) << one.title;
@@ -58,4 +56,4 @@ TEST(ConvertRecordTest, EverythingThatIsNotKeptIsReported) {
 }
 
 }  // namespace
-}  // namespace quorate::cli::consul
+}  // namespace quorate::frontend::consul::migration

@@ -9,7 +9,7 @@
 
 #include "coord/consul/records.h"
 
-namespace quorate::cli::consul {
+namespace quorate::frontend::consul::migration {
 
 using RowKey = std::pair<coord::consul::RecordKind, std::string>;
 using Rows = std::map<RowKey, coord::consul::PackedRecord>;
@@ -33,4 +33,4 @@ std::vector<Record> RecordsIn(const Rows& rows) {
   return records;
 }
 
-}  // namespace quorate::cli::consul
+}  // namespace quorate::frontend::consul::migration

@@ -1,0 +1,27 @@
+// Keeps ZooKeeper and Consul from starting on a data directory that Quorate has taken over. They would serve outdated
+// or empty data there, and accept writes that Quorate never sees. The functions block. Any thread.
+//
+// Each of them keeps its data in one folder, and fails to start if a plain file has that folder's name. So Quorate
+// gives the folder the suffix ".before-quorate", and puts a file in its place that says how to undo this.
+#pragma once
+
+#include <filesystem>
+#include <string>
+
+#include "base/result.h"
+
+namespace quorate::server {
+
+inline constexpr char kLockedOutSuffix[] = ".before-quorate";
+
+// Returns true if a plain file has the folder's name.
+bool IsLockedOut(const std::filesystem::path& folder);
+
+// Returns true if a process has one of the folder's files open for writing, as far as the kernel tells.
+bool IsBeingWritten(const std::filesystem::path& folder);
+
+// `server` is "ZooKeeper" or "Consul". The folder need not exist. After a crash, either the folder is where it was, or
+// the file is; only a file system that cannot exchange two names may have neither. Calling it again finishes the work.
+Status LockOut(const std::filesystem::path& folder, const std::string& server);
+
+}  // namespace quorate::server
