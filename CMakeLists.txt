@@ -38,7 +38,7 @@ foreach(folder base txn env requests consensus wal replica store coord host work
 endforeach()
 if(NOT QUORATE_SIM_ONLY)
   add_subdirectory(proto)
-  foreach(folder txn/proto net frontend frontend/dns client node backup monitor sql server toolkit undo agent import pod load cli)
+  foreach(folder txn/proto net frontend frontend/dns client node backup monitor sql server toolkit undo agent import export pod load cli)
     add_subdirectory(src/${folder})
   endforeach()
   if(QUORATE_TESTS AND NOT CMAKE_CROSSCOMPILING)  # The suites in tests/arm64 belong to the native build, and run the cross-built programs.

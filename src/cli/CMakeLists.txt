@@ -5,7 +5,7 @@ quorate_units(cli_units "${cli_sources}" units)
 add_library(quorate_cli STATIC ${cli_units})
 quorate_compile_quickly(quorate_cli cold)  # Commands mostly wait for a server.
 target_link_libraries(quorate_cli PUBLIC quorate_options quorate_server quorate_toolkit quorate_undo quorate_client_library quorate_sql_steps
-                                         quorate_agent quorate_import quorate_pod quorate_load lib::yaml)
+                                         quorate_agent quorate_import quorate_export quorate_pod quorate_load lib::yaml)
 set(notices ${CMAKE_CURRENT_BINARY_DIR}/notices.cc)
 add_custom_command(OUTPUT ${notices} VERBATIM
                    COMMAND ${PROJECT_SOURCE_DIR}/tools/make-notices $<IF:$<BOOL:${QUORATE_PORTABLE}>,--all,--own> ${notices}

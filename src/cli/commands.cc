@@ -7,6 +7,7 @@
 #include "cli/bench/commands.h"
 #include "cli/consul_commands.h"
 #include "cli/data/commands.h"
+#include "cli/export/command.h"
 #include "cli/flag_kinds.h"
 #include "cli/import/commands.h"
 #include "cli/kubernetes/command.h"
@@ -63,6 +64,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddImport(app, action);
   zookeeper::AddImport(*app.get_subcommand("import"), action);
   consul::AddImport(*app.get_subcommand("import"), action);
+  AddExport(app, action);
   AddMirror(app, action);
   AddDtx(app, action);
   zookeeper::AddZnode(app, action);

@@ -29,7 +29,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
     {"Clients", " top limit disconnect log-level "},
-    {"Data", " history undo snapshot import make-mirror "},
+    {"Data", " history undo snapshot import export make-mirror "},
     {"Security", " auth user role tls "},
     {"Measure and test", " check bench sim "},
 };
