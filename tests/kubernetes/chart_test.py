@@ -27,7 +27,8 @@ TOO_LARGE = "exceeds the pod's limit"
 
 # Each row has values and a result. A string is part of the error. A map gives, for a fragment of JSON, exactly the objects that contain it.
 CASES = [
-    ("podAnnotations: {a: b}", {'"a": "b"': WORKLOADS, "checksum/settings": [MEMBERS]}),
+    ("podAnnotations: {a: b}", {'"a": "b"': WORKLOADS}),
+    ("settings: {name-of-setting: $(x)}", {'"value": "$$(x)"': [MEMBERS], '"configMapRef"': [RESTORE]}),
     ("{podLabels: {a: b}, backup: {pod: {podLabels: {}}}}", {'"a": "b"': [MEMBERS, RESTORE]}),
     ("{nodeSelector: {a: b}, tolerations: [{key: k}], priorityClassName: high}",
      {'"nodeSelector": {"a": "b"}': WORKLOADS, '"tolerations": [{"key": "k"}]': WORKLOADS, '"priorityClassName": "high"': WORKLOADS}),
@@ -40,7 +41,7 @@ CASES = [
     ("{podSecurityContext: {runAsUser: null, fsGroup: 0}, securityContext: {readOnlyRootFilesystem: false}}",
      {"runAsUser": [], '"fsGroup": 0': WORKLOADS, "runAsNonRoot": WORKLOADS, '"readOnlyRootFilesystem": false': WORKLOADS}),
     ("{extraEnv: [{name: QUORATE_LISTEN_ADMIN, value: x}], extraEnvFrom: [{secretRef: {name: s}}]}",
-     {'"value": "x"': [MEMBERS, RESTORE], ":7070": [], "status.podIP": [MEMBERS, RESTORE], '"s"}}, {"configMapRef"': [MEMBERS, RESTORE]}),
+     {'"value": "x"': [MEMBERS, RESTORE], ":7070": [], "status.podIP": [MEMBERS, RESTORE], '"secretRef": {"name": "s"}': [MEMBERS, RESTORE]}),
     ("{extraContainers: [{name: sidecar}], restore: {pod: {initContainers: [{name: fetch}]}}}", {"sidecar": [MEMBERS], "fetch": [RESTORE]}),
     ("service: {type: LoadBalancer, annotations: {a: b}}", {'"type": "LoadBalancer"': ["Service/quorate"], '"a": "b"': ["Service/quorate"]}),
     ("{serviceAccount: {create: false, name: own}, backup: {pod: {serviceAccountName: uploader}}}",
@@ -49,7 +50,7 @@ CASES = [
     (POLICY, {'{"podSelector": {}}], "ports": [{"port": 2379, "protocol": "TCP"}]': ["NetworkPolicy/quorate"]}),
     ("networkPolicy: {enabled: true, clients: [{ipBlock: {cidr: 192.0.2.0/24}}]}",
      {'"quorate-backup"}}}, {"ipBlock"': ["NetworkPolicy/quorate"], '"podSelector": {}': []}),
-    (DATABASES, {"QUORATE_DATABASES": ["ConfigMap/quorate-settings"], '"/databases"': [MEMBERS, RESTORE], "secretName": [MEMBERS, RESTORE]}),
+    (DATABASES, {"QUORATE_DATABASES": ["ConfigMap/quorate-settings", MEMBERS], '"/databases"': [MEMBERS, RESTORE], "secretName": [MEMBERS, RESTORE]}),
     (UPLOAD, dict.fromkeys(['"24", "--", "sh"', "with-tools", "RCLONE_CONFIG", '"/upload"', "emptyDir"], [BACKUP])),
     ("backup: {program: [up], pod: {extraArgs: [--json]}}", {'"--json", "--", "up"]': [BACKUP]}),
     ("{backup: {enabled: false}, tls: {enabled: true}}", {"quorate-backups": [], "CronJob": []}),

@@ -50,9 +50,10 @@ class Pod:
                        for mount in self.container["volumeMounts"] if not mount["mountPath"].endswith("/serviceaccount")}
         self.variables = {}
         for source in self.container.get("envFrom", []):
-            self.variables |= kubelet.plane.data("configmaps", source["configMapRef"]["name"]) | {"QUORATE_PROTOCOL": PROTOCOL}
+            self.variables |= kubelet.plane.data("configmaps", source["configMapRef"]["name"])
         for entry in self.container["env"]:
             self.variables[entry["name"]] = self.expand(entry["value"]) if "value" in entry else self.resolve(entry["valueFrom"])
+        self.variables["QUORATE_PROTOCOL"] = PROTOCOL
         host, port = kubelet.api_proxy.address.split(":")
         self.variables |= {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": port, "QUORATE_SERVICE_ACCOUNT": str(self.account())}
 

@@ -480,9 +480,11 @@ def commands_of_the_kubernetes_guide_work():
 
 def chart_with_default_values_renders_the_manifests():
     def normalized(objects):
-        text = re.sub(r'quorate-settings-\w+|, "annotations": {"checksum/settings": "\w+"}|"annotations": {"checksum/settings": "\w+"}, ',
-                      lambda found: "quorate-settings" if found[0].startswith("quorate") else "", json.dumps(objects))
+        text = re.sub(r"quorate-settings-\w+", "quorate-settings", json.dumps(objects))
         by_name = {(one["kind"], one["metadata"]["name"]): one for one in json.loads(text) if one["kind"] != "PersistentVolumeClaim"}
+        member = pod_template(by_name["StatefulSet", "quorate"])["spec"]["containers"][0]
+        if member.pop("envFrom", None):  # The chart gives the members their settings as variables.
+            member["env"] += [{"name": name, "value": value} for name, value in by_name["ConfigMap", "quorate-settings"]["data"].items()]
         for one in by_name.values():  # The chart adds Helm's labels.
             one["metadata"].pop("labels", None)
             if pod := pod_template(one):

@@ -151,6 +151,24 @@ names. The objects, and the references between them, are renamed after quorate.n
 {{- toYaml $variables }}
 {{- end }}
 
+{{/*
+Takes (list CONTAINER CONFIG_MAP SETTINGS), and gives the container the settings as variables of its own, in place of the ConfigMap. A container
+reads a ConfigMap at each restart, so a bad setting would reach the pods that a rollout has not replaced yet.
+*/}}
+{{- define "quorate.inlineSettings" -}}
+{{- $container := index . 0 }}
+{{- $sources := without $container.envFrom (dict "configMapRef" (dict "name" (index . 1))) }}
+{{- if $sources }}{{ $_ := set $container "envFrom" $sources }}{{ else }}{{ $_ := unset $container "envFrom" }}{{ end }}
+{{- $overridden := list }}
+{{- range $container.env }}{{ $overridden = append $overridden .name }}{{ end }}
+{{- $variables := list }}
+{{- range $name, $value := index . 2 }}
+  {{- /* The kubelet expands $(NAME) in these values, and turns $$ into $. */}}
+  {{- if not (has $name $overridden) }}{{ $variables = append $variables (dict "name" $name "value" (replace "$" "$$" $value)) }}{{ end }}
+{{- end }}
+{{- $_ := set $container "env" (concat $variables $container.env) }}
+{{- end }}
+
 {{/* Takes (list $ CONTAINER SERVICE...), and opens the ports of ZooKeeper, Consul and DNS. The first Service gets the chosen numbers. */}}
 {{- define "quorate.openPorts" -}}
 {{- $values := (index . 0).Values }}
@@ -158,9 +176,9 @@ names. The objects, and the references between them, are renamed after quorate.n
 {{- $services := slice . 2 }}
 {{- range $name, $number := dict "zookeeper" 2181 "consul" 8500 "dns" 8600 }}
   {{- if $chosen := get $values.ports $name }}
-    {{- $variable := dict "name" (print "QUORATE_LISTEN_" (upper $name)) "value" (printf "[$(POD_IP)]:%d" $number) }}
+    {{- $variable := dict "name" (print "QUORATE_LISTEN_" (upper $name)) "value" (printf "[$(POD_IP)]:%d,127.0.0.1:%d" $number $number) }}
     {{- if and (eq $name "zookeeper") $values.tls.enabled }}
-      {{- $keys := list (print "secureClientPort=" $number) "secureClientPortAddress=$(POD_IP)" "ssl.trustStore.location=/tls/member/ca.crt"
+      {{- $keys := list (print "secureClientPort=" $number) "secureClientPortAddress=$(POD_IP) 127.0.0.1" "ssl.trustStore.location=/tls/member/ca.crt"
                         "ssl.keyStore.location=/tls/member/tls-combined.pem" $values.settings.zookeeper }}
       {{- $variable = dict "name" "QUORATE_ZOOKEEPER" "value" (compact $keys | join ",") }}
     {{- end }}

@@ -14,7 +14,6 @@ newer values may be absent. The form (.Values.a).b tolerates that.
 {{- /* Members */}}
 {{- $settings := include "quorate.settings" . }}
 {{- $_ := set $objects "ConfigMap/quorate-settings" (dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" (dict "name" (print $name "-settings")) "data" (fromYaml $settings)) }}
-{{- $_ = set $members.spec.template.metadata "annotations" (dict "checksum/settings" (sha256sum $settings)) }}
 {{- $_ = set $members.spec "replicas" .Values.replicas }}
 {{- $_ = set (first $pod.containers) "name" "quorate" }}
 {{- $_ = set (first $pod.containers) "resources" .Values.resources }}
@@ -83,5 +82,6 @@ newer values may be absent. The form (.Values.a).b tolerates that.
 {{- $configuration := pick .Values "extraEnv" "extraEnvFrom" "extraVolumes" "extraVolumeMounts" }}
 {{- include "quorate.adjustPod" (list . $restore $inherited $configuration (.Values.restore).pod) }}
 {{- include "quorate.checkMemory" (list (first $pod.containers) (fromYaml $settings)) }}
+{{- include "quorate.inlineSettings" (list (first $pod.containers) (print $name "-settings") (fromYaml $settings)) }}
 
 {{- range $objects }}{{ include "quorate.document" (list $ .) }}{{ end }}

@@ -20,8 +20,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
+        fsGroup: 10001  # at each start of a pod, the kubelet opens the files to this group, so runAsUser may change
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
@@ -40,7 +39,7 @@ spec:
       containers:
         - name: quorate
           image: quorate
-          command: [quorate, kubernetes, serve, --listen-probes, "[$(POD_IP)]:2381"]
+          command: [quorate, kubernetes, serve, --listen-probes, "[$(POD_IP)]:2381,127.0.0.1:2381"]
           envFrom:
             - configMapRef: {name: quorate-settings}
           env:
@@ -49,7 +48,7 @@ spec:
             - {name: QUORATE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate}
             - {name: QUORATE_LISTEN_PEER, value: "[$(POD_IP)]:2380"}
-            - {name: QUORATE_LISTEN_ETCD, value: "[$(POD_IP)]:2379,127.0.0.1:2379"}
+            - {name: QUORATE_LISTEN_ETCD, value: "[$(POD_IP)]:2379,127.0.0.1:2379"}  # kubectl port-forward dials 127.0.0.1
             - {name: QUORATE_LISTEN_ADMIN, value: "127.0.0.1:7070"}  # for kubectl port-forward; with TLS it serves no data
             - {name: QUORATE_ADVERTISE_PEER, value: "$(QUORATE_NAME).quorate-peers.$(POD_NAMESPACE).svc:2380"}
             - {name: QUORATE_ADVERTISE_ETCD, value: "$(QUORATE_NAME).quorate-peers.$(POD_NAMESPACE).svc:2379"}
