@@ -7,6 +7,11 @@ case $0 in
   /etc/confluent/*) export ZOO_IMAGE="${ZOO_IMAGE:-confluent}" ;;
 esac
 [ $# -gt 0 ] || set -- zkServer.sh start-foreground
+# Like the official image, its variant starts as root, gives the directories to the user zookeeper, and runs the server as that user.
+if [ "$1" = zkServer.sh ] && [ "$(id -u)" = 0 ] && [ -x /usr/bin/setpriv ]; then
+  chown -R zookeeper "$ZOO_DATA_DIR" "$ZOO_DATA_LOG_DIR" "$ZOO_LOG_DIR" || true  # A directory may be missing or read-only.
+  exec /usr/bin/setpriv --reuid zookeeper --regid zookeeper --clear-groups "$0" "$@"
+fi
 case $1 in
   zkServer.sh | */zkServer.sh)
     config=$(quorate zookeeper configure)
