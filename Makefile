@@ -86,7 +86,7 @@ test-full: packages-build packages-test packages-databases packages-fuzz package
 	@QUORATE_SECONDS=$(or $(SECONDS),300) tools/run-tests --full $(PART)
 
 test-ci test-full: packages-monitoring packages-newest-peers
-test-full: packages-kubernetes packages-valgrind
+test-full: packages-kubernetes packages-lab packages-valgrind
 
 test-sanitize: packages-build packages-test packages-databases packages-npm packages-peers
 	@tools/run-tests --sanitize $(PART)

@@ -60,12 +60,12 @@ def first_process(holder):
     return int(pathlib.Path(f"/proc/{holder.pid}/task/{holder.pid}/children").read_text().split()[0])
 
 
-def minimal_packages():
-    """Returns the names of the essential packages, adduser, libgcc-s1 and mawk, with all their dependencies."""
+def minimal_packages(*more):
+    """Returns the names of the essential packages, adduser, libgcc-s1, mawk and `more`, with all their dependencies."""
     form = "${Package}\t${Essential}\t${Pre-Depends}, ${Depends}\n"
     rows = [line.split("\t") for line in subprocess.check_output(["dpkg-query", "-W", "-f", form], text=True).splitlines()]
     needs = {name: re.split(r"[,|] *", re.sub(r" *\(.*?\)|:any", "", depends)) for name, _, depends in rows}
-    wanted, found = [name for name, essential, _ in rows if essential == "yes"] + ["adduser", "libgcc-s1", "mawk"], set()
+    wanted, found = [name for name, essential, _ in rows if essential == "yes"] + ["adduser", "libgcc-s1", "mawk", *more], set()
     while wanted:
         name = wanted.pop().strip()
         if name in needs and name not in found:
