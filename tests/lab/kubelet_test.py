@@ -48,7 +48,8 @@ def kubeadms_etcd_is_replaced_and_stays_replaced_after_an_upgrade():
     kubectl("--namespace=kube-system", "patch", "configmap", "kubeadm-config", "--patch", patch)
 
     # The lab has no registry, no add-ons and no systemd for the other phases.
-    execute("kubeadm", "upgrade", "apply", "phase", "control-plane", "--certificate-renewal=true", "--config", upgrade_settings())
+    wait_for("the API server to reconnect for each resource", lambda: get("--namespace=kube-system", "nodes,pods"))
+    execute("kubeadm", "upgrade", "apply", "phase", "control-plane", "--config", upgrade_settings())
     assert "localhost/quorate/etcd:" in pathlib.Path("/etc/kubernetes/manifests/etcd.yaml").read_text()
     wait_for("Quorate to serve", store_is_quorate)
     wait_for("the API server", lambda: kubectl("create", "configmap", "after"))
