@@ -1,10 +1,13 @@
 #include "pod/run_pod.h"
 
+#include <cstdlib>
+#include <memory>
+#include <optional>
 #include <thread>
 #include <utility>
 
 #include "base/log.h"
-#include "base/quantities.h"
+#include "node/config/zookeeper/settings.h"
 #include "pod/bootstrap.h"
 #include "pod/ownership.h"
 #include "pod/pod_controller.h"
@@ -12,6 +15,23 @@
 
 namespace quorate::cli::kubernetes {
 namespace {
+
+// `kubectl port-forward` dials the loopback address. The settings of these two ports take only one address in older
+// versions, which the same manifests must still be able to start.
+void AlsoListenOn(const std::string& host, const PodArguments& arguments, server::ServeConfig* config) {
+  const auto covers_host = [&host](const env::HostPort& address) {
+    return address.host == host || address.host == "0.0.0.0" || address.host == "::";
+  };
+  if (!arguments.listen_probes.empty() && !covers_host(config->listen_metrics.front().host_port)) {
+    config->listen_metrics.push_back({{host, config->listen_metrics.front().host_port.port}, false});
+  }
+  if (config->zookeeper == nullptr) return;
+
+  auto zookeeper = std::make_shared<server::zookeeper::Settings>(*config->zookeeper);
+  const std::optional<env::HostPort>& secure = zookeeper->auth.listen_secure;
+  if (secure && !covers_host(*secure)) zookeeper->auth.more_secure.push_back({host, secure->port});
+  config->zookeeper = std::move(zookeeper);
+}
 
 Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
   Settings settings;
@@ -25,14 +45,12 @@ Result<server::ServeConfig> PodConfig(const PodArguments& arguments) {
   Result<server::ServeConfig> config = server::Validate(settings.flags);
   RETURN_IF_ERROR(config.status());
   config->in_pod = true;
-  if (arguments.listen_probes.empty()) return config;
-
-  config->listen_metrics.clear();
-  for (const std::string_view address : SplitList(arguments.listen_probes)) {
-    const Result<env::HostPort> probes = env::ParseHostPort(address);
+  if (!arguments.listen_probes.empty()) {
+    const Result<env::HostPort> probes = env::ParseHostPort(arguments.listen_probes);
     if (!probes.ok()) return Status::InvalidArgument("--listen-probes: " + probes.status().message());
-    config->listen_metrics.push_back({*probes, false});
+    config->listen_metrics = {{*probes, false}};
   }
+  if (const char* loopback = std::getenv("POD_LOOPBACK")) AlsoListenOn(loopback, arguments, &*config);
   return config;
 }
 

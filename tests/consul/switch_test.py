@@ -143,7 +143,10 @@ def ignored_settings_that_matter_fail_the_dry_run_and_are_findings():
     with Hosts() as hosts:
         for command, name in ((consul(connect={"enabled": True}), "connect.enabled"),
                               (consul(dns_config={"allow_stale": False}), "dns_config.allow_stale"),
+                              (consul(acl={"enabled": True, "down_policy": "allow"}), "acl.down_policy"),
+                              (consul(config_entries={"bootstrap": [{"kind": "proxy-defaults"}]}), "config_entries"),
                               (consul(enable_syslog=False), None),
+                              (consul(retry_join_wan=[], limits={"rpc_rate": -1}, config_entries={"bootstrap": []}), None),
                               (consul(performance={"raft_multiplier": 1}), None),
                               (zookeeper("connection_throttle_tokens=10"), "connection_throttle_tokens"),
                               (zookeeper("preAllocSize=1024"), None)):
@@ -189,6 +192,12 @@ def unknown_fields_are_refused_on_every_route():
             refused = server.call(method, path, {**body, "Prot": 1})
             assert refused.code >= 400 and 'unknown field "Prot"' in refused.text, (path, refused.text)
             server.call(method, path, {**body, "Namespace": ""}).good
+
+        for path, body in (("txn", [{"Service": {"Verb": "set", "Node": "db", "Address": "10.0.0.2", "Service": service}}]),
+                           ("txn", [{"Session": {"Verb": "delete"}}]),
+                           ("catalog/register", {"Node": "db", "Address": "10.0.0.1", "Service": {**service, "Check": {"TTL": "1h"}}})):
+            refused = server.call("PUT", path, body)
+            assert refused.code == 400 and "unknown field" in refused.text, (body, refused.text)
 
         for wrong in ({"Prot": 80}, {"Ports": [{"Name": "http", "Port": 80}]}, {"SocketPath": "/run/web.sock"}):
             entry = {"Service": "wrong", **wrong}

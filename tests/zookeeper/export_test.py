@@ -127,6 +127,7 @@ def empty_volumes_found_no_ensemble_without_autocreate():
             member.start()
         for member in servers.members[:2]:
             wait_for("it to wait", lambda: "waits to be added" in member.log_text())
+            assert "create a file named initialize" in member.log_text()
             assert "not currently serving" in wait_for("its port", lambda: zk.word(member.address, "srvr"))
             assert not (member.data_dir / "quorate/wal").exists()
 

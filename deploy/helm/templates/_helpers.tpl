@@ -178,7 +178,7 @@ reads a ConfigMap at each restart, so a bad setting would reach the pods that a 
   {{- if $chosen := get $values.ports $name }}
     {{- $variable := dict "name" (print "QUORATE_LISTEN_" (upper $name)) "value" (printf "[$(POD_IP)]:%d,127.0.0.1:%d" $number $number) }}
     {{- if and (eq $name "zookeeper") $values.tls.enabled }}
-      {{- $keys := list (print "secureClientPort=" $number) "secureClientPortAddress=$(POD_IP) 127.0.0.1" "ssl.trustStore.location=/tls/member/ca.crt"
+      {{- $keys := list (print "secureClientPort=" $number) "secureClientPortAddress=$(POD_IP)" "ssl.trustStore.location=/tls/member/ca.crt"
                         "ssl.keyStore.location=/tls/member/tls-combined.pem" $values.settings.zookeeper }}
       {{- $variable = dict "name" "QUORATE_ZOOKEEPER" "value" (compact $keys | join ",") }}
     {{- end }}

@@ -39,11 +39,12 @@ spec:
       containers:
         - name: quorate
           image: quorate
-          command: [quorate, kubernetes, serve, --listen-probes, "[$(POD_IP)]:2381,127.0.0.1:2381"]
+          command: [quorate, kubernetes, serve, --listen-probes, "[$(POD_IP)]:2381"]
           envFrom:
             - configMapRef: {name: quorate-settings}
           env:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: POD_LOOPBACK, value: 127.0.0.1}  # also serves the probes and ZooKeeper's TLS port, for kubectl port-forward
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: QUORATE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate}

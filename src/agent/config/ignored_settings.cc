@@ -13,11 +13,12 @@ struct IgnoredSettings {
   std::string_view prefixes, consequence;
 };
 
-// The ignored settings that health, safety or access may depend on. The first list matters unless the value is false or
-// 0, and the second only if it is.
+// The ignored settings that health, safety or access may depend on. The first list matters unless the value is false,
+// zero or empty, and the second only if it is.
 constexpr std::string_view kImportantIfOn =
     "acl.enable_token_replication, acl.tokens.managed, auto_config.authorization.enabled, autopilot.min_quorum,"
     "autopilot.redundancy, config_entries, connect.enabled, default_intention_policy, discovery_max_stale,"
+    "dns_config.cache_max_age, dns_config.max_stale, limits.http_max_conns_per_client,"
     "enable_acl_replication, enable_syslog, limits.request_limits.read_rate, limits.request_limits.write_rate,"
     "limits.rpc_rate, peering.enabled, primary_gateways, read_replica, retry_join_wan, snapshot_agent, start_join_wan,"
     "telemetry.circonus_api, telemetry.circonus_submission_url, telemetry.dogstatsd_addr, telemetry.statsd_address,"

@@ -1,6 +1,7 @@
 #include "agent/config/merged_settings.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <utility>
 
@@ -29,10 +30,21 @@ Status ExpectValueKind(const ConfigValue& value, ValueKind kind) {
                                  kNames[static_cast<std::size_t>(value.kind)]);
 }
 
+// The parser bounds the depth of the recursion.
+bool HasContent(const ConfigValue& value) {
+  if (value.kind == ValueKind::kList || value.kind == ValueKind::kObject) {
+    return std::ranges::any_of(value.children, HasContent);
+  }
+  return value.kind != ValueKind::kNull && !value.text.empty() && value.text != "false";
+}
+
 }  // namespace
 
 Status MergedSettings::Store(SettingType type, const ConfigValue& value, Setting* setting) {
-  if (type == SettingType::kOpaque) return Status::Ok();
+  if (type == SettingType::kOpaque) {
+    setting->text = HasContent(value) ? "true" : "";  // Only IsOff reads this.
+    return Status::Ok();
+  }
   if (type == SettingType::kList) {
     RETURN_IF_ERROR(ExpectValueKind(value, ValueKind::kList));
     for (const ConfigValue& item : value.children) {
@@ -137,7 +149,9 @@ std::vector<std::string> MergedSettings::Revert(const MergedSettings& running,
 
 bool MergedSettings::IsOff(std::string_view path) const {
   const auto found = settings_.find(path);
-  return found != settings_.end() && (found->second.text == "false" || found->second.text == "0");
+  if (found == settings_.end() || !found->second.list.empty() || !found->second.map.empty()) return false;
+  constexpr std::array<std::string_view, 5> kOffValues = {"", "false", "0", "0s", "-1"};
+  return std::ranges::count(kOffValues, found->second.text) != 0;
 }
 
 bool MergedSettings::Has(std::string_view path) const {

@@ -125,8 +125,9 @@ void ReadDownPolicy(MergedSettings& settings, ConsulConfig* config) {
   if (policy == "deny") {
     config->agent.token_ttl_ns = settings.Duration("acl.token_ttl", kDefaultTokenTtlNs);
   } else if (policy != "extend-cache" && policy != "async-cache") {
-    config->warnings.emplace_back(
-        "acl.down_policy has no effect: without servers, an agent uses the rights that it last saw for a token");
+    const std::string consequence = "without servers, an agent uses the rights that it last saw for a token";
+    config->warnings.push_back("acl.down_policy has no effect: " + consequence);
+    server::AddUnlessAccepted({"acl.down_policy", consequence}, &config->agent.ignored_settings);
   }
 }
 

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/quantities.h"
+#include "node/config/zoo_cfg.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli {
@@ -11,6 +12,12 @@ void AddAcceptLossOption(CLI::App& command, bool* accept_loss) {
   command
       .add_flag(server::kAcceptLossFlag, *accept_loss, "go on although the source is known to lack acknowledged writes")
       ->envname(server::kAcceptLossVariable);
+}
+
+CLI::Option* AddSourceDirectoriesOption(CLI::App& command, std::vector<std::string>* directories,
+                                        const std::string& help) {
+  const std::function<std::string(std::string)> resolve = server::zookeeper::MemberDirectoryOf;
+  return command.add_option("--from-data-dir", *directories, help)->allow_extra_args(false)->transform(resolve);
 }
 
 void PrintRebuildReport(const server::RebuildReport& report, std::FILE* stream) {

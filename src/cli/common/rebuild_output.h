@@ -9,11 +9,15 @@
 
 namespace CLI {
 class App;
-}
+class Option;
+}  // namespace CLI
 
 namespace quorate::cli {
 
 void AddAcceptLossOption(CLI::App& command, bool* accept_loss);
+// Adds --from-data-dir. It also takes a pod's volume or ZooKeeper's dataDir, which hold the member's directory.
+CLI::Option* AddSourceDirectoriesOption(CLI::App& command, std::vector<std::string>* directories,
+                                        const std::string& help);
 
 void PrintRebuildReport(const server::RebuildReport& report, std::FILE* stream);
 // Adds the fields "replicas" and "transactions".

@@ -36,10 +36,8 @@ void AddExportCommand(CLI::App& parent, const ExportCommand& info, Action* actio
   command->add_option(info.target, arguments->target, "where to write; must not exist")->required();
   CLI::Option* const backup =
       command->add_option("--from-backup", arguments->backup, "export this backup, or the newest in this folder");
-  command
-      ->add_option("--from-data-dir", arguments->data_directories,
-                   "export the data directory of a stopped member; repeat it for a majority of the members")
-      ->allow_extra_args(false)
+  AddSourceDirectoriesOption(*command, &arguments->data_directories,
+                             "export the data directory of a stopped member; repeat it for a majority of the members")
       ->excludes(backup);
   AddAcceptLossOption(*command, &arguments->accept_loss);
   command

@@ -37,7 +37,7 @@ void AddKubernetes(CLI::App& app, Action* action) {
   CLI::App* serve = add("serve", "Run a pod's member, which creates, joins or leaves the cluster to match `replicas`.",
                         kubernetes::ServeInPod);
   serve->add_option("--listen-probes", arguments->listen_probes,
-                    "HOST:PORT,... that serve only /livez, /readyz and /metrics, over plain HTTP");
+                    "HOST:PORT that serves only /livez, /readyz and /metrics, over plain HTTP");
   AddClusterIdOption(*serve, "--adopt-cluster", &arguments->adopt_cluster,
                      "continue this cluster, whose volumes were moved here from another namespace or release")
       ->envname("QUORATE_ADOPT_CLUSTER");

@@ -92,7 +92,7 @@ std::optional<Value> Value::Member(std::string_view name) const {
 
 void Value::RejectUnknownFields(std::initializer_list<const char*> ignored) const {
   if (kind() != json::Kind::kObject) return;
-  for (const char* name : ignored) (*this)[name];
+  for (const char* name : ignored) (*this)[name].ReadRaw();
   const json::Document& document = input_->document_;
   for (const std::uint32_t at : Children()) {
     // Newer clients send empty values for fields that only newer servers know.

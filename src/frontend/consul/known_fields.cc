@@ -12,6 +12,8 @@ namespace {
 
 // The names in these lists are in lower case and have no underscores. Each has a space on both sides.
 constexpr std::string_view kEndpointFields = " ports socketpath ";
+// These paths end in a name that is right elsewhere. Where they are unread, a write would silently lack its subject.
+constexpr std::string_view kMisplacedPaths = " service.address service.check service.checks session ";
 
 // The fields of Consul's requests, up to version 1.22, that some route does not read. That includes the fields of
 // responses, because clients send back what they have read.
@@ -22,7 +24,8 @@ constexpr std::string_view kUnusedFields =
     "locallyregisteredassidecar lockindex meta modifyindex name namespace namespacerules native node nodeidentities "
     "nodemeta output partition peer peername policies proxy proxydestination proxygrpc proxyhttp raftindex roles rules "
     "samenessgroup secretid segment service servicechecks serviceid serviceidentities servicename servicetags session "
-    "shell skipnodeupdate status syntax taggedaddresses tags targets templatedpolicies templateid timeout token type "
+    "sessionname shell skipnodeupdate status syntax taggedaddresses tags targets templatedpolicies templateid timeout "
+    "token type "
     "value verb warning passing writerequest ";
 
 bool IsListed(std::string_view list, std::string_view field) {
@@ -41,7 +44,7 @@ Status FinishRequest(Input& input, const char* prefix) {
     const std::string field = path.substr(path.rfind('.') + 1);
     if (IsListed(kEndpointFields, field)) {
       root.Fail("quorate: a service has one Address and one Port, so it cannot have " + field);
-    } else if (!IsListed(kUnusedFields, field)) {
+    } else if (!IsListed(kUnusedFields, field) || IsListed(kMisplacedPaths, path)) {
       root.Fail("json: unknown field \"" + field + "\"");
     }
   }

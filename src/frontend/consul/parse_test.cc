@@ -105,6 +105,7 @@ TEST_F(ConsulParseTest, InvalidAgentServiceGetsConsulsError) {
         {R"("Meta":{"a.b":""})", "...invalid characters"},
         {R"("Meta":{"consul-a":""})", "...reserved for internal use"},
         {R"("Kind":"typical","Connect":{"Native":true},"Token":"t","Locality":{"Zone":"z"})", ""},
+        {R"("Proxy":{"LocalServicePort":1,"Expose":{"Checks":true}})", ""},
         {R"("Kind":"connect-proxy")", "...no service mesh..."},
         {R"("Connect":{"SidecarService":{}})", "...no service mesh..."},
         {R"("Namespace":"n")", "...only the default Namespace"},

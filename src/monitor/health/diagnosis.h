@@ -67,4 +67,7 @@ Remedy ReplaceRemedy(const std::string& condition, const std::string& name);
 Remedy RecoverRemedy(const std::string& condition, const std::string& data_dir);
 Remedy BackupRemedy(const std::string& folder);
 
+// Replaces the advice that is wrong for members in pods.
+void AdaptRemediesToPods(Findings* findings);
+
 }  // namespace quorate::server::health

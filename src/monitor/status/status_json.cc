@@ -40,6 +40,7 @@ json::object Verdict(const health::ClusterHealth& picture, const health::Finding
   health::Findings findings = health::Diagnose(picture);
   findings.insert(findings.end(), of_spaces.begin(), of_spaces.end());
   health::SortWorstFirst(&findings);
+  if (picture.best_report().in_pod) health::AdaptRemediesToPods(&findings);
   json::array all;
   for (const health::Finding& finding : findings) {
     json::array mend;

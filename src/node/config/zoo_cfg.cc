@@ -1,5 +1,6 @@
 #include "node/config/zoo_cfg.h"
 
+#include <strings.h>
 #include <unistd.h>
 
 #include <array>
@@ -156,20 +157,21 @@ Status CheckNoHiddenVolume(const ServeFlags& flags) {
 
 // With these two settings, ZooKeeper does not mistake a lost volume for a new ensemble.
 void ApplyAutocreate(const std::string& data_dir, std::size_t server_count, Properties& properties, ServeFlags* flags) {
-  bool creates_directory = true;
-  bool creates_database = true;
-  properties.TakeBool("datadir.autocreate", &creates_directory);
-  properties.TakeBool("db.autocreate", &creates_database);
+  // As in Java, every value but "true" is false.
+  const auto is_on = [&properties](const char* key) {
+    return ::strcasecmp(properties.Take(key).value_or("true").c_str(), "true") == 0;
+  };
+  const bool creates_directory = is_on("datadir.autocreate");
+  const bool creates_database = is_on("db.autocreate");
   if (HasMemberData(flags->data_dir)) return;
 
   std::error_code ignored;
   if (!creates_directory && !std::filesystem::is_directory(data_dir, ignored))
     properties.Refuse("datadir.autocreate", "the dataDir " + data_dir + " is missing");
 
-  // Members that await an import serve nothing, so they may found the cluster that it needs.
-  const auto awaits_import = properties.all().find("awaitImport");
+  // A volume that still has ZooKeeper's data was not lost. Its node founds the cluster that the import needs.
   const bool may_found = creates_database || std::filesystem::exists(data_dir + "/" + kInitializeFile, ignored) ||
-                         (awaits_import != properties.all().end() && awaits_import->second.text == "true");
+                         HasZooKeeperData(data_dir + "/" + kZooKeeperFolder);
   if (!may_found && server_count > 1) SetIfEmpty(&flags->join, "true");
 }
 

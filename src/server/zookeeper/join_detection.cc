@@ -104,7 +104,8 @@ class EnsembleDetector {
     }
     return "member " + config_.name + " at " + config_.advertise_peer.ToString() +
            " waits to be added to the ensemble: restart a majority of its voters with the same server lines, or use "
-           "reconfig or quorate member add. If they list it at another address, set --advertise-peer";
+           "reconfig or quorate member add. If they list it at another address, set --advertise-peer. To found a new "
+           "ensemble despite db.autocreate=false, create a file named initialize in each dataDir and restart";
   }
 
   ServeConfig& config_;

@@ -309,7 +309,7 @@ Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options) {
            std::count(options.ignored_checks.begin(), options.ignored_checks.end(), CheckName(entry.check)) > 0;
   });
   if (facts.needs_admin_socket && facts.local) AddDataDirToRemedies(facts.local->report.data_dir, &findings);
-  if (facts.in_pod || (view && view->best_report().in_pod)) AdaptRemediesToPods(&findings);
+  if (facts.in_pod || (view && view->best_report().in_pod)) health::AdaptRemediesToPods(&findings);
   health::SortWorstFirst(&findings);
   return diagnosis;
 }

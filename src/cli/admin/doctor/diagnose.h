@@ -27,9 +27,6 @@ struct Diagnosis {
 
 Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options);
 
-// Replaces the advice that is wrong for members in pods.
-void AdaptRemediesToPods(health::Findings* findings);
-
 // Checks that `folder` has a recent backup of each space. `cluster` is zero if no member has responded.
 void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, ClusterId cluster, std::int64_t age_max_seconds,
                      Diagnosis* diagnosis);

@@ -259,11 +259,10 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
       ->add_option("--etcd-wal-dir", arguments->etcd_wal_dirs,
                    "log directory of an etcd member that used --wal-dir; repeat for each data directory")
       ->allow_extra_args(false);
-  restore
-      ->add_option("--from-data-dir", arguments->from_data_dirs,
-                   "data directory of a stopped member whose log to replay after the snapshot; repeat it if no member "
-                   "has all spaces")
-      ->allow_extra_args(false);
+  AddSourceDirectoriesOption(
+      *restore, &arguments->from_data_dirs,
+      "data directory of a stopped member whose log to replay after the snapshot; repeat it if no member "
+      "has all spaces");
   restore->add_option("--trust", arguments->trust,
                       "etcd data directory whose keys are right, if the directories differ");
   AddAcceptLossOption(*restore, &arguments->accept_loss);

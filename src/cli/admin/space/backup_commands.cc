@@ -354,10 +354,8 @@ void AddBackupCommands(CLI::App& space, Action* action) {
       restore.add_flag("--deleted", arguments->deleted, "restore the snapshot kept when the space was last deleted");
   restore.add_option("--id", arguments->id, "ID of an earlier deleted space, as shown by `space deleted`")
       ->needs(deleted);
-  restore
-      .add_option("--from-data-dir", arguments->data_dirs,
-                  "restore from the replica in a stopped node's data directory")
-      ->allow_extra_args(false);
+  AddSourceDirectoriesOption(restore, &arguments->data_dirs,
+                             "restore from the replica in a stopped node's data directory");
   CLI::Option* to_time =
       restore.add_option("--to-time", arguments->to_time, "replay that node's log after FILE, up to this time");
   restore.add_option("--to-revision", arguments->to_revision, "replay it up to this revision")->excludes(to_time);

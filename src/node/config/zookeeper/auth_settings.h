@@ -23,7 +23,7 @@ namespace quorate::server::zookeeper {
 struct AuthSettings {
   SaslMechanism sasl;                          // Empty if SASL is not offered.
   std::optional<env::HostPort> listen_secure;  // From secureClientPort.
-  std::vector<env::HostPort> more_secure;      // The other hosts of secureClientPortAddress, with the same port.
+  std::vector<env::HostPort> more_secure;      // Further addresses of the TLS port.
   bool port_unification = false;               // The plaintext ports also accept TLS.
   std::shared_ptr<env::TlsContext> tls;        // Null unless one of the two options above is set.
   std::optional<env::TlsOptions> quorum_tls;   // Set if sslQuorum is enabled.

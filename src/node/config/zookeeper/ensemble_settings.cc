@@ -46,18 +46,16 @@ struct ImportantKey {
 constexpr auto kImportantKeys = std::to_array<ImportantKey>({
     {"audit.impl.class", "Java classes are not loaded, so writes are recorded only in the change journal"},
     {"connection_throttle_tokens", "new connections are not throttled; maxCnxns limits their number"},
-    {"group.", "a quorum is always a majority of all voters"},
     {"metricsProvider.className", "Java classes are not loaded, so metrics are available only in Prometheus's format"},
     {"multiAddress.enabled", "members use only the first address of each server"},
     {"ssl.ciphersuites", "TLS offers its default ciphers"},
     {"ssl.context.supplier.class", "Java classes are not loaded, so TLS uses only the key store and the trust store"},
     {"ssl.quorum.ciphersuites", "TLS offers its default ciphers"},
     {"ssl.quorum.context.supplier.class", "Java classes are not loaded, so TLS uses only the stores"},
-    {"weight.", "every voter has one vote"},
 });
 
 void NoteIfImportant(const std::string& key, const std::string& value, EnsembleSettings* settings) {
-  const bool is_off = value == "false" || value == "0";
+  const bool is_off = value.empty() || ::strcasecmp(value.c_str(), "false") == 0 || value == "0";
   for (const ImportantKey& important : kImportantKeys) {
     if (!is_off && key.starts_with(important.prefix))
       AddUnlessAccepted({key, important.consequence}, &settings->ignored_settings);

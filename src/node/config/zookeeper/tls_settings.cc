@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <sstream>
 #include <utility>
 
 #include "base/quantities.h"
@@ -82,18 +81,7 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
   std::string host = properties.Take("secureClientPortAddress").value_or("");
   std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
   if (port == 0 && !host.empty()) properties.Refuse("secureClientPortAddress", "it needs secureClientPort");
-  if (port != 0) {
-    // Unlike ZooKeeper, we accept several hosts. A pod needs its loopback address too, for kubectl port-forward.
-    std::istringstream hosts(host.empty() ? "0.0.0.0" : host);
-    for (std::string one; hosts >> one;) {
-      const env::HostPort address{one, static_cast<std::uint16_t>(port)};
-      if (auth->listen_secure) {
-        auth->more_secure.push_back(address);
-      } else {
-        auth->listen_secure = address;
-      }
-    }
-  }
+  if (port != 0) auth->listen_secure = {host.empty() ? "0.0.0.0" : host, static_cast<std::uint16_t>(port)};
   auth->port_unification = TakeEnabled(properties, "client.portUnification");
   properties.Take("serverCnxnFactory");         // ZooKeeper needs the Netty factory for TLS.
   properties.Take("ssl.hostnameVerification");  // Applies only to clients.

@@ -1,36 +1,41 @@
-// Rewrites the doctor's advice for members that run in the pods of deploy/kubernetes. There the pods manage the
+// Rewrites the advice for members that run in the pods of deploy/kubernetes. There the pods manage the
 // membership, and the kubelet starts and stops the members.
 #include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
 
-#include "cli/admin/doctor/diagnose.h"
+#include "monitor/health/diagnosis.h"
 
-namespace quorate::cli::doctor {
+namespace quorate::server::health {
 namespace {
-
-using health::Concat;
-using health::Remedy;
 
 constexpr char kKubernetesGuide[] = " (docs/guide/kubernetes.md)";
 
-// The commands for a member name it in their fourth word.
-std::string MemberNamedIn(const Remedy& remedy, const std::string& fallback) {
-  const std::string_view rest = std::string_view(remedy.command).substr(std::string_view("quorate member ").size());
-  const std::string_view name = rest.substr(std::min(rest.find(' '), rest.size() - 1) + 1);
-  return name.empty() ? fallback : std::string(name.substr(0, name.find(' ')));
+// The command names no namespace, so that it cannot reach another release if it is run unread.
+std::string DeleteVolumeCommand(const std::string& pod) {
+  return Concat("kubectl --namespace NAMESPACE delete pvc/data-", pod, " pod/", pod);
 }
 
-// Returns nullopt if `remedy` is right in a pod too. `pod` is quoted for a shell.
-std::optional<Remedy> RemedyForPod(const Remedy& remedy, const std::string& pod) {
+// Returns nullopt if `remedy` is right in a pod too.
+std::optional<Remedy> RemedyForPod(const Finding& finding, const Remedy& remedy) {
+  const std::string pod = ShellQuote(finding.member, "POD");
   const auto runs = [&remedy](std::string_view command) { return remedy.command.starts_with(command); };
-  if (runs("quorate member replace") || runs("quorate member add")) {
-    const std::string name = MemberNamedIn(remedy, pod);
+  if (finding.check == Check::kSameMachine) {
+    return Remedy{Concat("Add Kubernetes nodes, and require anti-affinity between the pods", kKubernetesGuide)};
+  }
+  if (finding.check == Check::kEvenVoters) {
+    return Remedy{"While all pods are healthy, choose an odd number", "kubectl scale statefulset NAME --replicas N"};
+  }
+  if (runs("quorate member add")) {
     return Remedy{
-        "If the pod's data is lost or outdated and the other pods have a majority, give it an empty volume. It then "
-        "joins by itself",
-        Concat("kubectl delete pvc/data-", name, " pod/", name)};
+        Concat("If the pod is left over from before a restore, see how to replace its volume", kKubernetesGuide)};
+  }
+  if (runs("quorate member replace")) {
+    const std::string condition = remedy.text.substr(0, remedy.text.rfind(", replace the member"));
+    return Remedy{
+        Concat(condition, ", give the pod an empty volume. Do that only while the other pods have a majority"),
+        DeleteVolumeCommand(pod)};
   }
   if (runs("quorate member remove") || runs("quorate member promote"))
     return Remedy{"The pods add, promote and remove members to match the StatefulSet's replicas. To change those",
@@ -52,7 +57,7 @@ std::optional<Remedy> RemedyForPod(const Remedy& remedy, const std::string& pod)
     return Remedy{"Set the pod's fsGroup, so that the kubelet gives it access to all files on its volume"};
   if (runs("mv -T"))
     return Remedy{Concat("If the other pods are healthy and have every space, give ", pod, " an empty volume"),
-                  Concat("kubectl delete pvc/data-", pod, " pod/", pod)};
+                  DeleteVolumeCommand(pod)};
   if (runs("rm ") || runs("df ") || remedy.command.find(" --from-data-dir ") != std::string::npos)
     return Remedy{remedy.text, Concat("kubectl exec ", pod, " -- ", remedy.command)};
   return std::nullopt;
@@ -60,11 +65,11 @@ std::optional<Remedy> RemedyForPod(const Remedy& remedy, const std::string& pod)
 
 }  // namespace
 
-void AdaptRemediesToPods(health::Findings* findings) {
-  for (health::Finding& finding : *findings) {
+void AdaptRemediesToPods(Findings* findings) {
+  for (Finding& finding : *findings) {
     std::vector<Remedy> adapted;
     for (Remedy& remedy : finding.fixes) {
-      Remedy next = RemedyForPod(remedy, ShellQuote(finding.member, "POD")).value_or(remedy);
+      Remedy next = RemedyForPod(finding, remedy).value_or(remedy);
       const bool is_repeated =
           std::ranges::any_of(adapted, [&next](const Remedy& earlier) { return earlier.text == next.text; });
       if (!is_repeated) adapted.push_back(std::move(next));
@@ -73,4 +78,4 @@ void AdaptRemediesToPods(health::Findings* findings) {
   }
 }
 
-}  // namespace quorate::cli::doctor
+}  // namespace quorate::server::health
