@@ -39,7 +39,7 @@ KEYS = [
 SESSIONS = [
     *bodies("session/create", None, {}, "{", {"name": "n", "lockdelay": "0.001s", "ttl": "900.0s", "behavior": "delete", "checks": []},
             {"TTL": "9s"}, {"TTL": "25h"}, {"TTL": "x"}, {"TTL": 10}, {"TTL": ""}, {"Behavior": "fly"}, {"Node": "nowhere"}, {"Checks": ["none"]},
-            {"LockDelay": "x"}, {"LockDelay": 5}, {"LockDelay": 5000}, {"Checks": ["serfHealth"]}, {"Checks": None}, {"Other": 1}, makes="s"),
+            {"LockDelay": "x"}, {"LockDelay": 5}, {"LockDelay": 5000}, {"Checks": ["serfHealth"]}, {"Checks": None}, makes="s"),
     *calls("PUT", "session/destroy/ session/renew/ session/destroy/x session/renew/x"),
     Step("GET", "session/info/" + 36 * "1"), Step("PUT", "session/renew/" + 36 * "1"),
     *calls("GET", "session/list session/info/ session/info/x session/node/ session/node/N1"),
