@@ -40,13 +40,22 @@ Status ForEachConsulRecord(const server::SourceState& state, Visitor visit) {
   });
 }
 
+// RE2 has accepted `pattern`. Go's regexp lacks \C, and before version 1.22 also groups of the form (?<name>...).
+bool GoAcceptsPattern(std::string_view pattern) {
+  for (std::size_t at = 0; at < pattern.size(); at += pattern[at] == '\\' ? 2 : 1) {
+    if (pattern.substr(at).starts_with("\\C") || pattern.substr(at).starts_with("(?<")) return false;
+  }
+  return true;
+}
+
 // ConsulStateWriter writes state.bin. Add must get the records in the order of RecordKind, so that a record comes after
 // those that it refers to.
 class ConsulStateWriter {
  public:
-  // `members` has the keys of the members' nodes. If `is_raised`, clients may have seen later versions of the keys.
-  ConsulStateWriter(StagedFile* file, api::Index index, bool is_raised, std::set<std::string> members)
-      : file_(file), index_(index), is_raised_(is_raised), members_(std::move(members)) {}
+  // `agents` has the keys of the nodes that run an agent or a member. If `is_raised`, clients may have seen later
+  // versions of the keys.
+  ConsulStateWriter(StagedFile* file, api::Index index, bool is_raised, std::set<std::string> agents)
+      : file_(file), index_(index), is_raised_(is_raised), agents_(std::move(agents)) {}
 
   Status Begin() { return file_->Append(PackedMap().Number("LastIndex", index_).Encode()); }
 
@@ -77,11 +86,11 @@ class ConsulStateWriter {
     return {};
   }
 
-  // A Consul server cannot register under a name that a healthy node with another id has. It can if there is no id.
+  // A Consul agent cannot register under a name that a healthy node with another id has. It can if there is no id.
   Status Add(api::Node node) {
     if (node.name.empty()) return Reject("nodes", node.id);
     const bool keeps_id =
-        !members_.contains(KeyOf(node)) && api::IsUuid(node.id) && node_ids_.insert(api::Lower(node.id)).second;
+        !agents_.contains(KeyOf(node)) && api::IsUuid(node.id) && node_ids_.insert(api::Lower(node.id)).second;
     if (!keeps_id) node.id.clear();
     nodes_.insert(KeyOf(node));
     return Write(SnapshotRecordType::kRegistration, ToConsulStruct(node), "node");
@@ -128,6 +137,7 @@ class ConsulStateWriter {
   Status Add(const api::PreparedQuery& query) {
     if (!api::IsUuid(query.id) || (!query.session.empty() && !api::IsUuid(query.session)))
       return Reject("prepared queries", query.id);
+    if (!GoAcceptsPattern(query.regexp)) return Reject("prepared queries", query.name);
     return Write(SnapshotRecordType::kPreparedQuery, ToConsulStruct(query), "other record");
   }
 
@@ -223,7 +233,7 @@ class ConsulStateWriter {
   StagedFile* const file_;
   const api::Index index_;
   const bool is_raised_;
-  const std::set<std::string> members_;
+  const std::set<std::string> agents_;
   api::Index floor_ = 0;
   api::Index bootstrap_index_ = 0;
   bool has_templated_policies_ = false;
@@ -233,19 +243,21 @@ class ConsulStateWriter {
 };
 
 // Returns FAILED_PRECONDITION if the state has no Consul data.
-Result<std::set<std::string>> ReadMemberNodes(const server::SourceState& state) {
+Result<std::set<std::string>> ReadAgentNodes(const server::SourceState& state) {
   bool has_records = false;
-  std::set<std::string> members;
+  std::set<std::string> agents;
   RETURN_IF_ERROR(ForEachConsulRecord(state, [&]<class Record>(const Record& record) {
     has_records = true;
     if constexpr (std::is_same_v<Record, api::Service>) {
-      if (record.id == api::kConsulService) members.insert(api::Lower(record.node));
+      if (record.id == api::kConsulService) agents.insert(api::Lower(record.node));
+    } else if constexpr (std::is_same_v<Record, api::Check>) {
+      if (record.id == api::kSerfHealth) agents.insert(api::Lower(record.node));
     }
     return Status::Ok();
   }));
   if (!has_records)
     return Status::FailedPrecondition("the source has no Consul data: is it the right cluster and --space?");
-  return members;
+  return agents;
 }
 
 Status WriteConsulArchive(const std::string& state_path, std::uint64_t state_bytes, api::Index index,
@@ -272,11 +284,11 @@ Status WriteConsulArchive(const std::string& state_path, std::uint64_t state_byt
 Result<WrittenExport> WriteConsulSnapshot(const server::SourceState& state, Revision bump, StagingDirectory& staging) {
   constexpr char kStateFile[] = "state.bin";
   const auto index = static_cast<api::Index>(state.header.revision + bump);
-  ASSIGN_OR_RETURN(std::set<std::string> members, ReadMemberNodes(state));
+  ASSIGN_OR_RETURN(std::set<std::string> agents, ReadAgentNodes(state));
 
   // The archive begins with the size of the state, so the state is written to a file of its own first.
   ASSIGN_OR_RETURN(StagedFile state_file, staging.CreateFile(kStateFile));
-  ConsulStateWriter writer(&state_file, index, bump != 0, std::move(members));
+  ConsulStateWriter writer(&state_file, index, bump != 0, std::move(agents));
   RETURN_IF_ERROR(writer.Begin());
   RETURN_IF_ERROR(ForEachConsulRecord(state, [&writer](auto record) { return writer.Add(std::move(record)); }));
   RETURN_IF_ERROR(writer.Finish());

@@ -144,6 +144,7 @@ Status Export(const ExportArguments& arguments, const FormatInfo& format, Stagin
 int RunExport(const ExportArguments& arguments) {
   const FormatInfo& format = kExportFormats.at(static_cast<std::size_t>(arguments.format));
   CatchInterrupts();  // The temporary files hold secrets, so they are removed after Ctrl-C too.
+  CatchHangup();
   const Result<std::unique_ptr<StagingDirectory>> staging = StagingDirectory::Create(arguments.target);
   if (!staging.ok()) return FailToRun(format.command, Printable(staging.status().message()));
 

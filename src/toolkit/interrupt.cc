@@ -24,6 +24,16 @@ void CatchInterrupts() {
   sigaction(SIGTERM, &action, nullptr);
 }
 
+void CatchHangup() {
+  struct sigaction action = {};
+  sigaction(SIGHUP, nullptr, &action);
+  if (action.sa_handler == SIG_IGN) return;
+
+  action = {};
+  action.sa_handler = Note;
+  sigaction(SIGHUP, &action, nullptr);
+}
+
 int Interrupted() {
   return caught;
 }

@@ -6,6 +6,7 @@ namespace quorate::cli {
 
 // From now on both signals are counted instead of ending the process.
 void CatchInterrupts();
+void CatchHangup();  // The same for SIGHUP, unless it is ignored, as under nohup.
 // The signal that came, 0 when none has.
 int Interrupted();
 int Interruptions();  // how many came

@@ -8,7 +8,7 @@ import random
 import shutil
 import tarfile
 
-from harness.cluster import wait_for
+from harness.cluster import PATIENCE_SECONDS, wait_for
 from harness.consul.hosts import Hosts
 from harness.consul.jwt import Signer, add_method, login
 from harness.consul.servers import Consul, Quorate, needs_consul, run, same
@@ -95,8 +95,10 @@ def round_trip(size, seed):
         middle.call("POST", "query", {"Name": "t-", "Template": {"Type": "name_prefix_match"},
                                       "Service": {"Service": "${name.suffix}"}}).good
         expected = read_all(middle, paths)
+        middle.call("POST", "query", {"Name": "unknown-to-go", "Template": {"Type": "name_prefix_match", "Regexp": r"^(\C+)$"},
+                                      "Service": {"Service": "web"}}).good
         tokens = {secret: without_hashes(middle.get("acl/token/self", token=secret)) for secret in (early, late, logged_in)}
-        export(new.directory / "back.snap", "--endpoints", new.endpoints)
+        assert "unknown-to-go" in str(export(new.directory / "back.snap", "--endpoints", new.endpoints)["left_out"])
 
         restore(back, new.directory / "back.snap", old.token)
         target = back.leader()
@@ -195,7 +197,7 @@ def consul_cannot_start_on_a_switched_directory():
         same(agent.put("snapshot", snapshot).code, 200)
         agent.kill()
 
-        shutil.copytree(agent.folder / "new", agent.folder / "data", dirs_exist_ok=True, ignore=shutil.ignore_patterns("raft", "*.sock"))
+        shutil.copytree(agent.folder / "new", agent.folder / "data", dirs_exist_ok=True, ignore=shutil.ignore_patterns("raft", "locked-out", "*.sock"))
         same(agent.start().get("kv/kept?raw").text, "old")
         wait_for("the lock-out", folder.is_file)
         agent.kill()
@@ -206,6 +208,11 @@ def consul_cannot_start_on_a_switched_directory():
         folder.unlink()
         shutil.move(agent.folder / "data/raft.before-quorate", folder)
         same(agent.start().get("kv/kept?raw").text, "old")
+        agent.kill()
+
+        agent.real = False
+        agent.launch()
+        assert agent.process.wait(PATIENCE_SECONDS) != 0 and folder.is_dir()
 
 
 if __name__ == "__main__":

@@ -99,14 +99,45 @@ def zookeeper_cannot_start_on_a_switched_directory():
         assert theirs.start().process.wait(PATIENCE_SECONDS) != 0
 
         # Without its own data, Quorate must still not serve an empty tree here.
-        shutil.rmtree(theirs.data_dir / "quorate")
+        member_files, kept_files = theirs.data_dir / "quorate", new.directory / "kept"
+        shutil.move(member_files, kept_files)
         status, text = ours.check("dataDir=DIR\nclientPort=2181\n")
         assert status != 0 and "holds ZooKeeper's data" in text, text
+        shutil.move(kept_files, member_files)
 
+        folder.unlink()
+        shutil.copytree(theirs.data_dir / "version-2.before-quorate", folder)
+        theirs.start()
+        same(old.connect().ok(zk.get_data("/kept"))[0], b"last")
+        old.connect().ok(zk.set_data("/kept", b"after the way back"))
+        theirs.kill()
+        status, text = ours.check("dataDir=DIR\nclientPort=2181\n")
+        assert status != 0 and "may be outdated" in text, text
+
+        # After a second switch, the folder that the lock-out file names has the newest data.
+        shutil.rmtree(member_files)
+        ours.start("--listen-etcd", ours.etcd)
+        wait_for("a leader", lambda: cluster.Member.healthy(ours))
+        imported(new, [theirs.data_dir])
+        wait_for("the second lock-out", folder.is_file)
+        ours.kill(signal.SIGTERM)
         folder.unlink()
         (theirs.data_dir / "version-2.before-quorate").rename(folder)
         theirs.start()
-        same(old.connect().ok(zk.get_data("/kept"))[0], b"last")
+        same(old.connect().ok(zk.get_data("/kept"))[0], b"after the way back")
+
+
+def recovery_does_not_count_as_an_import():
+    with ZooCfgEnsemble(1, {**SETTINGS, "awaitImport": "true"}, start=False) as new:
+        ours = new.members[0]
+        ours.start("--listen-etcd", ours.etcd)
+        wait_for("a leader", lambda: cluster.Member.healthy(ours))
+        ours.kill(signal.SIGTERM)
+        subprocess.run([cluster.QUORATE, "recover", "--data-dir", ours.data_dir, "--force"], check=True, capture_output=True)
+
+        ours.log.unlink()
+        ours.start("--listen-etcd", ours.etcd)
+        wait_for("the port to stay closed", lambda: "closed until an import has finished" in ours.log_text())
 
 
 def empty_volumes_found_no_ensemble_without_autocreate():
@@ -146,5 +177,5 @@ def znodes_made_on_quorate_are_exported_from_a_stopped_directory():
 
 if __name__ == "__main__":
     run([data_and_a_lock_survive_the_way_to_quorate_and_back, zookeeper_cannot_start_on_a_switched_directory,
-         empty_volumes_found_no_ensemble_without_autocreate],
+         recovery_does_not_count_as_an_import, empty_volumes_found_no_ensemble_without_autocreate],
         slow=[ensembles_of_3_8_and_3_9_start_from_an_export, znodes_made_on_quorate_are_exported_from_a_stopped_directory])

@@ -286,8 +286,9 @@ class ConsulServer {
     if (HasConsulData(context_.disk, kConsulRaftFolder) && (!is_imported || server::IsBeingWritten(folder))) return;
 
     consul_locked_out_ = true;
-    if (const Status locked = server::LockOut(folder, "Consul"); !locked.ok())
-      LogWarn("Consul could still be started here, and would serve outdated data: " + locked.message());
+    Status locked = server::LockOut(folder, "Consul");
+    if (locked.ok()) locked = server::RecordLockOut(config_.data_dir);
+    if (!locked.ok()) LogWarn("Consul could still be started here, and would serve outdated data: " + locked.message());
   }
 
   void PublishMembership(ReplicaId id, const std::vector<server::Member>& members) {

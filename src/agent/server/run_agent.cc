@@ -63,6 +63,8 @@ Status CheckDataDirectory(const ConsulConfig& config, env::Disk& disk) {
         "its data with `quorate import consul` to servers that have other data directories "
         "(docs/guide/from-consul.md)");
   }
+  if (config.server && HasConsulData(disk, kConsulRaftFolder))
+    RETURN_IF_ERROR(server::RefuseAfterWayBack(config.data_dir, config.data_dir + "/" + kConsulRaftFolder, "Consul"));
   if (config.server && disk.Exists("raft/peers.json"))
     LogError("raft/peers.json has no effect. If a majority is lost, run `quorate recover --data-dir " +
              config.data_dir + "`");

@@ -33,9 +33,14 @@ void AddExportCommand(CLI::App& parent, const ExportCommand& info, Action* actio
   const auto arguments = std::make_shared<ExportArguments>();
   arguments->format = info.format;
   CLI::App* const command = parent.add_subcommand(info.name, info.summary);
-  command->add_option(info.target, arguments->target, "where to write; must not exist")->required();
+  command->add_option(info.target, arguments->target, "where to write; must not exist")
+      ->required()
+      ->check([](const std::string& target) {
+        return target == "-" ? "an export cannot be written to standard output" : "";
+      });
   CLI::Option* const backup =
-      command->add_option("--from-backup", arguments->backup, "export this backup, or the newest in this folder");
+      command->add_option("--from-backup", arguments->backup, "export this backup, or the newest in this folder")
+          ->check([](const std::string& path) { return path.empty() ? "it is empty" : ""; });
   AddSourceDirectoriesOption(*command, &arguments->data_directories,
                              "export the data directory of a stopped member; repeat it for a majority of the members")
       ->excludes(backup);

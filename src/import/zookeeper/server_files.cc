@@ -123,6 +123,11 @@ Result<ServerFiles> ServerFiles::Open(const std::string& directories) {
   if (!files.standalone) {
     RETURN_IF_ERROR(ReadNumberFile(data / "currentEpoch", &files.current_epoch));
     RETURN_IF_ERROR(ReadNumberFile(data / "acceptedEpoch", &files.accepted_epoch));
+    if (!fs::exists(fs::path(files.name) / "myid", error)) {
+      return Status::NotFound(files.name +
+                              " has no file myid. If this is a standalone server that was started from an "
+                              "export, write 1 into that file, and pass --voters 1");
+    }
     RETURN_IF_ERROR(ReadNumberFile(fs::path(files.name) / "myid", &files.id));
   }
   RETURN_IF_ERROR(FindLastZxid(&files));

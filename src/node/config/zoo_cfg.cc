@@ -147,6 +147,16 @@ Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
   return Status::Ok();
 }
 
+Status CheckZooKeeperHasNotRunAgain(const Properties& properties, const ServeFlags& flags) {
+  for (const char* const key : {"dataDir", "dataLogDir"}) {
+    const auto directory = properties.all().find(key);
+    if (directory == properties.all().end()) continue;
+    const std::string folder = directory->second.text + "/" + kZooKeeperFolder;
+    if (HasZooKeeperData(folder)) RETURN_IF_ERROR(RefuseAfterWayBack(flags.data_dir, folder, "ZooKeeper"));
+  }
+  return Status::Ok();
+}
+
 Status CheckNoHiddenVolume(const ServeFlags& flags) {
   const char* const image_volumes = std::getenv("ZOO_IMAGE_VOLUMES");
   if (image_volumes == nullptr || HasMemberData(flags.data_dir)) return Status::Ok();
@@ -198,6 +208,7 @@ Status FillInFlags(Properties& properties, ServeFlags* flags) {
   ApplyAutocreate(data_dir, ensemble.servers.size(), properties, flags);
   RETURN_IF_ERROR(properties.status());
   RETURN_IF_ERROR(CheckNoHiddenVolume(*flags));
+  RETURN_IF_ERROR(CheckZooKeeperHasNotRunAgain(properties, *flags));
   return CheckNoUnimportedData(properties, *flags);
 }
 

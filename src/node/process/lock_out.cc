@@ -13,6 +13,8 @@
 namespace quorate::server {
 namespace {
 
+constexpr char kLockOutRecord[] = "locked-out";
+
 Status CannotChange(const std::filesystem::path& path) {
   return Status::Internal(path.string() + ": " + std::generic_category().message(errno));
 }
@@ -35,17 +37,21 @@ Status WriteLockOutFile(const std::filesystem::path& path, const std::string& se
       " from serving outdated or empty data.\n" +
       "To go back with all writes, use `quorate export`, stop Quorate on all servers, and remove this file.\n" +
       "To go back to the time of the switch instead, and lose all later writes, also rename " + name +
-      kLockedOutSuffix + " to " + name + ".\n";
+      kLockedOutSuffix + " to " + name + ".\n" +
+      "Either way, Quorate's files here are then outdated, and it refuses to start with them.\n";
   return SyncPath(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, text);
 }
 
-// After a way back and a second switch, the first name is taken.
-std::filesystem::path UnusedNameBeside(const std::filesystem::path& folder) {
+// After a way back and a second switch, the name `aside` is taken. It must go to the newest data, because the unlock
+// instructions and the import use it.
+Status RenameOlderFolder(const std::filesystem::path& aside) {
   std::error_code ignored;
-  std::string name = folder.string() + kLockedOutSuffix;
-  for (int number = 2; std::filesystem::is_directory(name, ignored); ++number)
-    name = folder.string() + kLockedOutSuffix + "-" + std::to_string(number);
-  return name;
+  if (!std::filesystem::is_directory(aside, ignored)) return Status::Ok();
+
+  int number = 1;
+  const auto numbered = [&] { return aside.string() + "-" + std::to_string(number); };
+  while (std::filesystem::exists(numbered(), ignored)) ++number;
+  return std::rename(aside.c_str(), numbered().c_str()) == 0 ? Status::Ok() : CannotChange(aside);
 }
 
 }  // namespace
@@ -73,7 +79,8 @@ Status LockOut(const std::filesystem::path& folder, const std::string& server) {
   if (IsLockedOut(folder)) return Status::Ok();
 
   // The file is first written under the name that the folder will have.
-  const std::filesystem::path aside = UnusedNameBeside(folder);
+  const std::filesystem::path aside = folder.string() + kLockedOutSuffix;
+  RETURN_IF_ERROR(RenameOlderFolder(aside));
   RETURN_IF_ERROR(WriteLockOutFile(aside, server, folder.filename()));
   std::error_code ignored;
   const bool has_folder = std::filesystem::exists(std::filesystem::symlink_status(folder, ignored));
@@ -90,6 +97,23 @@ Status LockOut(const std::filesystem::path& folder, const std::string& server) {
 
   if (has_folder) LogInfo(server + " can no longer start here. Its files are now in " + aside.string());
   return SyncPath(std::filesystem::absolute(folder, ignored).parent_path(), O_RDONLY | O_DIRECTORY);
+}
+
+Status RecordLockOut(const std::filesystem::path& data_dir) {
+  std::error_code ignored;
+  if (std::filesystem::exists(data_dir / kLockOutRecord, ignored)) return Status::Ok();
+  RETURN_IF_ERROR(SyncPath(data_dir / kLockOutRecord, O_WRONLY | O_CREAT | O_NOFOLLOW));
+  return SyncPath(data_dir, O_RDONLY | O_DIRECTORY);
+}
+
+Status RefuseAfterWayBack(const std::filesystem::path& data_dir, const std::filesystem::path& folder,
+                          const std::string& server) {
+  std::error_code ignored;
+  if (!std::filesystem::exists(data_dir / kLockOutRecord, ignored)) return Status::Ok();
+  return Status::FailedPrecondition(
+      folder.string() + " holds " + server + "'s data again, so this member's data in " + data_dir.string() +
+      " may be outdated. To switch again, move the member's data away, and import once more. If " + server +
+      " has had no writes since, move that folder away instead");
 }
 
 }  // namespace quorate::server

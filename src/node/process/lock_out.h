@@ -24,4 +24,12 @@ bool IsBeingWritten(const std::filesystem::path& folder);
 // the file is; only a file system that cannot exchange two names may have neither. Calling it again finishes the work.
 Status LockOut(const std::filesystem::path& folder, const std::string& server);
 
+// Records in Quorate's data directory that all of the old server's folders are locked.
+Status RecordLockOut(const std::filesystem::path& data_dir);
+
+// Call it if `folder` has data. Returns FAILED_PRECONDITION if the member in `data_dir` has locked that folder before,
+// because the old server has then run again, and the member lacks its writes.
+Status RefuseAfterWayBack(const std::filesystem::path& data_dir, const std::filesystem::path& folder,
+                          const std::string& server);
+
 }  // namespace quorate::server

@@ -32,8 +32,9 @@ Status DeferredBinder::Add(const std::string& host, Bind bind) {
   return Status::Ok();
 }
 
+// A recovery raises the revision too, but creates no znode.
 bool DeferredBinder::imported() const {
-  return feed_.revision() >= kFirstEpochZxid && !feed_.tree().importing();
+  return feed_.revision() >= kFirstEpochZxid && feed_.tree().size() > 0 && !feed_.tree().importing();
 }
 
 void DeferredBinder::ScheduleRetry() {

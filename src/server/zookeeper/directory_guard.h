@@ -18,14 +18,16 @@ class DirectoryGuard {
   DirectoryGuard(const DeferredBinder& binder, env::Executor& executor) : binder_(binder), timer_(executor) {}
 
   // Call it after all ports were added to the binder.
-  void Start(std::vector<std::string> directories);
+  void Start(std::vector<std::string> directories, std::string member_directory);
 
  private:
   void Poll();
-  bool TryLockOut(const std::string& directory) const;  // Returns false if it is too early.
+  bool TryLockOut(const std::string& directory);  // Returns false if it is too early.
 
   const DeferredBinder& binder_;
   std::vector<std::string> pending_;
+  std::string member_directory_;
+  bool has_failed_ = false;
   env::ScopedTimer timer_;
 };
 

@@ -59,7 +59,7 @@ class PortImpl final : public Port {
     for (const env::HostPort& address : settings_.listen) RETURN_IF_ERROR(Listen(address));
     if (const auto& secure = settings_.auth.listen_secure) RETURN_IF_ERROR(Listen(*secure, true));
     for (const env::HostPort& address : settings_.auth.more_secure) RETURN_IF_ERROR(Listen(address, true));
-    if (!context_.space_quota_bytes) directory_guard_.Start(settings_.directories);
+    if (!context_.space_quota_bytes) directory_guard_.Start(settings_.directories, context_.config.data_dir);
     return Status::Ok();
   }
 

@@ -6,9 +6,11 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/sha256.h"
 #include "frontend/consul/login/jwt_config.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/policy_templates.h"
+#include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul::migration {
 namespace {
@@ -154,8 +156,12 @@ void ConvertRecord(RecordKind kind, Value json, ConvertedRecords* converted) {
   if (kind == RecordKind::kBindingRule) ConvertBindingRule(json, converted);
   if (kind == RecordKind::kRole)
     RecordConverter("roles", json, converted).KeepWithGrants(ParseRole(json), json["Name"].Text());
-  if (kind == RecordKind::kToken)
-    RecordConverter("tokens", json, converted).KeepWithGrants(ParseToken(json), json["AccessorID"].Text());
+  if (kind == RecordKind::kToken) {
+    Token token = ParseToken(json);
+    // Consul gives a legacy token its accessor id only a moment after creating it.
+    if (token.id.empty()) token.id = UuidOf(Sha256::Of("accessor of " + token.secret));
+    RecordConverter("tokens", json, converted).KeepWithGrants(token, token.id);
+  }
 }
 
 std::string ListSomeNames(const std::string& heading, const std::vector<std::string>& names) {
