@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import uuid
 
 import isolation
 from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, run, wait_for
@@ -27,13 +28,21 @@ class BootedMachine(Machine):
             self.path(name).mkdir(parents=True, exist_ok=True)
         shutil.copytree(folder / "packages", self.path("packages"))
         execute("ldconfig", "-r", self.root)
+        self.path("etc/machine-id").write_text(uuid.uuid4().hex + "\n")  # Without one, systemd asks questions on the console.
+        self.path("etc/hosts").write_text("127.0.0.1 localhost\n")
 
         self.nspawn = subprocess.Popen(["systemd-nspawn", "--quiet", "--boot", "--directory", self.root, "--register=no", "--keep-unit",
-                                        "--console=passive", "--link-journal=no", "--resolv-conf=off"])
+                                        "--console=read-only", "--link-journal=no", "--resolv-conf=off"], stdout=subprocess.DEVNULL)
         first = wait_for("systemd", lambda: execute("pgrep", "--exact", "systemd")).split()[0]
         self.enter = ["nsenter", "--target", first, "--all"]
-        wait_for("the boot", lambda: self.run("systemctl", "is-system-running", check=False).strip() in ("running", "degraded"))
+        wait_for("the boot", self.has_booted)
         return self
+
+    def has_booted(self):
+        state = self.run("systemctl", "is-system-running", check=False).strip()
+        if state not in ("running", "degraded"):
+            raise subprocess.SubprocessError(state + "\n" + self.run("systemctl", "list-jobs", check=False))
+        return True
 
     def __exit__(self, kind, *_):
         if kind:
