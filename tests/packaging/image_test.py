@@ -62,7 +62,7 @@ class Container:
         (self.root / "dev").mkdir(exist_ok=True)
         (self.root / "dev/null").touch()
         mounts += f"mount --bind /dev/null {self.root}/dev/null && "
-        for path in [*config["Volumes"], *volumes]:
+        for path in [*config.get("Volumes", ()), *volumes]:
             volume = tempfile.mkdtemp(dir=folder)
             os.chown(volume, *map(int, self.user.split(":")))
             mounts += f"mount --bind {volume} {self.root}{path} && "
@@ -124,6 +124,12 @@ def zookeeper_image_stands_in_for_the_common_images(folder, config):
     chart.stops_on_sigterm()
 
 
+def variant_without_extra_volumes_keeps_confluents_data_on_the_claim(folder, config):
+    settings = {**config, "User": "1000:1000", "Env": [*config["Env"], "ZOOKEEPER_CLIENT_PORT=32181"]}
+    container = Container(folder, settings, [*config["Entrypoint"], *config["Cmd"]], ["/etc/kafka", "/var/lib/zookeeper"])
+    container.serves_znodes(32181, "/var/lib/zookeeper/data").stops_on_sigterm()
+
+
 def consul_image_stands_in_for_the_official_image(folder, config):
     variables = ["CONSUL_BIND_INTERFACE=lo", "CONSUL_CLIENT_INTERFACE=lo", "CONSUL_ALLOW_PRIVILEGED_PORTS=",
                  'CONSUL_LOCAL_CONFIG={"datacenter": "east", "ports": {"dns": 53}}']
@@ -149,6 +155,11 @@ def each_image_serves_as_a_container():
                                    "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().stops_on_sigterm()
         zookeeper = folder / "zookeeper"
         zookeeper_image_stands_in_for_the_common_images(zookeeper, unpack(folder / "quorate-zookeeper-image.tar", zookeeper))
+        variant = folder / "variant"
+        variant_without_extra_volumes_keeps_confluents_data_on_the_claim(
+            variant, unpack(folder / "quorate-zookeeper-official-image.tar", variant))
+        etcd = unpack(folder / "quorate-etcd-image.tar", folder / "etcd")
+        Container(folder / "etcd", etcd, [*etcd["Cmd"], "--data-dir", "/var/lib/etcd"], ["/var/lib/etcd"]).serves().stops_on_sigterm()
         consul_image_stands_in_for_the_official_image(folder / "consul", unpack(folder / "quorate-consul-image.tar", folder / "consul"))
 
 
