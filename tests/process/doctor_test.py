@@ -166,7 +166,7 @@ def a_rolled_back_member_is_live_but_not_ready_until_it_rejoins():
         wait_finding("critical", "directory", f"{n3.data_dir} was refused by a peer as outdated", n3.admin, "--data-dir", n3.data_dir)
         assert is_live(n3) and get(n3.admin, "/readyz")[0] == 503
         n2.start()
-        command, = wait_finding("note", "replaced", "has rejoined as a new member", n1.etcd)
+        *_, command = wait_finding("note", "replaced", "has rejoined as a new member", n1.etcd)
         assert command == f"rm -r {n3.data_dir}/set-back-1"
         shutil.rmtree(n3.data_dir / "set-back-1")
         wait_healthy(n1.etcd)

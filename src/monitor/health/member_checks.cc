@@ -282,7 +282,9 @@ void CheckMember(const HealthReport& member, Findings* out) {
   if (member.archive_folder.empty()) return;
   const std::string archive = Concat(ShellQuote(member.data_dir, "DIR"), "/", ShellQuote(member.archive_folder, "DIR"));
   std::vector<Remedy> fixes;
-  if (member.spaces > 0) {
+  const MemberStatus* const self = member.FindMember(member.id);
+  const bool knows_spaces = self != nullptr && self->is_voter;  // It becomes a voter only when it has caught up.
+  if (member.spaces > 0 || !knows_spaces) {
     fixes.push_back(
         {"If a space has had no leader since then, this may be its only data. To accept the loss of its "
          "last writes, run this on that machine",
