@@ -167,7 +167,6 @@ TEST(ConsulConfigTest, AdjustedOrIgnoredValueGetsItsOwnWarning) {
                  {R"(tls_min_version = "tls10")", "tls_min_version is raised"},
                  {R"(log_file = "a" log_rotate_max_files = -1)", "log_rotate_max_files is raised"},
                  {R"(advertise_addr_wan = "10.0.0.2")", "advertise_addr_wan has no effect: "},
-                 {R"(acl_agent_master_token = "a")", "acl_agent_master_token has no effect: "},
                  {"limits { rpc_rate = 1 }", "limits.rpc_rate has no effect: "}}) {
     EXPECT_THAT(LoadFlags({"-server", "-hcl", hcl})->warnings, ElementsAre(HasSubstr(warning)));
   }

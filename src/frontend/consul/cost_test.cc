@@ -211,6 +211,7 @@ RouteCases AgentCases(std::size_t n) {
       {"GET status/peers"},
       {"GET operator/raft/configuration"},
       {"DELETE operator/raft/peer?id=x", "", 500},
+      {"POST operator/raft/transfer-leader", "", 501},
       {"GET operator/autopilot/health"},
       {"GET operator/autopilot/state"},
       {"GET operator/autopilot/configuration"},
@@ -372,6 +373,8 @@ TEST_F(ConsulCostTest, EveryRouteCostIsLinearInRequestAndDataSize) {
       TestApi& server = ServerOfSize(n);
       const RouteCase& route_case = cases.at(n)[i];
       EXPECT_TRUE(server.Apply(route_case.setup).failures.empty());
+      // Otherwise the request that fills the write buffer would pay for the rows of earlier ones.
+      server.member.machine->FlushAll([](const Status& status) { EXPECT_TRUE(status.ok()); });
       server.RunUntilIdle();
       net::HttpResponse response;
       const Cost cost =

@@ -62,7 +62,7 @@ TEST_F(ConsulParseTest, ScriptIsAcceptedOnlyOnRequestAndOnlyAsArguments) {
     EXPECT_EQ(TypeOf(fields, Scripts::kAccept), "script");
     EXPECT_EQ(ScriptOf(ParseAgentCheck(Named(fields), Scripts::kAccept)->definition), (Strings{"a", "b"}));
   }
-  for (const char* fields : {R"("Script":"x")", R"("UDP":"x")", R"("OSService":"x")"})
+  for (const char* fields : {R"("Script":"x")", R"("H2PING":"x")", R"("OSService":"x")"})
     EXPECT_PRED2(MatchesWithGaps, TypeOf(fields, Scripts::kAccept), "...runs no scripts...");
 }
 

@@ -37,7 +37,7 @@ TEST_F(DiagnosisTest, OnlyMemberThatWaitsForASnapshotIsAdvisedToRestore) {
 }
 
 TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
-  EXPECT_EQ(CheckName(Check::kJournal), CheckNames().back());
+  EXPECT_EQ(CheckName(Check::kAgents), CheckNames().back());
   HealthReport& n1 = reports[0];
   HealthReport& n2 = reports[1];
   n2.syncs = 5;

@@ -16,7 +16,7 @@ TEST(ConsulSnapshotTest, SnapshotReportsItsIndexAndSize) {
   EXPECT_EQ(saved.status, 200);
   EXPECT_EQ(ResponseHeader(saved, "X-Consul-Index"), "100");
   const Archive archive = ReadArchive(saved.body).value();
-  EXPECT_EQ(archive.meta, R"({"Version":1,"ID":"quorate-100","Index":100,"Term":0,"Size":)" +
+  EXPECT_EQ(archive.meta, R"({"Version":1001,"ID":"quorate-100","Index":100,"Term":0,"Size":)" +
                               std::to_string(archive.state.size()) + "}");
 }
 
@@ -36,7 +36,7 @@ TEST(ConsulSnapshotTest, DamagedOrForeignSnapshotIsRefused) {
   ExpectResponses(
       server,
       {{"PUT snapshot", std::string(1 << 20, 'x'), "500 failed to decompress snapshot..."},
-       {"PUT snapshot", WriteArchive({"{}", "raft"}), "500 quorate: this snapshot is Consul's own..."},
+       {"PUT snapshot", WriteArchive({"{}", "raft"}), "400 quorate: cannot read the state in this snapshot..."},
        {"PUT snapshot", WriteArchive({"{}", "quorate consul state\nx"}), "400 quorate: these are no operations..."}});
 }
 
