@@ -125,6 +125,7 @@ CONSUL = [
     ("PUT", "agent/token/", GUARDED, "agent", {"Token": ""}), ("PUT", "agent/join/", GUARDED, "x"), ("PUT", "agent/force-leave/", GUARDED, "x"),
     ("GET", "status/leader", PUBLIC), ("GET", "status/peers", PUBLIC), ("GET", "operator/raft/configuration", GUARDED),
     ("DELETE", "operator/raft/peer", GUARDED, "?id=x"), ("GET", "operator/autopilot/health", GUARDED),
+    ("POST", "operator/raft/transfer-leader", GUARDED, "?id=x"),
     ("GET", "operator/autopilot/configuration", GUARDED), ("GET", "operator/autopilot/state", GUARDED), ("GET", "agent/version", PUBLIC),
     ("PUT", "coordinate/update", GUARDED, "", COORDINATE),
     ("GET", "coordinate/nodes", FILTERED), ("GET", "coordinate/node/", FILTERED, SECRET), ("GET", "coordinate/datacenters", PUBLIC),
