@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/closest_match.h"
 #include "base/crash/crash_report.h"
+#include "base/spelling/closest_match.h"
 #include "base/version.h"
 #include "cli/commands.h"
 #include "cli/consul_compat/consul_main.h"
@@ -118,10 +118,13 @@ int Main(int argc, char** argv) {
 }  // namespace quorate::cli
 
 // Read by jemalloc, where it is linked in: few arenas, since one thread allocates most (edges make their own), and what
-// was freed goes back to the system within seconds (docs/dev/design/004-cost-of-a-request.md).
+// was freed goes back to the system within seconds (docs/dev/design/004-cost-of-a-request.md). A thread's cache holds
+// the small objects of a whole burst of requests.
 extern "C" {
 extern const char* malloc_conf;
-const char* malloc_conf = "narenas:2,lg_extent_max_active_fit:12,dirty_decay_ms:3000,muzzy_decay_ms:0";
+const char* malloc_conf =
+    "narenas:2,lg_extent_max_active_fit:12,dirty_decay_ms:3000,muzzy_decay_ms:0,"
+    "tcache_nslots_small_min:256,tcache_nslots_small_max:1024,tcache_gc_incr_bytes:4194304,tcache_max:4096";
 }
 
 int main(int argc, char** argv) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/closest_match.h"
+#include "base/spelling/closest_match.h"
 #include "frontend/consul/text_util.h"
 #include "toolkit/consul/definitions.h"
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/closest_match.h"
 #include "base/crash/crash_report.h"
+#include "base/spelling/closest_match.h"
 #include "cli/admin/commands.h"
 #include "node/config/config.h"
 #include "server/node.h"

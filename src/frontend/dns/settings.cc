@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "base/closest_match.h"
 #include "base/quantities.h"
+#include "base/spelling/closest_match.h"
 #include "base/time_units.h"
 #include "env/posix/text_file.h"
 #include "frontend/dns/message.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "base/closest_match.h"
+#include "base/spelling/closest_match.h"
 #include "node/config/config.h"
 
 namespace quorate::server {

@@ -1,4 +1,4 @@
-#include "base/closest_match.h"
+#include "base/spelling/closest_match.h"
 
 #include <gtest/gtest.h>
 
