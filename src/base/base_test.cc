@@ -1,5 +1,7 @@
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "base/bytes.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
@@ -90,6 +92,27 @@ TEST(Codec, RoundTripsEveryPrimitive) {
   EXPECT_EQ(r.GetBytes(), "key");
   EXPECT_EQ(r.GetId<LogIndex>(), LogIndex(300));
   EXPECT_TRUE(r.Done());
+}
+
+TEST(Codec, OutputOfAnyLengthSurvivesMovesCopiesAndReads) {
+  std::mt19937_64 random(1);
+  for (int round = 0; round < 500; ++round) {
+    Writer w(random() % 700);
+    std::string expected;
+    for (std::uint64_t steps = random() % 40; steps > 0; --steps) {
+      const std::string text(random() % (steps % 8 == 0 ? 5'000 : 40), static_cast<char>(random()));
+      w.PutRaw(text);
+      w.PutVarint(300);
+      w.PutOrdered64(1);
+      expected += text + std::string("\xac\x02\0\0\0\0\0\0\0\1", 10);
+
+      if (random() % 4 == 0) w = Writer(std::move(w));
+      if (random() % 4 == 0) w = Writer(w);
+      ASSERT_EQ(random() % 4 == 0 ? std::string_view(w.str()) : w.view(), expected);
+    }
+    EXPECT_EQ(Writer(w).TakeBytes().view(), expected);
+    EXPECT_EQ(std::move(w).Take(), expected);
+  }
 }
 
 TEST(Codec, EveryTruncationOfAnInputIsAFailureAndNeverAnOverread) {

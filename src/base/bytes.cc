@@ -12,7 +12,7 @@ struct Bytes::StringBlock : Block {
 
 Bytes::Bytes(std::string text) {
   if (text.size() <= kInlineMax) {
-    TakeCopy(text);
+    if (!text.empty()) std::memcpy(TakeBlock(text.size()), text.data(), text.size());
     return;
   }
   auto* block = new StringBlock(std::move(text));
@@ -22,17 +22,21 @@ Bytes::Bytes(std::string text) {
 
 Bytes Bytes::Copy(std::string_view view) {
   Bytes copy;
-  copy.TakeCopy(view);
+  if (!view.empty()) std::memcpy(copy.TakeBlock(view.size()), view.data(), view.size());
   return copy;
 }
 
-void Bytes::TakeCopy(std::string_view view) {
-  if (view.empty()) return;
-  void* memory = ::operator new(sizeof(Block) + view.size());
-  block_ = new (memory) Block();
+Bytes Bytes::Allocate(std::size_t size, char** memory) {
+  Bytes bytes;
+  *memory = size == 0 ? nullptr : bytes.TakeBlock(size);
+  return bytes;
+}
+
+char* Bytes::TakeBlock(std::size_t size) {
+  block_ = new (::operator new(sizeof(Block) + size)) Block();
   char* bytes = reinterpret_cast<char*>(block_ + 1);
-  std::memcpy(bytes, view.data(), view.size());
-  view_ = {bytes, view.size()};
+  view_ = {bytes, size};
+  return bytes;
 }
 
 const char* Bytes::Begin(const Block* block) {

@@ -24,6 +24,8 @@ class Bytes {
   Bytes() = default;
   explicit Bytes(std::string text);
   static Bytes Copy(std::string_view view);
+  // Returns `size` bytes that the caller fills in through `*memory`, before anyone else can see them.
+  static Bytes Allocate(std::size_t size, char** memory);
   Bytes(const Bytes& other) : block_(other.block_), view_(other.view_) { Hold(); }
   Bytes(Bytes&& other) noexcept
       : block_(std::exchange(other.block_, nullptr)), view_(std::exchange(other.view_, std::string_view())) {}
@@ -72,7 +74,7 @@ class Bytes {
   void Hold() const {
     if (block_ != nullptr) block_->references.fetch_add(Block::kOne, std::memory_order_relaxed);
   }
-  void TakeCopy(std::string_view view);
+  char* TakeBlock(std::size_t size);
   static const char* Begin(const Block* block);
   static void Free(Block* block);
 

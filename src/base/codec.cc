@@ -1,5 +1,6 @@
 #include "base/codec.h"
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 
@@ -8,72 +9,105 @@ namespace quorate {
 static_assert(std::endian::native == std::endian::little, "the formats are written by memcpy");
 
 namespace {
-template <class T>
-void AppendFixed(std::string* out, T v) {
-  char raw[sizeof v];
-  std::memcpy(raw, &v, sizeof v);
-  out->append(raw, sizeof v);
-}
-template <class T>
-T LoadFixed(std::string_view raw) {
-  T v = 0;
-  if (raw.size() == sizeof v) std::memcpy(&v, raw.data(), sizeof v);
-  return v;
-}
+
+// A string clears the bytes by which it grows, so a Writer uses its capacity in steps of this size.
+constexpr std::size_t kWindowBytes = 512;
+constexpr std::size_t kSpareBytes = 32;  // Without them, the next small field would copy a large value again.
+
 }  // namespace
 
-void StoreOrdered64(std::uint64_t v, char* out) {
-  const std::uint64_t swapped = __builtin_bswap64(v);
-  std::memcpy(out, &swapped, sizeof swapped);
-}
-
-void Writer::Put32(std::uint32_t v) {
-  AppendFixed(&out_, v);
-}
-void Writer::Put64(std::uint64_t v) {
-  AppendFixed(&out_, v);
-}
-void Writer::PutOrdered64(std::uint64_t v) {
-  AppendFixed(&out_, __builtin_bswap64(v));
-}
-
-// This is out of line, so that the common case of one byte needs no stack frame.
-[[gnu::noinline, gnu::flatten]] static void AppendVarint(std::uint64_t v, std::string* out) {
-  char raw[10];
-  std::size_t size = 0;
-  for (; v >= 0x80; v >>= 7) raw[size++] = static_cast<char>(v | 0x80);
-  raw[size++] = static_cast<char>(v);
-  out->append(raw, size);
-}
-
-[[gnu::flatten]] void Writer::PutVarint(std::uint64_t v) {
-  if (v < 0x80 && out_.size() < out_.capacity()) {
-    out_.push_back(static_cast<char>(v));
+Writer& Writer::operator=(Writer&& other) noexcept {
+  if (this == &other) return *this;
+  begin_ = at_ = inline_.data();
+  end_ = begin_ + kInlineBytes;
+  on_heap_ = other.on_heap_;
+  if (on_heap_) {
+    heap_ = std::move(other.heap_);
+    PointIntoHeap(other.size());
   } else {
-    AppendVarint(v, &out_);
+    heap_ = std::string();
+    PutRaw(other.view());
   }
+
+  other.on_heap_ = false;
+  other.begin_ = other.at_ = other.inline_.data();
+  other.end_ = other.begin_ + kInlineBytes;
+  return *this;
 }
 
-void Writer::PutSigned(std::int64_t v) {
-  PutVarint((static_cast<std::uint64_t>(v) << 1) ^ static_cast<std::uint64_t>(v >> 63));
+void Writer::PointIntoHeap(std::size_t used) {
+  begin_ = heap_.data();
+  at_ = begin_ + used;
+  end_ = begin_ + heap_.size();
+}
+
+void Writer::MoveToHeap(std::size_t capacity) {
+  heap_.reserve(capacity);
+  heap_.assign(view());
+  on_heap_ = true;
+  PointIntoHeap(size());
+}
+
+[[gnu::noinline]] void Writer::MakeRoom(std::string_view appended) {
+  const std::size_t used = size() + appended.size();
+  if (!on_heap_) MoveToHeap(std::max(2 * kInlineBytes, used + kSpareBytes));
+  heap_.resize(size());
+
+  // Output that just fills a reservation is not moved for the sake of spare bytes.
+  constexpr std::size_t kNumberBytesMax = 10;
+  if (heap_.capacity() < used + (appended.empty() ? kNumberBytesMax : 0)) heap_.reserve(used + kSpareBytes);
+  heap_.append(appended);
+  heap_.resize(std::min(heap_.capacity(), used + kWindowBytes));
+  PointIntoHeap(used);
+}
+
+void Writer::PutLongVarint(std::uint64_t v) {
+  if (room() < VarintSize(v)) MakeRoom();
+  char* at = at_;
+  for (; v >= 0x80; v >>= 7) *at++ = static_cast<char>(v | 0x80);
+  *at++ = static_cast<char>(v);
+  at_ = at;
+}
+
+void Writer::PutRaw(std::string_view v) {
+  if (v.empty()) return;
+  if (room() < v.size()) {
+    MakeRoom(v);
+    return;
+  }
+
+  char* const at = at_;
+  at_ += v.size();
+  std::memcpy(at, v.data(), v.size());
 }
 
 [[gnu::flatten]] void Writer::PutBytes(std::string_view v) {
-  // Without spare capacity, the next small field would copy a large value again.
-  constexpr std::size_t kSpareBytes = 32;
-  if (out_.size() + v.size() >= out_.capacity()) out_.reserve(out_.size() + v.size() + kSpareBytes);
   PutVarint(v.size());
-  out_.append(v);
+  PutRaw(v);
 }
 
-std::uint32_t Reader::Get32() {
-  return LoadFixed<std::uint32_t>(GetRaw(4));
+const std::string& Writer::str() const {
+  if (on_heap_) {
+    heap_.resize(size());
+    end_ = at_;
+  } else {
+    heap_.assign(view());
+  }
+  return heap_;
 }
-std::uint64_t Reader::Get64() {
-  return LoadFixed<std::uint64_t>(GetRaw(8));
+
+std::string Writer::Take() && {
+  const std::string_view output = view();
+  begin_ = at_ = inline_.data();
+  end_ = begin_ + kInlineBytes;
+  if (!std::exchange(on_heap_, false)) return std::string(output);
+
+  heap_.resize(output.size());
+  return std::move(heap_);
 }
-std::uint64_t Reader::GetOrdered64() {
-  return __builtin_bswap64(Get64());
+
+Bytes Writer::TakeBytes() && {
+  return on_heap_ ? Bytes(std::move(*this).Take()) : Bytes::Copy(view());
 }
 
 std::uint64_t Reader::GetLongVarint() {
@@ -92,11 +126,6 @@ std::uint64_t Reader::GetLongVarint() {
   }
   Fail();
   return 0;
-}
-
-std::int64_t Reader::GetSigned() {
-  const std::uint64_t v = GetVarint();
-  return static_cast<std::int64_t>(v >> 1) ^ -static_cast<std::int64_t>(v & 1);
 }
 
 bool Reader::GetBool() {

@@ -40,8 +40,21 @@ class [[nodiscard]] Status {
  public:
   Status() = default;
   // `reason` names the error to programs, which compare no texts: one of coord::Reason, or 0.
-  Status(StatusCode code, std::string message, std::uint16_t reason = 0)
-      : code_(code), reason_(reason), message_(std::move(message)) {}
+  Status(StatusCode code, std::string message, std::uint16_t reason = 0);
+  Status(const Status& other) : code_(other.code_), reason_(other.reason_) {
+    if (other.message_ != nullptr) message_ = CopyMessage(other.message_);
+  }
+  Status(Status&& other) noexcept
+      : code_(other.code_), reason_(other.reason_), message_(std::exchange(other.message_, nullptr)) {}
+  Status& operator=(Status other) noexcept {
+    code_ = other.code_;
+    reason_ = other.reason_;
+    std::swap(message_, other.message_);
+    return *this;
+  }
+  ~Status() {
+    if (message_ != nullptr) FreeMessage(message_);
+  }
 
   static Status Ok() { return {}; }
   // `cold` keeps the compiler from inlining the code that builds the message.
@@ -60,16 +73,19 @@ class [[nodiscard]] Status {
 
   bool ok() const { return code_ == StatusCode::kOk; }
   StatusCode code() const { return code_; }
-  const std::string& message() const { return message_; }
+  const std::string& message() const;
   std::uint16_t reason() const { return reason_; }
 
   // What a client gets of it; the reason follows from that.
-  friend bool operator==(const Status& a, const Status& b) { return a.code_ == b.code_ && a.message_ == b.message_; }
+  friend bool operator==(const Status& a, const Status& b) { return a.code_ == b.code_ && a.message() == b.message(); }
 
  private:
+  static const std::string* CopyMessage(const std::string* message);
+  static void FreeMessage(const std::string* message);
+
   StatusCode code_ = StatusCode::kOk;
   std::uint16_t reason_ = 0;
-  std::string message_;
+  const std::string* message_ = nullptr;  // Owned. Null if it is empty, so that a success costs nothing to pass on.
 };
 
 namespace internal {

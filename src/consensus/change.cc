@@ -35,7 +35,7 @@ Bytes EncodeChange(const Change& change) {
   w.PutId(change.origin.replica);
   w.PutId(change.origin.incarnation);
   w.PutId(change.origin.proposal);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<Change> DecodeChange(const Bytes& input) {

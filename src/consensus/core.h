@@ -31,6 +31,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/codec.h"
 #include "base/ids.h"
 #include "base/result.h"
 
@@ -315,7 +316,8 @@ Result<std::unique_ptr<Core>> MakeCore(Protocol protocol, const Options& options
 
 // Encodes an entry without its index for log records and messages (format version 1); the decoder's payload shares
 // `input`'s memory.
-void EncodeEntry(const Entry& entry, std::string* out);
+void EncodeEntry(const Entry& entry, Writer& w);
+void EncodeEntryWithLength(const Entry& entry, Writer& w);  // As a byte string, which Reader::GetBytes returns.
 std::optional<Entry> DecodeEntry(const Bytes& input);
 
 }  // namespace quorate::consensus

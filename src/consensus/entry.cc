@@ -1,12 +1,11 @@
-#include <utility>
-
 #include "base/codec.h"
 #include "consensus/core.h"
 
 namespace quorate::consensus {
+namespace {
 
-void EncodeEntry(const Entry& entry, std::string* out) {
-  Writer w(std::move(*out));
+// Writes all but the bytes of the payload.
+void PutHead(const Entry& entry, Writer& w) {
   w.Put8(1);  // format version
   w.PutId(entry.ballot.owner);
   w.PutVarint(entry.ballot.number);
@@ -14,8 +13,22 @@ void EncodeEntry(const Entry& entry, std::string* out) {
   w.PutId(entry.origin.replica);
   w.PutId(entry.origin.incarnation);
   w.PutId(entry.origin.proposal);
-  w.PutBytes(entry.payload.view());
-  *out = std::move(w).Take();
+  w.PutVarint(entry.payload.size());
+}
+
+}  // namespace
+
+void EncodeEntry(const Entry& entry, Writer& w) {
+  PutHead(entry, w);
+  w.PutRaw(entry.payload.view());
+}
+
+void EncodeEntryWithLength(const Entry& entry, Writer& w) {
+  Writer head;
+  PutHead(entry, head);
+  w.PutVarint(head.size() + entry.payload.size());
+  w.PutRaw(head.view());
+  w.PutRaw(entry.payload.view());
 }
 
 std::optional<Entry> DecodeEntry(const Bytes& input) {

@@ -13,7 +13,6 @@
 #include "coord/command.h"
 
 #include <array>
-#include <bit>
 #include <cstring>
 #include <utility>
 
@@ -175,7 +174,7 @@ class Encoder {
   }
   void PutField(Field field, std::uint64_t number) {
     out_.Put8(static_cast<std::uint8_t>(field));
-    out_.Put8(static_cast<std::uint8_t>((std::bit_width(number | 1) + 6) / 7));  // of the varint
+    out_.Put8(static_cast<std::uint8_t>(VarintSize(number)));
     out_.PutVarint(number);
   }
 

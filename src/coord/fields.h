@@ -21,11 +21,12 @@ namespace quorate::coord {
 // A Reader that can return a value as a slice of its input, so that large values are not copied.
 class BodyReader : public Reader {
  public:
-  explicit BodyReader(const Bytes& memory) : Reader(memory.view()), memory_(memory) {}
-  Bytes GetShared() { return memory_.SliceOf(GetBytes()); }
+  explicit BodyReader(const Bytes& memory) : Reader(memory.view()), memory_(&memory) {}
+  explicit BodyReader(std::string_view input) : Reader(input) {}  // GetShared then copies.
+  Bytes GetShared() { return memory_ != nullptr ? memory_->SliceOf(GetBytes()) : Bytes::Copy(GetBytes()); }
 
  private:
-  const Bytes& memory_;
+  const Bytes* memory_ = nullptr;
 };
 
 template <class Body>

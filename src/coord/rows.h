@@ -26,8 +26,7 @@ std::string EncodeFieldsRow(const Value& value) {
 // Returns nullopt if the row is damaged or has an unknown format version.
 template <class Value>
 std::optional<Value> DecodeFieldsRow(std::string_view row) {
-  const Bytes memory = Bytes::Copy(row);
-  BodyReader in(memory);
+  BodyReader in(row);
   const bool known_version = in.Get8() == kFieldsRowVersion;
   Value value{};
   DecodeField(&in, &value);

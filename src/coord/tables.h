@@ -36,15 +36,13 @@ class Tables {
   Status Opened(std::uint64_t records_hash);
 
   // REQUIRES no record under `key`.
-  void Insert(store::Table table, std::string key, Bytes value) {
-    buffer_.Insert(table, std::move(key), std::move(value));
-  }
+  void Insert(store::Table table, std::string_view key, Bytes value) { buffer_.Insert(table, key, std::move(value)); }
   // REQUIRES `old_value` to be what is there.
-  void Replace(store::Table table, std::string key, std::string_view old_value, Bytes value) {
-    buffer_.Replace(table, std::move(key), old_value, std::move(value));
+  void Replace(store::Table table, std::string_view key, std::string_view old_value, Bytes value) {
+    buffer_.Replace(table, key, old_value, std::move(value));
   }
-  void Erase(store::Table table, std::string key, std::string_view old_value) {
-    buffer_.Erase(table, std::move(key), old_value);
+  void Erase(store::Table table, std::string_view key, std::string_view old_value) {
+    buffer_.Erase(table, key, old_value);
   }
 
  private:

@@ -59,8 +59,8 @@ void RestoreRows::InsertCompaction(std::vector<SnapshotRow>* out) {
   if (QUORATE_BUG(promotion_token_falls)) return;  // This row is what raises the revision.
   Writer value;
   value.PutOrdered64(static_cast<std::uint64_t>(revision_));
-  out->push_back({static_cast<std::uint8_t>(Table::kMeta), std::string(store::kCompactRevisionKey),
-                  Bytes(std::move(value).Take())});
+  out->push_back(
+      {static_cast<std::uint8_t>(Table::kMeta), std::string(store::kCompactRevisionKey), std::move(value).TakeBytes()});
   hash_change_ += HashOf(out->back());
 }
 

@@ -59,7 +59,7 @@ Status CopyWithBump(OfflineMachine& source, Revision bump, OfflineMachine& empty
   Writer value;
   value.PutOrdered64(static_cast<std::uint64_t>(source.machine().revision() + bump));
   const replica::SnapshotRow raised{static_cast<std::uint8_t>(store::Table::kMeta),
-                                    std::string(store::kCompactRevisionKey), Bytes(std::move(value).Take())};
+                                    std::string(store::kCompactRevisionKey), std::move(value).TakeBytes()};
   const auto order = [&raised](const replica::SnapshotRow& row) {
     return std::tie(row.table, row.key) <=> std::tie(raised.table, raised.key);
   };

@@ -121,7 +121,7 @@ Bytes EncodePeerMessage(GroupId group, const PeerMessage& message) {
   w.Put8(kVersion);
   w.PutId(group);
   std::visit(BodyEncoder{w}, message);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 GroupId GroupOfPeerMessage(std::string_view frame) {

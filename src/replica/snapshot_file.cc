@@ -86,14 +86,14 @@ std::string EncodeSnapshotRows(const std::vector<SnapshotRow>& rows) {
   std::size_t chunk_at = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const SnapshotRow& row = rows[i];
-    if (out.size() == chunk_at) out.mutable_str()->resize(chunk_at + kChunkHeaderBytes);
+    if (out.size() == chunk_at) out.PutRaw(std::string(kChunkHeaderBytes, '\0'));
     out.Put8(row.table);
     out.PutBytes(row.key);
     out.PutBytes(row.value.view());
     const bool last = i + 1 == rows.size();
     if (!last && out.size() - chunk_at + size_of(rows[i + 1]) <= kSnapshotChunkBytes) continue;
-    const std::string_view body = std::string_view(out.str()).substr(chunk_at + kChunkHeaderBytes);
-    out.mutable_str()->replace(chunk_at, kChunkHeaderBytes, EncodeChunkHeader(kRows, body));
+    const std::string_view body = out.view().substr(chunk_at + kChunkHeaderBytes);
+    EncodeChunkHeader(kRows, body).copy(out.data() + chunk_at, kChunkHeaderBytes);
     chunk_at = out.size();
   }
   return std::move(out).Take();

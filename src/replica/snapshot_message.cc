@@ -73,7 +73,7 @@ Bytes EncodeSnapshotMessage(const SnapshotMessage& message) {
   const auto* data = std::get_if<SnapshotData>(&message);
   Writer w(64 + (data != nullptr ? data->bytes.size() : 0));
   std::visit(Encoder{w}, message);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<SnapshotMessage> DecodeSnapshotMessage(const Bytes& payload) {

@@ -1,6 +1,5 @@
 #include "store/record.h"
 
-#include <bit>
 #include <utility>
 
 #include "base/check.h"
@@ -15,10 +14,6 @@ constexpr std::uint8_t kModelFormat = 2;
 constexpr std::uint8_t kPut = 0;
 constexpr std::uint8_t kTombstone = 1;
 constexpr std::uint8_t kPutApart = 2;
-
-std::size_t VarintSize(std::uint64_t v) {
-  return static_cast<std::size_t>(std::bit_width(v | 1) + 6) / 7;
-}
 
 std::size_t HeaderSize(std::string_view key, Revision revision, const ModelPart& part) {
   const std::size_t more = part.model == Model::kEtcd ? 0 : 1 + VarintSize(part.own.size()) + part.own.size();
@@ -95,26 +90,28 @@ RecordKey DecodeRecordKey(std::string_view encoded) {
   return key;
 }
 
+std::size_t PutHeaderSize(std::string_view key, Revision create, Revision revision, std::int64_t version,
+                          std::int64_t lease, const ModelPart& part) {
+  return HeaderSize(key, revision, part) + VarintSize(static_cast<std::uint64_t>(revision - create)) +
+         VarintSize(static_cast<std::uint64_t>(version)) + VarintSize(Zigzag(lease));
+}
+
 Bytes EncodePut(std::string_view key, std::string_view value, Revision create, Revision revision, std::int64_t version,
                 std::int64_t lease, const ModelPart& part) {
   // The record stays in memory as long as it is retained, so its buffer is of its size and no larger.
-  const auto age = static_cast<std::uint64_t>(revision - create);
-  const auto version_bits = static_cast<std::uint64_t>(version);
-  const auto zigzag_lease = (static_cast<std::uint64_t>(lease) << 1) ^ static_cast<std::uint64_t>(lease >> 63);
-  Writer w(HeaderSize(key, revision, part) + VarintSize(age) + VarintSize(version_bits) + VarintSize(zigzag_lease) +
-           value.size());
-  PutHeader(w, kPut, key, revision, part);
-  w.PutVarint(age);
-  w.PutVarint(version_bits);
-  w.PutSigned(lease);
-  w.PutRaw(value);
-  return Bytes(std::move(w).Take());
+  return EncodeBytes(PutHeaderSize(key, create, revision, version, lease, part) + value.size(), [&](Writer& w) {
+    PutHeader(w, kPut, key, revision, part);
+    w.PutVarint(static_cast<std::uint64_t>(revision - create));
+    w.PutVarint(static_cast<std::uint64_t>(version));
+    w.PutSigned(lease);
+    w.PutRaw(value);
+  });
 }
 
 Bytes EncodeTombstone(std::string_view key, Revision revision, const ModelPart& part) {
-  Writer w(HeaderSize(key, revision, part));
+  Writer w;
   PutHeader(w, kTombstone, key, revision, part);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<Record> DecodeRecord(const Bytes& encoded) {
@@ -137,7 +134,7 @@ std::string EncodeRow(const Bytes& record) {
   const std::size_t header = whole.size() - value.size();
   Writer w(header + 4 + VarintSize(value.size()));
   w.PutRaw(whole.substr(0, header));
-  (*w.mutable_str())[1] = static_cast<char>(kPutApart);
+  w.data()[1] = static_cast<char>(kPutApart);
   w.Put32(Crc32c(value.view()));
   w.PutVarint(value.size());
   return std::move(w).Take();

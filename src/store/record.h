@@ -61,6 +61,9 @@ struct ModelPart {
 };
 Bytes EncodePut(std::string_view key, std::string_view value, Revision create, Revision revision, std::int64_t version,
                 std::int64_t lease, const ModelPart& part = {});
+// Returns the size of the record that EncodePut makes, without its value.
+std::size_t PutHeaderSize(std::string_view key, Revision create, Revision revision, std::int64_t version,
+                          std::int64_t lease, const ModelPart& part = {});
 Bytes EncodeTombstone(std::string_view key, Revision revision, const ModelPart& part = {});
 
 struct Record {

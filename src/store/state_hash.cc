@@ -16,7 +16,11 @@ std::uint64_t Mix(std::uint64_t x) {
 }  // namespace
 
 std::uint64_t RecordHash(Table table, std::string_view key, std::string_view value) {
-  const std::uint64_t checksums = (static_cast<std::uint64_t>(Crc32c(key)) << 32) | Crc32c(value);
+  return RecordHash(table, Crc32c(key), value);
+}
+
+std::uint64_t RecordHash(Table table, std::uint32_t key_crc, std::string_view value) {
+  const std::uint64_t checksums = (static_cast<std::uint64_t>(key_crc) << 32) | Crc32c(value);
   return Mix(checksums + static_cast<std::uint64_t>(table) * 0x9e3779b97f4a7c15);
 }
 

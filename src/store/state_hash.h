@@ -14,5 +14,6 @@
 namespace quorate::store {
 
 std::uint64_t RecordHash(Table table, std::string_view key, std::string_view value);
+std::uint64_t RecordHash(Table table, std::uint32_t key_crc, std::string_view value);  // Given Crc32c(key).
 
 }  // namespace quorate::store

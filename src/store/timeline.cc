@@ -250,7 +250,7 @@ std::vector<Event> TimelineImpl::Commit() {
 Revision TimelineImpl::AllocateRevisionAtLeast(Revision min_revision) {
   CHECK(!state_.transaction.open);
   state_.revision = std::max(state_.revision + 1, min_revision);
-  SaveRevision(state_.buffer, std::string(kAllocatedRevisionKey), state_.revision, &allocated_revision_);
+  SaveRevision(state_.buffer, kAllocatedRevisionKey, state_.revision, &allocated_revision_);
   return allocated_revision_;
 }
 
@@ -358,15 +358,15 @@ Status LoadRevision(const EngineView& view, std::string_view key, Revision* kept
   return Status::DataLoss("the row " + std::string(key) + " has " + std::to_string((*row)->size()) + " bytes");
 }
 
-void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* kept) {
+void SaveRevision(WriteBuffer& buffer, std::string_view key, Revision revision, Revision* kept) {
   std::array<char, sizeof revision> before, after;
   StoreOrdered64(static_cast<std::uint64_t>(*kept), before.data());
   StoreOrdered64(static_cast<std::uint64_t>(revision), after.data());
   Bytes row = Bytes::Copy({after.data(), after.size()});
   if (*kept == 0) {
-    buffer.Insert(Table::kMeta, std::move(key), std::move(row));
+    buffer.Insert(Table::kMeta, key, std::move(row));
   } else {
-    buffer.Replace(Table::kMeta, std::move(key), {before.data(), before.size()}, std::move(row));
+    buffer.Replace(Table::kMeta, key, {before.data(), before.size()}, std::move(row));
   }
   *kept = revision;
 }

@@ -28,7 +28,7 @@ Event EventOf(Record record);
 // These read and write a revision in a kMeta row. `cached` is its in-memory copy, which is zero while the row does not
 // exist.
 Status LoadRevision(const EngineView& view, std::string_view key, Revision* cached);
-void SaveRevision(WriteBuffer& buffer, std::string key, Revision revision, Revision* cached);
+void SaveRevision(WriteBuffer& buffer, std::string_view key, Revision revision, Revision* cached);
 
 // The writes of the open transaction, across all keyspaces.
 struct OpenTransaction {

@@ -25,8 +25,8 @@ Bytes RowOf(const Bytes& record) {
   return ApartValue(record).empty() ? record : Bytes(EncodeRow(record));
 }
 
-std::uint64_t BufferedBytesOf(const TableWrite& row) {
-  return row.key.size() + (row.value ? row.value->size() : 0) + kSmallOverheadBytes;
+std::uint64_t BufferedBytesOf(std::string_view key, const std::optional<Bytes>& value) {
+  return key.size() + (value ? value->size() : 0) + kSmallOverheadBytes;
 }
 
 }  // namespace
@@ -126,7 +126,7 @@ EngineBatch SealedBatch::Build() const {
 void CollectedRows::Insert(Table table, std::string key, Bytes value) {
   hash += RecordHash(table, key, value.view());
   rows.push_back({table, std::move(key), std::move(value)});
-  bytes += BufferedBytesOf(rows.back());
+  bytes += BufferedBytesOf(rows.back().key, rows.back().value);
 }
 
 void CollectedRows::Replace(Table table, std::string key, std::string_view old_value, Bytes value) {
@@ -137,7 +137,7 @@ void CollectedRows::Replace(Table table, std::string key, std::string_view old_v
 void CollectedRows::Erase(Table table, std::string key, std::string_view old_value) {
   hash -= RecordHash(table, key, old_value);
   rows.push_back({table, std::move(key), std::nullopt});
-  bytes += BufferedBytesOf(rows.back());
+  bytes += BufferedBytesOf(rows.back().key, rows.back().value);
 }
 
 WriteBuffer::WriteBuffer(Engine& engine, WriteBufferOptions options)
@@ -178,33 +178,38 @@ void WriteBuffer::Count(std::uint64_t bytes) {
 
 // Most are the same few again and again: the time, the revision, a session's turn. They take their former place, and
 // count all the same, since the log is released only by batches that get full.
-void WriteBuffer::AddSmall(TableWrite row) {
+void WriteBuffer::AddSmall(Table table, std::string_view key, std::uint32_t key_crc, std::optional<Bytes>&& value) {
   SealedBatch& batch = open();
-  Count(BufferedBytesOf(row));
+  Count(BufferedBytesOf(key, value));
   if (batch.small.size() >= last_small_.size() && last_small_.size() < kSmallPlacesMax) {
     last_small_.assign(std::max(kSmallPlacesMin, 2 * last_small_.size()), nullptr);
   }
-  TableWrite*& last = last_small_.at(Crc32c(row.key) % last_small_.size());
-  if (last != nullptr && last->table == row.table && last->key == row.key) {
-    last->value = std::move(row.value);
-  } else {
-    last = &batch.small.emplace_back(std::move(row));
+
+  TableWrite*& last = last_small_.at(key_crc % last_small_.size());
+  if (last == nullptr || last->table != table || last->key != key) {
+    last = &batch.small.emplace_back();
+    last->table = table;
+    last->key = key;
   }
+  last->value = std::move(value);
 }
 
-void WriteBuffer::Insert(Table table, std::string key, Bytes value) {
-  local_.hash += RecordHash(table, key, value.view());
-  AddSmall({table, std::move(key), std::move(value)});
+void WriteBuffer::Insert(Table table, std::string_view key, Bytes value) {
+  const std::uint32_t key_crc = Crc32c(key);
+  local_.hash += RecordHash(table, key_crc, value.view());
+  AddSmall(table, key, key_crc, std::move(value));
 }
 
-void WriteBuffer::Replace(Table table, std::string key, std::string_view old_value, Bytes value) {
-  local_.hash -= RecordHash(table, key, old_value);
-  Insert(table, std::move(key), std::move(value));
+void WriteBuffer::Replace(Table table, std::string_view key, std::string_view old_value, Bytes value) {
+  const std::uint32_t key_crc = Crc32c(key);
+  local_.hash += RecordHash(table, key_crc, value.view()) - RecordHash(table, key_crc, old_value);
+  AddSmall(table, key, key_crc, std::move(value));
 }
 
-void WriteBuffer::Erase(Table table, std::string key, std::string_view old_value) {
-  local_.hash -= RecordHash(table, key, old_value);
-  AddSmall({table, std::move(key), std::nullopt});
+void WriteBuffer::Erase(Table table, std::string_view key, std::string_view old_value) {
+  const std::uint32_t key_crc = Crc32c(key);
+  local_.hash -= RecordHash(table, key_crc, old_value);
+  AddSmall(table, key, key_crc, std::nullopt);
 }
 
 void WriteBuffer::AddCollected(CollectedRows collected) {

@@ -111,10 +111,10 @@ class WriteBuffer {
   Status Load();
 
   // REQUIRES no record under `key`.
-  void Insert(Table table, std::string key, Bytes value);
+  void Insert(Table table, std::string_view key, Bytes value);
   // REQUIRES `old_value` to be what is there.
-  void Replace(Table table, std::string key, std::string_view old_value, Bytes value);
-  void Erase(Table table, std::string key, std::string_view old_value);
+  void Replace(Table table, std::string_view key, std::string_view old_value, Bytes value);
+  void Erase(Table table, std::string_view key, std::string_view old_value);
   void AddCollected(CollectedRows collected);  // Its time does not depend on their number.
   void AddRecord(RecordKey key, Bytes record);
   // Compaction's: of records that are durable. `hash` is the sum of what their rows add.
@@ -153,7 +153,7 @@ class WriteBuffer {
  private:
   SealedBatch& open();
   void Count(std::uint64_t bytes);
-  void AddSmall(TableWrite row);
+  void AddSmall(Table table, std::string_view key, std::uint32_t key_crc, std::optional<Bytes>&& value);
   void Seal();
   void WriteNext();
   void OnWritten(const Status& status);

@@ -84,7 +84,7 @@ void AppendRecord(RecordType type, Writer* out, Fill fill) {
   out->Put8(static_cast<std::uint8_t>(type));
   out->Put64(0);  // length, checksum
   fill();
-  char* record = out->mutable_str()->data() + start;
+  char* record = out->data() + start;
   const std::size_t body = out->size() - start - kRecordHeaderBytes;
   CHECK(body < (1u << 31)) << body;
   Store32(record + 4, static_cast<std::uint32_t>(body));
@@ -100,9 +100,8 @@ struct OpWriter {
     out->PutId(put.entry.index);
     const std::size_t length_at = out->size();
     out->Put32(0);
-    consensus::EncodeEntry(put.entry, out->mutable_str());
-    Store32(out->mutable_str()->data() + length_at,
-            static_cast<std::uint32_t>(out->size() - length_at - sizeof(std::uint32_t)));
+    consensus::EncodeEntry(put.entry, *out);
+    Store32(out->data() + length_at, static_cast<std::uint32_t>(out->size() - length_at - sizeof(std::uint32_t)));
   }
   void operator()(const consensus::TruncateAfter& truncate) const {
     out->Put8(static_cast<std::uint8_t>(OpCode::kTruncateAfter));

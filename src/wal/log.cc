@@ -576,13 +576,13 @@ std::string LogImpl::Assemble(Write* write) {
     }
   }
   const auto head_at = static_cast<std::uint32_t>(front.size());
-  front.PutRaw(write->head.str());
+  front.PutRaw(write->head.view());
   std::string bytes;
   const auto shift = static_cast<std::uint32_t>(front.size() - kWriteHeaderBytes);
   if (shift == 0) {
     bytes = std::move(write->buffer).Take();
   } else {
-    front.PutRaw(std::string_view(write->buffer.str()).substr(kWriteHeaderBytes));
+    front.PutRaw(write->buffer.view().substr(kWriteHeaderBytes));
     bytes = std::move(front).Take();
   }
   write_offset_ = segments_.offset();

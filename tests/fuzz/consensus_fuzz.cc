@@ -47,9 +47,9 @@ std::vector<std::string> Seeds() {
   consensus::Change change;
   change.members.voters = three;
   seeds.push_back(char{kChange} + EncodeChange(change).ToString());
-  std::string entry(1, kEntry);
-  consensus::EncodeEntry(OneEntry(2), &entry);
-  seeds.push_back(entry);
+  Writer entry;
+  consensus::EncodeEntry(OneEntry(2), entry);
+  seeds.push_back(char{kEntry} + entry.str());
   return seeds;
 }
 
@@ -76,9 +76,9 @@ void Run(std::string_view input) {
       return CheckStable(rest, consensus::DecodeChange, consensus::EncodeChange);
     case kEntry:
       return CheckStable(rest, consensus::DecodeEntry, [](const consensus::Entry& entry) {
-        std::string text;
-        consensus::EncodeEntry(entry, &text);
-        return Bytes(std::move(text));
+        Writer encoded;
+        consensus::EncodeEntry(entry, encoded);
+        return std::move(encoded).TakeBytes();
       });
     default:
       return;

@@ -167,7 +167,8 @@ Inputs ConsulArchiveSeeds() {
 bool RunConsulArchive(std::string_view input) {
   input = input.substr(0, UINT16_MAX);
   const auto size = static_cast<std::uint32_t>(input.size());
-  Writer gzip(std::string("\x1f\x8b\x08\0\0\0\0\0\0\3\1", 11));
+  Writer gzip;
+  gzip.PutRaw(std::string_view("\x1f\x8b\x08\0\0\0\0\0\0\3\1", 11));
   gzip.Put32(size | ~size << 16);
   gzip.PutRaw(input);
   gzip.Put32(static_cast<std::uint32_t>(crc32_z(0, reinterpret_cast<const Bytef*>(input.data()), size)));
@@ -222,7 +223,8 @@ Inputs DirectoryFileSeeds() {
 
 // The input is a file without its checksum.
 bool RunDirectoryFile(std::string_view input) {
-  Writer file{std::string(input)};
+  Writer file;
+  file.PutRaw(input);
   file.Put32(Crc32c(input));
   return server::DecodeClusterFile(file.str()).ok() || server::DecodePeersFile(file.str()).ok() ||
          server::DecodeLivesFile(file.str()).ok() || server::DecodeServerListFile(file.str()).ok();

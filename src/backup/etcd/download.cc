@@ -29,12 +29,6 @@ mvccpb::KeyValue ToProto(const store::RecordRow& row) {
   return kv;
 }
 
-std::size_t VarintSize(std::uint64_t number) {
-  std::size_t size = 1;
-  for (; number >= 128; number >>= 7) ++size;
-  return size;
-}
-
 std::size_t SizeOf(const store::RecordRow& row) {
   const std::size_t size = ToProto(row).ByteSizeLong();
   return row.apart ? size + 1 + VarintSize(row.value_size) + row.value_size : size;

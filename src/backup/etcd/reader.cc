@@ -147,8 +147,8 @@ Status EtcdFileReader::WalkNode(std::string_view node, const VisitElement& visit
   const std::uint32_t kind_and_count = header.Get32();
   const std::uint32_t kind = kind_and_count & 0xffff;
   const std::size_t count = kind_and_count >> 16;
-  Status damaged = Damaged("what lies on page " + std::to_string(page));
-  if ((kind != kBranch && kind != kLeaf) || kHeaderBytes + count * kElementBytes > node.size()) return damaged;
+  const auto damaged = [&] { return Damaged("what lies on page " + std::to_string(page)); };
+  if ((kind != kBranch && kind != kLeaf) || kHeaderBytes + count * kElementBytes > node.size()) return damaged();
   std::vector<std::uint64_t> children;
   for (std::size_t i = 0; i < count; ++i) {
     const std::string_view element = node.substr(kHeaderBytes + i * kElementBytes);
@@ -157,7 +157,7 @@ Status EtcdFileReader::WalkNode(std::string_view node, const VisitElement& visit
     const std::size_t at = r.Get32();
     const std::size_t key_bytes = r.Get32();
     const std::size_t value_bytes = kind == kLeaf ? r.Get32() : 0;
-    if (at + key_bytes + value_bytes > element.size()) return damaged;
+    if (at + key_bytes + value_bytes > element.size()) return damaged();
     if (kind == kBranch) {
       if (!after_.empty() && element.substr(at, key_bytes) <= after_) children.clear();
       children.push_back(r.Get64());

@@ -63,7 +63,7 @@ std::optional<SpaceFilePart> ReadPartEndingAt(std::ifstream& file, std::uint64_t
 std::string EncodePartEntry(const consensus::Entry& entry) {
   Writer body;
   body.Put64(entry.index.value);
-  consensus::EncodeEntry(entry, body.mutable_str());
+  consensus::EncodeEntry(entry, body);
   return EncodeLengthAndCrc(body.str()) + body.str();
 }
 

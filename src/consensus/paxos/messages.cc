@@ -26,12 +26,9 @@ void PutParameters(const Parameters& parameters, Writer& w) {
 }
 void PutEntries(const std::vector<Entry>& entries, Writer& w) {
   w.PutVarint(entries.size());
-  std::string encoded;
   for (const Entry& entry : entries) {
     w.PutId(entry.index);
-    encoded.clear();
-    EncodeEntry(entry, &encoded);
-    w.PutBytes(encoded);
+    EncodeEntryWithLength(entry, w);
   }
 }
 
@@ -290,7 +287,7 @@ Bytes EncodeMessage(const Message& message) {
   PutParameters(message.parameters, w);
   PutBallot(message.ballot, w);
   std::visit([&w](const auto& body) { Put(w, body); }, message.body);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<Message> DecodeMessage(const Bytes& input) {
@@ -317,7 +314,7 @@ Bytes EncodeHardState(const HardState& state) {
   w.PutId(state.life);
   PutReplicas(state.bootstrap.voters, &w);
   PutReplicas(state.bootstrap.learners, &w);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<HardState> DecodeHardState(const Bytes& input) {

@@ -32,12 +32,7 @@ void Put(Writer& w, const AppendRequest& m) {
   w.PutId(m.prev_term);
   w.PutId(m.commit);
   w.PutVarint(m.entries.size());
-  std::string encoded;
-  for (const Entry& entry : m.entries) {
-    encoded.clear();
-    EncodeEntry(entry, &encoded);
-    w.PutBytes(encoded);
-  }
+  for (const Entry& entry : m.entries) EncodeEntryWithLength(entry, w);
 }
 void Put(Writer& w, const AppendReply& m) {
   w.PutId(m.match);
@@ -164,7 +159,7 @@ Bytes EncodeMessage(const Message& message) {
   w.Put8(static_cast<std::uint8_t>(message.body.index() + 1));
   w.PutId(message.term);
   std::visit([&w](const auto& body) { Put(w, body); }, message.body);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<Message> DecodeMessage(const Bytes& input) {
@@ -197,7 +192,7 @@ Bytes EncodeHardState(const HardState& state) {
   w.PutId(state.life);
   PutReplicas(state.bootstrap.voters, &w);
   PutReplicas(state.bootstrap.learners, &w);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<HardState> DecodeHardState(const Bytes& input) {

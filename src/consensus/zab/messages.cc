@@ -32,12 +32,7 @@ void PutVote(Writer& w, const Vote& vote) {
 }
 void PutEntries(Writer& w, const std::vector<Entry>& entries) {
   w.PutVarint(entries.size());
-  std::string encoded;
-  for (const Entry& entry : entries) {
-    encoded.clear();
-    EncodeEntry(entry, &encoded);
-    w.PutBytes(encoded);
-  }
+  for (const Entry& entry : entries) EncodeEntryWithLength(entry, w);
 }
 void PutRequestId(Writer& w, const ReadRequestId& id) {
   w.PutId(id.life);
@@ -284,7 +279,7 @@ Bytes EncodeMessage(const Message& message) {
   w.PutId(message.epoch);
   w.PutId(message.session);
   std::visit([&w](const auto& body) { Put(w, body); }, message.body);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<Message> DecodeMessage(const Bytes& input) {
@@ -311,7 +306,7 @@ Bytes EncodeHardState(const HardState& state) {
   w.PutId(state.commit);
   PutReplicas(state.bootstrap.voters, &w);
   PutReplicas(state.bootstrap.learners, &w);
-  return Bytes(std::move(w).Take());
+  return std::move(w).TakeBytes();
 }
 
 std::optional<HardState> DecodeHardState(const Bytes& input) {

@@ -144,8 +144,7 @@ std::string EncodeExtendedRow(const Record& record) {
 
 template <class Record>
 std::optional<Record> DecodeExtendedRow(std::string_view row) {
-  const Bytes memory = Bytes::Copy(row.substr(1));
-  BodyReader in(memory);
+  BodyReader in(row.substr(1));
   Record record;
   DecodeFields(&in, &record);
   std::apply([&in](auto&... field) { (DecodeField(&in, &field), ...); }, ExtensionOf(record));
@@ -158,13 +157,6 @@ template <class Record>
 PackedRecord Pack(const Record& record) {
   if constexpr (requires { record.grants; }) {
     if (HasExtension(record)) return {Record::kKind, EncodeExtendedRow(record)};
-  }
-  if constexpr (std::is_same_v<Record, Entry>) {  // A put packs four entries, so one allocation must do for each.
-    constexpr std::size_t kOtherFieldsBytes = 96;
-    Writer row(record.key.size() + record.value.size() + kOtherFieldsBytes);
-    row.Put8(kFieldsRowVersion);
-    EncodeField(record, &row);
-    return {Record::kKind, std::move(row).Take()};
   }
   return {Record::kKind, EncodeFieldsRow(record)};
 }

@@ -12,6 +12,8 @@
 namespace quorate::coord::consul {
 namespace {
 
+constexpr std::size_t kJournalCapacityMax = 4;  // The number of entries that stay allocated for the next command.
+
 struct SecondaryKey {
   By by;
   std::string owner;
@@ -218,7 +220,7 @@ void Store::SetAndJournal(RecordKind kind, std::string key, RecordPtr record) {
 
 template <class Destination>
 void Store::WriteJournal(Destination& destination) {
-  for (const JournalEntry& change : std::exchange(journal_, {})) {
+  for (const JournalEntry& change : journal_) {
     const auto row = [&change](const RecordPtr& record) {
       return record ? RecordOpsOf(change.kind)->encode(record.get()) : std::string();
     };
@@ -234,6 +236,9 @@ void Store::WriteJournal(Destination& destination) {
       destination.Replace(store::Table::kConsul, std::move(key), before, Bytes(std::move(after)));
     }
   }
+
+  journal_.clear();
+  if (journal_.capacity() > kJournalCapacityMax) journal_.shrink_to_fit();
 }
 
 void Store::Commit(Strings topics) {

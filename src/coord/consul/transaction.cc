@@ -129,7 +129,7 @@ const Record& Transaction::Upsert(Record record) {
     record.create_index = old->create_index;
     record.modify_index = old->modify_index;
     if (HaveSameContent(record, *old)) return *old;
-    Touch(*old);
+    if constexpr (!std::is_same_v<Record, Entry>) Touch(*old);  // An entry's only topic is its key.
   }
   record.modify_index = index_;
   Touch(record);

@@ -31,7 +31,7 @@ class PackedZnode {
     header.PutVarint(row.size());
     block_ = std::make_unique_for_overwrite<char[]>(name.size() + header.size() + row.size());
     char* out = block_.get();
-    for (const std::string_view part : {name, std::string_view(header.str()), row}) {
+    for (const std::string_view part : {name, header.view(), row}) {
       out = std::copy(part.begin(), part.end(), out);
     }
   }

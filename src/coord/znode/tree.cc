@@ -69,7 +69,7 @@ bool ZnodeTree::Load(std::string_view key, std::string_view row) {
     case ZnodeRow::kNode: {
       const std::optional<Znode> node = DecodeZnode(row);
       if (!node || !acls_.Has(node->acl) || !IsValidPath(rest) || (rest != "/" && !Find(ParentOf(rest)))) return false;
-      ExchangeInMemory(rest, PackedZnode(BaseNameOf(rest), row));
+      ExchangeInMemory(rest, PackedZnode(BaseNameOf(rest), row), &*node);
       return true;
     }
     case ZnodeRow::kParent: {
@@ -167,9 +167,10 @@ std::vector<std::string> ZnodeTree::EphemeralsOf(SessionId session) const {
 
 // ---- Changes
 
-void ZnodeTree::UpdateAccounting(std::string_view path, const PackedZnode& packed, int sign, Directory* siblings) {
+void ZnodeTree::UpdateAccounting(std::string_view path, const PackedZnode& packed, const Znode* unpacked, int sign,
+                                 Directory* siblings) {
   if (!packed) return;
-  const Znode node = packed.Unpack();
+  const Znode node = unpacked != nullptr ? *unpacked : packed.Unpack();
   size_ += sign;
   bytes_ += sign * (path.size() + packed.row().size());
   for (Directory* directory = siblings; directory != nullptr; directory = directory->parent) {
@@ -185,10 +186,10 @@ void ZnodeTree::UpdateAccounting(std::string_view path, const PackedZnode& packe
   }
 }
 
-PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node) {
+PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node, const Znode* unpacked) {
   const auto swap_with = [&](const PackedZnode& existing, Directory* siblings) {
-    UpdateAccounting(path, existing, -1, siblings);
-    UpdateAccounting(path, node, +1, siblings);
+    UpdateAccounting(path, existing, nullptr, -1, siblings);
+    UpdateAccounting(path, node, unpacked, +1, siblings);
     existing.Swap(node);
   };
   if (path == "/") {
@@ -202,7 +203,7 @@ PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node)
     const std::string_view name = BaseNameOf(path);
     const auto it = directory.children.lower_bound(name);
     if (it == directory.children.end() || PackedZnode::ByName()(name, *it)) {
-      UpdateAccounting(path, node, +1, &directory);
+      UpdateAccounting(path, node, unpacked, +1, &directory);
       directory.children.insert(it, std::exchange(node, {}));
       return;
     }
@@ -212,16 +213,16 @@ PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node)
   return node;
 }
 
-void ZnodeTree::WriteRow(std::string key, std::string_view before, std::string_view after) {
+void ZnodeTree::WriteRow(std::string_view key, std::string_view before, std::string_view after) {
   if (before == after) return;
-  if (before.empty()) return tables_.Insert(store::Table::kZnode, std::move(key), Bytes::Copy(after));
-  if (after.empty()) return tables_.Erase(store::Table::kZnode, std::move(key), before);
-  tables_.Replace(store::Table::kZnode, std::move(key), before, Bytes::Copy(after));
+  if (before.empty()) return tables_.Insert(store::Table::kZnode, key, Bytes::Copy(after));
+  if (after.empty()) return tables_.Erase(store::Table::kZnode, key, before);
+  tables_.Replace(store::Table::kZnode, key, before, Bytes::Copy(after));
 }
 
-PackedZnode ZnodeTree::Exchange(std::string_view path, PackedZnode node) {
+PackedZnode ZnodeTree::Exchange(std::string_view path, PackedZnode node, const Znode* unpacked) {
   const std::string_view row = node ? node.row() : "";
-  PackedZnode before = ExchangeInMemory(path, std::move(node));
+  PackedZnode before = ExchangeInMemory(path, std::move(node), unpacked);
   WriteRow(RowKey(ZnodeRow::kNode, path), before ? before.row() : "", row);
   return before;
 }
@@ -235,7 +236,7 @@ std::optional<ChildCounts> ZnodeTree::Exchange(std::string_view path, std::optio
 }
 
 void ZnodeTree::Put(std::string_view path, const Znode& node) {
-  node_undo_log_.emplace_back(path, Exchange(path, PackedZnode(BaseNameOf(path), EncodeZnode(node))));
+  node_undo_log_.emplace_back(path, Exchange(path, PackedZnode(BaseNameOf(path), EncodeZnode(node)), &node));
 }
 
 void ZnodeTree::SetCounts(std::string_view path, ChildCounts counts) {

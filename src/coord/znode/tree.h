@@ -93,12 +93,14 @@ class ZnodeTree {
   void ForEachDirectoryFrom(std::string_view path, Visit visit) const;
   template <class Change>
   void UpdateDirectory(std::string_view path, Change change);
-  void UpdateAccounting(std::string_view path, const PackedZnode& packed, int sign, Directory* siblings);
+  // `unpacked`, here and below, saves decoding the znode. It may be null.
+  void UpdateAccounting(std::string_view path, const PackedZnode& packed, const Znode* unpacked, int sign,
+                        Directory* siblings);
   // Each of these replaces a value and returns the old one. ExchangeInMemory does not write to the table.
-  PackedZnode ExchangeInMemory(std::string_view path, PackedZnode node);
-  PackedZnode Exchange(std::string_view path, PackedZnode node);
+  PackedZnode ExchangeInMemory(std::string_view path, PackedZnode node, const Znode* unpacked = nullptr);
+  PackedZnode Exchange(std::string_view path, PackedZnode node, const Znode* unpacked = nullptr);
   std::optional<ChildCounts> Exchange(std::string_view path, std::optional<ChildCounts> counts);
-  void WriteRow(std::string key, std::string_view before, std::string_view after);  // An empty value means no row.
+  void WriteRow(std::string_view key, std::string_view before, std::string_view after);  // An empty value means no row.
 
   Tables& tables_;
   Acls acls_;

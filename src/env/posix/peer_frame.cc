@@ -30,9 +30,9 @@ PeerFrameHeader EncodePeerFrameHeader(PeerFrameKind kind, std::uint8_t version, 
   w.Put8(0);
   w.Put32(static_cast<std::uint32_t>(payload.size()));
   PeerFrameHeader header{};
-  std::copy(w.str().begin(), w.str().end(), header.begin());
+  std::ranges::copy(w.view(), header.begin());
   w.Put32(Checksum(header, payload));
-  std::copy(w.str().begin(), w.str().end(), header.begin());
+  std::ranges::copy(w.view(), header.begin());
   return header;
 }
 

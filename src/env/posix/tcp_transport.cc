@@ -721,7 +721,7 @@ void TcpTransport::Impl::Promote(Session& session) {
   if (session.hello.found && options_.found) {
     Writer w;
     PutKnownPeers(memory_.all(), &w);
-    session.connection->Send(PeerFrameKind::kLives, Bytes(std::move(w).Take()));
+    session.connection->Send(PeerFrameKind::kLives, std::move(w).TakeBytes());
   }
   peer.failures = std::min(peer.failures, 1u);
   session.link = LinkId(++last_link_);
@@ -800,7 +800,7 @@ void TcpTransport::Impl::TellPosition(Session& session) {
   session.told = position;
   Writer w;
   w.PutVarint(position);
-  session.connection->Send(PeerFrameKind::kPosition, Bytes(std::move(w).Take()));
+  session.connection->Send(PeerFrameKind::kPosition, std::move(w).TakeBytes());
 }
 
 // Whoever is sent nothing is to know it too: it may be the one that is left.

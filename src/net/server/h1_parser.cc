@@ -1,6 +1,7 @@
 #include "net/server/h1_parser.h"
 
 #include <algorithm>
+#include <array>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -12,41 +13,49 @@ namespace quorate::net {
 namespace {
 
 constexpr std::size_t kChunkDigitsMax = 16;
+constexpr std::size_t kTypicalHeaders = 6;
 constexpr std::string_view kNoRequestLine = "this is no request line";
 constexpr std::size_t kReserveMax = 64 * 1024;  // The most to reserve for a body that has not arrived yet.
 
-bool IsDigit(char c) {
+constexpr bool IsDigit(char c) {
   return c >= '0' && c <= '9';
-}
-bool IsLetterOrDigit(char c) {
-  return IsDigit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-bool IsControlCharacter(char c) {
-  return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
 }
 bool IsBlank(char c) {
   return c == ' ' || c == '\t';
 }
 
-template <class Predicate>
-bool All(std::string_view text, Predicate predicate) {
-  return std::all_of(text.begin(), text.end(), predicate);
+enum CharacterClass : std::uint8_t { kToken = 1, kHost = 2, kTarget = 4, kFieldValue = 8 };
+
+// The classes of each byte. kHost is for a URI's host and port (RFC 3986, section 3.2).
+constexpr auto kClasses = [] {
+  std::array<std::uint8_t, 256> classes{};
+  for (std::size_t byte = 0; byte < classes.size(); ++byte) {
+    const auto c = static_cast<char>(byte);
+    if (byte >= 0x20 && byte != 0x7f) classes[byte] |= kTarget | kFieldValue;
+    if (IsDigit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')) classes[byte] |= kToken | kHost;
+  }
+  classes['\t'] |= kFieldValue;
+  for (const unsigned char c : std::string_view("!#$%&'*+-.^_`|~")) classes[c] |= kToken;
+  for (const unsigned char c : std::string_view("!$%&'()*+,-.:;=[]_~")) classes[c] |= kHost;
+  return classes;
+}();
+
+bool AllAre(CharacterClass wanted, std::string_view text) {
+  std::uint8_t common = wanted;
+  for (const unsigned char c : text) common &= kClasses[c];
+  return common != 0;
 }
 
 bool IsToken(std::string_view text) {
-  constexpr std::string_view kPunctuation = "!#$%&'*+-.^_`|~";
-  return !text.empty() &&
-         All(text, [&](char c) { return IsLetterOrDigit(c) || kPunctuation.find(c) != std::string_view::npos; });
+  return !text.empty() && AllAre(kToken, text);
 }
 
 bool IsFieldValue(std::string_view text) {
-  return All(text, [](char c) { return !IsControlCharacter(c) || c == '\t'; });
+  return AllAre(kFieldValue, text);
 }
 
-// Checks the characters of a URI's host and port (RFC 3986, section 3.2).
 bool IsHost(std::string_view text) {
-  constexpr std::string_view kPunctuation = "!$%&'()*+,-.:;=[]_~";
-  return All(text, [&](char c) { return IsLetterOrDigit(c) || kPunctuation.find(c) != std::string_view::npos; });
+  return AllAre(kHost, text);
 }
 
 // Checks that two hex digits follow each '%'.
@@ -137,6 +146,7 @@ void H1Parser::ParseRequestLine(std::string_view line) {
   const std::size_t second = line.find(' ', first + 1);
   if (!IsToken(line.substr(0, first)) || second == std::string_view::npos) return Refuse(400, kNoRequestLine);
   request_.method = line.substr(0, first);
+  request_.headers.reserve(kTypicalHeaders);
   ParseVersion(line.substr(second + 1));
   ParseTarget(line.substr(first + 1, second - first - 1));
   state_ = State::kFields;
@@ -157,7 +167,7 @@ void H1Parser::ParseVersion(std::string_view version) {
 // port, and OPTIONS may take "*".
 void H1Parser::ParseTarget(std::string_view target) {
   constexpr std::string_view kInvalidTarget = "this is no target";
-  if (target.empty() || !All(target, [](char c) { return !IsControlCharacter(c); })) return Refuse(400, kInvalidTarget);
+  if (target.empty() || !AllAre(kTarget, target)) return Refuse(400, kInvalidTarget);
   request_.target = target;
   if (request_.method == "CONNECT" && target[0] != '/') {
     return IsHost(target) ? void() : Refuse(400, kInvalidTarget);

@@ -128,6 +128,7 @@ void H1ServerSession::DeliverBody() {
 
 void H1ServerSession::Dispatch(H1Parser& parser) {
   Disarm();
+  if (input_.empty()) std::string().swap(input_);  // The response may be due only in minutes.
   ++context_.metrics.http1_requests;
   HttpRequest request = std::move(parser.request());
   if (request.goes_on) parser.request() = {"", "", std::exchange(request.body, {}), {}, /*goes_on=*/true};

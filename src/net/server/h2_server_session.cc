@@ -207,7 +207,7 @@ void H2ServerSession::Detach(ServerCallImpl& call) {
     calls_[slot]->slot = slot;
   }
   calls_.pop_back();
-  if (calls_.empty()) calls_.shrink_to_fit();
+  if (calls_.empty() && calls_.capacity() > 1) calls_.shrink_to_fit();
 }
 
 bool H2ServerSession::MayRead() const {

@@ -34,9 +34,9 @@ Writer PeerRouter::NewFrame(Channel channel, std::size_t body_bytes) {
   return frame;
 }
 
-void PeerRouter::Send(NodeId node, Writer frame) {
+void PeerRouter::Send(NodeId node, Bytes frame) {
   CHECK(!worker::Strand::CallerIsOffloaded());
-  transport_.Send(MemberIdOf(node), Bytes(std::move(frame).Take()));
+  transport_.Send(MemberIdOf(node), std::move(frame));
   if (const Peer* peer = Find(node)) UpdateCongestion(*peer);
 }
 

@@ -82,7 +82,8 @@ class PeerRouter final : public env::TransportListener {
   void SetBeforeChangeHook(std::function<void()> hook) { before_change_ = std::move(hook); }
 
   static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // The caller appends the body.
-  void Send(NodeId node, Writer frame);
+  void Send(NodeId node, Writer frame) { Send(node, std::move(frame).TakeBytes()); }
+  void Send(NodeId node, Bytes frame);
   void TickHeartbeats();
   // Returns the frame that a node sends when it is alive but too busy for heartbeats (server/reactors/stall_monitor.h).
   // Older builds treat it as a heartbeat.

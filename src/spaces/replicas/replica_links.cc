@@ -32,7 +32,7 @@ void ReplicaLinks::Send(ReplicaId peer, Bytes frame) {
   out.PutVarint(coord::GenerationOf(self_));
   out.PutVarint(coord::GenerationOf(peer));
   out.PutRaw(frame.view());
-  strand_.RunOnMain([&router = router_, node = to->node, link = to->link, out = std::move(out)]() mutable {
+  strand_.RunOnMain([&router = router_, node = to->node, link = to->link, out = std::move(out).TakeBytes()]() mutable {
     if (router.LinkOf(node) == link) router.Send(node, std::move(out));
   });
 }

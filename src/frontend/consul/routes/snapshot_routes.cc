@@ -81,7 +81,7 @@ class StateExport final : public Call::Transfer {
       out.Put8(coord::kFieldsRowVersion);
       out.PutVarint(records_.size());
     }
-    for (; next_ < records_.size() && out.str().size() < kExportPieceBytes; ++next_)
+    for (; next_ < records_.size() && out.size() < kExportPieceBytes; ++next_)
       PutImport(records_[next_].pack(records_[next_].record), &out);
     return std::move(out).Take();
   }
