@@ -212,6 +212,7 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
         cluster.quorate("space", "save", "default", file)
         cluster.quorate("space", "restore", "lone", file)  # The first state of a restored space is not in the log.
         cluster.put("lone", "k", "latest")
+        cluster.put("default", "filler", "x" * 20_000)  # It ends the block of the rows that a start reads.
         cluster.call("kv/put", {"key": b64("large"), "value": base64.b64encode(value).decode()})
         member.kill(signal.SIGTERM)
         for table in member.data_dir.glob("keyspace/db/*.sst"):

@@ -96,16 +96,16 @@ void BatchWriter::Run() {
     } else if (active.job.group == GroupId(1) || active.batch.bytes >= kDedicatedFilesMinBytes) {
       std::vector<ActiveJob> single_job;
       single_job.push_back(std::move(active));
-      Ingest(std::move(single_job), /*narrow=*/true);
+      Ingest(std::move(single_job));
     } else {
       bytes += active.batch.bytes;
       shared_jobs.push_back(std::move(active));
       if (bytes < kSharedFileBytes) continue;
       bytes = 0;
-      Ingest(std::exchange(shared_jobs, {}), /*narrow=*/false);
+      Ingest(std::exchange(shared_jobs, {}));
     }
   }
-  if (!shared_jobs.empty()) Ingest(std::move(shared_jobs), /*narrow=*/false);
+  if (!shared_jobs.empty()) Ingest(std::move(shared_jobs));
 }
 
 void BatchWriter::WriteRows(const ActiveJob& active, IncomingFiles& files) {
@@ -134,12 +134,12 @@ void BatchWriter::WriteRows(const ActiveJob& active, IncomingFiles& files) {
   }
 }
 
-void BatchWriter::Ingest(std::vector<ActiveJob> jobs, bool narrow) {
+void BatchWriter::Ingest(std::vector<ActiveJob> jobs) {
   const std::uint64_t before = rocksdb::get_iostats_context()->bytes_written;
   const auto start = std::chrono::steady_clock::now();
   Status status;
   {
-    IncomingFiles incoming(files_, narrow);
+    IncomingFiles incoming(files_);
     for (const ActiveJob& active : jobs) WriteRows(active, incoming);
     status = incoming.TakeIn();
   }

@@ -1,9 +1,8 @@
 // BatchWriter owns the one thread that modifies a RocksStore's rows, and tracks the stored state of each group. Jobs of
 // one group complete in the order in which they were added. group_rows.h explains the incarnations of a group's rows.
 //
-// Small batches of different groups that are queued together share one SST file and one ingestion. A large batch gets
-// its own files with narrow key ranges (rocks_engine.h explains why). So does every batch of the system group, whose
-// rows sort before those of all other groups.
+// Small batches of different groups that are queued together share one ingestion, and mostly its files too. A large
+// batch gets an ingestion of its own, and so does every batch of the system group.
 //
 // Except for Load, methods may be called from any thread. A job's callbacks run on the writer thread.
 #pragma once
@@ -65,7 +64,7 @@ class BatchWriter {
   std::vector<ActiveJob> TakeJobs();
   void Run();
   static void WriteRows(const ActiveJob& active, IncomingFiles& files);
-  void Ingest(std::vector<ActiveJob> jobs, bool narrow);
+  void Ingest(std::vector<ActiveJob> jobs);
   Status Clean(const ActiveJob& active);
   Status CleanAbortedInstall(const ActiveJob& active);
   void UpdateGroupState(const ActiveJob& active);

@@ -13,9 +13,9 @@
 namespace quorate::store {
 namespace {
 
-// Ingests one file with a record and another with a value.
+// Ingests a record and a value. They are in two files if the record is large, or if a large file lies between them.
 Status IngestRecordAndValue(RocksFiles& files, std::string_view key, const Bytes& value) {
-  IncomingFiles incoming(files, /*narrow=*/true);
+  IncomingFiles incoming(files);
   incoming.TurnTo(RowPrefix(GroupId(1), 1));
   incoming.Add(Table::kKv, key, &value);
   incoming.Add(Table::kValue, key, &value);

@@ -6,8 +6,8 @@
 // How things lie (docs/reference/disk-format.md): key = group, incarnation (8 bytes each, big-endian), table (1 byte),
 // the table's own key. One column family, no log of RocksDB's own, and nothing ever goes through its memtable: a batch
 // is written as sorted files, which are synced and taken in by one atomic edit of RocksDB's manifest. The files of a
-// batch are narrow (small tables, records, values), so that the records and values of a new batch lie beyond all older
-// ones and go straight to the bottom level. Only SmallFileMerger and the compaction of revisions rewrite them there.
+// batch are narrow (file_boundaries.h), so that the records and values of a new batch lie beyond all older ones and go
+// straight to the bottom level. Only SmallFileMerger and the compaction of revisions rewrite them there.
 //
 // Invariants: as Engine's. The pointer row of a group names its incarnation in use; rows of others are nobody's and go.
 #pragma once

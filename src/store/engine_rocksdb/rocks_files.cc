@@ -32,6 +32,7 @@ rocksdb::Options MakeOptions(const RocksOptions& wanted, rocksdb::Env& env) {
   options.max_subcompactions = 1;
   options.periodic_compaction_seconds = 0;  // With a compaction filter, the default rewrites every file each month.
   options.target_file_size_base = wanted.file_bytes;
+  options.sst_partitioner_factory = MakePartitionerFactory();
   options.max_manifest_file_size = wanted.manifest_bytes;
   // On ext4, a preallocation that runs out of space keeps all that was free. The next file of the open would then fail.
   options.manifest_preallocation_size = 0;
@@ -201,10 +202,30 @@ Status RocksFiles::CheckFormat() {
     if (db_->GetLatestSequenceNumber() != 0) return {};
   }
   const rocksdb::ManagedSnapshot view(db_.get());
-  IncomingFiles incoming(*this, /*narrow=*/true);
+  IncomingFiles incoming(*this);
   incoming.TurnTo(prefix);
   incoming.Add(Table::kLocal, kFormatKey, &own);
   return incoming.TakeIn();
+}
+
+std::shared_ptr<const std::vector<StoredFile>> RocksFiles::StoredFiles() {
+  // Listing the files holds RocksDB's mutex, so a long list is used several times.
+  constexpr std::size_t kFilesListedPerUse = 256;
+  ++stored_files_uses_;
+  if (stored_files_ != nullptr && stored_files_uses_ * kFilesListedPerUse < stored_files_->size()) return stored_files_;
+
+  std::vector<rocksdb::LiveFileMetaData> live;
+  db_->GetLiveFilesMetaData(&live);
+  std::vector<StoredFile> files;
+  files.reserve(live.size());
+  for (rocksdb::LiveFileMetaData& file : live) {
+    files.push_back({std::move(file.smallestkey), std::move(file.largestkey), file.size});
+  }
+  std::ranges::sort(files, {}, &StoredFile::first_row);
+
+  stored_files_uses_ = 0;
+  stored_files_ = std::make_shared<const std::vector<StoredFile>>(std::move(files));
+  return stored_files_;
 }
 
 rocksdb::Status RocksFiles::Ingest(const std::vector<std::string>& paths) {
@@ -247,7 +268,7 @@ Status RocksFiles::Clean(const std::string& begin, const std::string& end) {
   left->Seek(from);
   RETURN_IF_ERROR(FromRocksStatus(left->status()));
   if (!left->Valid()) return {};
-  IncomingFiles incoming(*this, /*narrow=*/true);
+  IncomingFiles incoming(*this);
   incoming.EraseWhole(begin, end);
   return incoming.TakeIn();
 }

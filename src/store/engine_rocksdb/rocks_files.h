@@ -1,6 +1,7 @@
 // RocksFiles: the RocksDB itself: opening it, taking in batches as sorted files, reading. Blocking.
 //
-// Used by RocksStore and BatchWriter. Thread rule: TakeIn, NewPath and Clean from one thread; the rest from any.
+// Used by RocksStore and BatchWriter. Thread rule: TakeIn, NewPath, StoredFiles and Clean from one thread; the rest
+// from any.
 #pragma once
 
 #include <rocksdb/db.h>
@@ -15,6 +16,7 @@
 
 #include "store/engine.h"
 #include "store/engine_rocksdb/compaction_gate.h"
+#include "store/engine_rocksdb/file_boundaries.h"
 #include "store/engine_rocksdb/group_rows.h"
 #include "store/engine_rocksdb/guarded_file_system.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -31,6 +33,8 @@ class RocksFiles {
   // For a file that is to be taken in.
   std::string NewPath() { return directory_ + "/in/" + std::to_string(++next_file_) + ".sst"; }
   const rocksdb::Options& options() const { return options_; }
+  // Returns the files, sorted by their first rows. If there are many, the list may be a few ingestions old.
+  std::shared_ptr<const std::vector<StoredFile>> StoredFiles();
   // Sorted files, finished and synced. Durable and visible as one when it returns; the paths stay. ABORTED: RocksDB
   // takes no more writes, whatever the disk does.
   Status TakeIn(const std::vector<std::string>& paths);
@@ -70,6 +74,8 @@ class RocksFiles {
   std::optional<SmallFileMerger> merger_;  // Exists once the database has opened and has the right format.
   const std::shared_ptr<NextCompactionFilter> filter_ = std::make_shared<NextCompactionFilter>();
   std::optional<SpaceReclaimer> reclaimer_;
+  std::shared_ptr<const std::vector<StoredFile>> stored_files_;
+  std::size_t stored_files_uses_ = 0;
   std::uint64_t next_file_ = 0;
   bool set_back_ = false;
 };

@@ -1,7 +1,10 @@
 #include "store/engine_rocksdb/small_file_merger.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
+
+#include "store/engine_rocksdb/file_boundaries.h"
 
 namespace quorate::store {
 namespace {
@@ -13,13 +16,26 @@ constexpr std::uint64_t kSmallFilesPerFullFile = 32;
 constexpr std::size_t kRunFilesMin = 4;
 constexpr std::size_t kRunFilesMax = 128;  // Bounds the duration of one merge.
 
+// A merge would cut most files of different sections apart again.
+bool CanShareFile(const rocksdb::SstFileMetaData& first, const rocksdb::SstFileMetaData& second) {
+  return SectionOf(first.smallestkey) == SectionOf(second.largestkey) ||
+         std::max(first.size, second.size) < kMixedFileBytes / 2;
+}
+
 // Returns the names in each run of adjacent files that are smaller than `small_bytes`.
 std::vector<std::vector<std::string>> RunsOfSmallFiles(const rocksdb::LevelMetaData& level, std::uint64_t small_bytes) {
-  std::vector<std::vector<std::string>> runs(1);
+  std::vector<std::vector<std::string>> runs;
+  const rocksdb::SstFileMetaData* previous = nullptr;
   for (const rocksdb::SstFileMetaData& file : level.files) {
-    const bool small = file.size < small_bytes && !file.being_compacted;
-    if (!small || runs.back().size() == kRunFilesMax) runs.emplace_back();
-    if (small) runs.back().push_back(file.name);
+    if (file.size >= small_bytes || file.being_compacted) {
+      previous = nullptr;
+      continue;
+    }
+
+    const bool continues = previous != nullptr && CanShareFile(*previous, file) && runs.back().size() < kRunFilesMax;
+    if (!continues) runs.emplace_back();
+    runs.back().push_back(file.name);
+    previous = &file;
   }
   std::erase_if(runs, [](const auto& run) { return run.size() < kRunFilesMin; });
   return runs;

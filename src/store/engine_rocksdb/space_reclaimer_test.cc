@@ -40,7 +40,7 @@ class SpaceReclaimerTest : public testing::Test {
     return value;
   }
   void Write(int begin, int end, int seed) {
-    IncomingFiles incoming(*files_, /*narrow=*/true);
+    IncomingFiles incoming(*files_);
     incoming.TurnTo(RowPrefix(GroupId(1), 1));
     for (int row = begin; row < end; ++row) {
       const Bytes value(ValueOf(row, seed));
@@ -49,7 +49,7 @@ class SpaceReclaimerTest : public testing::Test {
     ASSERT_TRUE(incoming.TakeIn().ok());
   }
   void Erase(int begin, int end) {
-    IncomingFiles incoming(*files_, /*narrow=*/true);
+    IncomingFiles incoming(*files_);
     incoming.TurnTo(RowPrefix(GroupId(1), 1));
     incoming.Erase({Table::kValue, KeyOf(begin), KeyOf(end)});
     ASSERT_TRUE(incoming.TakeIn().ok());
