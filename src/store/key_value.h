@@ -19,7 +19,8 @@ struct KeyValue {
   Revision mod_revision = 0;
   std::int64_t version = 0;  // writes since creation; 0 only in a deletion's record
   std::int64_t lease = 0;
-  Bytes own = {};  // what the key's model keeps with it (store/model.h); etcd's has none
+  Bytes own = {};                        // what the key's model keeps with it (store/model.h); etcd's has none
+  std::uint32_t unread_value_bytes = 0;  // The size of a value that RangeOptions::sizes_only has left out.
   friend bool operator==(const KeyValue&, const KeyValue&) = default;
 };
 

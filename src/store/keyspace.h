@@ -66,6 +66,7 @@ struct RangeOptions {
   std::int64_t limit = 0;  // Zero means no limit. RangeResult::count ignores the limit.
   bool keys_only = false;  // Omits values and model data.
   bool count_only = false;
+  bool sizes_only = false;       // For etcd's model: a value whose size the index knows is left out, and not read.
   ReadBudget* budget = nullptr;  // Null means no limit. If the budget is exceeded, the result is invalid.
 };
 struct RangeResult {

@@ -20,6 +20,16 @@ std::string CompactRevisionKey(Model model) {
   return key;
 }
 
+// Returns the newest version of a live key of etcd's model, with the size of its value in the place of the value.
+KeyValue WithoutValue(const KeyHistory& history) {
+  const NewestMeta& meta = history.meta();
+  const Point& point = history.newest();
+  KeyValue kv{Bytes::Copy(history.key()), {}, meta.create, point.revision, meta.version, meta.lease};
+  const std::size_t header_bytes = PutHeaderSize(history.key(), meta.create, point.revision, meta.version, meta.lease);
+  kv.unread_value_bytes = static_cast<std::uint32_t>(point.record_size - header_bytes);
+  return kv;
+}
+
 }  // namespace
 
 Status ModelKeyspace::Load(const EngineView& view) {
@@ -78,6 +88,8 @@ RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, con
     if (options.budget != nullptr && !options.budget->TryConsume(bytes + kResponseOverheadBytes)) return true;
     if (options.keys_only) {
       if (std::optional<KeyValue> kv = KeyOnly(history, *point, reads)) result.kvs.push_back(*std::move(kv));
+    } else if (options.sizes_only && point == &history.newest()) {
+      result.kvs.push_back(WithoutValue(history));
     } else if (const std::optional<Bytes> record = timeline().FindRecord(history, *point, reads)) {
       result.kvs.push_back(MustDecodePut(*record));
     }

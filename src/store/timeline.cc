@@ -20,7 +20,9 @@ namespace {
 constexpr std::size_t kProgressRecords = 8'192;
 constexpr std::size_t kOpenBatchRows = 16;
 constexpr std::size_t kLoadPartRecordsMin = 8;
-constexpr std::size_t kLoadPartsMax = 3;                 // One fewer than the read pool has threads.
+constexpr std::size_t kLoadPartsMax = 3;    // One fewer than the read pool has threads.
+constexpr std::size_t kScanRecordsMin = 8;  // For fewer neighbours, look-ups are cheaper.
+constexpr Revision kNeighbourRevisions = 4;
 constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // Capacity kept for the next transaction.
 
 Status ReplacedBySnapshot() {
@@ -33,37 +35,78 @@ struct StoredRow {
   Bytes row;
 };
 
-// Reads the large values of `rows` in one batch, and returns the complete records in the same order.
-Result<std::vector<BufferedRecord>> JoinValues(const EngineView& view, const std::vector<StoredRow>& rows) {
-  std::vector<std::string> value_keys;
-  std::vector<bool> has_value;
+// Stores the rows of `keys`, which lie close together, in `rows`. It gives up if many other rows lie between them, as
+// those of a large transaction do.
+Status ScanNeighbours(const EngineView& view, Table table, std::span<const RecordKey> keys,
+                      std::span<std::optional<Bytes>> rows) {
+  std::size_t next = 0;
+  std::size_t visits_left = keys.size() * kNeighbourRevisions;
+  const auto visit = [&](std::string_view table_key, std::string_view row) {
+    const RecordKey key = DecodeRecordKey(table_key);
+    while (next < keys.size() && keys[next] < key) ++next;
+    if (next < keys.size() && keys[next] == key) rows[next++] = Bytes::Copy(row);
+    return --visits_left > 0 && next < keys.size();
+  };
+  const EncodedRecordKey end({keys.back().revision, keys.back().sub + 1});
+  return view.Scan(table, EncodedRecordKey(keys.front()).view(), end.view(), visit);
+}
+
+// Returns the row of each of `keys`, which ascend. Keys that were written one after the other are read by a scan.
+Result<std::vector<std::optional<Bytes>>> ReadRows(const EngineView& view, Table table,
+                                                   std::span<const RecordKey> keys) {
+  std::vector<std::optional<Bytes>> rows(keys.size());
+  for (std::size_t first = 0; first < keys.size();) {
+    std::size_t end = first + 1;
+    while (end < keys.size() && keys[end].revision - keys[end - 1].revision <= kNeighbourRevisions) ++end;
+    if (end - first >= kScanRecordsMin) {
+      RETURN_IF_ERROR(ScanNeighbours(view, table, keys.subspan(first, end - first), std::span(rows).subspan(first)));
+    }
+    first = end;
+  }
+
+  // This also asks again for each row that a scan has not found, because a scan can skip a damaged file.
+  std::vector<std::string> table_keys;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!rows[i]) table_keys.push_back(EncodeRecordKey(keys[i]));
+  }
+  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> looked_up, view.MultiGet(table, table_keys));
+  auto next = looked_up.begin();
+  for (std::optional<Bytes>& row : rows) {
+    if (!row) row = std::move(*next++);
+  }
+  return rows;
+}
+
+// Reads the large values of `rows`, and returns the complete records in the same order.
+Result<std::vector<BufferedRecord>> JoinValues(const EngineView& view, std::vector<StoredRow> rows) {
+  std::vector<RecordKey> value_keys;
   for (const auto& [key, row] : rows) {
     const std::optional<RecordRow> decoded = DecodeRow(row.view());
-    has_value.push_back(decoded && decoded->apart);
-    if (has_value.back()) value_keys.push_back(EncodeRecordKey(key));
+    if (!decoded || decoded->apart) value_keys.push_back(key);  // JoinRecord reports a row that does not decode.
   }
-  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> values, view.MultiGet(Table::kValue, value_keys));
+  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> values, ReadRows(view, Table::kValue, value_keys));
+
   std::vector<BufferedRecord> records;
-  auto next_value = values.begin();
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    const Bytes value = has_value[i] ? std::move(*next_value++).value_or(Bytes()) : Bytes();
-    ASSIGN_OR_RETURN(Bytes record, JoinRecord(rows[i].row.view(), value));
-    records.push_back({rows[i].key, std::move(record)});
+  records.reserve(rows.size());
+  std::size_t next_value = 0;
+  for (auto& [key, row] : rows) {
+    if (next_value < value_keys.size() && value_keys[next_value] == key) {
+      ASSIGN_OR_RETURN(row, JoinRecord(row.view(), std::move(values[next_value++]).value_or(Bytes())));
+    }
+    records.push_back({key, std::move(row)});
   }
   return records;
 }
 
 // Skips the records that the engine does not hold.
 Result<std::vector<BufferedRecord>> ReadRecords(const EngineView& view, const std::vector<RecordKey>& keys) {
-  std::vector<std::string> table_keys;
-  table_keys.reserve(keys.size());
-  for (const RecordKey key : keys) table_keys.push_back(EncodeRecordKey(key));
-  ASSIGN_OR_RETURN(const std::vector<std::optional<Bytes>> rows, view.MultiGet(Table::kKv, table_keys));
+  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> rows, ReadRows(view, Table::kKv, keys));
   std::vector<StoredRow> stored;
+  stored.reserve(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (const std::optional<Bytes>& row = rows[i]) stored.push_back({keys[i], *row});
+    if (std::optional<Bytes>& row = rows[i]) stored.push_back({keys[i], *std::move(row)});
   }
-  return JoinValues(view, stored);
+  return JoinValues(view, std::move(stored));
 }
 
 // Drops each event of the compact revision `at` that a later write to the same key in that revision replaced.
@@ -123,12 +166,14 @@ class TimelineImpl final : public Timeline {
   void set_cache_bytes(std::uint64_t bytes) override { state_.cache.set_capacity_bytes(bytes); }
 
  private:
+  bool IsPartOfScan(const std::vector<RecordKey>& load);
   Status LoadRecord(std::string_view table_key, std::string_view encoded);
-  void OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records);
+  void OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records, bool is_scan);
 
   mutable TimelineState state_;  // Reads update the cache.
   const std::function<void(std::uint64_t, std::uint64_t)> progress_;
   ByModel<std::unique_ptr<ModelKeyspace>> keyspaces_;
+  std::vector<RecordKey> recent_large_loads_;  // The first record of each, oldest first.
   Revision allocated_revision_ = 0;
   std::uint64_t loaded_hash_ = 0;
 };
@@ -185,6 +230,18 @@ Status TimelineImpl::LoadAll() {
   return {};
 }
 
+// A scan must not evict the cache. A range that clients read again and again should get into it, though. So a large
+// load counts as part of a scan unless it repeats a recent one. A scan is too long for that.
+bool TimelineImpl::IsPartOfScan(const std::vector<RecordKey>& load) {
+  constexpr std::size_t kSmallLoadRecordsMax = 16;
+  constexpr std::size_t kRememberedLoads = 16;
+  if (load.size() <= kSmallLoadRecordsMax || std::erase(recent_large_loads_, load.front()) > 0) return false;
+
+  if (recent_large_loads_.size() == kRememberedLoads) recent_large_loads_.erase(recent_large_loads_.begin());
+  recent_large_loads_.push_back(load.front());
+  return true;
+}
+
 // A read of the disk mostly waits, so a large load is split among several threads of the pool.
 void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) {
   ++state_.cold_loads;
@@ -197,6 +254,7 @@ void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Statu
     std::function<void(Status)> done;
   };
   const std::size_t parts = std::clamp<std::size_t>(wanted.size() / kLoadPartRecordsMin, 1, kLoadPartsMax);
+  const bool is_scan = IsPartOfScan(wanted);
   const auto progress = std::make_shared<Progress>(Progress{parts, {}, std::move(done)});
   const auto start_of = [&](std::size_t part) {
     return wanted.begin() + static_cast<std::ptrdiff_t>(wanted.size() * part / parts);
@@ -210,19 +268,19 @@ void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Statu
           if (records.ok()) found->swap(*records);
           return records.status();
         },
-        [this, reads, found, progress, alive = state_.lifetime.token()](const Status& read) {
+        [this, reads, found, progress, is_scan, alive = state_.lifetime.token()](const Status& read) {
           const Status status = alive.expired() ? ReplacedBySnapshot() : read;
-          if (status.ok()) OnLoaded(reads.get(), *found);
+          if (status.ok()) OnLoaded(reads.get(), *found, is_scan);
           if (progress->status.ok()) progress->status = status;
           if (--progress->parts_left == 0) progress->done(progress->status);
         });
   }
 }
 
-void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records) {
+void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records, bool is_scan) {
   for (const auto& [key, record] : records) {
-    // Keep one large read from evicting all other cached values.
-    if (reads->loaded_bytes < state_.cache.capacity_bytes() / 8) {
+    // A read of a few large values must not evict all others either.
+    if (is_scan ? state_.cache.HasRoomFor(record) : reads->loaded_bytes < state_.cache.capacity_bytes() / 8) {
       const std::optional<Record> decoded = DecodeRecord(record);
       KeyHistory* history = decoded ? state_.indexes[decoded->model].Find(decoded->kv.key.view()) : nullptr;
       if (history != nullptr && history->newest().key() == key) state_.cache.Put(history, record);
@@ -330,7 +388,7 @@ void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::siz
       return true;
     };
     RETURN_IF_ERROR(view.Scan(Table::kKv, EncodeRecordKey({chunk->from, 0}), EncodeRecordKey({last + 1, 0}), visit));
-    ASSIGN_OR_RETURN(const std::vector<BufferedRecord> records, JoinValues(view, stored));
+    ASSIGN_OR_RETURN(const std::vector<BufferedRecord> records, JoinValues(view, std::move(stored)));
     for (const BufferedRecord& joined : records) chunk->events.push_back(EventOf(*DecodeRecord(joined.record)));
     return {};
   };

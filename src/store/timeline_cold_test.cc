@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <map>
+
 #include "base/bug.h"
 #include "store/compactor.h"
 #include "store/timeline_testing.h"
@@ -66,6 +68,82 @@ TEST_F(ColdTest, KeysCountsAndExistenceNeedNoDisk) {
   EXPECT_TRUE(h_.Delete("a"));
   EXPECT_THAT(reads.missing, IsEmpty());
   EXPECT_EQ(h_->stats().blocking_reads, 0u);
+}
+
+TEST_F(ColdTest, SizesOfTheNewestValuesNeedNoDisk) {
+  const Revision before = h_.Put("a", "old");
+  h_.Put("a", kLarge, -7);
+  h_.Put("b", "");
+  h_.Flush();
+
+  ReadSet reads;
+  const RangeResult sizes = h_->Range("a", "c", {.sizes_only = true}, &reads);
+  ASSERT_THAT(sizes.kvs, SizeIs(2));
+  EXPECT_EQ(Harness::Text(sizes.kvs[0]), "a= create 2 mod 3 version 2 lease -7");
+  EXPECT_EQ(sizes.kvs[0].unread_value_bytes, kLarge.size());
+  EXPECT_EQ(sizes.kvs[1].unread_value_bytes, 0u);
+  EXPECT_THAT(reads.missing, IsEmpty());
+  EXPECT_EQ(h_->Range("a", "c", {.revision = before, .sizes_only = true}).kvs[0].value.view(), "old");
+}
+
+TEST_F(ColdTest, LoadFindsEachRecordHoweverManyOthersLieBetween) {
+  std::map<std::string, std::string> expected;
+  for (int i = 0; i < 120; ++i) {
+    const int others = i % 30 == 20 ? 200 : i % 3;
+    const std::string key = Numbered("k", i);
+    expected[key] = Numbered(i % 5 == 0 ? "" : kLarge, i);
+    h_.timeline().Begin();
+    h_->Put(key, Bytes(expected[key]), 0);
+    for (int other = 0; other < others; ++other) h_->Put(Numbered("other", other), Bytes(kLarge), 0);
+    h_.Commit();
+  }
+  h_.Flush();
+
+  auto reads = std::make_shared<ReadSet>();
+  h_->Range("k", "l", {}, reads.get());
+  ASSERT_TRUE(Load(reads));
+  std::map<std::string, std::string> found;
+  for (const KeyValue& kv : h_->Range("k", "l", {}, reads.get()).kvs) found[kv.key.ToString()] = kv.value.ToString();
+  EXPECT_EQ(found, expected);
+}
+
+class ColdScanTest : public testing::Test {
+ protected:
+  // The cache holds about 200 keys: the last ones of `cold`, and nearly all of `hot`.
+  ColdScanTest() : h_(kTight, {.cache_bytes = 220'000, .rows = {}, .progress = {}}) {
+    for (int i = 1'000; i < 2'000; ++i) h_.Put(Numbered("cold", i), kLarge);
+    for (int i = 0; i < 100; ++i) h_.Put(Numbered("hot", i), kLarge);
+    h_.Flush();
+  }
+
+  // Returns whether the range was in memory.
+  bool Read(const std::string& key, const std::string& end) {
+    auto reads = std::make_shared<ReadSet>();
+    h_->Range(key, end, {}, reads.get());
+    if (reads->missing.empty()) return true;
+
+    h_.timeline().Load(reads, [](const Status& status) { EXPECT_TRUE(status.ok()); });
+    h_.executor().RunDue();
+    return false;
+  }
+
+  Harness h_;
+};
+
+TEST_F(ColdScanTest, ScanInPartsEvictsNothingFromTheCache) {
+  Read("hot", "hou");
+  ASSERT_TRUE(Read("hot", "hou"));
+
+  for (int scan = 0; scan < 2; ++scan) {
+    for (int first = 1'000; first < 1'800; first += 20) Read(Numbered("cold", first), Numbered("cold", first + 20));
+  }
+  EXPECT_TRUE(Read("hot", "hou"));
+}
+
+TEST_F(ColdScanTest, RangeThatIsReadRepeatedlyGetsIntoAFullCache) {
+  EXPECT_FALSE(Read("cold1000", "cold1020"));
+  EXPECT_FALSE(Read("cold1000", "cold1020"));
+  EXPECT_TRUE(Read("cold1000", "cold1020"));
 }
 
 TEST_F(ColdTest, WhatIsPinnedIsFoundByEveryRead) {

@@ -32,6 +32,7 @@ class ValueCache {
     return slots_[history.slot].Unpacked();
   }
   void Put(KeyHistory* history, Bytes record);
+  bool HasRoomFor(const Bytes& record) const { return bytes_ + record.size() + kOverheadBytes <= capacity_bytes_; }
   // Unless it is inlined, g++ drops a function that only fetches ahead.
   [[gnu::always_inline]] void ExpectPut(const KeyHistory& history) const { slots_[history.slot].ExpectRelease(); }
   void Remove(KeyHistory* history);

@@ -129,6 +129,7 @@ RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& requ
   options.limit = LimitOfReading(request);
   options.keys_only = request.keys_only && request.target != Target::kValue;
   options.count_only = request.count_only;
+  options.sizes_only = request.sizes_only;
   options.budget = budget;
   return ShapeRange(request, keys.Range(request.key, request.end, options, reads));
 }

@@ -29,6 +29,7 @@ struct RangeRequest {
   bool keys_only = false;
   bool count_only = false;
   Revision min_mod = 0, max_mod = 0, min_create = 0, max_create = 0;  // 0 = no bound
+  bool sizes_only = false;  // As in store::RangeOptions. It is never encoded, so another node sends the values.
 };
 struct RangeResponse {
   std::vector<store::KeyValue> kvs;

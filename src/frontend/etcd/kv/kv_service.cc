@@ -79,8 +79,13 @@ void KvService::ProposeAndAnswer(std::size_t message_size, coord::CommandBody bo
   ProposeWhenAnswerFits(std::move(body), reply, [this, reply](const coord::CommandOutcome& outcome) {
     Wire wire;
     ToWire(std::get<Response>(outcome.body), &wire);
-    FillHeader(wiring_.backend, outcome.revision, wire.mutable_header());
-    reply.Send(wire);
+    etcdserverpb::ResponseHeader header;
+    FillHeader(wiring_.backend, outcome.revision, &header);
+
+    std::string encoded;
+    AppendResponseHeader(header, &encoded);
+    if (wire.ByteSizeLong() != 0) wire.AppendToString(&encoded);
+    reply.SendEncoded(std::move(encoded));
   });
 }
 

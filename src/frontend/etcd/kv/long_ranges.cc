@@ -110,7 +110,8 @@ Status LongRanges::AddPart(const std::vector<store::KeyValue>& kvs, Task* task) 
   task->largest_part_bytes = std::max(task->largest_part_bytes, part_bytes);
   task->is_streamed = task->bytes > kBufferedBytesMax && task->reply.call().CanSendParts();
   if (task->is_streamed) {
-    task->pieces.clear();
+    task->pieces.clear();  // Otherwise each client that does not read would hold them.
+    task->reader->SkipValues();
     return Status::Ok();
   }
   const std::uint64_t bytes_max = wiring_.backend.cluster().answer_bytes_max;
@@ -125,7 +126,7 @@ void LongRanges::Respond(const TaskPtr& task) {
   etcdserverpb::ResponseHeader header;
   FillHeader(wiring_.backend, revision, &header);
   std::string encoded_header;
-  AppendRangeHeader(header, &encoded_header);
+  AppendResponseHeader(header, &encoded_header);
   AppendRangeCount(task->reader->more(), task->reader->count(), &task->trailer);
   if (!task->is_streamed) {
     task->pieces.insert(task->pieces.begin(), std::move(encoded_header));

@@ -2,8 +2,9 @@
 // part, so that everybody else waits for a part at most.
 //
 // A response of up to kBufferedBytesMax is built in memory. Of a larger one, the first pass computes only the size,
-// which gRPC sends first. The second pass reads each part again when the client is ready for it. Both passes read one
-// pinned revision. If the second pass fails, the call is reset, so a client never receives a short message.
+// which gRPC sends first. Beyond kBufferedBytesMax, it takes the sizes from the index and reads no values. The second
+// pass reads each part when the client is ready for it. Both passes read one pinned revision. If the second pass fails,
+// the call is reset, so a client never receives a short message.
 //
 // Owned by KvService. Thread rule: the reactor's thread.
 // Invariants: at most kAtOnce first passes run in all reactors together, but each may always run one; the

@@ -43,6 +43,8 @@ class RangeReader {
   bool more() const { return more_; }
   // Makes the remaining parts only count their keys, and sets more().
   void Truncate() { more_ = true; }
+  // Lets the remaining parts have the sizes of their values in the place of the values.
+  void SkipValues() { rest_.sizes_only = true; }
 
  private:
   bool passes_held_keys_ = true;

@@ -76,7 +76,7 @@ void RangeStreamCall::OnChunk(const Result<RangeReader::Part>& chunk) {
   if (chunk->last) {
     etcdserverpb::ResponseHeader header;
     FillHeader(wiring_.backend, reader_->header_revision(), &header);
-    AppendRangeHeader(header, &range);
+    AppendResponseHeader(header, &range);
   }
   AppendRangeKeyValues(chunk->kvs, &range);
   if (chunk->last) AppendRangeCount(reader_->more(), reader_->count(), &range);

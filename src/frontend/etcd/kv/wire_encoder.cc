@@ -24,8 +24,14 @@ std::size_t NumberSize(std::int64_t number) {
 std::size_t LengthDelimitedSize(std::size_t length) {
   return kTagSize + CodedOutputStream::VarintSize64(length) + length;
 }
-std::size_t BytesSize(const Bytes& bytes) {
-  return bytes.empty() ? 0 : LengthDelimitedSize(bytes.size());
+std::size_t BytesSize(std::size_t length) {
+  return length == 0 ? 0 : LengthDelimitedSize(length);
+}
+
+std::size_t HeaderSize(const etcdserverpb::ResponseHeader& header) {
+  return NumberSize(static_cast<std::int64_t>(header.cluster_id())) +
+         NumberSize(static_cast<std::int64_t>(header.member_id())) + NumberSize(header.revision()) +
+         NumberSize(static_cast<std::int64_t>(header.raft_term()));
 }
 
 // Appends fields that have exactly `size` bytes together.
@@ -53,10 +59,13 @@ class FieldWriter {
     Tag(field, kLengthDelimited);
     Varint(size);
   }
-  // REQUIRES that it was asked for its size.
   void Header(const etcdserverpb::ResponseHeader& header) {
-    Open(etcdserverpb::RangeResponse::kHeaderFieldNumber, static_cast<std::size_t>(header.GetCachedSize()));
-    at_ = header.SerializeWithCachedSizesToArray(at_);
+    using Fields = etcdserverpb::ResponseHeader;
+    Open(etcdserverpb::RangeResponse::kHeaderFieldNumber, HeaderSize(header));
+    Number(Fields::kClusterIdFieldNumber, static_cast<std::int64_t>(header.cluster_id()));
+    Number(Fields::kMemberIdFieldNumber, static_cast<std::int64_t>(header.member_id()));
+    Number(Fields::kRevisionFieldNumber, header.revision());
+    Number(Fields::kRaftTermFieldNumber, static_cast<std::int64_t>(header.raft_term()));
   }
 
  private:
@@ -68,8 +77,8 @@ class FieldWriter {
 };
 
 std::size_t KeyValueSize(const store::KeyValue& kv) {
-  return BytesSize(kv.key) + NumberSize(kv.create_revision) + NumberSize(kv.mod_revision) + NumberSize(kv.version) +
-         BytesSize(kv.value) + NumberSize(kv.lease);
+  return BytesSize(kv.key.size()) + NumberSize(kv.create_revision) + NumberSize(kv.mod_revision) +
+         NumberSize(kv.version) + BytesSize(kv.value.size() + kv.unread_value_bytes) + NumberSize(kv.lease);
 }
 
 // As the repeated field of a range's answer.
@@ -111,7 +120,7 @@ std::size_t EventSize(const coord::WatchEvent& event) {
 
 std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response) {
   std::string encoded;
-  FieldWriter writer(&encoded, LengthDelimitedSize(header.ByteSizeLong()) + KeyValuesSize(response.kvs) +
+  FieldWriter writer(&encoded, LengthDelimitedSize(HeaderSize(header)) + KeyValuesSize(response.kvs) +
                                    NumberSize(response.more) + NumberSize(response.count));
   writer.Header(header);
   WriteKeyValues(response.kvs, writer);
@@ -119,8 +128,8 @@ std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, cons
   return encoded;
 }
 
-void AppendRangeHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded) {
-  FieldWriter(encoded, LengthDelimitedSize(header.ByteSizeLong())).Header(header);
+void AppendResponseHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded) {
+  FieldWriter(encoded, LengthDelimitedSize(HeaderSize(header))).Header(header);
 }
 
 void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* encoded) {

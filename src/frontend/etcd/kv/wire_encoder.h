@@ -20,7 +20,7 @@ namespace quorate::frontend::etcd {
 // An etcdserverpb.RangeResponse.
 std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response);
 // The same in parts, each appended where the former ended; key-value pairs as often as there are more.
-void AppendRangeHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded);
+void AppendResponseHeader(const etcdserverpb::ResponseHeader& header, std::string* encoded);  // Of any KV response.
 void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* encoded);
 std::size_t EncodedSizeOf(const std::vector<store::KeyValue>& kvs);  // What AppendRangeKeyValues appends.
 void AppendRangeCount(bool more, std::int64_t count, std::string* encoded);
