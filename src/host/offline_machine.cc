@@ -77,4 +77,11 @@ Status OfflineMachine::Walk(const Visit& visit, store::Table first) {
   }
 }
 
+Status OfflineMachine::FlushAndClose() {
+  RETURN_IF_ERROR(Await([this](auto done) { machine_->FlushAll(std::move(done)); }));
+  machine_.reset();
+  engine_.reset();
+  return Status::Ok();
+}
+
 }  // namespace quorate::host

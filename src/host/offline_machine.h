@@ -41,6 +41,9 @@ class OfflineMachine {
   GroupId group() const { return group_; }
   coord::Machine& machine() { return *machine_; }
 
+ protected:
+  Status FlushAndClose();  // Afterwards, the object can only be destroyed.
+
  private:
   Status Await(const std::function<void(std::function<void(Status)>)>& begin);
 

@@ -133,7 +133,7 @@ class LogReplay {
       return Status::Ok();
     });
     if (walked.code() != StatusCode::kCancelled) RETURN_IF_ERROR(walked);
-    return ReplayedEtcd{std::move(state), digest.Take(), machine_->machine().alarms()};
+    return ReplayedEtcd{std::move(state), digest.Take(), machine_->machine().alarms(), machine_};
   }
 
  private:

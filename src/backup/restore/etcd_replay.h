@@ -15,7 +15,8 @@ namespace quorate::server {
 struct ReplayedEtcd {
   SourceState state;  // It does not count as complete.
   etcd_file::HistoryDigest digest;
-  std::vector<coord::Alarm> alarms;  // At the end of the log.
+  std::vector<coord::Alarm> alarms;        // At the end of the log.
+  std::shared_ptr<ReplayMachine> machine;  // It holds the state.
 };
 
 // Blocks. `scratch` is a directory for data that does not fit in memory. The caller keeps it for as long as the state

@@ -38,6 +38,7 @@ Status CloneKeyspace(const std::string& from, const std::string& to) {
 
 struct ReplayMachine::Files {
   std::shared_ptr<const ScratchDirectory> scratch;  // Declared first, so that it outlives the store. May be null.
+  std::string directory;
   env::AsioExecutor executor;
   std::unique_ptr<store::RocksStore> store;
   bool replays_etcd = false;
@@ -57,6 +58,7 @@ Result<std::unique_ptr<ReplayMachine>> ReplayMachine::OpenForEtcd(const std::str
 
 Result<std::shared_ptr<ReplayMachine::Files>> ReplayMachine::OpenFiles(const std::string& directory) {
   auto files = std::make_shared<Files>();
+  files->directory = directory;
   store::RocksOptions rocks;
   rocks.directory = directory;
   rocks.on_failure = [&failed = files->failed](const Status&) { failed = true; };
@@ -86,6 +88,12 @@ Result<std::unique_ptr<ReplayMachine>> ReplayMachine::OpenIn(const std::shared_p
   };
   return std::unique_ptr<ReplayMachine>(
       new ReplayMachine({group, run_until, *std::move(engine), *std::move(machine)}, files));
+}
+
+Result<std::string> ReplayMachine::Close() {
+  RETURN_IF_ERROR(FlushAndClose());
+  files_->store.reset();
+  return files_->directory;
 }
 
 Result<ReplayStores::Files> ReplayStores::CreateStore(const std::string& keyspace) {

@@ -22,6 +22,8 @@ class ReplayMachine final : public host::OfflineMachine {
   static Result<std::unique_ptr<ReplayMachine>> OpenForEtcd(const std::string& directory);
   // Opens another group in the same directory.
   Result<std::unique_ptr<ReplayMachine>> Beside(GroupId group) const { return OpenIn(files_, group); }
+  // Makes the state durable, closes the RocksDB, and returns its directory. REQUIRES that no other machine uses it.
+  Result<std::string> Close();
 
  private:
   friend class ReplayStores;

@@ -14,6 +14,7 @@
 #include "backup/etcd/state.h"
 #include "backup/restore/content_counts.h"
 #include "backup/restore/directory_set.h"
+#include "backup/restore/keyspace_handover.h"
 #include "backup/restore/point_in_time.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/replay_machine.h"
@@ -34,6 +35,7 @@
 #include "host/revision_bump.h"
 #include "host/snapshot_check.h"
 #include "node/directory/data_directory.h"
+#include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
 #include "replica/snapshot_directory.h"
 #include "replica/snapshot_file.h"
@@ -160,6 +162,56 @@ Result<std::string> NewToken(const RestoreOptions& options, const SourceState& o
   return RestoredToken(options.config.token, HexBytes(sha.Digest()).substr(0, 16));
 }
 
+Status CheckBump(Revision revision, Revision bump) {
+  if (bump >= 0 && revision <= replica::kRestoredRevisionMax - bump) return Status::Ok();
+  return Status::InvalidArgument("--bump-revision: the revision would be out of range");
+}
+
+// Reads the small tables, gives `header` the new revision and state hash, and returns what transforms the rows.
+Result<host::RestoreRows> PrepareRows(const SourceState& old, Revision bump, const std::vector<SnapshotRow>& spaces,
+                                      SnapshotHeader* header) {
+  RETURN_IF_ERROR(CheckBump(old.header.revision, bump));
+  header->revision += bump;
+  std::vector<SnapshotRow> added = old.member_rows;
+  added.insert(added.end(), spaces.begin(), spaces.end());
+  host::RestoreRows counting(header->revision, bump != 0, added, old.adjust_row);
+  host::LockPlaceholders placeholders;
+  RETURN_IF_ERROR(IgnoreEndWalk(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
+    placeholders.Read(some);
+    return ReachesEtcdRecords(counting.Pass(std::move(some))) ? EndWalk() : Status();
+  })));
+  counting.End();
+  if (bump == 0 && counting.has_locks()) {
+    return Status::FailedPrecondition(
+        "this state has locks, and with --bump-revision 0 their fencing tokens would be given out a second time: raise "
+        "the revision by more than the cluster has made since, for instance --bump-revision " +
+        std::to_string(kDefaultBump));
+  }
+
+  const std::vector<SnapshotRow> placeholder_rows = placeholders.MakeRows(header->revision, old.start_delay_ns);
+  added.insert(added.end(), placeholder_rows.begin(), placeholder_rows.end());
+  header->state_hash += counting.hash_change() + host::HashOfRows(placeholder_rows);
+  return host::RestoreRows(header->revision, bump != 0, added, old.adjust_row);
+}
+
+Status TakeKeyspace(const std::string& part, SnapshotHeader header, const SourceState& old, Revision bump,
+                    const std::vector<SnapshotRow>& spaces) {
+  ASSIGN_OR_RETURN(host::RestoreRows rows, PrepareRows(old, bump, spaces, &header));
+  std::vector<SnapshotRow> small_rows;
+  const auto keep_small = [&small_rows](std::vector<SnapshotRow> some) {
+    for (SnapshotRow& row : some) {
+      if (row.table >= static_cast<std::uint8_t>(store::Table::kKv)) return EndWalk();
+      small_rows.push_back(std::move(row));
+    }
+    return Status();
+  };
+  RETURN_IF_ERROR(
+      IgnoreEndWalk(old.walk([&](std::vector<SnapshotRow> some) { return keep_small(rows.Pass(std::move(some))); })));
+  RETURN_IF_ERROR(keep_small(rows.End()));
+
+  return HandOverKeyspace(*old.expendable_machine, header, small_rows, part + "/" + Keyspace::kDirectory);
+}
+
 Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const SourceState& old, Revision bump,
                  const std::vector<SnapshotRow>& spaces, RestoreReport* report) {
   Result<std::unique_ptr<env::File>> file = disk.CreateBulk(replica::SnapshotPath(header.meta.id, header.group));
@@ -262,7 +314,12 @@ Status Fill(const std::string& part, SourceState old, const RestoreOptions& opti
   if (!opened.ok()) return opened.status();
   env::PosixDisk& disk = **opened;
   RETURN_IF_ERROR(replica::PrepareSnapshotDirectory(disk));
-  RETURN_IF_ERROR(WriteFile(disk, header, old, bump, MakeSpaceTableRows(spaces, former->policy), report));
+  const std::vector<SnapshotRow> space_rows = MakeSpaceTableRows(spaces, former->policy);
+  if (old.expendable_machine != nullptr) {
+    RETURN_IF_ERROR(TakeKeyspace(part, header, old, bump, space_rows));
+  } else {
+    RETURN_IF_ERROR(WriteFile(disk, header, old, bump, space_rows, report));
+  }
   wal::RestoredLog log;
   log.identity = {header.cluster, config.self, config.protocol};
   log.group = kGroup;
@@ -326,11 +383,6 @@ Result<SourceState> ReadSource(const RestoreOptions& options, const std::string&
     RETURN_IF_ERROR(LoadPointInTime(options, std::string(coord::kDefaultSpace), rebuild));
   }
   return rebuild->ClusterState(options.accept_loss);
-}
-
-Status CheckBump(Revision revision, Revision bump) {
-  if (bump >= 0 && revision <= replica::kRestoredRevisionMax - bump) return Status::Ok();
-  return Status::InvalidArgument("--bump-revision: the revision would be out of range");
 }
 
 // Returns the revision that the default bump must exceed. The clock accounts for a member's revision unless it is long.
@@ -465,28 +517,7 @@ Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part,
 Result<std::uint64_t> WriteRestored(const SourceState& old, SnapshotHeader header, Revision bump,
                                     const std::vector<SnapshotRow>& spaces,
                                     const std::function<Status(std::string_view)>& write) {
-  RETURN_IF_ERROR(CheckBump(old.header.revision, bump));
-  header.revision += bump;
-  std::vector<SnapshotRow> added = old.member_rows;
-  added.insert(added.end(), spaces.begin(), spaces.end());
-  host::RestoreRows counting(header.revision, bump != 0, added, old.adjust_row);
-  host::LockPlaceholders placeholders;
-  RETURN_IF_ERROR(IgnoreEndWalk(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
-    placeholders.Read(some);
-    return ReachesEtcdRecords(counting.Pass(std::move(some))) ? EndWalk() : Status();
-  })));
-  counting.End();
-  if (bump == 0 && counting.has_locks()) {
-    return Status::FailedPrecondition(
-        "this state has locks, and with --bump-revision 0 their fencing tokens would be given out a second time: raise "
-        "the revision by more than the cluster has made since, for instance --bump-revision " +
-        std::to_string(kDefaultBump));
-  }
-
-  const std::vector<SnapshotRow> placeholder_rows = placeholders.MakeRows(header.revision, old.start_delay_ns);
-  added.insert(added.end(), placeholder_rows.begin(), placeholder_rows.end());
-  header.state_hash += counting.hash_change() + host::HashOfRows(placeholder_rows);
-  host::RestoreRows rows(header.revision, bump != 0, added, old.adjust_row);
+  ASSIGN_OR_RETURN(host::RestoreRows rows, PrepareRows(old, bump, spaces, &header));
   replica::SnapshotWriter writer;
   RETURN_IF_ERROR(write(writer.Header(header)));
   // A second thread encodes and hashes each batch while the next one is read and verified.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore.h"
@@ -33,6 +34,8 @@ struct SourceState {
   std::uint64_t start_delay_ns = 0;  // How long the restored state's clock may run before clients are served.
   // If set, makes the last changes, which must know the bump. It updates `header` and `walk`, without adding the bump.
   std::function<Status(Revision bump, SourceState*)> finish;
+  // If set, `walk` reads this machine, and RestoreFrom takes its keyspace instead of writing a snapshot file.
+  std::shared_ptr<ReplayMachine> expendable_machine;
 
   // Calls `walk`, and shows its progress under a verb such as "Loading".
   Status WalkWithProgress(const std::string& verb, const Visit& visit) const;

@@ -72,16 +72,15 @@ Result<std::unique_ptr<etcd_file::EtcdDirectory>> OpenLiveDirectory(const ServeC
                                         config.wal_dir.empty() ? config.data_dir + "/member/wal" : config.wal_dir);
 }
 
-// After its conversion, the member loads the result and is elected. In a cluster, another member then receives the
-// data.
+// After its conversion, the member opens the result and is elected. In a cluster, it then sends the data to another
+// member, which loads it. Each of those two steps costs most of a conversion.
 std::uint64_t EstimatePauseNs(std::uint64_t conversion_ns, std::uint64_t needed_bytes, bool is_alone,
                               const ServeConfig& config) {
-  const std::uint64_t load_ns = conversion_ns / 2;
-  if (is_alone) return conversion_ns + load_ns;
+  if (is_alone) return conversion_ns + conversion_ns / 4;
   const std::uint64_t data_bytes = (needed_bytes - kNewLogBytes) / 2;
   const std::uint64_t transfer_ns =
       config.snapshot_rate_bytes == 0 ? 0 : data_bytes / config.snapshot_rate_bytes * kSecond;
-  return conversion_ns + 2 * load_ns + transfer_ns + 2 * config.election_ns;
+  return 3 * conversion_ns + transfer_ns + 2 * config.election_ns;
 }
 
 }  // namespace

@@ -89,6 +89,7 @@ Result<etcd_file::HistoryDigest> Convert(const etcd_file::EtcdDirectory& etcd, R
   env::AsioExecutor executor;
   RETURN_IF_ERROR(env::PosixDisk::Open(folder, executor).status());  // Creates the folder for its owner only.
   const ScratchDirectory scratch(folder + "/replay");
+  RETURN_IF_ERROR(env::PosixDisk::Open(scratch.path(), executor).status());  // It may become the member's keyspace.
   options.progress = [](const std::string& line) { LogInfo(line); };
   ASSIGN_OR_RETURN(ReplayedEtcd replayed, ReplayEtcdDirectory(etcd, options, scratch.path()));
   const auto is_corrupt = [](const coord::Alarm& alarm) { return alarm.type == coord::AlarmType::kCorrupt; };
@@ -108,6 +109,8 @@ Result<etcd_file::HistoryDigest> Convert(const etcd_file::EtcdDirectory& etcd, R
     // Clients such as Patroni distrust a member whose term is lower than one that they have seen in the same cluster.
     state.header.meta.ballot.number = std::max<std::uint64_t>(1, etcd.end().term);
   }
+  // The replay raises each of etcd's alarms by an entry of its own, and a keyspace must not be ahead of its log.
+  if (replayed.machine->machine().applied() <= state.header.meta.last) state.expendable_machine = replayed.machine;
   options.config.data_dir = folder + kConvertedFolder;
   RETURN_IF_ERROR(RestoreFrom(state, options).status());
   return std::move(replayed.digest);
