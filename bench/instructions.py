@@ -4,13 +4,15 @@
     bench/instructions.py [REQUEST...] [--record] [--keep FOLDER]
 
 The member runs under callgrind. It is stopped while each of 64 connections sends one request, so the size of its batches does not depend on the
-machine's speed. The kernel's instructions are not counted. QUORATE_BINARY selects another build, and --keep saves the profiles.
+machine's speed. The work of timers and of the log of slow requests does depend on it, so that work is shown apart and not compared. The
+kernel's instructions are not counted. QUORATE_BINARY selects another build, and --keep saves the profiles.
 Exit status: 1 if a count differs from its record by more than the tolerance. After an intended change, run --record.
 """
 import argparse
 import json
 import pathlib
 import platform
+import re
 import shutil
 import signal
 import socket
@@ -19,7 +21,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any
+from typing import Any, NamedTuple
 
 sys.dont_write_bytecode = True
 from harness import http2  # noqa: E402
@@ -129,7 +131,29 @@ def run_rounds(server: "subprocess.Popen[bytes]", clients: list[Any], first: int
     time.sleep(FLUSH_SECONDS)  # The storage engine's work belongs to these requests.
 
 
-def count(names: list[str], directory: pathlib.Path) -> dict[str, int]:
+class Count(NamedTuple):
+    """Instructions for each request."""
+    request: int
+    timers: int
+    slow_log: int
+
+
+def instructions_in(function: str, profile: str) -> int:
+    """Returns the instructions of all calls of `function`, with the functions that it calls. Callgrind names each function only once."""
+    ids = re.findall(rf"^c?fn=\((\d+)\) quorate::{re.escape(function)}\(.*\)(?: const)?$", profile, re.MULTILINE)
+    return sum(int(cost) for id_ in ids for cost in re.findall(rf"^cfn=\({id_}\).*\ncalls=.*\n\S+ (\d+)", profile, re.MULTILINE))
+
+
+def read_count(profile: str) -> Count:
+    total = int(profile.rpartition("totals:")[2])
+    # A timer also resumes the requests that Pacer has put off. That is their own work.
+    timers = instructions_in("env::AsioExecutor::Impl::Fire", profile) - instructions_in("env::Pacer::Resume", profile)
+    slow_log = instructions_in("requests::Request::LogTimes", profile)
+    assert timers > 0, "the profile has no timers: was a function renamed or inlined?"
+    return Count(*(round(part / (ROUNDS * CONNECTIONS)) for part in (total - timers - slow_log, timers, slow_log)))
+
+
+def count(names: list[str], directory: pathlib.Path) -> dict[str, Count]:
     addresses = {name: f"127.0.0.1:{port}" for name, port in zip(("zookeeper", "consul"), free_ports(2))}
 
     def command(cluster: Any, i: int) -> list[str]:
@@ -150,7 +174,7 @@ def count(names: list[str], directory: pathlib.Path) -> dict[str, int]:
             run_rounds(server, clients, KEYS, ROUNDS * CONNECTIONS)
             subprocess.run(["callgrind_control", "--dump", str(server.pid)], check=True, capture_output=True)
             profile = (cluster.directory / f"profile.{dump}").rename(directory / f"{name}.callgrind")
-            counts[name] = round(int(profile.read_text().rpartition("totals:")[2]) / (ROUNDS * CONNECTIONS))
+            counts[name] = read_count(profile.read_text())
     return counts
 
 
@@ -167,11 +191,12 @@ def main() -> None:
     records = json.loads(RECORD.read_text())
     recorded = records.setdefault(platform.machine(), {})
     if arguments.record:
-        recorded.update(counts)
+        recorded.update({name: counted.request for name, counted in counts.items()})
         RECORD.write_text(json.dumps(records, indent=2) + "\n")
-    changed = [name for name in counts if abs(counts[name] - recorded.get(name, 0)) > TOLERANCE * recorded.get(name, 0)]
-    for name in counts:
-        print(f"{'FAILED' if name in changed else 'ok':6} {name}: {counts[name]:,} instructions; the record is {recorded.get(name, 0):,}")
+    changed = [name for name in counts if abs(counts[name].request - recorded.get(name, 0)) > TOLERANCE * recorded.get(name, 0)]
+    for name, counted in counts.items():
+        print(f"{'FAILED' if name in changed else 'ok':6} {name}: {counted.request:,} instructions; the record is {recorded.get(name, 0):,}. "
+              f"Apart from that: {counted.timers:,} in timers, {counted.slow_log:,} in the slow log")
     sys.exit(1 if changed else 0)
 
 
