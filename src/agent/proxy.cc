@@ -7,6 +7,7 @@
 #include "agent/snapshot_relay.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "coord/consul/operations.h"
 #include "env/scoped_timer.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/agent_responses.h"

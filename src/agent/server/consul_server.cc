@@ -17,6 +17,8 @@
 #include "agent/server/lan_port.h"
 #include "base/log.h"
 #include "base/quantities.h"
+#include "coord/consul/change_feed.h"
+#include "coord/consul/store.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "node/directory/data_archive.h"

@@ -236,7 +236,7 @@ Result<Properties> LoadProperties(ServeFlags* flags) {
 std::string MemberDirectoryOf(const std::string& path) {
   if (HasMemberData(path)) return path;
   for (const char* name : {"quorate", "member"}) {
-    const std::string inside = std::filesystem::path(path) / name;
+    std::string inside = std::filesystem::path(path) / name;
     std::error_code error;
     if (HasMemberData(inside) || std::filesystem::exists(inside + "/lock", error)) return inside;
   }
