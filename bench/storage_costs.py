@@ -51,19 +51,19 @@ def one_member(*flags: str, command: Any = servers.quorate_command) -> Iterator[
 
 def cost_so_far(cluster: Any) -> Cost:
     """Waits until the member's background work has ended, and returns what its process has used."""
-    def read() -> Cost:
-        process = pathlib.Path(f"/proc/{cluster.processes[0].pid}")
-        io = dict(line.split(": ") for line in (process / "io").read_text().splitlines())
-        times = (process / "stat").read_text().rpartition(")")[2].split()[11:13]
-        return Cost(int(io["rchar"]), int(io["write_bytes"]), sum(map(int, times)) / os.sysconf("SC_CLK_TCK"))
+    process = pathlib.Path(f"/proc/{cluster.processes[0].pid}")
 
-    earlier = read()
-    while True:
-        time.sleep(1)
-        now = read()
-        if now.written_bytes - earlier.written_bytes < MB // 10:
-            return now
+    def io(counter: str) -> int:
+        return int(dict(line.split(": ") for line in (process / "io").read_text().splitlines())[counter])
+
+    # While a session is open, the log records the time. That dirties whole pages, so `write_bytes` never comes to rest.
+    earlier = -MB
+    while (now := io("wchar")) - earlier >= MB // 10:
         earlier = now
+        time.sleep(1)
+
+    times = (process / "stat").read_text().rpartition(")")[2].split()[11:13]
+    return Cost(io("rchar"), io("write_bytes"), sum(map(int, times)) / os.sysconf("SC_CLK_TCK"))
 
 
 def cost_since(before: Cost, cluster: Any) -> Cost:
