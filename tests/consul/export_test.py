@@ -197,7 +197,8 @@ def consul_cannot_start_on_a_switched_directory():
         same(agent.put("snapshot", snapshot).code, 200)
         agent.kill()
 
-        shutil.copytree(agent.folder / "new", agent.folder / "data", dirs_exist_ok=True, ignore=shutil.ignore_patterns("raft", "locked-out", "*.sock"))
+        shutil.copytree(agent.folder / "new", agent.folder / "data", dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns("raft", "locked-out", "*.sock"))
         same(agent.start().get("kv/kept?raw").text, "old")
         wait_for("the lock-out", folder.is_file)
         agent.kill()
