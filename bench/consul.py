@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares Quorate's Consul port with Consul 1.8.7 under the same clients, and writes the tables in docs/reference/performance.md.
+"""Compares Quorate's Consul port with Consul 1.8.7 under the same clients, and writes the tables in docs/dev/measurements.md.
 
     bench/consul.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures how Quorate and etcd scale with the number of cores, and writes that section of docs/reference/performance.md and its plot.
+"""Measures how Quorate and etcd scale with the number of cores, and writes that section of docs/dev/measurements.md and its plot.
 
     bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares cross-space transactions with a put and classic two-phase commit, and writes the tables in docs/reference/performance.md.
+"""Compares cross-space transactions with a put and classic two-phase commit, and writes the tables in docs/dev/measurements.md.
 
     bench/cross_space.py [--seconds S] [--rounds N] [--no-write]
 
@@ -83,7 +83,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/reference/performance.md")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/dev/measurements.md")
     arguments = parser.parse_args()
     with (tempfile.TemporaryDirectory(prefix="bench-across-", dir=servers.ROOT / "build") as folder,
           servers.Cluster("Quorate", 3, pathlib.Path(folder) / "quorate", servers.quorate_command) as cluster):

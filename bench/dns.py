@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the DNS ports of one Quorate and one Consul 1.8.7 with dnsperf over UDP, and writes the table in docs/reference/performance.md.
+"""Compares the DNS ports of one Quorate and one Consul 1.8.7 with dnsperf over UDP, and writes the table in docs/dev/measurements.md.
 
     bench/dns.py [--rounds N] [--seconds S] [--no-write]
 
@@ -78,7 +78,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=5, help="set the duration of each round")
-    parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/reference/performance.md")
+    parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/dev/measurements.md")
     options = parser.parse_args()
     if not consul.CONSUL.exists():
         parser.error(f"{consul.CONSUL} is not there: tools/install-packages consul")

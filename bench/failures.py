@@ -3,7 +3,7 @@
 
     bench/failures.py [FAULT...] [--role ROLE] [--server SERVER] [--protocol NAME] [--seconds S] [--jobs N] [--write]
 
-The table goes to standard output, and the details of each run go to standard error. docs/reference/failures.md explains the method.
+The table goes to standard output, and the details of each run go to standard error. docs/dev/fault-costs.md explains the method.
 It needs root, Linux 5.19 or later, and `tools/install-packages newest-peers failures`.
 """
 import argparse
@@ -23,7 +23,7 @@ from failure_testbed import FAULTS, ROLES, Testbed  # noqa: E402
 from harness.bench import servers  # noqa: E402
 from harness.cluster import wait_for  # noqa: E402
 
-PAGE = servers.ROOT / "docs/reference/failures.md"
+PAGE = servers.ROOT / "docs/dev/fault-costs.md"
 SERVERS = ("quorate", "etcd")
 COLUMNS = ("No write", "Late expiry", "No event")
 WARM_UP_SECONDS = 1.5

@@ -7,7 +7,7 @@
 
 Each run of `quorate bench kubernetes` gets fresh servers, with TLS for clients and peers. The search moves in steps of 25 %. It then steps down
 until a size passes two long runs. Each run prints one line of JSON, and appends it to build/kubernetes-runs.jsonl. --publish replaces the table in
-docs/reference/performance.md with all runs of that file, so remove the file before a new measurement. For `etcd`, run
+docs/dev/measurements.md with all runs of that file, so remove the file before a new measurement. For `etcd`, run
 `tools/install-packages newest-peers` first. A probe syncs a file of its own on the same disk, to tell a stall of the disk from a slow server.
 Exit status: 0 for a score, 1 for a wrong result or no score.
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the operations that must stay practical with a large keyspace. docs/reference/performance.md has the figures.
+"""Measures the operations that must stay practical with a large keyspace. docs/dev/measurements.md has the figures.
 
     bench/large_store.py [PART...] [--scale FACTOR]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares Quorate's locks with etcd's v3lock and ZooKeeper's lock recipe, and writes the tables in docs/reference/performance.md.
+"""Compares Quorate's locks with etcd's v3lock and ZooKeeper's lock recipe, and writes the tables in docs/dev/measurements.md.
 
     bench/locks.py [--seconds S] [--rounds N] [--nodes 1,3] [--no-write]
 
@@ -142,7 +142,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--nodes", choices=["1", "3", "1,3"], default="1,3")
-    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/reference/performance.md")
+    parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/dev/measurements.md")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bench-locks-", dir=servers.ROOT / "build") as folder:
         program = pathlib.Path(folder) / "zookeeper_locks"

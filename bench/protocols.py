@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Raft, Multi-Paxos and Zab side by side in one run; writes their table of docs/reference/performance.md. Standard library only.
+"""Raft, Multi-Paxos and Zab side by side in one run; writes their table of docs/dev/measurements.md. Standard library only.
 
     bench/protocols.py [--seconds S] [--rounds N] [--conns 1,64,256] [--protocols raft,paxos,zab] [--no-write]
 
@@ -153,7 +153,7 @@ def parse_arguments():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--conns", type=lambda text: [int(part) for part in text.split(",")], default=[1, 64, 256])
     parser.add_argument("--protocols", default="raft,paxos,zab")
-    parser.add_argument("--no-write", action="store_true", help="print the table, leave docs/reference/performance.md alone")
+    parser.add_argument("--no-write", action="store_true", help="print the table, leave docs/dev/measurements.md alone")
     arguments = parser.parse_args()
     if not os.access(servers.QUORATE, os.X_OK):
         print(f"protocols.py: {servers.QUORATE} is not there: make build", file=sys.stderr)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the round trips between sites for each operation and layout, and writes the table in docs/guide/sites.md.
+"""Counts the round trips between sites for each operation and layout, and writes the table in docs/reference/sites.md.
 
     bench/round_trips.py [--protocols raft,paxos,zab] [--no-write]
 
@@ -84,7 +84,7 @@ def main() -> None:
     parser.add_argument("--protocols", default="raft,paxos,zab")
     parser.add_argument("--no-write", action="store_true")
     arguments = parser.parse_args()
-    servers.PAGE = servers.ROOT / "docs/guide/sites.md"
+    servers.PAGE = servers.ROOT / "docs/reference/sites.md"
     servers.publish("bench/round_trips.py", "round trips", table(arguments.protocols.split(",")), not arguments.no_write)
 
 

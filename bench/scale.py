@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures how writes scale with the number of nodes, and what an idle cluster costs. Writes to docs/reference/performance.md and scale.svg.
+"""Measures how writes scale with the number of nodes, and what an idle cluster costs. Writes to docs/dev/measurements.md and scale.svg.
 
     bench/scale.py [--nodes 3,6,...] [--rounds N] [--seconds S] [--no-write]
 

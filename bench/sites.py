@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures clusters that span sites, with 80 ms of round trip between the sites, and writes the table in docs/reference/performance.md.
+"""Measures clusters that span sites, with 80 ms of round trip between the sites, and writes the table in docs/dev/measurements.md.
 
     bench/sites.py [PART...] [--seconds S] [--rounds N] [--protocol NAME] [--no-write]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the cost of idle and busy spaces, and writes that section of docs/reference/performance.md.
+"""Measures the cost of idle and busy spaces, and writes that section of docs/dev/measurements.md.
 
     bench/spaces.py [PART...] [--seconds S] [--rounds N] [--no-write]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three measurements of the storage below load, each with a verdict. Standard library only; docs/reference/performance.md has the figures.
+"""Three measurements of the storage below load, each with a verdict. Standard library only; docs/dev/measurements.md has the figures.
 
     bench/storage.py compaction [--revisions 1000000] [--rounds 5]     p99 of writes before and while revisions are compacted
     bench/storage.py opening    [--keys 1000000] [--rounds 2]          time and bytes read to open history, beside etcd on the same data

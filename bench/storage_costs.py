@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what one member's storage reads and writes for a given load. docs/reference/performance.md has the figures.
+"""Measures what one member's storage reads and writes for a given load. docs/dev/measurements.md has the figures.
 
     bench/storage_costs.py [PART...]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Draws summary.svg from the tables of docs/reference/performance.md, so that the plot never has figures of its own."""
+"""Draws summary.svg from the tables of docs/dev/measurements.md, so that the plot never has figures of its own."""
 from harness.bench import servers
 
 # The label, the section of the page, and the text after which the row's fourth cell holds the ratio.
@@ -30,7 +30,7 @@ def main() -> None:
                   f'<text x="{LEFT + unit * value + 6:.0f}" y="{y + 15}">{value:.1f}</text>']
     lines += [f'<path d="M{LEFT + unit:.0f} {TOP - 4}V{bottom}" stroke="black" stroke-dasharray="4"/>',
               f'<text x="{LEFT + unit:.0f}" y="{bottom + 15}" text-anchor="middle">equal</text>', "</svg>\n"]
-    servers.PAGE.with_name("summary.svg").write_text("\n".join(lines))
+    (servers.ROOT / "docs/reference/summary.svg").write_text("\n".join(lines))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares two-phase commit over PostgreSQL and MariaDB with and without Quorate, and writes the table in docs/reference/performance.md.
+"""Compares two-phase commit over PostgreSQL and MariaDB with and without Quorate, and writes the table in docs/dev/measurements.md.
 
     bench/transactions.py [--seconds S] [--rounds N] [--clients 1,32] [--no-write]
 
@@ -56,7 +56,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--clients", type=lambda text: [int(part) for part in text.split(",")], default=[1, 32])
-    parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/reference/performance.md")
+    parser.add_argument("--no-write", action="store_true", help="print the table without updating docs/dev/measurements.md")
     arguments = parser.parse_args()
     if databases.missing() or not os.access(PROGRAM, os.X_OK):
         print(f"transactions.py: {databases.missing() or PROGRAM} is not there: ninja -C build/release transactions_bench", file=sys.stderr)

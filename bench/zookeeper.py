@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares Quorate's ZooKeeper port with ZooKeeper under the same clients, and writes the tables in docs/reference/performance.md.
+"""Compares Quorate's ZooKeeper port with ZooKeeper under the same clients, and writes the tables in docs/dev/measurements.md.
 
     bench/zookeeper.py [--rows ROW,...] [--nodes 1,3] [--rounds N] [--seconds S] [--warmup S]
 

@@ -1,5 +1,5 @@
 # The hardening flags of release builds. They are those of Debian's dpkg-buildflags with hardening=+all.
-# docs/reference/performance.md gives their cost.
+# docs/dev/measurements.md gives their cost.
 add_compile_options(-fstack-protector-strong -fstack-clash-protection -Wformat -Werror=format-security)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   add_compile_options(-fcf-protection)

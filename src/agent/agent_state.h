@@ -1,6 +1,6 @@
 // AgentState stores the services and checks that the agent owns, and the identity of its node. Not thread-safe.
 //
-// DIR/agent.json holds a snapshot, and DIR/agent.journal the changes since then (docs/reference/disk-format.md). Only
+// DIR/agent.json holds a snapshot, and DIR/agent.journal the changes since then (docs/dev/disk-format.md). Only
 // their owner may read them. A change is appended to the journal before a snapshot includes it, so replaying the whole
 // journal over a newer snapshot changes nothing.
 //

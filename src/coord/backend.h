@@ -57,7 +57,7 @@ struct ClusterView {
 };
 
 enum class SnapshotFormat : std::uint8_t {
-  kOurs = 1,  // docs/reference/disk-format.md
+  kOurs = 1,  // docs/dev/disk-format.md
   kEtcd = 2,  // etcd's database, which its tools read
 };
 

@@ -2,7 +2,7 @@
 // `quorate snapshot save` writes and `quorate snapshot restore` reads. For etcd's tools there is server/etcd_file/.
 //
 // Header, chunks of rows in (table, key) order, an end, and the SHA-256 of everything before it in the last 32 bytes.
-// docs/reference/disk-format.md has the tables; a change here is a change there, and raises kSnapshotFormatVersion.
+// docs/dev/disk-format.md has the tables; a change here is a change there, and raises kSnapshotFormatVersion.
 // Every byte is a function of header and rows, so the same pinned source gives the same bytes again: a byte offset is a
 // position to resume from. Called by the sender and receiver of snapshots, by server/ and cli/.
 //

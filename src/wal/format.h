@@ -1,4 +1,4 @@
-// What the log's files look like, byte for byte. docs/reference/disk-format.md has the tables and the reasons; a change
+// What the log's files look like, byte for byte. docs/dev/disk-format.md has the tables and the reasons; a change
 // here is a change there, and raises kFormatVersion.
 //
 //   identity            who the directory belongs to and its incarnation

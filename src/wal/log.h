@@ -3,7 +3,7 @@
 //
 // Called by replica::Group (TakeRecovered, Release) and its Driver (Submit, Load), opened and closed by who wires a
 // member together. Thread rule: the owner executor's thread; callbacks run on it, never from inside the call. Format
-// and damage rules: wal/format.h and docs/reference/disk-format.md.
+// and damage rules: wal/format.h and docs/dev/disk-format.md.
 //
 // Invariants:
 //  1. Batches of one group become durable in seq order, each as a whole; one append and one sync carry whatever all

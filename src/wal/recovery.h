@@ -4,7 +4,7 @@
 // what is needed only shrinks. Older files are not looked at: they are there for followers of the life before, or wait
 // to be removed.
 //
-// Called by Log::Open. The rule (docs/reference/disk-format.md, "Damage"): write N+1 began after the sync of N
+// Called by Log::Open. The rule (docs/dev/disk-format.md, "Damage"): write N+1 began after the sync of N
 // returned, so a bad write that anything later follows was durable, and is damage; a bad one at the very end is torn,
 // was never acknowledged, and is cut. Blocking; thread rule: the owner's thread.
 #pragma once

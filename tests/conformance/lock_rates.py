@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the lock acquisitions per second of each library, and writes the table in docs/reference/performance.md.
+"""Measures the lock acquisitions per second of each library, and writes the table in docs/dev/measurements.md.
 
 Usage: lock_rates.py [--no-write]
 

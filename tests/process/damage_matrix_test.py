@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Each kind of file in a data directory, damaged in each way, and what exactly becomes of it: refused with the file and what to do, moved
-aside and rebuilt, or ignored. docs/reference/disk-format.md says why. Every case starts from a copy of the same directory."""
+aside and rebuilt, or ignored. docs/dev/disk-format.md says why. Every case starts from a copy of the same directory."""
 import pathlib
 import shutil
 import signal

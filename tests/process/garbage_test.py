@@ -172,7 +172,7 @@ def frame(kind, payload, version=1, checksum=None):
 
 
 def directory_of(member):
-    """The random id of its data directory (docs/reference/disk-format.md, the file `cluster`)."""
+    """The random id of its data directory (docs/dev/disk-format.md, the file `cluster`)."""
     data = (member.data_dir / "cluster").read_bytes()[8:]
 
     def number():
@@ -203,7 +203,7 @@ class Caller:
         self.ids = {one["name"]: one["ID"] for one in out["members"]}
         self.cluster_id, self.protocol, self.target, self.sender = out["header"]["cluster_id"], cluster.protocol, target, sender
         self.directory = directory_of(sender)
-        self.incarnation = struct.unpack_from("<Q", (sender.data_dir / "wal/identity").read_bytes(), 33)[0]  # docs/reference/disk-format.md
+        self.incarnation = struct.unpack_from("<Q", (sender.data_dir / "wal/identity").read_bytes(), 33)[0]  # docs/dev/disk-format.md
 
     def hello(self, **other):
         said = {"versions": (1, 1), "cluster": self.cluster_id, "sender": self.ids[self.sender.name], "receiver": self.ids[self.target.name],

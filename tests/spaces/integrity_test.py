@@ -184,7 +184,7 @@ def the_finding_ends_when_the_differing_replica_is_removed():
 
 
 def with_another_state_hash(snapshot):
-    """Returns the snapshot with valid checksums, but with a state hash that does not match its rows (docs/reference/disk-format.md)."""
+    """Returns the snapshot with valid checksums, but with a state hash that does not match its rows (docs/dev/disk-format.md)."""
     data = bytearray(snapshot)
     end = struct.unpack_from("<I", data, 8)[0] - 4
     data[end - 9 - 1] ^= 1  # The hash ends before the time, which takes nine bytes.

@@ -284,7 +284,7 @@ def recovery_continues_after_a_lost_report_and_deletes_old_outcomes():
 
 
 def recovery_rolls_back_a_large_backlog_of_branches():
-    """Simulates a long time without recovery. Set QUORATE_BRANCHES=10000 to reproduce the figure in docs/reference/performance.md."""
+    """Simulates a long time without recovery. Set QUORATE_BRANCHES=10000 to reproduce the figure in docs/dev/measurements.md."""
     with Shop() as shop:
         (member,) = shop.cluster.members
         shop.orders.query(f"INSERT INTO account SELECT g, 1 FROM generate_series(2, {BRANCHES + 1}) g")

@@ -1,5 +1,5 @@
 // DiscoveryFile stores what `consul agent` must remember to find its cluster: the addresses where it has seen servers,
-// and a server's nonce and promise (founding.h). The file is DIR/consul-servers (docs/reference/disk-format.md).
+// and a server's nonce and promise (founding.h). The file is DIR/consul-servers (docs/dev/disk-format.md).
 //
 // The methods block until a change is durable, and may be called on any thread.
 #pragma once

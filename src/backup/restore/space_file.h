@@ -1,4 +1,4 @@
-// Encodes and reads the backup file format for spaces (docs/reference/disk-format.md). The file has one part per space.
+// Encodes and reads the backup file format for spaces (docs/dev/disk-format.md). The file has one part per space.
 // A part consists of a snapshot, optionally the log entries after it, and a footer that describes the space. Parts are
 // produced independently and concatenated.
 //

@@ -1,5 +1,5 @@
 // The amounts of memory and disk space that a node keeps free, so that it can still read, delete and compact when it is
-// full. docs/guide/operate.md states them for operators. Any thread.
+// full. docs/reference/operation.md states them for operators. Any thread.
 #pragma once
 
 #include <algorithm>

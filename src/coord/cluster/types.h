@@ -26,7 +26,7 @@ namespace quorate::coord {
 //   8: spaces (coord/space/)
 //   9: transactions across them (coord/txn/)
 //  10: Consul's keys, sessions and catalogue (coord/consul/)
-//  11: sites, and the other rules that docs/reference/disk-format.md lists
+//  11: sites, and the other rules that docs/dev/disk-format.md lists
 //  12: rate limits (coord/space/types.h), and the other rules that the same page lists
 inline constexpr std::uint32_t kFeatureLevelMin = 1;
 inline constexpr std::uint32_t kFeatureLevelMax = 12;

@@ -1,5 +1,5 @@
 // Encodes the requests that have flags or nest: puts, deletions, ranges and transactions. The bytes are stored on disk
-// (docs/reference/disk-format.md).
+// (docs/dev/disk-format.md).
 #include <cstddef>
 #include <memory>
 #include <variant>

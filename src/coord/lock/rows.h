@@ -1,4 +1,4 @@
-// Defines the rows of Table::kLock (docs/reference/disk-format.md). The first byte of a key is the row type. A value is
+// Defines the rows of Table::kLock (docs/dev/disk-format.md). The first byte of a key is the row type. A value is
 // a format version followed by fields in the encoding of coord/fields.h.
 //
 // These bytes are stored on disk. LockRows is not thread-safe.

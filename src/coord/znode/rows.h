@@ -1,4 +1,4 @@
-// Defines the rows of Table::kZnode (docs/reference/disk-format.md). The first byte of a key is the row type.
+// Defines the rows of Table::kZnode (docs/dev/disk-format.md). The first byte of a key is the row type.
 //
 // These bytes are stored on disk. All types are plain values and may be used on any thread.
 #pragma once

@@ -29,7 +29,7 @@
 
 namespace quorate::server {
 
-// Contents of "cluster"; the bytes are in docs/reference/disk-format.md.
+// Contents of "cluster"; the bytes are in docs/dev/disk-format.md.
 struct ClusterFile {
   std::string token;
   std::vector<Member> members;  // as of the member table when it last changed; the first ones at first

@@ -2,7 +2,7 @@
 // Serialize function for both directions, so the encoder and the decoder cannot disagree.
 //
 // Decoding is safe on arbitrary input: whatever Get accepts is valid for a backend or a frontend. Nodes of different
-// versions exchange these bytes (docs/reference/disk-format.md). Never change the encoding of a type, and add
+// versions exchange these bytes (docs/dev/disk-format.md). Never change the encoding of a type, and add
 // alternatives only at the end of a variant. Not thread-safe.
 #pragma once
 

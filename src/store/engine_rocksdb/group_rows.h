@@ -1,5 +1,5 @@
 // These functions encode and look up the RocksDB keys under which a group's tables are stored
-// (docs/reference/disk-format.md). Each key starts with the group id and an incarnation. Here an incarnation is one
+// (docs/dev/disk-format.md). Each key starts with the group id and an incarnation. Here an incarnation is one
 // version of the group's rows: a snapshot install writes the next incarnation and then switches to it.
 //
 // They may be called from any thread. FindGroup and FindIncarnations block.

@@ -3,7 +3,7 @@
 // Made by server/ and by tests. Thread rule: as Engine's; all engines share a pool for reading and one thread for
 // writing. Elsewhere RocksDB is called for opening, for Pin, and by who reads a view at once.
 //
-// How things lie (docs/reference/disk-format.md): key = group, incarnation (8 bytes each, big-endian), table (1 byte),
+// How things lie (docs/dev/disk-format.md): key = group, incarnation (8 bytes each, big-endian), table (1 byte),
 // the table's own key. One column family, no log of RocksDB's own, and nothing ever goes through its memtable: a batch
 // is written as sorted files, which are synced and taken in by one atomic edit of RocksDB's manifest. The files of a
 // batch are narrow (file_boundaries.h), so that the records and values of a new batch lie beyond all older ones and go

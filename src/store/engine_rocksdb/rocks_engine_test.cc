@@ -52,7 +52,7 @@ TEST(RocksEngineFormat, AKeyspaceOfANewerFormatIsNamedAndNotCalledDamage) {
     rocksdb::DB* opened = nullptr;
     ASSERT_TRUE(rocksdb::DB::Open({}, directory.keyspace() + "/db", &opened).ok());
     const std::unique_ptr<rocksdb::DB> db(opened);
-    const std::string key = std::string(17, '\0') + "quorate keyspace";  // docs/reference/disk-format.md
+    const std::string key = std::string(17, '\0') + "quorate keyspace";  // docs/dev/disk-format.md
     std::string format;
     ASSERT_TRUE(db->Get({}, key, &format).ok());
     ASSERT_EQ(format, std::string(1, '\1'));

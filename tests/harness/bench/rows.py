@@ -1,4 +1,4 @@
-"""The parts of docs/reference/performance.md's table: each measures Quorate and etcd in turn and yields its rows. For tools/run-bench."""
+"""The parts of docs/dev/measurements.md's table: each measures Quorate and etcd in turn and yields its rows. For tools/run-bench."""
 import contextlib
 import dataclasses
 import json

@@ -16,7 +16,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 QUORATE = pathlib.Path(os.environ.get("QUORATE_BINARY", ROOT / "build/release/quorate"))
 PEERS = ROOT / "build/newest-peers"
 ETCD = pathlib.Path(os.environ.get("QUORATE_ETCD", PEERS / "usr/bin/etcd")).resolve()
-PAGE = ROOT / "docs/reference/performance.md"
+PAGE = ROOT / "docs/dev/measurements.md"
 PATIENCE_SECONDS = 60
 NO_QUOTA = ["--quota-backend-bytes", str(1 << 40)]  # For Quorate and etcd alike.
 
@@ -252,12 +252,12 @@ def without_targets(text):
 
 
 def write_section(begin, end, text):
-    """Puts `text` between two marks of docs/reference/performance.md.
+    """Puts `text` between two marks of docs/dev/measurements.md.
 
     A first paragraph with the date, commit and machine goes to measurements.json, and the page keeps only its command.
     """
     if origin := re.match(r"Measured [^`\n]*(`[^`]*`).*", text):
-        file = ROOT / "docs/reference/measurements.json"
+        file = ROOT / "docs/dev/measurements.json"
         section = begin.removeprefix("<!-- ").partition(":")[0]
         file.write_text(json.dumps({**json.loads(file.read_text()), section: origin[0]}, indent=1) + "\n")
         text = origin[1] + text[origin.end():]

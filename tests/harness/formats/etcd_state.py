@@ -154,7 +154,7 @@ def varint(data, at):
 
 
 def rows(snapshot):
-    """Parses a snapshot file (docs/reference/disk-format.md) into {(table, key): value}. Does not verify the checksums or the digest."""
+    """Parses a snapshot file (docs/dev/disk-format.md) into {(table, key): value}. Does not verify the checksums or the digest."""
     assert snapshot[:4] == b"QSNP", snapshot[:4]
     found, at = {}, struct.unpack_from("<I", snapshot, 8)[0]
     while snapshot[at + 3] == 1:
