@@ -90,13 +90,14 @@ std::string EncodeOrigin(const Origin& origin) {
   Writer out(2 + origin.caller.size() + origin.address.size());
   out.PutBytes(origin.caller);
   out.PutBytes(origin.address);
+  if (!origin.reason.empty()) out.PutBytes(origin.reason);  // Older builds ignore what follows the address.
   return std::move(out).Take();
 }
 
 // Older builds accept any bytes here, and all builds must execute the same commands, so this cannot fail.
 Origin DecodeOrigin(std::string_view bytes) {
   Reader in(bytes);
-  return {std::string(in.GetBytes()), std::string(in.GetBytes())};
+  return {std::string(in.GetBytes()), std::string(in.GetBytes()), std::string(in.GetBytes())};
 }
 
 class Encoder {

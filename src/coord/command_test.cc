@@ -245,6 +245,15 @@ TEST(CommandFormatTest, OriginIsAnOddFieldWhoseContentNeverFailsACommand) {
     EXPECT_TRUE(DecodeCommand(Text(clocks + Unhex(field) + Unhex("0009"))).ok()) << field;
 }
 
+TEST(CommandFormatTest, ReasonFollowsTheAddressOfTheOrigin) {
+  Command command{{}, AdvanceTime{}};
+  const std::string clocks = EncodeCommand(command, kFieldsLevel).substr(0, 33);
+  command.envelope.origin = Origin{"ann", "h:1", "undo"};
+  const std::string golden = clocks + Unhex("110d03616e6e03683a3104756e646f0009");
+  EXPECT_EQ(EncodeCommand(command, kFieldsLevel), golden);
+  EXPECT_EQ(DecodeCommand(Text(golden))->envelope, command.envelope);
+}
+
 TEST(CommandFormatTest, AFieldThatIsNotWhatItsIdSaysIsRefused) {
   const std::string clocks = EncodeCommand({{}, AdvanceTime{}}, kFieldsLevel).substr(0, 33);
   for (const char* fields : {"0300", "03020101", "0302ff", "020100", "0d0105", "0e0106030101", "03010103010109"}) {
