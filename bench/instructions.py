@@ -5,7 +5,8 @@
 
 The member runs under callgrind. It is stopped while each of 64 connections sends one request, so the size of its batches does not depend on the
 machine's speed. The work of timers and of the log of slow requests does depend on it, so that work is shown apart and not compared. The
-kernel's instructions are not counted. QUORATE_BINARY selects another build, and --keep saves the profiles.
+kernel's instructions are not counted. For put-main and get-main, the member has two worker threads, and only its main thread is counted.
+QUORATE_BINARY selects another build, and --keep saves the profiles.
 Exit status: 1 if a count differs from its record by more than the tolerance. After an intended change, run --record.
 """
 import argparse
@@ -34,6 +35,7 @@ CONNECTIONS, KEYS = 64, 1024
 ROUNDS = 313  # The storage engine writes a batch every 20,000 records.
 TOLERANCE = 0.05
 FLUSH_SECONDS = 1
+SPACES = ("left", "right")
 
 
 def key_of(number: int) -> bytes:
@@ -42,6 +44,13 @@ def key_of(number: int) -> bytes:
 
 def value_of(number: int) -> bytes:
     return b"%0100d" % number
+
+
+def field(number: int, content: bytes) -> bytes:
+    """Encodes a length-delimited field of protobuf, of up to 16 KiB."""
+    size = len(content)
+    length = bytes([size]) if size < 0x80 else bytes([size & 0x7f | 0x80, size >> 7])
+    return bytes([number << 3 | 2]) + length + content
 
 
 class EtcdPut:
@@ -54,7 +63,7 @@ class EtcdPut:
         self.input, self.stream = self.socket.makefile("rb"), -1
 
     def message(self, number: int) -> bytes:
-        return b"\x0a\x10" + key_of(number) + b"\x12\x64" + value_of(number)
+        return field(1, key_of(number)) + field(2, value_of(number))
 
     def send(self, number: int) -> None:
         """Like a real client, adds the header fields to HPACK's table once, and then sends only their indexes."""
@@ -80,11 +89,25 @@ class EtcdGet(EtcdPut):
     path = "/etcdserverpb.KV/Range"
 
     def message(self, number: int) -> bytes:
-        return b"\x0a\x10" + key_of(number)
+        return field(1, key_of(number))
 
     def receive(self) -> bytes:
         body = super().receive()
         assert b"key-" in body, "the key is missing"
+        return body
+
+
+class CrossSpaceTransaction(EtcdPut):
+    """Puts one key into each of two spaces."""
+    path = "/quorate.v1.Transactions/Run"
+
+    def message(self, number: int) -> bytes:
+        operation = field(2, field(2, super().message(number)))
+        return b"".join(field(2, operation + field(4, space.encode())) for space in SPACES)
+
+    def receive(self) -> bytes:
+        body = super().receive()
+        assert b"\x10\x01" in body, "the transaction has not succeeded"
         return body
 
 
@@ -114,8 +137,11 @@ class ConsulWrite:
         assert self.socket.recv(4096).endswith(b"true")
 
 
-# ZooKeeper's sessions would expire during a later count.
-REQUESTS = {"put": EtcdPut, "get": EtcdGet, "consul": ConsulWrite, "zookeeper": ZooKeeperWrite}
+# Each group of requests gets a member of its own. ZooKeeper's sessions would expire during a later count, so they come last.
+PLAIN: dict[str, Any] = {"put": EtcdPut, "get": EtcdGet, "consul": ConsulWrite, "zookeeper": ZooKeeperWrite}
+WITH_WORKERS: dict[str, Any] = {"put-main": EtcdPut, "get-main": EtcdGet}
+WITH_SPACES: dict[str, Any] = {"transaction": CrossSpaceTransaction}
+REQUESTS = PLAIN | WITH_WORKERS | WITH_SPACES
 
 
 def run_rounds(server: "subprocess.Popen[bytes]", clients: list[Any], first: int, requests: int) -> None:
@@ -155,16 +181,19 @@ def read_count(profile: str) -> Count:
 
 def count(names: list[str], directory: pathlib.Path) -> dict[str, Count]:
     addresses = {name: f"127.0.0.1:{port}" for name, port in zip(("zookeeper", "consul"), free_ports(2))}
+    has_workers = names[0] in WITH_WORKERS
 
     def command(cluster: Any, i: int) -> list[str]:
-        return ["valgrind", "--tool=callgrind", "--callgrind-out-file=profile", *servers.quorate_command(cluster, i),
-                "--reactors", "0", "--listen-consul", addresses["consul"], "--listen-zookeeper", addresses["zookeeper"],
-                "--zookeeper", "maxClientCnxns=0"]
+        return ["valgrind", "--tool=callgrind", "--callgrind-out-file=profile", f"--separate-threads={'yes' if has_workers else 'no'}",
+                *servers.quorate_command(cluster, i), "--reactors", "2" if has_workers else "0",
+                "--listen-consul", addresses["consul"], "--listen-zookeeper", addresses["zookeeper"], "--zookeeper", "maxClientCnxns=0"]
 
     counts = {}
-    with servers.Cluster("Quorate", 1, directory / "data", command) as cluster:
+    with servers.Cluster("Quorate", 1, directory / f"data-{names[0]}", command) as cluster:
         server, addresses["etcd"] = cluster.processes[0], cluster.clients[0]
         wait_for("the feature level", lambda: zk.Connection(addresses["zookeeper"])).close()
+        for space in SPACES if names[0] in WITH_SPACES else ():
+            subprocess.run([servers.QUORATE, "space", "create", space, "--endpoints", addresses["etcd"]], check=True, capture_output=True)
         run_rounds(server, [EtcdPut(addresses["etcd"]) for _ in range(CONNECTIONS)], 0, KEYS)
         for dump, name in enumerate(names, 1):
             kind: Any = REQUESTS[name]
@@ -173,7 +202,8 @@ def count(names: list[str], directory: pathlib.Path) -> dict[str, Count]:
             subprocess.run(["callgrind_control", "--zero", str(server.pid)], check=True, capture_output=True)
             run_rounds(server, clients, KEYS, ROUNDS * CONNECTIONS)
             subprocess.run(["callgrind_control", "--dump", str(server.pid)], check=True, capture_output=True)
-            profile = (cluster.directory / f"profile.{dump}").rename(directory / f"{name}.callgrind")
+            main_thread = "-01" if has_workers else ""
+            profile = (cluster.directory / f"profile.{dump}{main_thread}").rename(directory / f"{name}.callgrind")
             counts[name] = read_count(profile.read_text())
     return counts
 
@@ -185,9 +215,12 @@ def main() -> None:
     parser.add_argument("--keep", metavar="FOLDER")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
-        counts = count(arguments.requests or list(REQUESTS), pathlib.Path(directory))
+        counts = {}
+        for group in (PLAIN, WITH_WORKERS, WITH_SPACES):
+            if names := [name for name in group if name in (arguments.requests or REQUESTS)]:
+                counts.update(count(names, pathlib.Path(directory)))
         if arguments.keep:
-            shutil.copytree(directory, arguments.keep, ignore=shutil.ignore_patterns("data"), dirs_exist_ok=True)
+            shutil.copytree(directory, arguments.keep, ignore=shutil.ignore_patterns("data-*"), dirs_exist_ok=True)
     records = json.loads(RECORD.read_text())
     recorded = records.setdefault(platform.machine(), {})
     if arguments.record:

@@ -58,6 +58,10 @@ if(QUORATE_UNITS)
   target_compile_options(quorate_options INTERFACE -Wno-maybe-uninitialized -Wno-stringop-overread -Wno-error=array-bounds
                          -Wno-error=stringop-overflow -Wno-error=free-nonheap-object)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUAL Release)
+  # By default, g++ stops inlining once a unit has grown by 40 %, and then calls even the move constructor of std::string.
+  add_compile_options(--param=inline-unit-growth=200)
+endif()
 # g++ spends a tenth of its time on garbage collection, unless its heap may first grow to 1 GiB. The generated code is the same.
 cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
 list(JOIN machine / machine)

@@ -86,13 +86,13 @@ class Backend {
 
   // ---- writes. The outcome is what the command gave, or a Status when it was refused before, timed out, or its leader
   // was lost; MayHaveHappened says whether it can still be executed.
-  virtual void Propose(const RequestContext& context, Command command,
+  virtual void Propose(const RequestContext& context, Command&& command,
                        std::function<void(Result<CommandOutcome>)> done) = 0;
 
   // ---- reads. Ok once Read covers every write that was acknowledged before this call. With
   // RequestContext::max_staleness_ns, the writes of that last period may be missing (host/freshness.h).
   virtual void ReadBarrier(const RequestContext& context, std::function<void(Status)> done) = 0;
-  virtual void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) = 0;
+  virtual void Read(const RequestContext& context, Query&& query, std::function<void(Result<Answer>)> done) = 0;
   // Whether who asks may make a call that needs `right`. A refusal that may come from this member being behind is given
   // only behind a barrier.
   virtual void Admit(const RequestContext& context, Privilege right, std::function<void(AuthResult)> done) = 0;

@@ -305,8 +305,10 @@ class Decoder {
 };
 
 std::size_t SizeHint(const CommandBody& body) {
-  const auto* put = std::get_if<PutRequest>(&body);
-  return 64 + (put == nullptr ? 256 : put->key.size() + put->value.size());
+  constexpr std::size_t kEnvelopeBytes = 64;
+  if (const auto* put = std::get_if<PutRequest>(&body)) return kEnvelopeBytes + put->key.size() + put->value.size();
+  if (const auto* change = std::get_if<ChangeConsul>(&body)) return kEnvelopeBytes + change->operations.size();
+  return kEnvelopeBytes;
 }
 
 }  // namespace

@@ -87,6 +87,7 @@ class GroupMachine final : public Machine {
   Revision compact_revision() const override { return keyspace().compact_revision(); }
   void ReadRange(const Identity& who, const RangeRequest& request, std::function<void(Result<RangeResponse>)> done,
                  const std::shared_ptr<const void>& pin_owner) override;
+  std::optional<Result<RangeResponse>> ReadRangeIfInMemory(const Identity& who, const RangeRequest& request) override;
   void ReadTxn(const Identity& who, const TxnRequest& request, std::function<void(Result<TxnResponse>)> done) override;
   void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) override;
   void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) override;
@@ -475,6 +476,16 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   }
   for (Command& command : due) command.envelope.group = options_.group;
   return due;
+}
+
+std::optional<Result<RangeResponse>> GroupMachine::ReadRangeIfInMemory(const Identity& who,
+                                                                       const RangeRequest& request) {
+  store::ReadSet reads;
+  Result<RangeResponse> response = RangeWith(who, request, nullptr, &reads);
+  if (!reads.missing.empty()) return std::nullopt;
+
+  ++operations_.ranges;
+  return response;
 }
 
 Result<RangeResponse> GroupMachine::RangeWith(const Identity& who, const RangeRequest& request,

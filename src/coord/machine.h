@@ -109,6 +109,9 @@ class Machine : public replica::StateMachine {
   virtual void ReadRange(const Identity& who, const RangeRequest& request,
                          std::function<void(Result<RangeResponse>)> done,
                          const std::shared_ptr<const void>& pin_owner = nullptr) = 0;
+  // Returns nullopt where ReadRange would wait for the disk.
+  virtual std::optional<Result<RangeResponse>> ReadRangeIfInMemory(const Identity& who,
+                                                                   const RangeRequest& request) = 0;
   // REQUIRES IsReadOnly(request)
   virtual void ReadTxn(const Identity& who, const TxnRequest& request,
                        std::function<void(Result<TxnResponse>)> done) = 0;

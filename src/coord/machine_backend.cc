@@ -75,7 +75,7 @@ void ReadAtUnlockedRevision(Backend& backend, const LifetimeGuard::Token& alive,
     pinned.range.revision = counted->revision;
     backend.Read(context, std::move(pinned), [=, &backend, at = counted->revision](Result<Answer> answer) {
       if (!alive.expired() && !answer.ok() && answer.status().code() == StatusCode::kOutOfRange) {
-        return backend.Read(context, query, done);  // The revision was compacted in the meantime.
+        return backend.Read(context, Query(query), done);  // The revision was compacted in the meantime.
       }
       if (answer.ok()) answer->revision = at;
       done(std::move(answer));
@@ -100,6 +100,7 @@ Result<Identity> MachineBackend::Identify(const Credential& credential) {
 Result<Identity> MachineBackend::IdentifyToken(const TokenCredential& token) {
   const Tokens::Token* found = machine().FindToken(token.index, token.secret_digest);
   if (found == nullptr) return errors::InvalidAuthToken();
+
   const std::uint64_t left_ms = machine().TokenLifeLeftMs(*found);
   if (left_ms + found->ttl_ms / kTokenRenewalDivisor <= found->ttl_ms) OnTokenUsed(token.index, found->ttl_ms);
   return Identity{found->user, machine().auth().revision()};
@@ -139,7 +140,7 @@ void MachineBackend::Admit(const RequestContext& context, Privilege right, std::
 
 // ---- Writes
 
-void MachineBackend::Propose(const RequestContext& context, Command command, Done done) {
+void MachineBackend::Propose(const RequestContext& context, Command&& command, Done done) {
   ProposeWithRetry(context, std::move(command), kAttemptsMax, /*caught_up=*/false, std::move(done));
 }
 
@@ -174,7 +175,7 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
 
 // ---- Reads
 
-void MachineBackend::Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) {
+void MachineBackend::Read(const RequestContext& context, Query&& query, std::function<void(Result<Answer>)> done) {
   if (IsLinearizableMultiKeyRead(query)) {
     // The read may wait for intent locks or for the disk. A transaction that locks one of the keys meanwhile may be
     // committed already, and the read could show a later write to another key without it. Waiting again could starve
@@ -244,6 +245,28 @@ std::string MachineBackend::PageEndOf(const RangeQuery& query) {
 }
 
 void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, ReadCallback&& done) {
+  if (query.response_bytes_max != 0) {
+    const std::uint64_t bytes = machine().ReadBytes(query.range);
+    const bool is_too_large = bytes > query.response_bytes_max;
+    if (is_too_large && machine().access().CheckRead(identity, query.range.key, query.range.end).ok()) {
+      done(Answer{machine().revision(), bytes});
+      return;
+    }
+  }
+
+  // Most reads find their one key in memory, and need no callback that outlives this call.
+  const std::uint64_t start_ns = NowNs();
+  if (query.range.end.empty() && query.pin_owner == nullptr) {
+    if (std::optional<Result<RangeResponse>> read = machine().ReadRangeIfInMemory(identity, query.range)) {
+      if (read->ok()) {
+        done(Answer{machine().revision(), RangeAnswer{**std::move(read), {}}, ReadTimesSince(start_ns)});
+      } else {
+        done(read->status());
+      }
+      return;
+    }
+  }
+
   std::string next_key = PageEndOf(query);
   if (!next_key.empty()) {
     const Status permission = machine().access().CheckRead(identity, query.range.key, query.range.end);
@@ -253,8 +276,7 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
   }
   machine().ReadRange(
       identity, query.range,
-      [this, start_ns = NowNs(), next_key = std::move(next_key),
-       done = std::move(done)](Result<RangeResponse>&& read) mutable {
+      [this, start_ns, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
         if (!read.ok()) return done(read.status());
         done(
             Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}, ReadTimesSince(start_ns)});

@@ -23,8 +23,9 @@ struct AttemptId;
 
 class MachineBackend : public Backend {
  public:
-  void Propose(const RequestContext& context, Command command, std::function<void(Result<CommandOutcome>)> done) final;
-  void Read(const RequestContext& context, Query query, std::function<void(Result<Answer>)> done) override;
+  void Propose(const RequestContext& context, Command&& command,
+               std::function<void(Result<CommandOutcome>)> done) final;
+  void Read(const RequestContext& context, Query&& query, std::function<void(Result<Answer>)> done) override;
   void Admit(const RequestContext& context, Privilege right, std::function<void(AuthResult)> done) final;
   WatchHandle Watch(const RequestContext& context, WatchRequest request, WatchSink* sink,
                     std::function<void(Result<Revision>)> created) final;

@@ -36,9 +36,11 @@ struct RangeQuery {  // RangeAnswer
   PageLimits page;
   bool single_page_only = false;  // If the range is longer than one page, read nothing.
   bool serializable = false;      // If true, do not wait for cross-space transactions.
-  // If set, later pages with the same owner can read this page's revision even if it is compacted meanwhile. The pin
-  // is not forwarded to other nodes.
+  // If set, later pages with the same owner can read this page's revision even if it is compacted meanwhile.
   std::shared_ptr<const void> pin_owner = nullptr;
+  // If this is not zero and the response would be larger, nothing is read, and the answer is the size (std::uint64_t).
+  // The limit is not forwarded to other nodes.
+  std::uint64_t response_bytes_max = 0;
 };
 struct RangeAnswer {
   RangeResponse range;

@@ -7,8 +7,10 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "base/bytes.h"
+#include "base/codec.h"
 #include "base/ids.h"
 
 namespace quorate::env {
@@ -29,6 +31,13 @@ class Transport {
   // Queues a frame on the current link; dropped without a word when there is none or the queue is over its byte cap
   // (the link is then closed: a LinkDown follows, so a protocol that counts on FIFO notices).
   virtual void Send(ReplicaId peer, Bytes frame) = 0;
+  // Sends `head` and `body` as one frame. A transport that adds a header of its own can then copy the body only once.
+  virtual void SendJoined(ReplicaId peer, std::string_view head, std::string_view body) {
+    Send(peer, EncodeBytes(head.size() + body.size(), [&](Writer& out) {
+           out.PutRaw(head);
+           out.PutRaw(body);
+         }));
+  }
   // Returns the size of the frames that wait in this process for the link to `peer`.
   virtual std::uint64_t QueuedBytes(ReplicaId /*peer*/) const { return 0; }
   // Returns true if the sender should hold back log entries and snapshot data, because the link is shared with other

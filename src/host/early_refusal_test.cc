@@ -55,7 +55,7 @@ TEST(EarlyRefusalTest, SizeQueryOfAnUnauthorizedReadReturnsZero) {
   for (const coord::SizeQuery& query : {coord::SizeQuery{coord::RangeQuery{range, {}}}, coord::SizeQuery{txn}}) {
     std::vector<bool> has_size;
     for (const coord::Credential& credential : {member.ann, coord::Credential(coord::ServerIdentity())}) {
-      member.backend.Read({.who = credential}, query, [&](const Result<coord::Answer>& answer) {
+      member.backend.Read({.who = credential}, coord::Query(query), [&](const Result<coord::Answer>& answer) {
         has_size.push_back(std::get<std::uint64_t>(answer->body) > 0);
       });
     }

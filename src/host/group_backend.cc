@@ -321,7 +321,7 @@ bool GroupBackend::IsLeader() const {
   return group_.leadership().role == consensus::Role::kLeader;
 }
 
-void GroupBackend::Read(const coord::RequestContext& context, coord::Query query,
+void GroupBackend::Read(const coord::RequestContext& context, coord::Query&& query,
                         std::function<void(Result<coord::Answer>)> done) {
   if (!std::holds_alternative<coord::TxnQuery>(query) && !std::holds_alternative<coord::PartQuery>(query) &&
       !std::holds_alternative<coord::LeasesQuery>(query)) {

@@ -56,7 +56,7 @@ class GroupBackend final : public coord::MachineBackend {
   void FailBlockedRequests();
 
   // Queries that may visit many keys in one step share time slices, so that a burst of them delays no heartbeat.
-  void Read(const coord::RequestContext& context, coord::Query query,
+  void Read(const coord::RequestContext& context, coord::Query&& query,
             std::function<void(Result<coord::Answer>)> done) override;
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
   void ResumeWatches() override { pump_watches_(); }

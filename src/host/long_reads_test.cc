@@ -12,7 +12,7 @@ TEST(LongReadsTest, BurstOfExpensiveTransactionsYieldsToTheLoopAndToSingleReads)
   const coord::TxnQuery query{{{}, {coord::RangeRequest{.key = "a", .end = "z"}}, {}}, /*serializable=*/true};
   int answered = 0;
   for (int client = 0; client < 3; ++client) {
-    member.backend.Read(context, query, [&](const Result<coord::Answer>& answer) {
+    member.backend.Read(context, coord::Query(query), [&](const Result<coord::Answer>& answer) {
       EXPECT_TRUE(answer.ok());
       ++answered;
       member.clock.now_ns += kSecond / 10;

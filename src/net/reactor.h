@@ -35,6 +35,7 @@ class Flushable {
   virtual void OnSent(const IoResult& /*put*/, std::string_view /*bytes*/) {}  // the end of each Reactor::Send
 
  protected:
+  bool flush_queued() const { return flush_queued_; }
   bool bulk_queued() const { return bulk_queued_; }
 
  private:

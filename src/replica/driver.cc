@@ -13,6 +13,7 @@ namespace quorate::replica {
 
 Driver::Driver(DriverEnv env, std::unique_ptr<consensus::Core> core, LogIndex log_start, DriverListener& listener)
     : env_(env),
+      message_head_(EncodePeerMessage(env.group, CoreMessage{})),
       core_(std::move(core)),
       listener_(listener),
       log_start_(log_start),
@@ -144,7 +145,7 @@ void Driver::SendNow(const consensus::Outbound& out) {
     QUORATE_PROBE(replica_held_message_outlives_its_session);
     return;
   }
-  env_.transport.Send(out.to, EncodePeerMessage(env_.group, CoreMessage{out.payload}));
+  env_.transport.SendJoined(out.to, message_head_.view(), out.payload.view());
 }
 
 void Driver::SetLink(ReplicaId peer, LinkId link) {

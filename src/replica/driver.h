@@ -112,6 +112,7 @@ class Driver {
   void Load(consensus::LoadLog wanted);
 
   DriverEnv env_;
+  const Bytes message_head_;  // What precedes the payload of each of the core's messages.
   std::unique_ptr<consensus::Core> core_;
   DriverListener& listener_;
   const LogIndex log_start_;

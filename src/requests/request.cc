@@ -286,11 +286,16 @@ void Request::CountAs(std::size_t type) {
   counter_->CountStart();
 }
 
+LogDetails& Request::log_details() {
+  if (log_details_ == nullptr) log_details_ = std::make_unique<LogDetails>();
+  return *log_details_;
+}
+
 // The header has the form VERSION-TRACE-PARENT-FLAGS (W3C Trace Context).
 void Request::SetTraceParent(std::string_view header) {
   constexpr std::size_t kHeaderBytes = 55, kIdOffset = 3, kIdBytes = 32;
   if (header.size() >= kHeaderBytes && ParseHexBytes(header.substr(kIdOffset, kIdBytes)))
-    trace_id = header.substr(kIdOffset, kIdBytes);
+    log_details().trace_id = header.substr(kIdOffset, kIdBytes);
 }
 
 void Request::AddInput(std::size_t bytes) {

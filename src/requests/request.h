@@ -97,6 +97,13 @@ enum Trait : unsigned {
   kDisconnect = 128,  // It closes connections, but must keep its own.
 };
 
+// The texts that only a request's log lines need. Most requests have none.
+struct LogDetails {
+  std::string target;            // What a login or an administrative change concerns.
+  std::string reported_address;  // The client's address according to an agent.
+  std::string trace_id;
+};
+
 class Request {
  public:
   Request();
@@ -125,6 +132,7 @@ class Request {
   void OnWaitingForClient();       // The request cannot go on until its client has read earlier responses.
   void CountAs(std::size_t type);  // Makes the request count in the metrics of its space.
   void SetKey(std::string_view text) { key_size_ = text.copy(key_.data(), key_.size()); }
+  LogDetails& log_details();
   void SetTraceParent(std::string_view header);
   void AddInput(std::size_t bytes);
   void AddOutput(std::size_t bytes);
@@ -151,10 +159,7 @@ class Request {
   std::string_view method;  // Only for HTTP.
   std::string_view operation = "unknown";
   unsigned traits = 0;
-  std::string caller;            // If empty, the connection's certificate names the caller.
-  std::string target;            // What a login or an administrative change concerns.
-  std::string reported_address;  // The client's address according to an agent.
-  std::string trace_id;
+  std::string caller;  // If empty, the connection's certificate names the caller.
   std::optional<StatusCode> outcome;
   bool denied = false;                      // For a refusal whose status code does not say so.
   std::uint64_t start_anyway_after_ns = 0;  // For ZooKeeper, which cannot refuse. Bounds the delay instead.
@@ -180,6 +185,7 @@ class Request {
   std::shared_ptr<RequestCounters> counters_;
   RequestCounter* counter_ = nullptr;
   std::unique_ptr<Ticket> ticket_;
+  std::unique_ptr<LogDetails> log_details_;
   std::optional<std::list<Request*>::iterator> place_;  // In Client::unproposed_writes_.
   std::function<void()> on_turn_;
   std::uint64_t held_bytes_ = 0;  // Its share of Client::queued_bytes_.

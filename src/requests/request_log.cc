@@ -59,12 +59,13 @@ std::string Request::ToString() const {
   AppendTextField("space", space, &line);
   AppendTextField("operation", OperationText(), &line);
   AppendTextField("key", std::string(key()).append(key_size_ == kKeyBytesMax ? "..." : ""), &line);
-  AppendTextField("target", target, &line);
+  const LogDetails details = log_details_ == nullptr ? LogDetails() : *log_details_;
+  AppendTextField("target", details.target, &line);
   AppendTextField("caller", caller_name(), &line);
   AppendTextField("address", client_->is_relayed ? client_->address + " (reported)" : client_->address, &line);
-  if (!reported_address.empty()) AppendTextField("for", reported_address + " (reported)", &line);
+  if (!details.reported_address.empty()) AppendTextField("for", details.reported_address + " (reported)", &line);
   AppendTextField("user_agent", client_->user_agent, &line);
-  AppendTextField("trace", trace_id, &line);
+  AppendTextField("trace", details.trace_id, &line);
   // An error's message is left out, because it may quote the request.
   if (outcome) line.append(" outcome=").append(kStatusCodeNames.at(static_cast<std::size_t>(*outcome)));
   return line;

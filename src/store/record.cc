@@ -114,7 +114,7 @@ Bytes EncodeTombstone(std::string_view key, Revision revision, const ModelPart& 
   return std::move(w).TakeBytes();
 }
 
-std::optional<Record> DecodeRecord(const Bytes& encoded) {
+[[gnu::flatten]] std::optional<Record> DecodeRecord(const Bytes& encoded) {
   std::optional<Record> record(std::in_place);
   if (!Decode(encoded, &*record)) record.reset();
   return record;

@@ -36,14 +36,18 @@ void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_p
   });
 }
 
-void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command command,
+void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command&& command,
                             std::function<void(Result<coord::CommandOutcome>)> done) {
   proposals_.Start({context, std::move(command)}, std::move(done), [this](auto& call) {
     // Copying a put is cheaper than freeing it here, because the allocator would have to return its memory to the
     // worker.
     auto& [request_context, proposal] = call.request;
     const bool is_put = std::holds_alternative<coord::PutRequest>(proposal.body);
-    group_.Propose(request_context, is_put ? proposal : std::move(proposal), call.ReplyCallback());
+    if (is_put) {
+      group_.Propose(request_context, coord::Command(proposal), call.ReplyCallback());
+    } else {
+      group_.Propose(request_context, std::move(proposal), call.ReplyCallback());
+    }
   });
 }
 
@@ -52,7 +56,7 @@ void WorkerBackend::ReadBarrier(const coord::RequestContext& context, std::funct
                 [this](auto& call) { group_.ReadBarrier(call.request, call.ReplyCallback()); });
 }
 
-void WorkerBackend::Read(const coord::RequestContext& context, coord::Query query,
+void WorkerBackend::Read(const coord::RequestContext& context, coord::Query&& query,
                          std::function<void(Result<coord::Answer>)> done) {
   reads_.Start({context, std::move(query)}, std::move(done), [this](auto& call) {
     group_.Read(call.request.context, std::move(call.request.body), call.ReplyCallback());
@@ -91,7 +95,11 @@ Result<std::unique_ptr<coord::SnapshotDownload>> WorkerBackend::OpenSnapshot(coo
 
 void WorkerBackend::ReadIfSmall(coord::RequestContext context, bool serializable, coord::Query query,
                                 std::function<void(SmallReadResult)> done) {
-  ResponseSizeEstimator estimator(query);
+  std::optional<ResponseSizeEstimator> estimator;
+  const auto* range = std::get_if<coord::RangeQuery>(&query);
+  const bool reads_one_key = range != nullptr && range->range.end.empty();
+  if (!reads_one_key && fast_path_ == nullptr) estimator.emplace(query);
+
   const auto handler = [this](SmallReads::Call& call) {
     if (SmallRead& read = call.request; fast_path_ != nullptr) {
       return fast_path_->ReadIfSmall(read.context, read.serializable, std::move(read.query), call.ReplyCallback());
@@ -107,9 +115,27 @@ void WorkerBackend::ReadIfSmall(coord::RequestContext context, bool serializable
 
 void WorkerBackend::EstimateAndRead(SmallReads::Call& call) {
   SmallRead& read = call.request;
-  const std::uint64_t bytes = read.estimator.Estimate(group_, read.context);
+  if (!read.estimator) {
+    ReadKeyIfSmall(call);
+    return;
+  }
+
+  const std::uint64_t bytes = read.estimator->Estimate(group_, read.context);
   if (bytes <= kSmallResponseBytes) return group_.Read(read.context, std::move(read.query), call.ReplyCallback());
   call.Reply(TooLarge<coord::Query>{std::move(read.query), bytes});
+}
+
+void WorkerBackend::ReadKeyIfSmall(SmallReads::Call& call) {
+  coord::Query limited = call.request.query;
+  std::get<coord::RangeQuery>(limited).response_bytes_max = kSmallResponseBytes;
+  group_.Read(call.request.context, std::move(limited), [&call](Result<coord::Answer>&& answer) {
+    const auto* bytes = answer.ok() ? std::get_if<std::uint64_t>(&answer->body) : nullptr;
+    if (bytes == nullptr) {
+      call.Reply(std::move(answer));
+    } else {
+      call.Reply(TooLarge<coord::Query>{std::move(call.request.query), *bytes});
+    }
+  });
 }
 
 void WorkerBackend::ProposeIfSmall(coord::RequestContext context, coord::Command command,

@@ -36,10 +36,10 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   // idle().
   static void Retire(std::shared_ptr<WorkerBackend> backend, std::shared_ptr<const void> group);
 
-  void Propose(const coord::RequestContext& context, coord::Command command,
+  void Propose(const coord::RequestContext& context, coord::Command&& command,
                std::function<void(Result<coord::CommandOutcome>)> done) override;
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override;
-  void Read(const coord::RequestContext& context, coord::Query query,
+  void Read(const coord::RequestContext& context, coord::Query&& query,
             std::function<void(Result<coord::Answer>)> done) override;
   void Admit(const coord::RequestContext& context, coord::Privilege right,
              std::function<void(coord::AuthResult)> done) override;
@@ -72,11 +72,13 @@ class WorkerBackend final : public coord::Backend, public FastPath {
     coord::RequestContext context;
     bool serializable = false;
     coord::Query query;
-    ResponseSizeEstimator estimator;
+    std::optional<ResponseSizeEstimator> estimator;  // The read of one key needs none.
   };
   using SmallReads = PendingCalls<SmallRead, SmallReadResult>;
 
-  void EstimateAndRead(SmallReads::Call& call);  // Runs on the group's executor.
+  // These two run on the group's executor.
+  void EstimateAndRead(SmallReads::Call& call);
+  void ReadKeyIfSmall(SmallReads::Call& call);
 
   const std::unique_ptr<SendWindow> own_window_;
   ThreadBridge bridge_;

@@ -39,7 +39,7 @@ struct FakeGroup final : coord::Backend, FastPath {
     int pieces = 0;
   };
 
-  void Propose(const Context&, coord::Command, std::function<void(Result<coord::CommandOutcome>)> done) override {
+  void Propose(const Context&, coord::Command&&, std::function<void(Result<coord::CommandOutcome>)> done) override {
     calls += "propose ";
     ++view.revision;
     done(coord::CommandOutcome());
@@ -49,7 +49,7 @@ struct FakeGroup final : coord::Backend, FastPath {
     done({Record("admit ")});
   }
   void MoveLeader(const Context&, ReplicaId, std::function<void(Status)> done) override { done(Record("move ")); }
-  void Read(const Context&, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
+  void Read(const Context&, coord::Query&& query, std::function<void(Result<coord::Answer>)> done) override {
     Result<std::uint64_t> bytes = std::uint64_t{0};
     if (const auto* may_read = std::get_if<coord::MayReadQuery>(&query)) {
       bytes = SizeOf({may_read->key, ""});
@@ -58,7 +58,13 @@ struct FakeGroup final : coord::Backend, FastPath {
       bytes = range == nullptr ? command_bytes : SizeOf(range->range);
       if (range == nullptr) estimated_command = *std::get<1>(size->request);
     } else {
-      calls += "read ";
+      const auto* range = std::get_if<coord::RangeQuery>(&query);
+      if (range != nullptr && range->response_bytes_max != 0) bytes = SizeOf(range->range);
+      if (range == nullptr || (bytes.ok() && *bytes <= range->response_bytes_max)) {
+        calls += "read ";
+        done(coord::Answer{0, coord::RangeAnswer()});
+        return;
+      }
     }
     bytes.ok() ? done(coord::Answer{0, *bytes}) : done(bytes.status());
   }

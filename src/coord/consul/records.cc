@@ -134,12 +134,10 @@ bool HasExtension(const Record& record) {
 }
 
 template <class Record>
-std::string EncodeExtendedRow(const Record& record) {
-  Writer out;
-  out.Put8(kExtendedRowVersion);
-  EncodeFields(record, &out);
-  std::apply([&out](const auto&... field) { (EncodeField(field, &out), ...); }, ExtensionOf(record));
-  return std::move(out).Take();
+void EncodeExtendedRow(const Record& record, Writer* out) {
+  out->Put8(kExtendedRowVersion);
+  EncodeFields(record, out);
+  std::apply([out](const auto&... field) { (EncodeField(field, out), ...); }, ExtensionOf(record));
 }
 
 template <class Record>
@@ -154,11 +152,22 @@ std::optional<Record> DecodeExtendedRow(std::string_view row) {
 }  // namespace
 
 template <class Record>
-PackedRecord Pack(const Record& record) {
+void EncodeRow(const Record& record, Writer* out) {
   if constexpr (requires { record.grants; }) {
-    if (HasExtension(record)) return {Record::kKind, EncodeExtendedRow(record)};
+    if (HasExtension(record)) {
+      EncodeExtendedRow(record, out);
+      return;
+    }
   }
-  return {Record::kKind, EncodeFieldsRow(record)};
+  out->Put8(kFieldsRowVersion);
+  EncodeField(record, out);
+}
+
+template <class Record>
+PackedRecord Pack(const Record& record) {
+  Writer out;
+  EncodeRow(record, &out);
+  return {Record::kKind, std::move(out).Take()};
 }
 
 template <class Record>
@@ -197,6 +206,7 @@ std::string KeyOf(const Record& record) {
 }
 
 #define QUORATE_INSTANTIATE(Record)                           \
+  template void EncodeRow(const Record&, Writer*);            \
   template PackedRecord Pack(const Record&);                  \
   template std::optional<Record> Unpack(const PackedRecord&); \
   template std::string KeyOf(const Record&);

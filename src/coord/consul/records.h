@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/codec.h"
 #include "coord/consul/packed_strings.h"
 
 namespace quorate::coord::consul {
@@ -272,6 +273,8 @@ struct PackedRecord {
 };
 template <class Record>
 PackedRecord Pack(const Record& record);
+template <class Record>
+void EncodeRow(const Record& record, Writer* out);  // Writes the bytes that Pack returns.
 template <class Record>
 std::optional<Record> Unpack(const PackedRecord& packed);  // Returns nullopt if damaged or of another kind.
 bool NeedsLoginLevel(const PackedRecord& packed);  // Returns true if members below kLoginLevel cannot decode it.

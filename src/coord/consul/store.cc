@@ -78,13 +78,13 @@ SecondaryKeys SecondaryKeysOf(const Other&) {
 
 // The type-specific operations on a type-erased record.
 struct RecordOps {
-  std::string (*encode)(const void* record);
+  void (*encode)(const void* record, Writer* out);
   std::shared_ptr<const void> (*decode)(std::string_view key, std::string_view row);  // Returns null for a damaged row.
   SecondaryKeys (*secondary_keys)(const void* record);
 };
 template <class Record>
 constexpr RecordOps kRecordOps{
-    [](const void* record) { return Pack(*static_cast<const Record*>(record)).bytes; },
+    [](const void* record, Writer* out) { EncodeRow(*static_cast<const Record*>(record), out); },
     [](std::string_view key, std::string_view row) -> std::shared_ptr<const void> {
       std::optional<Record> record = Unpack<Record>({Record::kKind, std::string(row)});
       return record && KeyOf(*record) == key ? std::make_shared<const Record>(*std::move(record)) : nullptr;
@@ -137,6 +137,7 @@ std::unique_ptr<Store> Store::Fork(store::CollectedRows* rows) const {
 
 void Store::ExchangeWithFork(Store& fork) {
   rows_.swap(fork.rows_);
+  std::swap(last_entry_, fork.last_entry_);
   secondary_index_.swap(fork.secondary_index_);
   std::swap(bytes_, fork.bytes_);
   pins_.swap(fork.pins_);  // The pins concern the old records, which the fork's destructor hands to them.
@@ -194,15 +195,29 @@ std::string Store::SecondaryPrefix(RecordKind kind, By by, std::string_view owne
 }
 
 const void* Store::Find(RecordKind kind, std::string_view key) const {
+  if (IsLastEntry(kind, key)) return last_entry_->second.get();
+
   const auto found = rows(kind).find(key);
-  return found == rows(kind).end() ? nullptr : found->second.get();
+  if (found == rows(kind).end()) return nullptr;
+  if (kind == RecordKind::kEntry) last_entry_ = const_cast<Rows::value_type*>(&*found);  // Only SetRow writes to it.
+  return found->second.get();
+}
+
+bool Store::IsLastEntry(RecordKind kind, std::string_view key) const {
+  return kind == RecordKind::kEntry && last_entry_ != nullptr && last_entry_->first == key;
 }
 
 Store::RecordPtr Store::SetRow(RecordKind kind, const std::string& key, const RecordPtr& record) {
   Rows& table = rows_[static_cast<std::size_t>(kind)];
-  const auto it = table.try_emplace(key).first;
-  RecordPtr before = std::exchange(it->second, record);
-  if (record == nullptr) table.erase(it);
+  RecordPtr before;
+  if (record != nullptr) {
+    before = std::exchange(IsLastEntry(kind, key) ? last_entry_->second : table[key], record);
+  } else if (const auto found = table.find(key); found != table.end()) {
+    if (last_entry_ == &*found) last_entry_ = nullptr;
+    before = std::move(found->second);
+    table.erase(found);
+  }
+
   const auto index_key = [&](const SecondaryKey& secondary) {
     return SecondaryPrefix(kind, secondary.by, secondary.owner).append(secondary.rank).append(key);
   };
@@ -221,19 +236,18 @@ void Store::SetAndJournal(RecordKind kind, std::string key, RecordPtr record) {
 template <class Destination>
 void Store::WriteJournal(Destination& destination) {
   for (const JournalEntry& change : journal_) {
-    const auto row = [&change](const RecordPtr& record) {
-      return record ? RecordOpsOf(change.kind)->encode(record.get()) : std::string();
-    };
+    Writer before, after;
+    if (change.before != nullptr) RecordOpsOf(change.kind)->encode(change.before.get(), &before);
+    if (change.after != nullptr) RecordOpsOf(change.kind)->encode(change.after.get(), &after);
     std::string key = static_cast<char>(change.kind) + change.key;
-    const std::string before = row(change.before);
-    std::string after = row(change.after);
-    bytes_ += BytesOfRow(key, after) - BytesOfRow(key, before);
-    if (before.empty()) {
-      destination.Insert(store::Table::kConsul, std::move(key), Bytes(std::move(after)));
-    } else if (after.empty()) {
-      destination.Erase(store::Table::kConsul, std::move(key), before);
+    bytes_ += BytesOfRow(key, after.view()) - BytesOfRow(key, before.view());
+
+    if (change.before == nullptr) {
+      destination.Insert(store::Table::kConsul, std::move(key), std::move(after).TakeBytes());
+    } else if (change.after == nullptr) {
+      destination.Erase(store::Table::kConsul, std::move(key), before.view());
     } else {
-      destination.Replace(store::Table::kConsul, std::move(key), before, Bytes(std::move(after)));
+      destination.Replace(store::Table::kConsul, std::move(key), before.view(), std::move(after).TakeBytes());
     }
   }
 

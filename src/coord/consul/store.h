@@ -142,6 +142,7 @@ class Store {
   static std::string SecondaryPrefix(RecordKind kind, By by, std::string_view owner);
   const Rows& rows(RecordKind kind) const { return rows_[static_cast<std::size_t>(kind)]; }
   const void* Find(RecordKind kind, std::string_view key) const;
+  bool IsLastEntry(RecordKind kind, std::string_view key) const;
   void SetAndJournal(RecordKind kind, std::string key, RecordPtr record);
   RecordPtr SetRow(RecordKind kind, const std::string& key, const RecordPtr& record);  // Returns the previous record.
   void KeepPinnedRecords();
@@ -151,6 +152,7 @@ class Store {
   Tables& tables_;
   store::CollectedRows* const fork_rows_ = nullptr;  // Set in a fork, which must not use tables_.
   AllRows rows_;
+  mutable Rows::value_type* last_entry_ = nullptr;  // The entry that was last found. A put looks up its key four times.
   Rows secondary_index_;
   std::vector<JournalEntry> journal_;
   mutable std::vector<std::weak_ptr<PinState>> pins_;

@@ -279,7 +279,9 @@ Outcome Transaction::Run(const Operations& operations) {
     changes_.Clear();
     return outcome;
   }
-  Strings topics(touched_.begin(), touched_.end());
+  Strings topics;
+  topics.reserve(touched_.size());
+  while (!touched_.empty()) topics.push_back(std::move(touched_.extract(touched_.begin()).value()));
   if (!topics.empty()) used_index_ = index_;
   MarkChanged(store_, topics, index_);
   store_.Commit(std::move(topics));

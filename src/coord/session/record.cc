@@ -12,19 +12,23 @@ constexpr std::uint64_t kMsPerSecond = 1'000;
 
 }  // namespace
 
-[[gnu::flatten]] std::string EncodeSession(const SessionRecord& session) {
-  Writer w;
-  w.Put8(kFormatVersion);
-  w.Put8(static_cast<std::uint8_t>(session.kind));
+[[gnu::flatten]] void EncodeSession(const SessionRecord& session, Writer* out) {
+  out->Put8(kFormatVersion);
+  out->Put8(static_cast<std::uint8_t>(session.kind));
   if (session.kind == SessionRecord::Kind::kLease) {
-    w.PutSigned(static_cast<std::int64_t>(session.ttl_ms / kMsPerSecond));
-    w.Put64(session.deadline_ns);
+    out->PutSigned(static_cast<std::int64_t>(session.ttl_ms / kMsPerSecond));
+    out->Put64(session.deadline_ns);
   } else {
-    w.PutVarint(session.ttl_ms);
-    w.Put64(session.deadline_ns);
-    w.PutVarint(session.last_sequence);
+    out->PutVarint(session.ttl_ms);
+    out->Put64(session.deadline_ns);
+    out->PutVarint(session.last_sequence);
   }
-  return std::move(w).Take();
+}
+
+std::string EncodeSession(const SessionRecord& session) {
+  Writer out;
+  EncodeSession(session, &out);
+  return std::move(out).Take();
 }
 
 std::optional<SessionRecord> DecodeSession(std::string_view record) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/codec.h"
 namespace quorate::coord {
 
 struct SessionRecord {
@@ -17,6 +18,7 @@ struct SessionRecord {
   std::uint64_t last_sequence = 0;  // of a native session
 };
 
+void EncodeSession(const SessionRecord& session, Writer* out);
 std::string EncodeSession(const SessionRecord& session);
 std::optional<SessionRecord> DecodeSession(std::string_view record);  // nothing: damaged, or of a newer format
 

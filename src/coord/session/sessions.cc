@@ -184,9 +184,11 @@ Status Sessions::CheckTurn(SessionId id, std::uint64_t sequence) const {
 
 void Sessions::TakeTurn(SessionId id, std::uint64_t sequence) {
   Session& session = *sessions_.at(Number(id));
-  const std::string before = EncodeSession(session);
+  Writer before, after;
+  EncodeSession(session, &before);
   session.last_sequence = std::max(session.last_sequence, sequence);  // it falls with a seeded bug only
-  tables_.Replace(Table::kSession, EncodeId(Number(id)), before, Bytes(EncodeSession(session)));
+  EncodeSession(session, &after);
+  tables_.Replace(Table::kSession, EncodeId(Number(id)), before.view(), std::move(after).TakeBytes());
 }
 
 std::optional<std::uint64_t> Sessions::LastSequence(SessionId id) const {

@@ -38,6 +38,7 @@ class PackedZnode {
 
   explicit operator bool() const { return block_ != nullptr; }
   std::string_view name() const { return block_.get(); }
+  bool HasName(std::string_view name) const { return NameUpTo(name.size() + 1) == name; }
   std::string_view row() const {
     Reader in({block_.get() + name().size() + 1, kSizeBytesMax});
     const std::size_t size = in.GetVarint();

@@ -15,26 +15,30 @@ constexpr std::size_t kTypicalHeaderBytes = 48;
 
 }  // namespace
 
-[[gnu::flatten]] std::string EncodeZnode(const Znode& node) {
+[[gnu::flatten]] void EncodeZnode(const Znode& node, Writer* out) {
   const bool changed = node.mzxid != node.czxid || node.mtime != node.ctime || node.version != 0 || node.aversion != 0;
-  Writer out(kTypicalHeaderBytes + node.data.size());
-  out.Put8(kZnodeFormat | static_cast<std::uint8_t>(node.lifetime) | (node.null_data ? kNullDataBit : 0) |
-           (changed ? kChangedBit : 0));
-  out.PutSigned(node.czxid);
-  out.PutSigned(node.ctime);
-  out.PutVarint(node.acl);
+  out->Put8(kZnodeFormat | static_cast<std::uint8_t>(node.lifetime) | (node.null_data ? kNullDataBit : 0) |
+            (changed ? kChangedBit : 0));
+  out->PutSigned(node.czxid);
+  out->PutSigned(node.ctime);
+  out->PutVarint(node.acl);
   if (changed) {
-    out.PutSigned(node.mzxid);
-    out.PutSigned(node.mtime);
-    out.PutSigned(node.version);
-    out.PutSigned(node.aversion);
+    out->PutSigned(node.mzxid);
+    out->PutSigned(node.mtime);
+    out->PutSigned(node.version);
+    out->PutSigned(node.aversion);
   }
-  if (node.lifetime == Lifetime::kEphemeral) out.PutSigned(node.owner);
+  if (node.lifetime == Lifetime::kEphemeral) out->PutSigned(node.owner);
   if (node.lifetime == Lifetime::kTtl) {
-    out.PutVarint(node.ttl_ms);
-    out.PutVarint(node.written_ms);
+    out->PutVarint(node.ttl_ms);
+    out->PutVarint(node.written_ms);
   }
-  out.PutRaw(node.data);
+  out->PutRaw(node.data);
+}
+
+std::string EncodeZnode(const Znode& node) {
+  Writer out(kTypicalHeaderBytes + node.data.size());
+  EncodeZnode(node, &out);
   return std::move(out).Take();
 }
 

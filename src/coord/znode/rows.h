@@ -38,6 +38,7 @@ struct Znode {
   bool null_data = false;
   std::string_view data = {};
 };
+void EncodeZnode(const Znode& node, Writer* out);
 std::string EncodeZnode(const Znode& node);
 // The result's `data` points into `row`. Returns nullopt if the row is damaged or has a newer format.
 std::optional<Znode> DecodeZnode(std::string_view row);

@@ -92,9 +92,12 @@ bool ZnodeTree::Load(std::string_view key, std::string_view row) {
 std::optional<Znode> ZnodeTree::Find(std::string_view path) const {
   if (ChildPrefixOf(path).empty()) return root_ ? std::optional(root_.Unpack()) : std::nullopt;
   if (!path.starts_with('/') || path.starts_with("//")) return std::nullopt;
-  const Children& siblings = ChildrenOf(ParentOf(path));
-  const auto found = siblings.find(BaseNameOf(path));
-  return found == siblings.end() ? std::nullopt : std::optional(found->Unpack());
+  const Directory& directory = DirectoryOf(ParentOf(path));
+  const auto found = directory.children.find(BaseNameOf(path));
+  if (found == directory.children.end()) return std::nullopt;
+
+  last_found_ = {&directory, &*found, found->Unpack()};
+  return last_found_.unpacked;
 }
 
 ChildCounts ZnodeTree::CountsOf(std::string_view path, const Znode& node) const {
@@ -187,13 +190,14 @@ void ZnodeTree::UpdateAccounting(std::string_view path, const PackedZnode& packe
 }
 
 PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node, const Znode* unpacked) {
-  const auto swap_with = [&](const PackedZnode& existing, Directory* siblings) {
-    UpdateAccounting(path, existing, nullptr, -1, siblings);
+  const Directory* const found_in = std::exchange(last_found_.directory, nullptr);
+  const auto swap_with = [&](const PackedZnode& existing, const Znode* existing_unpacked, Directory* siblings) {
+    UpdateAccounting(path, existing, existing_unpacked, -1, siblings);
     UpdateAccounting(path, node, unpacked, +1, siblings);
     existing.Swap(node);
   };
   if (path == "/") {
-    swap_with(root_, nullptr);
+    swap_with(root_, nullptr, nullptr);
     return node;
   }
   const std::string_view parent = ParentOf(path);
@@ -201,13 +205,18 @@ PackedZnode ZnodeTree::ExchangeInMemory(std::string_view path, PackedZnode node,
     if (directory.children.empty() && parent != "/")
       directory.parent = directories_.find(ChildPrefixOf(ParentOf(parent)))->second.get();
     const std::string_view name = BaseNameOf(path);
+    if (node && found_in == &directory && last_found_.packed->HasName(name)) {
+      swap_with(*last_found_.packed, &last_found_.unpacked, &directory);
+      return;
+    }
+
     const auto it = directory.children.lower_bound(name);
     if (it == directory.children.end() || PackedZnode::ByName()(name, *it)) {
       UpdateAccounting(path, node, unpacked, +1, &directory);
       directory.children.insert(it, std::exchange(node, {}));
       return;
     }
-    swap_with(*it, &directory);
+    swap_with(*it, nullptr, &directory);
     if (!*it) directory.children.erase(it);
   });
   return node;
@@ -236,7 +245,9 @@ std::optional<ChildCounts> ZnodeTree::Exchange(std::string_view path, std::optio
 }
 
 void ZnodeTree::Put(std::string_view path, const Znode& node) {
-  node_undo_log_.emplace_back(path, Exchange(path, PackedZnode(BaseNameOf(path), EncodeZnode(node)), &node));
+  Writer row;
+  EncodeZnode(node, &row);
+  node_undo_log_.emplace_back(path, Exchange(path, PackedZnode(BaseNameOf(path), row.view()), &node));
 }
 
 void ZnodeTree::SetCounts(std::string_view path, ChildCounts counts) {

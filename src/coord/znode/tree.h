@@ -87,6 +87,13 @@ class ZnodeTree {
   // Keyed by ChildPrefixOf the parent's path. A Directory with neither counts nor children is removed.
   using Directories = absl::btree_map<std::string, std::unique_ptr<Directory>, std::less<>>;
 
+  // The result of the last Find. An update usually follows it, and need not search for the znode or decode it again.
+  struct Found {
+    const Directory* directory = nullptr;  // Null if a znode has changed since then.
+    const PackedZnode* packed = nullptr;
+    Znode unpacked;
+  };
+
   bool Load(std::string_view key, std::string_view row);
   const Directory& DirectoryOf(std::string_view path) const;
   template <class Visit>
@@ -107,6 +114,7 @@ class ZnodeTree {
   PackedZnode root_;
   Directories directories_;
   const Directory empty_directory_ = {};
+  mutable Found last_found_;
   Ephemerals ephemerals_;
   Paths reapable_paths_;
   Passwords passwords_;

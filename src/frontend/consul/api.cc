@@ -1,7 +1,8 @@
 #include "frontend/consul/api.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
-#include <map>
 
 #include "base/time_units.h"
 #include "coord/auth/certificate_scope.h"
@@ -18,9 +19,9 @@ constexpr std::uint64_t kIsolationTimeoutNs = 5 * kSecond;
 constexpr std::size_t kCachedPathsMax = 16'384;
 constexpr std::size_t kRoutePathBytesMax = 48;
 
-const std::map<std::string_view, Routes>& RoutesByPath() {
+const absl::flat_hash_map<std::string_view, Routes>& RoutesByPath() {
   static const auto table = [] {
-    std::map<std::string_view, Routes> by_path;
+    absl::flat_hash_map<std::string_view, Routes> by_path;
     for (const Routes& routes :
          {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), LivenessRoutes(), ClusterRoutes(),
           CoordinateRoutes(), EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(),
@@ -142,11 +143,12 @@ std::unique_ptr<net::HttpHandler> Api::Open(net::HttpRequest& request, net::Http
   parsed.from_administrator =
       parsed.node.empty() && coord::IsAdministrator(request.certificate_name, options_.acl.space);
   if (!parsed.node_secret.empty()) parsed.certificate_name = request.certificate_name;
-  parsed.console = console;
+  if (console) parsed.console = std::make_unique<const ConsoleCaller>(*console);
   parsed.cached = parsed.cached && route->Is(Route::kDiscovery);
   if (requests::Request* description = exchange.request(); description != nullptr && !parsed.node.empty()) {
     const std::string* client = net::FindHeader(request.headers, kClientAddressHeader);
-    description->reported_address = client != nullptr ? *client : parsed["client"];  // The parameter is for DNS.
+    description->log_details().reported_address =
+        client != nullptr ? *client : parsed["client"];  // The parameter is for DNS.
   }
   call->Start(parse_status, parsed.cached && TestAndSetCached(*path));
   return std::make_unique<CallHandler>(std::move(call));

@@ -19,6 +19,8 @@ constexpr std::size_t kN = 100;
 constexpr std::size_t kTagsPerN = 50;  // Large enough that tags are linked at size N.
 const std::string kId = "11111111-0000-4000-8000-000000000000";
 const std::string kDoomedId = "22222222-0000-4000-8000-000000000000";
+// With short ids, only the larger size would have keys that std::string allocates for.
+const std::string kFatCheckPrefix = "check-of-the-fat-service-";
 
 std::string RulesOfSize(std::size_t n) {
   return Repeated(n, "key_prefix `k#` { policy = `write` }", " ");
@@ -34,7 +36,7 @@ void AddCatalog(std::size_t n, const std::string& node, Operations* all) {
 void AddFatService(std::size_t n, const std::string& node, Operations* all) {
   all->push_back(Op(Verb::kAdd, Node{.name = node, .address = "192.0.2.8"}));
   all->push_back(Op(Verb::kSet, Service{node, "fat", "fat", Numbered(kTagsPerN * n, "#")}));
-  for (const std::string& id : Numbered(n, "f#")) {
+  for (const std::string& id : Numbered(n, kFatCheckPrefix + "#")) {
     all->push_back(
         Op(Verb::kSet,
            Check{.node = node, .id = id, .status = kPassing, .service_id = "fat", .definition = {.ttl_ns = 1}}));
@@ -391,7 +393,7 @@ Cost CostOfApplying(std::size_t n, const Operations& operations) {
   AddCatalog(n, "big", &all);
   AddFatService(n, "big", &all);
   for (const std::string& id : Numbered(n, "s#")) {
-    all.push_back(Op(Verb::kSet, Session{.id = id, .node = "big", .checks = {"c0", "f0"}}));
+    all.push_back(Op(Verb::kSet, Session{.id = id, .node = "big", .checks = {"c0", kFatCheckPrefix + "0"}}));
     all.push_back(Op(Verb::kLock, Entry{id, id, 0, id}));
   }
   EXPECT_TRUE(server.Apply(all).failures.empty());
@@ -407,11 +409,11 @@ TEST_F(ConsulCostTest, InternalOperationCostIsLinearInDataSize) {
        }},
       {"renew",
        [](auto& number) {
-         return Op(Verb::kRenew, Check{"big", "f" + number});
+         return Op(Verb::kRenew, Check{"big", kFatCheckPrefix + number});
        }},
       {"expire",
        [](auto& number) {
-         return Op(Verb::kExpire, Timer{TimerName(TimerKind::kCheck, NodeScopedKey("big", "f" + number))});
+         return Op(Verb::kExpire, Timer{TimerName(TimerKind::kCheck, NodeScopedKey("big", kFatCheckPrefix + number))});
        }},
       {"set node", [](auto& number) { return Op(Verb::kSet, Node{.name = "big", .address = number}); }},
       {"unlock",

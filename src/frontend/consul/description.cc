@@ -21,11 +21,11 @@ void NameAclObject(const char* kind, const PackedRecord& packed, requests::Reque
   const std::optional<Record> record = Unpack<Record>(packed);
   if (!record) return;
   description->traits |= requests::kAdminChange;
-  description->target = std::string(kind) + " " + record->id;
+  description->log_details().target = std::string(kind) + " " + record->id;
   if constexpr (requires { record->grants; }) {
-    for (const std::string& policy : record->grants.policies) description->target += ", policy " + policy;
+    for (const std::string& policy : record->grants.policies) description->log_details().target += ", policy " + policy;
   } else if constexpr (requires { record->name; }) {
-    description->target += " " + record->name;
+    description->log_details().target += " " + record->name;
   }
 }
 

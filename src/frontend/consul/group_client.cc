@@ -53,20 +53,28 @@ void GroupClient::Barrier(std::function<void(const Status&)> done, std::uint64_t
 
 void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done,
                         std::optional<coord::Origin> origin) {
-  coord::ChangeConsul retry_change = retries > 0 ? change : coord::ChangeConsul();
-  coord::Command command{{}, std::move(change)};
+  std::shared_ptr<const std::function<void(Done)>> retry;
+  if (retries > 0) {
+    retry = std::make_shared<const std::function<void(Done)>>(
+        [this, change, fences, retries](Done then) { Write(change, fences, retries - 1, std::move(then)); });
+  }
+
+  coord::Command command{.envelope = {}, .body = std::move(change)};
   command.envelope.origin = std::move(origin);
   for (const Revision token : fences) command.envelope.fences.push_back({.lock = {}, .granted = token});
-  backend.Propose({}, std::move(command),
-                  lifetime_.Guard([this, retry_change = std::move(retry_change), fences, retries,
-                                   done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
-                    if (retries > 0 && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost)
-                      return Write(retry_change, fences, retries - 1, done);
-                    if (const Status status = StatusOf(outcome); !status.ok()) return done(status);
-                    Result<Outcome> decoded = DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body));
-                    if (decoded.ok()) decoded->times = outcome->times;
-                    done(decoded);
-                  }));
+
+  auto on_outcome = [retry = std::move(retry), done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
+    if (retry != nullptr && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost) {
+      (*retry)(done);
+    } else if (const Status status = StatusOf(outcome); !status.ok()) {
+      done(status);
+    } else {
+      Result<Outcome> decoded = DecodeOutcome(std::get<coord::ConsulChanged>(outcome->body));
+      if (decoded.ok()) decoded->times = outcome->times;
+      done(decoded);
+    }
+  };
+  backend.Propose({}, std::move(command), lifetime_.Guard(std::move(on_outcome)));
 }
 
 // The proposal names no etcd user, so it is rejected if etcd authentication is enabled.

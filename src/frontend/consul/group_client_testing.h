@@ -37,7 +37,7 @@ class ScriptedBackend final : public coord::Backend {
   }
   void CompleteBarrier(const Status& status = {}) { TakeCallback(barriers)(status); }
 
-  void Propose(const Context&, coord::Command command,
+  void Propose(const Context&, coord::Command&& command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
     proposals.emplace_back(std::move(command), std::move(done));
   }
@@ -51,7 +51,7 @@ class ScriptedBackend final : public coord::Backend {
     return view;
   }
 
-  void Read(const Context&, coord::Query, std::function<void(Result<coord::Answer>)>) override {}
+  void Read(const Context&, coord::Query&&, std::function<void(Result<coord::Answer>)>) override {}
   void Admit(const Context&, coord::Privilege, std::function<void(coord::AuthResult)>) override {}
   coord::WatchHandle Watch(const Context&, coord::WatchRequest, coord::WatchSink*,
                            std::function<void(Result<Revision>)>) override {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -36,7 +37,7 @@ struct Request {
   std::string token, node;
   std::string node_secret, certificate_name;  // Set only in the requests that an agent makes for itself.
   bool from_administrator = false;            // The client presented the certificate of an administrator of the space.
-  std::optional<ConsoleCaller> console;       // Set if the console makes the request.
+  std::unique_ptr<const ConsoleCaller> console;  // Set if the console makes the request.
   bool wants_text = false, wants_prometheus = false;
   bool stale = false, consistent = false, cached = false;
   std::uint64_t stale_ns_max = 0;  // Zero means no limit.

@@ -7,7 +7,9 @@
 #include <array>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/check.h"
@@ -159,10 +161,16 @@ std::string TargetOf(const RpcMethod& method, std::string_view encoded) {
   return text;
 }
 
+// `Handler` is a UnaryHandler, or a pointer to the handler of a stream.
+template <class Handler>
 class AdmissionHandler final : public net::CallHandler {
  public:
-  AdmissionHandler(const RpcMethod& method, net::ServerCall& call, std::unique_ptr<net::CallHandler> handler)
-      : method_(method), call_(call), request_(*call.request()), handler_(std::move(handler)) {}
+  template <class... Arguments>
+  AdmissionHandler(const RpcMethod& method, net::ServerCall& call, Arguments&&... handler_arguments)
+      : method_(method),
+        call_(call),
+        request_(*call.request()),
+        handler_(std::forward<Arguments>(handler_arguments)...) {}
 
   void OnMessage(std::string_view message) override {
     if (std::exchange(has_message_, true)) {
@@ -171,7 +179,7 @@ class AdmissionHandler final : public net::CallHandler {
       Admit(message);
     }
     if (held_ == nullptr) {
-      handler_->OnMessage(message);
+      handler().OnMessage(message);
     } else if (held_->later_bytes > kLaterBytesMax) {
       FinishCall(call_, TooManyRequests());
     } else {
@@ -181,15 +189,15 @@ class AdmissionHandler final : public net::CallHandler {
   }
   void OnHalfClose() override {
     if (held_ == nullptr) {
-      handler_->OnHalfClose();
+      handler().OnHalfClose();
     } else {
       held_->half_closed = true;
     }
   }
-  void OnWritable() override { handler_->OnWritable(); }
+  void OnWritable() override { handler().OnWritable(); }
   void OnDone() override {
     if (held_ != nullptr) held_->lifetime.End();
-    handler_->OnDone();
+    handler().OnDone();
   }
 
  private:
@@ -204,6 +212,14 @@ class AdmissionHandler final : public net::CallHandler {
     LifetimeGuard lifetime;
   };
 
+  auto& handler() {
+    if constexpr (std::is_same_v<Handler, UnaryHandler>) {
+      return handler_;
+    } else {
+      return *handler_;
+    }
+  }
+
   void Admit(std::string_view message) {
     const MethodTraits& traits = TraitsOf(method_);
     const bool continues_upload = traits.operation == "Backups/Plant" && PeekField(message, 1, 1).empty();
@@ -212,8 +228,9 @@ class AdmissionHandler final : public net::CallHandler {
     if (traits.key == KeyField::kTransaction && IsReadOnlyTransaction(message)) request_.traits &= ~requests::kWrite;
     if (request_.key().ends_with("health") && traits.operation == "KV/Range" && IsHealthCheck(message))
       request_.traits |= requests::kProbe;
-    if (request_.Has(requests::kLogin)) request_.target = PeekField(message, 1, 1).substr(0, requests::kKeyBytesMax);
-    if (request_.Has(requests::kAdminChange)) request_.target = TargetOf(method_, message);
+    if (request_.Has(requests::kLogin))
+      request_.log_details().target = PeekField(message, 1, 1).substr(0, requests::kKeyBytesMax);
+    if (request_.Has(requests::kAdminChange)) request_.log_details().target = TargetOf(method_, message);
 
     const bool admitted = request_.Admit();
     if (admitted && !MustAwaitTurn()) {
@@ -265,14 +282,14 @@ class AdmissionHandler final : public net::CallHandler {
 
   void Resume() {
     const std::unique_ptr<HeldInput> held = std::move(held_);
-    for (const std::string& message : held->messages) handler_->OnMessage(message);
-    if (held->half_closed) handler_->OnHalfClose();
+    for (const std::string& message : held->messages) handler().OnMessage(message);
+    if (held->half_closed) handler().OnHalfClose();
   }
 
   const RpcMethod& method_;
   net::ServerCall& call_;
   requests::Request& request_;
-  const std::unique_ptr<net::CallHandler> handler_;
+  Handler handler_;
   std::unique_ptr<HeldInput> held_;  // Set while the call waits, and after it was refused.
   bool has_message_ = false;
 };
@@ -289,10 +306,17 @@ void DescribeCall(const RpcMethod& method, const Options& options, net::ServerCa
   request->CountAs(IndexOf(method));
 }
 
-std::unique_ptr<net::CallHandler> WithAdmission(const RpcMethod& method, net::ServerCall& call,
-                                                std::unique_ptr<net::CallHandler> handler) {
-  if (call.request() == nullptr) return handler;
-  return std::make_unique<AdmissionHandler>(method, call, std::move(handler));
+std::unique_ptr<net::CallHandler> OpenWithAdmission(Services& services, const RpcMethod& method, net::ServerCall& call,
+                                                    std::shared_ptr<CallAuth> caller) {
+  const bool is_internal = call.request() == nullptr;
+  if (const auto* unary = std::get_if<UnaryMethod>(&method.handler)) {
+    if (is_internal) return std::make_unique<UnaryHandler>(services, *unary, call, std::move(caller));
+    return std::make_unique<AdmissionHandler<UnaryHandler>>(method, call, services, *unary, call, std::move(caller));
+  }
+
+  std::unique_ptr<net::CallHandler> stream = std::get<StreamMethod>(method.handler)(services, call, caller);
+  if (is_internal) return stream;
+  return std::make_unique<AdmissionHandler<std::unique_ptr<net::CallHandler>>>(method, call, std::move(stream));
 }
 
 }  // namespace quorate::frontend::etcd

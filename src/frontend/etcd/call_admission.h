@@ -11,8 +11,9 @@ namespace quorate::frontend::etcd {
 
 // Names the space and the operation of a client's call.
 void DescribeCall(const RpcMethod& method, const Options& options, net::ServerCall& call);
-// Returns a handler that takes the key from the first message, and holds back all messages until the call is admitted.
-std::unique_ptr<net::CallHandler> WithAdmission(const RpcMethod& method, net::ServerCall& call,
-                                                std::unique_ptr<net::CallHandler> handler);
+// Returns the method's handler. For a client's call, it takes the key from the first message, and holds back all
+// messages until the call is admitted.
+std::unique_ptr<net::CallHandler> OpenWithAdmission(Services& services, const RpcMethod& method, net::ServerCall& call,
+                                                    std::shared_ptr<CallAuth> caller);
 
 }  // namespace quorate::frontend::etcd

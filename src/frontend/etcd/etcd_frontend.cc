@@ -17,12 +17,6 @@
 namespace quorate::frontend::etcd {
 namespace {
 
-std::unique_ptr<net::CallHandler> OpenPassed(Services& services, const RpcMethod& method, net::ServerCall& call,
-                                             std::shared_ptr<CallAuth> who) {
-  if (const auto* stream = std::get_if<StreamMethod>(&method.handler)) return (*stream)(services, call, who);
-  return std::make_unique<UnaryHandler>(services, std::get<UnaryMethod>(method.handler), call, std::move(who));
-}
-
 bool IsOfGateway(const net::HttpRequest& request) {
   const std::string_view path = std::string_view(request.target).substr(0, request.target.find('?'));
   return Gateway::IsPath(path) && CleanPath(path) == path;  // another spelling is sent on by Handle
@@ -49,7 +43,8 @@ EtcdFrontend::EtcdFrontend(coord::Backend& backend, env::Executor& executor, env
 EtcdFrontend::~EtcdFrontend() = default;
 
 std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net::ServerCall& call) {
-  const RpcMethod* method = FindRpcMethod(path);
+  if (latest_method_ == nullptr || latest_method_->path != path) latest_method_ = FindRpcMethod(path);
+  const RpcMethod* const method = latest_method_;
   if (method == nullptr) return nullptr;
   DescribeCall(*method, services_->wiring.options, call);
   const auto refuse = [this, method, &call](Status status) {
@@ -64,10 +59,10 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
   if (!view.leader && LeaderMonitor::Requires(call)) return refuse(WithoutEffect(NoLeader()));
   const bool awaits_changes = method->Has(RpcMethod::kOpenEnded) && !method->Has(RpcMethod::kOnLearner);
   if (view.stepped_aside && awaits_changes) return refuse(WithoutEffect(MemberDegraded()));
-  return services_->gate.Pass(
-      method->rule, view.auth_enabled, call, [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
-        return WithAdmission(*method, open, OpenPassed(*services_, *method, open, std::move(who)));
-      });
+  return services_->gate.Pass(method->rule, view.auth_enabled, call,
+                              [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
+                                return OpenWithAdmission(*services_, *method, open, std::move(who));
+                              });
 }
 
 bool EtcdFrontend::HasService(std::string_view service) const {

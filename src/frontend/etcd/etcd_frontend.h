@@ -22,6 +22,7 @@ namespace quorate::frontend::etcd {
 class Gateway;
 struct HealthAnswers;
 struct Services;
+struct RpcMethod;
 
 class EtcdFrontend final : public net::GrpcService, public net::HttpService {
  public:
@@ -45,6 +46,7 @@ class EtcdFrontend final : public net::GrpcService, public net::HttpService {
  private:
   std::unique_ptr<Services> services_;
   std::unique_ptr<Gateway> gateway_;
+  const RpcMethod* latest_method_ = nullptr;  // Saves the look-up if the next call has the same method.
 };
 
 }  // namespace quorate::frontend::etcd

@@ -101,7 +101,7 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
     output_ += *answer;
     const Description word = Describe(Op::kError, {});
     word->operation = "four-letter word";
-    word->target = input.substr(0, kLengthBytes);
+    word->log_details().target = input.substr(0, kLengthBytes);
     Account(*word, Code::kOk, answer->size());
   }
   if (answer && is_listing) service_.read_scheduler_.OnResponseBuilt(answer->size());

@@ -19,14 +19,14 @@ class BackupRecorder final : public coord::Backend {
   BackupRecorder(coord::Backend& backend, std::function<bool()> is_only_space, std::function<void()> on_backup)
       : backend_(backend), is_only_space_(std::move(is_only_space)), on_backup_(std::move(on_backup)) {}
 
-  void Propose(const coord::RequestContext& context, coord::Command command,
+  void Propose(const coord::RequestContext& context, coord::Command&& command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
     backend_.Propose(context, std::move(command), std::move(done));
   }
   void ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) override {
     backend_.ReadBarrier(context, std::move(done));
   }
-  void Read(const coord::RequestContext& context, coord::Query query,
+  void Read(const coord::RequestContext& context, coord::Query&& query,
             std::function<void(Result<coord::Answer>)> done) override {
     backend_.Read(context, std::move(query), std::move(done));
   }

@@ -98,7 +98,7 @@ void H2Transport::OnReadable() {
     if (!Feed({buffer.data(), got.bytes})) return;
     if (got.bytes < buffer.size()) break;
   }
-  Touch();
+  if (closed_ || !OnlyAwaitsResponses() || nghttp2_session_want_write(session_) != 0) Touch();
   ArmRead();
 }
 
@@ -158,7 +158,6 @@ bool H2Transport::FillWriteBuffer() {
 void H2Transport::FlushNow() {
   if (closed_ || session_ == nullptr || bulk_queued()) return;
   const auto self = shared_from_this();
-  // After a request that is answered later, there is usually nothing to send.
   const bool filled = WritePending() && nghttp2_session_want_write(session_) != 0 && FillWriteBuffer() &&
                       !reactor_.write_buffer().empty();
   if (filled) return reactor_.Send(self, *stream_, reactor_.write_buffer());

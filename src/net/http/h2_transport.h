@@ -60,11 +60,15 @@ class H2Transport : public StreamEvents, public Flushable, public std::enable_sh
   // From AfterFlush: this one is closed, without OnClosed, and another goes on with RunOn. Null: not now.
   std::unique_ptr<MovingConnection> Leave();
   void RunOn(nghttp2_session* session, TransportBytes* bytes);
-  void Touch() { reactor_.QueueFlush(shared_from_this()); }  // something was submitted: flush at the end of the turn
-  void Close(const std::string& why);                        // not from inside an nghttp2 callback
+  void Touch() {  // something was submitted: flush at the end of the turn
+    if (!flush_queued()) reactor_.QueueFlush(shared_from_this());
+  }
+  void Close(const std::string& why);  // not from inside an nghttp2 callback
   Stream& stream() { return *stream_; }
 
   virtual bool MayRead() const { return true; }
+  // Returns true if a later flush is certain, and AfterFlush has nothing to do before that.
+  virtual bool OnlyAwaitsResponses() const { return false; }
   virtual void OnClosed(const std::string& why) = 0;
   virtual void AfterFlush() {}                       // from the loop: room may have come free
   virtual bool WantsClose() const { return false; }  // close once all output is out

@@ -5,10 +5,10 @@
 namespace quorate::net {
 
 std::string_view TrimWhitespace(std::string_view text) {
-  constexpr std::string_view kWhitespace = " \t";
-  const std::size_t first = text.find_first_not_of(kWhitespace);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kWhitespace) + 1 - first);
+  const auto is_whitespace = [](char c) { return c == ' ' || c == '\t'; };
+  while (!text.empty() && is_whitespace(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_whitespace(text.back())) text.remove_suffix(1);
+  return text;
 }
 
 std::string LowerCase(std::string_view text) {

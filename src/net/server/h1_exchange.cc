@@ -70,8 +70,16 @@ void H1Exchange::Respond(HttpResponse response) {
   if (ended_ || begun_) return;
   ended_ = true;
   if (edit_headers_) edit_headers_(&response.headers);
-  Push(FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = response.body.size()}));
-  if (!head_only_) Push(std::move(response.body));
+  std::string head =
+      FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = response.body.size()});
+  if (head_only_) response.body.clear();
+
+  if (response.body.size() <= head.capacity() - head.size()) {
+    Push(std::move(head.append(response.body)));
+  } else {
+    Push(std::move(head));
+    Push(std::move(response.body));
+  }
   request_.Respond(OutcomeOfHttpStatus(response.status));
 }
 

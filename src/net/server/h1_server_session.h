@@ -51,7 +51,9 @@ class H1ServerSession final : public StreamEvents,
   bool keep_alive() const { return flags_.keep_alive; }
   bool ends_waits() const { return flags_.ends_waits; }
   void CloseAfterAnswer() { flags_.keep_alive = false; }
-  void Touch() { context_.reactor.QueueFlush(shared_from_this()); }
+  void Touch() {
+    if (!flush_queued()) context_.reactor.QueueFlush(shared_from_this());
+  }
   void AddOutput(std::size_t bytes);
   void TakeOutput(std::size_t bytes);
   bool HasRoom(AnswerSize size) const;

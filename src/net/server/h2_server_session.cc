@@ -24,10 +24,6 @@ constexpr std::uint64_t kLingerSilenceNs = 1'000'000'000;
 constexpr std::uint64_t kLingerMaxNs = 60'000'000'000;
 constexpr std::uint8_t kDrainPing[8] = {'q', 'u', 'o', 'd', 'r', 'a', 'i', 'n'};
 
-ServerCallImpl* CallOf(nghttp2_session* session, std::int32_t id) {
-  return static_cast<ServerCallImpl*>(nghttp2_session_get_stream_user_data(session, id));
-}
-
 const nghttp2_option* SessionOptions() {
   static const nghttp2_option* const options = [] {
     nghttp2_option* made = nullptr;
@@ -77,7 +73,7 @@ struct H2ServerSession::Callbacks {
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
   }
 
-  static int OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+  static int OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     H2ServerSession& self = Self(user);
     if (frame->hd.type == NGHTTP2_PING) {
       (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 ? self.OnPingAck() : self.OnPing();
@@ -85,7 +81,7 @@ struct H2ServerSession::Callbacks {
     }
     if (frame->hd.type == NGHTTP2_RST_STREAM) self.OnReset();
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
-    ServerCallImpl* call = CallOf(session, frame->hd.stream_id);
+    ServerCallImpl* call = self.CallOf(frame->hd.stream_id);
     if (call == nullptr) return 0;
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
       call->OnHeadersEnd(*self.head_);
@@ -94,37 +90,37 @@ struct H2ServerSession::Callbacks {
     return 0;
   }
 
-  static int OnData(nghttp2_session* session, std::uint8_t, std::int32_t id, const std::uint8_t* data,
-                    std::size_t length, void*) {
-    if (ServerCallImpl* call = CallOf(session, id)) {
-      call->OnData({reinterpret_cast<const char*>(data), length});
+  static int OnData(nghttp2_session* session, std::uint8_t flags, std::int32_t id, const std::uint8_t* data,
+                    std::size_t length, void* user) {
+    if (ServerCallImpl* call = Self(user).CallOf(id)) {
+      call->OnData({reinterpret_cast<const char*>(data), length}, (flags & NGHTTP2_FLAG_END_STREAM) != 0);
     } else {
       nghttp2_session_consume(session, id, length);
     }
     return 0;
   }
 
-  static int OnStreamClose(nghttp2_session* session, std::int32_t id, std::uint32_t, void* user) {
-    if (ServerCallImpl* call = CallOf(session, id)) Self(user).Detach(*call);
+  static int OnStreamClose(nghttp2_session*, std::int32_t id, std::uint32_t, void* user) {
+    if (ServerCallImpl* call = Self(user).CallOf(id)) Self(user).Detach(*call);
     return 0;
   }
 
-  static int SendData(nghttp2_session* session, nghttp2_frame* frame, const std::uint8_t* frame_header,
-                      std::size_t length, nghttp2_data_source*, void* user) {
+  static int SendData(nghttp2_session*, nghttp2_frame* frame, const std::uint8_t* frame_header, std::size_t length,
+                      nghttp2_data_source*, void* user) {
     std::string& out = Self(user).reactor().write_buffer();
     out.append(reinterpret_cast<const char*>(frame_header), 9);
-    ServerCallImpl* call = CallOf(session, frame->hd.stream_id);
+    ServerCallImpl* call = Self(user).CallOf(frame->hd.stream_id);
     CHECK(call != nullptr);
     call->WriteData(out, length);
     // Pause after a frame, never before one. nghttp2 would retry a refused frame even after its call was reset.
     return Self(user).write_buffer_full() ? NGHTTP2_ERR_PAUSE : 0;
   }
 
-  static int OnFrameSent(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+  static int OnFrameSent(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     Self(user).pings_.reset = true;
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) return 0;
-    if (ServerCallImpl* call = CallOf(session, frame->hd.stream_id)) call->OnTrailersSent();
+    if (ServerCallImpl* call = Self(user).CallOf(frame->hd.stream_id)) call->OnTrailersSent();
     return 0;
   }
 
@@ -189,7 +185,24 @@ bool H2ServerSession::MaySleep() const {
          pings_.last_ns == 0 && nghttp2_session_get_last_proc_stream_id(session()) == 0;
 }
 
+ServerCallImpl* H2ServerSession::CallOf(std::int32_t id) {
+  if (latest_call_ == nullptr || latest_call_->id() != id) {
+    latest_call_ = static_cast<ServerCallImpl*>(nghttp2_session_get_stream_user_data(session(), id));
+  }
+  return latest_call_;
+}
+
+MethodMetrics& H2ServerSession::MetricsOf(std::string_view path) {
+  if (latest_method_ == nullptr || latest_method_->first != path) {
+    auto& methods = context_.metrics.methods;
+    const auto found = methods.find(path);
+    latest_method_ = &*(found != methods.end() ? found : methods.try_emplace(std::string(path)).first);
+  }
+  return latest_method_->second;
+}
+
 void H2ServerSession::Attach(std::unique_ptr<ServerCallImpl> call) {
+  latest_call_ = call.get();
   ++context_.metrics.calls_open;
   call->slot = calls_.size();
   calls_.push_back(std::move(call));
@@ -197,6 +210,7 @@ void H2ServerSession::Attach(std::unique_ptr<ServerCallImpl> call) {
 
 void H2ServerSession::Detach(ServerCallImpl& call) {
   nghttp2_session_set_stream_user_data(session(), call.id(), nullptr);
+  latest_call_ = nullptr;
   call.OnStreamClosed();
   pacer_.Forget(session(), call.id());
   --context_.metrics.calls_open;
@@ -214,11 +228,17 @@ bool H2ServerSession::MayRead() const {
   return unsent_bytes() == 0 || !over_output_cap();
 }
 
+bool H2ServerSession::OnlyAwaitsResponses() const {
+  const bool is_ending = draining_ || refusing_ || last_goaway_submitted_;
+  const bool holds_back = !waiting_.empty() || !want_writable_.empty() || pacer_.throttled() || unsent_bytes() > 0;
+  return !calls_.empty() && !is_ending && !holds_back;
+}
+
 void H2ServerSession::AfterFlush() {
   if (!want_writable_.empty()) {
     const std::vector<std::int32_t> candidates = std::exchange(want_writable_, {});
     for (const std::int32_t id : candidates) {
-      ServerCallImpl* call = CallOf(session(), id);
+      ServerCallImpl* call = CallOf(id);
       if (call == nullptr) continue;
       if (call->queued_bytes() < kCallQueueCapBytes / 2) {
         call->OfferWritable();
@@ -261,7 +281,7 @@ void H2ServerSession::ResumeWaiting() {
   std::vector<std::int32_t> waiting = std::exchange(waiting_, {});
   std::erase_if(waiting, [&](std::int32_t id) {
     if (over_output_cap()) return false;
-    ServerCallImpl* call = CallOf(session(), id);
+    ServerCallImpl* call = CallOf(id);
     const bool done = call == nullptr || call->Resume();
     resumed = resumed || done;
     return done;
@@ -420,6 +440,7 @@ void H2ServerSession::Abort() {
 
 void H2ServerSession::OnClosed(const std::string&) {
   Disarm();
+  latest_call_ = nullptr;
   // A handler's OnDone may talk to other calls of this connection: they stay until all have heard it.
   const std::vector<std::unique_ptr<ServerCallImpl>> calls = std::exchange(calls_, {});
   for (const auto& call : calls) call->OnStreamClosed();

@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "net/http/h2_transport.h"
@@ -45,6 +46,7 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   struct Callbacks;
 
   bool MayRead() const override;
+  bool OnlyAwaitsResponses() const override;
   void OnClosed(const std::string& why) override;
   void AfterFlush() override;
   bool WantsClose() const override { return refusing_; }
@@ -52,6 +54,8 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   nghttp2_session* MakeSession() override;
   bool MaySleep() const override;
 
+  ServerCallImpl* CallOf(std::int32_t id);  // Returns null if the stream has no call.
+  MethodMetrics& MetricsOf(std::string_view path);
   void Attach(std::unique_ptr<ServerCallImpl> call);
   void Detach(ServerCallImpl& call);
   bool over_total_cap() const { return context_.OverTotalOutput(); }
@@ -87,6 +91,9 @@ class H2ServerSession final : public H2Transport, public ServerConnection, priva
   ServerContext& context_;
   std::unique_ptr<RequestHead> head_;  // of the header block being received
   std::vector<std::unique_ptr<ServerCallImpl>> calls_;
+  // Successive frames mostly belong to one call, and successive calls to one method. These two save the look-ups.
+  ServerCallImpl* latest_call_ = nullptr;
+  std::pair<const std::string, MethodMetrics>* latest_method_ = nullptr;
   std::vector<std::int32_t> waiting_;        // streams whose requests wait for output to drain
   std::vector<std::int32_t> want_writable_;  // streams over their queue's cap
   std::size_t held_calls_ = 0;               // The calls whose input is held back.

@@ -96,11 +96,6 @@ struct ServerMetrics {
   std::uint64_t held_bytes() const { return output_bytes + bytes.unsent; }
   std::map<std::string, MethodMetrics, std::less<>> methods;  // that exist, by path
   void Add(const ServerMetrics& other);                       // all but the methods' times
-  // Of a method that exists; the place stays.
-  MethodMetrics& MethodOf(std::string_view path) {
-    const auto found = methods.find(path);
-    return found != methods.end() ? found->second : methods[std::string(path)];
-  }
 };
 
 // What a listener knows of a connection, whatever it speaks.

@@ -224,7 +224,7 @@ void ServerCallImpl::OpenHandler(std::string_view path) {
   if (session_.context_.grpc != nullptr) handler_ = session_.context_.grpc->Open(path, *this);
   session_.whereabouts_.Note(preferred_);
   if (handler_ != nullptr) {
-    method_ = &session_.context_.metrics.MethodOf(path);
+    method_ = &session_.MetricsOf(path);
     ++method_->started;
     began_ns_ = Reactor::CoarseNowNs();
     if (state_.finished) CountEnd(status_.code());
@@ -300,13 +300,15 @@ void ServerCallImpl::Consume(std::size_t bytes) {
 }
 
 void ServerCallImpl::UpdateWindow() {
+  if (state_.in_last_frame && !session_.pacer_.throttled()) return;      // The client needs no more window.
   const bool has_partial_body = state_.plain && reader_.buffered() > 0;  // Its size is not announced.
   if (has_partial_body && state_.streamed) return;  // The client must wait until the handler has read it.
   session_.pacer_.Update(session_.session(), id_,
                          has_partial_body ? session_.context_.limits.http1_body_bytes : reader_.announced());
 }
 
-void ServerCallImpl::OnData(std::string_view data) {
+void ServerCallImpl::OnData(std::string_view data, bool is_in_last_frame) {
+  state_.in_last_frame = is_in_last_frame;
   if (state_.finished) {
     Consume(data.size());
     UpdateWindow();

@@ -76,7 +76,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
   void Abort(StatusCode counted_as);  // Discards the output, and resets the stream.
 
   void OnHeadersEnd(RequestHead& head);
-  void OnData(std::string_view data);
+  void OnData(std::string_view data, bool is_in_last_frame);
   void OnRemoteEnd();
   void OnStreamClosed();  // the handler's OnDone; the call is deleted by the session afterwards
   bool Resume();          // the connection's output has drained: go on with what waited; false: it goes on waiting
@@ -142,6 +142,7 @@ class ServerCallImpl final : public ServerCall, private Timer {
     bool in_message : 1 = false;  // SendPart has yet to get the last part.
     bool finished : 1 = false;
     bool reset : 1 = false;
+    bool in_last_frame : 1 = false;  // The client has begun the frame that ends its request.
     bool remote_ended : 1 = false;
     bool over_cap : 1 = false;  // OnWritable is owed
   } state_;

@@ -45,9 +45,10 @@ net::HttpFilter UiRedirectFilter(const ServeConfig& config, std::string space,
                                  std::function<std::vector<coord::SpacePort>()> space_ports) {
   return [&config, space = std::move(space), space_ports = std::move(space_ports)](const net::HttpRequest& request,
                                                                                    bool) -> net::HttpFilterResult {
+    if (request.method != std::string_view("GET")) return {};
     const bool wants_ui =
         request.target == "/ui" || request.target.starts_with("/ui/") || net::IsBrowserAtRoot(request);
-    if (request.method != "GET" || !wants_ui) return {};
+    if (!wants_ui) return {};
     std::optional<ClientAddress> address =
         ConsoleAddress(config, space, space_ports ? space_ports() : std::vector<coord::SpacePort>());
     if (!address) {

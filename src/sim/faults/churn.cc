@@ -226,7 +226,7 @@ void Churn::AskByTable(Member& leader) {
   asking_until_ns_ = cluster_.scheduler().now() + kAnswerWithinNs;
   const coord::Command command{{}, *std::move(body)};
   cluster_.scheduler().After(0, leader.process(), [this, &leader, command, number = ++asked_] {
-    leader.backend().Propose(leader.Within(kAnswerWithinNs), command,
+    leader.backend().Propose(leader.Within(kAnswerWithinNs), coord::Command(command),
                              [this, number](const Result<coord::CommandOutcome>& outcome) {
                                last_answer_ = outcome.ok() ? outcome->status : outcome.status();
                                if (number == asked_) asking_until_ns_ = 0;

@@ -323,7 +323,7 @@ void Nemesis::DeposeLeader(std::uint64_t turns, ReplicaId last, std::uint64_t un
   for (std::uint64_t i = random_.Between(1, 8); i > 0; --i) {
     const coord::Command command{{}, coord::PutRequest{Numbered("t", i), Bytes("left behind")}};
     cluster_.scheduler().After(0, leader->process(), [leader, command] {
-      leader->backend().Propose({}, command, [](const Result<coord::CommandOutcome>&) {});
+      leader->backend().Propose({}, coord::Command(command), [](const Result<coord::CommandOutcome>&) {});
     });
   }
   After(random_.Below(kDeposedPollNs), [=, this, id = leader->id()] { DeposeLeader(turns - 1, id, until_ns); });

@@ -72,7 +72,7 @@ void Background::ProposeAt(Member& at, coord::CommandBody body) {
   coord::Command command;
   command.body = std::move(body);
   cluster_.scheduler().After(0, member->process(), [member, command = std::move(command)] {
-    member->backend().Propose({}, command, [](const Result<coord::CommandOutcome>&) {});
+    member->backend().Propose({}, coord::Command(command), [](const Result<coord::CommandOutcome>&) {});
   });
 }
 

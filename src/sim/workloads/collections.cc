@@ -187,7 +187,7 @@ void Collections::Send(Member& at, const std::string& name, std::size_t adding, 
   command.body = std::move(body);
   cluster_.scheduler().After(0, at.process(), [this, member = &at, name, adding, command = std::move(command)] {
     member->backend().Propose(
-        member->Within(kTimeoutNs), command,
+        member->Within(kTimeoutNs), coord::Command(command),
         [this, name, adding](const Result<coord::CommandOutcome>& answer) { Answer(name, adding, answer); });
   });
 }

@@ -198,9 +198,10 @@ void LockClients::Propose(const coord::Command& command, const ResponseCallback&
   Member* member = members.empty() ? nullptr : random_.Pick(members);
   if (member == nullptr || !member->running()) return;
   cluster_.scheduler().After(0, member->process(), [member, command, on_response] {
-    member->backend().Propose({}, command, [member, on_response](const Result<coord::CommandOutcome>& outcome) {
-      if (outcome.ok() && on_response) on_response(*member, *outcome);
-    });
+    member->backend().Propose({}, coord::Command(command),
+                              [member, on_response](const Result<coord::CommandOutcome>& outcome) {
+                                if (outcome.ok() && on_response) on_response(*member, *outcome);
+                              });
   });
 }
 

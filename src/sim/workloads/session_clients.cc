@@ -95,8 +95,9 @@ void SessionClients::Propose(Client& client, const coord::Command& command,
     asked.silent = 0;
     (this->*answered)(asked, told.ok() && told->status.ok());
   };
-  cluster_.scheduler().After(0, member.process(),
-                             [&member, command, answer] { member.backend().Propose({}, command, answer); });
+  cluster_.scheduler().After(0, member.process(), [&member, command, answer] {
+    member.backend().Propose({}, coord::Command(command), answer);
+  });
 }
 
 void SessionClients::OnOpened(Client& client, bool good) {

@@ -23,14 +23,14 @@ class PinningBackend final : public coord::Backend {
   PinningBackend(worker::Strand& strand, std::shared_ptr<coord::Backend> space)
       : strand_(strand), space_(std::move(space)) {}
 
-  void Propose(const Context& context, coord::Command command,
+  void Propose(const Context& context, coord::Command&& command,
                std::function<void(Result<coord::CommandOutcome>)> done) override {
     space_->Propose(context, std::move(command), PinUntilCalled(std::move(done)));
   }
   void ReadBarrier(const Context& context, std::function<void(Status)> done) override {
     space_->ReadBarrier(context, PinUntilCalled(std::move(done)));
   }
-  void Read(const Context& context, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
+  void Read(const Context& context, coord::Query&& query, std::function<void(Result<coord::Answer>)> done) override {
     space_->Read(context, std::move(query), PinUntilCalled(std::move(done)));
   }
   void Admit(const Context& context, coord::Privilege right, std::function<void(coord::AuthResult)> done) override {

@@ -71,7 +71,7 @@ ForwardedCalls::Call MakeReadCall(const coord::RequestContext& context, const co
 
 // ---- writes
 
-void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command command,
+void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command&& command,
                            std::function<void(Result<coord::CommandOutcome>)> done) {
   if (const char* error = UnsupportedCommandError(command.body)) {
     return channel_.Post([done = std::move(done), error] { done(Status::FailedPrecondition(error)); });
@@ -147,7 +147,7 @@ void SpaceBackend::ReadBarrier(const coord::RequestContext& context, Done done) 
                                         });
 }
 
-void SpaceBackend::Read(const coord::RequestContext& context, coord::Query query,
+void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& query,
                         std::function<void(Result<coord::Answer>)> done) {
   if (IsOneOf<coord::MembersQuery>(query)) return ListMembers(std::move(done));
   if (IsOneOf<coord::AwaitTicket>(query)) return AwaitLockTicket(context, query, std::move(done));

@@ -51,10 +51,10 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   SpaceBackend(ForwardingContext& context, GroupId group) : context_(context), group_(group) {}
   ~SpaceBackend() override { *self_ = nullptr; }
 
-  void Propose(const coord::RequestContext& context, coord::Command command,
+  void Propose(const coord::RequestContext& context, coord::Command&& command,
                std::function<void(Result<coord::CommandOutcome>)> done) override;
   void ReadBarrier(const coord::RequestContext& context, Done done) override;
-  void Read(const coord::RequestContext& context, coord::Query query,
+  void Read(const coord::RequestContext& context, coord::Query&& query,
             std::function<void(Result<coord::Answer>)> done) override;
   void Admit(const coord::RequestContext& context, coord::Privilege right,
              std::function<void(coord::AuthResult)> done) override;

@@ -31,7 +31,7 @@ class ScriptedSpacesTest : public ClusterTest, public coord::SpaceProvider {
     using Context = const coord::RequestContext&;
     FakeSpace(ScriptedSpacesTest& owner, GroupId id) : test(owner), group(id) {}
 
-    void Propose(Context context, coord::Command command,
+    void Propose(Context context, coord::Command&& command,
                  std::function<void(Result<coord::CommandOutcome>)> done) override {
       test.last_context_ = context;
       const Scripted reply = test.OnCommand(group, test.commands_.emplace_back(std::move(command)).body);
@@ -48,7 +48,7 @@ class ScriptedSpacesTest : public ClusterTest, public coord::SpaceProvider {
       const Status status = scripted ? test.Next("barrier", group).status() : Status();
       test.time_.executor.Post([status, done = std::move(done)] { done(status); });
     }
-    void Read(Context context, coord::Query query, std::function<void(Result<coord::Answer>)> done) override {
+    void Read(Context context, coord::Query&& query, std::function<void(Result<coord::Answer>)> done) override {
       test.last_context_ = context;
       done(test.OnQuery(group, query));
     }

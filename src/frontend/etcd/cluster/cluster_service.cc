@@ -115,11 +115,12 @@ void ProposeLearner(const Wiring& wiring, const coord::AddMember& add, const Rep
                            if_below_limit](const Result<coord::CommandOutcome>& outcome) {
     if (!reply.live() || !outcome.ok() || coord::ReasonOf(outcome->status) != coord::Reason::kTooManyLearners)
       return finish(outcome);
-    if_below_limit(
-        [&wiring, command, finish] { wiring.backend.Propose({.who = coord::ServerIdentity()}, command, finish); });
+    if_below_limit([&wiring, command, finish] {
+      wiring.backend.Propose({.who = coord::ServerIdentity()}, coord::Command(command), finish);
+    });
   };
   const auto propose = [&wiring, command, reply, on_outcome] {
-    wiring.backend.Propose(reply.context(), command, on_outcome);
+    wiring.backend.Propose(reply.context(), coord::Command(command), on_outcome);
   };
   wiring.options.max_learners == 0 ? if_below_limit(propose) : propose();
 }

@@ -148,7 +148,7 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
           auto* large = std::get_if<worker::TooLarge<coord::Query>>(&result);
           if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(result));
           WithCapacityFor(large->bytes, pending->reply, [this, pending, retry_query = std::move(large->request)] {
-            wiring_.backend.Read(pending->reply.context(), retry_query,
+            wiring_.backend.Read(pending->reply.context(), coord::Query(retry_query),
                                  [pending](const auto& read) { pending->Done(read); });
           });
         });
@@ -164,7 +164,7 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
 }
 
 void KvService::Range(std::string_view message, const Reply& reply) {
-  etcdserverpb::RangeRequest wire;
+  etcdserverpb::RangeRequest& wire = range_message_;
   if (!ParseRequest(message, &wire, reply)) return;
   bool serializable = wire.serializable();
   if (!serializable && wiring_.backend.cluster().is_joining) return reply.Fail(NotSupportedForLearner(reply.call()));
@@ -198,9 +198,8 @@ void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, cons
 }
 
 void KvService::Put(std::string_view message, const Reply& reply) {
-  etcdserverpb::PutRequest wire;
-  if (!ParseRequest(message, &wire, reply)) return;
-  coord::PutRequest request = FromWire(&wire);
+  if (!ParseRequest(message, &put_message_, reply)) return;
+  coord::PutRequest request = FromWire(&put_message_);
   if (const Status status = coord::CheckPut(request); !status.ok()) return reply.Fail(status);
   ProposeAndAnswer<etcdserverpb::PutResponse, coord::PutResponse>(message.size(), std::move(request), reply);
 }

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "coord/command.h"
+#include "etcd/rpc.pb.h"
 #include "frontend/etcd/calls/step_queue.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/wiring.h"
@@ -38,6 +39,9 @@ class KvService {
 
   const Wiring& wiring_;
   LongRanges long_ranges_;
+  // A new message would allocate an object for each string. FromWire takes the contents, so these stay small.
+  etcdserverpb::RangeRequest range_message_;
+  etcdserverpb::PutRequest put_message_;
 };
 
 }  // namespace quorate::frontend::etcd

@@ -36,7 +36,7 @@ void BoundedReads::Step() {
 void BoundedReads::Write(Member& member, GroupId group) {
   const coord::Command put{{}, coord::PutRequest{kFreshKey, Bytes("now")}};
   member.backend(group).Propose(
-      member.Within(kSecond), put, [this, group](const Result<coord::CommandOutcome>& outcome) {
+      member.Within(kSecond), coord::Command(put), [this, group](const Result<coord::CommandOutcome>& outcome) {
         if (!outcome.ok() || !outcome->status.ok()) return;
         std::map<std::uint64_t, Revision>& times = acknowledged_[group];
         const Revision highest = std::max(outcome->revision, times.empty() ? 0 : times.rbegin()->second);

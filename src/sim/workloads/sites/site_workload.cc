@@ -83,7 +83,7 @@ std::string SiteWorkload::Join(Member& newcomer) {
   const auto row = std::ranges::find(table, newcomer.id(), &coord::MemberInfo::id);
   if (row == table.end()) {
     const coord::Command add{{}, coord::AddMember{newcomer.id(), {newcomer.address()}, /*learner=*/true}};
-    leader->executor().Post([leader, add] { leader->backend().Propose({}, add, [](const auto&) {}); });
+    leader->executor().Post([leader, add] { leader->backend().Propose({}, coord::Command(add), [](const auto&) {}); });
   } else if (!newcomer.knows_members()) {
     newcomer.Learn(table, /*joins=*/true);
     cluster_.Restart(newcomer);
