@@ -361,6 +361,7 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
   if (entry.kind == consensus::EntryKind::kCommand) {
     const Result<Command>& command = CommandOf(entry);
     if (command.ok()) {
+      changes_.Begin(command->envelope);
       Execute(*command, outcome.get());
       changes_.Finish(*command, *outcome, revision());
       wall_ns = command->envelope.wall_time_ns;

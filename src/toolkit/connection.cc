@@ -118,6 +118,7 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   RETURN_IF_ERROR(AddFenceMetadata(arguments.fence, &options));
   if (const std::optional<double> seconds = arguments.max_staleness_seconds)
     options.metadata.emplace_back("quorate-max-staleness", std::to_string(*seconds) + "s");
+  if (!arguments.reason.empty()) options.metadata.emplace_back("quorate-reason", arguments.reason);
   options.patient = arguments.patient;
   options.limit_wait_ns = as_etcdctl ? 0 : kLimitWaitNs;  // Scripts for etcdctl expect its error.
   options.on_limit_wait = [] {

@@ -38,6 +38,7 @@ struct ConnectionArguments {
   std::string password;
   std::string space;
   FenceArguments fence;                         // of the commands that write
+  std::string reason;                           // Makes the journal record the writes, with this text.
   std::optional<double> max_staleness_seconds;  // Bounds the age of serializable reads.
   std::size_t max_request_bytes = 0;            // Zero means no limit.
   std::size_t max_response_bytes = 0;           // Zero means no limit.

@@ -5,7 +5,7 @@
 #include "base/quantities.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
-#include "frontend/zookeeper/space_id.h"
+#include "frontend/zookeeper/special_paths.h"
 #include "toolkit/zookeeper/client.h"
 #include "undo/data_models.h"
 

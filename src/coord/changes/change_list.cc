@@ -45,6 +45,10 @@ void ChangeList::Enable(ChangeScope scope) {
   scope_ = std::move(scope);
 }
 
+void ChangeList::Begin(const Envelope& envelope) {
+  has_reason_ = enabled_ && envelope.origin && !envelope.origin->reason.empty();
+}
+
 void ChangeList::Add(AppliedChange&& change) {
   const auto excludes = [&change](const std::string& prefix) { return IsInsidePrefix(change, prefix); };
   if (!enabled_ || std::ranges::any_of(scope_.excluded, excludes)) return;
@@ -63,6 +67,7 @@ void ChangeList::Add(AppliedChange&& change) {
 
 void ChangeList::Finish(const Command& command, const CommandOutcome& outcome, Revision revision) {
   if (!enabled_ || !outcome.status.ok()) {
+    has_reason_ = false;
     Clear();
     return;
   }
@@ -73,7 +78,10 @@ void ChangeList::Finish(const Command& command, const CommandOutcome& outcome, R
     if (change.revision == 0) change.revision = revision;
     if (change.origin.caller.empty()) change.origin = OriginOfCommand(command.envelope);
     if (command.envelope.force && change.detail.empty()) change.detail = "forced";
+    if (has_reason_ && change.detail.empty())
+      change.detail = command.envelope.origin->reason.substr(0, kReasonBytesMax);
   }
+  has_reason_ = false;
 }
 
 // The record lets a reader find the caller even if this process restarts before the commit.

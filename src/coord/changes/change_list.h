@@ -46,8 +46,9 @@ class ChangeList {
  public:
   void Enable(ChangeScope scope);
   bool enabled() const { return enabled_; }
-  bool wants_all_writes() const { return scope_.all_writes; }
+  bool wants_all_writes() const { return scope_.all_writes || has_reason_; }
 
+  void Begin(const Envelope& envelope);  // Call it before a command is applied.
   // Add an ordinary write or an expiry only if wants_all_writes().
   void Add(AppliedChange&& change);
   // Call it after a command was applied. It adds the changes that are evident from the command and its outcome, and
@@ -68,6 +69,7 @@ class ChangeList {
 
  private:
   bool enabled_ = false;
+  bool has_reason_ = false;  // See Origin::reason.
   ChangeScope scope_;
   std::vector<AppliedChange> changes_;
   std::uint64_t bytes_ = 0, omitted_ = 0;

@@ -102,10 +102,12 @@ void Call::NameCaller() const {
 }
 
 std::optional<coord::Origin> Call::origin() const {
+  std::string reason = request[kReasonParameter].substr(0, coord::kReasonBytesMax);
   if (request.console)
-    return coord::Origin{request.console->user.empty() ? AccessorId() : request.console->user, peer()};
+    return coord::Origin{request.console->user.empty() ? AccessorId() : request.console->user, peer(),
+                         std::move(reason)};
   if (description() == nullptr || !description()->active()) return std::nullopt;
-  return coord::Origin{std::string(description()->caller_name()), peer()};
+  return coord::Origin{std::string(description()->caller_name()), peer(), std::move(reason)};
 }
 
 // A write may wait for a barrier or a time slice before it is proposed. Over HTTP/2, later ones must not overtake it.
@@ -345,7 +347,8 @@ Status Call::Propose(Operations operations, OutcomeHandler then) {
     description()->OnProposed();
   }
   const bool is_put = route_.path == "/v1/kv/" && route_.method == "PUT";
-  const bool needs_origin = !is_put || description() == nullptr || description()->journals_all_writes();
+  const bool needs_origin =
+      !is_put || description() == nullptr || description()->journals_all_writes() || request.Has(kReasonParameter);
   const std::uint64_t start_ns = api.group().clock.MonotonicNs();
   api.group().Write(
       std::move(change), fences, retries,

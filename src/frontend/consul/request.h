@@ -17,6 +17,8 @@ inline constexpr char kNodeHeader[] = "x-quorate-node";
 inline constexpr char kNodeSecretHeader[] = "x-quorate-secret";     // See agent_identity.h.
 inline constexpr char kClientAddressHeader[] = "x-quorate-client";  // In it, an agent reports its client's address.
 
+inline constexpr char kReasonParameter[] = "quorate-reason";  // See coord::Origin::reason.
+
 inline constexpr std::uint64_t kJsonBytesMax = 512 << 10;  // The body limit of routes without Route::kLargeBody.
 
 // Snapshots may have any size, so members and agents stream them.

@@ -202,7 +202,8 @@ void Connection::Propose(QueuedRequest queued, coord::CommandBody body) {
   command.envelope.sequence = queued.sequence = ++sequence_;
   const bool is_put =
       queued.request.op == Op::kSetData || queued.request.op == Op::kCreate || queued.request.op == Op::kCreate2;
-  if (is_put ? queued.request.description->journals_all_writes() : client_.has_gate())
+  const bool is_routine = is_put && reason_.empty();
+  if (is_routine ? queued.request.description->journals_all_writes() : client_.has_gate())
     command.envelope.origin = origin();
   // The pair keeps the connection alive for longer than its request.
   auto done =

@@ -131,7 +131,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Enqueue(QueuedRequest queued);
   QueuedRequest Dequeue();
   void Propose(QueuedRequest queued, coord::CommandBody body);
-  coord::Origin origin() const { return {identity_.name().substr(0, requests::kKeyBytesMax), client_.address}; }
+  coord::Origin origin() const {
+    return {identity_.name().substr(0, requests::kKeyBytesMax), client_.address, reason_};
+  }
   void ServeQueuedReads();
   void ReturnReadsToInput(QueuedRequest first);
   bool ServeReadOrWait(const Request& request, std::string_view body);
@@ -212,6 +214,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   SessionDeadline deadline_;            // Meaningful while attached_.
   env::TimerId deadline_timer_ = 0;
   Identity identity_;
+  std::string reason_;
   std::unique_ptr<SaslExchange> sasl_;
   std::list<QueuedRequest> queue_;  // The first entry is always a write.
   std::size_t queued_reads_ = 0;

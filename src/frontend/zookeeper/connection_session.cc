@@ -14,7 +14,7 @@
 #include "frontend/zookeeper/connection.h"
 #include "frontend/zookeeper/reads.h"
 #include "frontend/zookeeper/service.h"
-#include "frontend/zookeeper/space_id.h"
+#include "frontend/zookeeper/special_paths.h"
 
 namespace quorate::frontend::zookeeper {
 namespace {
@@ -223,6 +223,7 @@ void Connection::HandleSasl(const Request& request, JuteReader in) {
 
 void Connection::Sync(const Request& request, JuteReader in) {
   std::optional<std::string> path(in.Buffer());
+  if (path && path->starts_with(kReasonPath)) reason_ = path->substr(kReasonPath.size(), coord::kReasonBytesMax);
   if (path == kSpaceIdPath) *path += Hex(service_.context_.backend.cluster().cluster.value);
   if (!in.ok()) return Reply(request, Code::kMarshalling);
   auto send_reply = SuspendUntil([this, request, path](const Status& status) {

@@ -82,8 +82,10 @@ coord::Origin Reply::origin() const {
 bool Reply::FillEnvelope(coord::Command* command) const {
   const Status read = ReadFences(*state_->call, &command->envelope);
   const requests::Request* described = request();
-  const bool is_routine = OnlyPuts(command->body) && !command->envelope.force;
+  const std::optional<std::string> reason = state_->call->metadata(kReasonMetadata);
+  const bool is_routine = OnlyPuts(command->body) && !command->envelope.force && !reason;
   if (!is_routine || described == nullptr || described->journals_all_writes()) command->envelope.origin = origin();
+  if (reason) command->envelope.origin->reason = reason->substr(0, coord::kReasonBytesMax);
   if (!read.ok()) Fail(read);
   return read.ok();
 }

@@ -27,6 +27,7 @@ class MessageLite;
 namespace quorate::frontend::etcd {
 
 inline constexpr std::string_view kStalenessMetadata = "quorate-max-staleness";
+inline constexpr std::string_view kReasonMetadata = "quorate-reason";  // See coord::Origin::reason.
 
 class Reply {
  public:
