@@ -197,7 +197,7 @@ def import_switches_when_only_the_consul_leader_is_left():
             new.leader().kill()
             for follower in old.leader_first()[1:]:
                 follower.kill()
-            wait_for("the switch", importer.switch)
+            assert importer.switch(), importer.log.read_text()
             clients.server = new.leader()
             old.running()[0].kill()
             clients.wait_for_progress()

@@ -82,6 +82,7 @@ Output& BeginService(Output& out, const Service& service) {
 
 void WriteJson(Output& out, const Entry& entry) {
   out.Object().Number("LockIndex", entry.lock_index).Text("Key", entry.key).Number("Flags", entry.flags);
+  if (!IsExactInJson(entry.key)) out.Base64("KeyBase64", entry.key);
   out.Base64("Value", entry.value).TextIfNotEmpty("Session", entry.session).Indexes(entry).End();
 }
 

@@ -182,7 +182,9 @@ std::vector<Value> CheckValuesOf(Value json) {
 }
 
 Entry ParseEntry(Value json) {
-  return WithIndexes(json, Entry{json["Key"].Text(), json["Value"].Base64(), json["Flags"].Unsigned(),
+  std::string key = json["Key"].Text();
+  if (const Value exact = json["KeyBase64"]) key = exact.Base64();
+  return WithIndexes(json, Entry{std::move(key), json["Value"].Base64(), json["Flags"].Unsigned(),
                                  json["Session"].Text(), json["LockIndex"].Unsigned()});
 }
 

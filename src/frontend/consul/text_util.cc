@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "base/utf8.h"
 #include "frontend/json/scanner.h"
 
 namespace quorate::frontend::consul {
@@ -124,6 +125,13 @@ std::optional<std::string> UnescapeUrl(std::string_view text, bool plus_is_space
     plain += static_cast<char>(byte);
   }
   return plain;
+}
+
+bool IsExactInJson(std::string_view text) {
+  if (std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x80; })) return true;
+  std::string replaced;
+  AppendValidUtf8(text, &replaced);
+  return replaced.find("\ufffd") == std::string::npos;
 }
 
 }  // namespace quorate::frontend::consul

@@ -40,4 +40,7 @@ std::size_t FindSubstring(std::string_view text, std::string_view part, std::siz
 std::string EscapeUrl(std::string_view text);  // Leaves slashes unescaped.
 std::optional<std::string> UnescapeUrl(std::string_view text, bool plus_is_space);
 
+// JSON replaces each byte that is not UTF-8 with U+FFFD. Returns false if `text` has such a byte, or that character.
+bool IsExactInJson(std::string_view text);
+
 }  // namespace quorate::frontend::consul

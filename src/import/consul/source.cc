@@ -59,19 +59,27 @@ Result<bool> Source::PollChanges() {
 }
 
 Result<std::string> Source::ReadAll() {
+  std::string changed_list;
+  Status read = ReadLists(&changed_list);
+  // A leader whose followers have just been stopped steps down, and fails the read that it was confirming.
+  if (!read.ok() && !leaderless_) read = ReadLists(&changed_list);
+  RETURN_IF_ERROR(read);
+  return changed_list;
+}
+
+Status Source::ReadLists(std::string* changed_list) {
   ASSIGN_OR_RETURN(const std::string leader, BodyOf(servers_.SendAndWait(servers_.MakeGet("status/leader"))));
   leaderless_ = Trim(leader) == "\"\"";
   const std::string consistency = leaderless_ ? "stale" : "consistent";
-  std::string changed_list;
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));
     list.pending_reply.reset();
     ASSIGN_OR_RETURN(const bool changed,
                      ApplyListReply(list, servers_.SendAndWait(MakeListRequest(list, consistency)), consistency));
     // Checks change without client writes.
-    if (changed && list.kind != RecordKind::kService) changed_list = list.name;
+    if (changed && list.kind != RecordKind::kService) *changed_list = list.name;
   }
-  return changed_list;
+  return Status::Ok();
 }
 
 Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency) {

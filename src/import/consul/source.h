@@ -54,6 +54,7 @@ class Source {
   };
 
   ServerRequest MakeListRequest(const List& list, const std::string& parameters) const;
+  Status ReadLists(std::string* changed_list);
   Result<bool> ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency);
   Status FetchRecord(const List& list, frontend::consul::Value stub, const std::string& consistency,
                      FetchedRecords* fetched);
