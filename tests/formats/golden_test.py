@@ -13,6 +13,7 @@ import tempfile
 import urllib.error
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.consul.api import Connection
 from harness.crashes import expect_exit
 from harness.formats import spaces, znodes
 from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,
@@ -255,6 +256,23 @@ def consul_writes_with_acl_conditions_are_replayed():
         assert (instance["Service"]["Port"], instance["Checks"][0]["Output"]) == (2, "2"), instance
 
 
+def both_versions_of_the_consul_snapshot_file_are_restored():
+    plain = {"TCP": "192.0.2.1:1"}
+    for name, definitions in (("consul-archive-1", [plain]),
+                              ("consul-archive-1001", [plain, {"TCP": "192.0.2.1:2", "TCPUseTLS": True}, {"UDP": "192.0.2.1:3"}])):
+        with Cluster(1, start=False) as cluster:
+            address = f"127.0.0.1:{free_ports(1)[0]}"
+            cluster.members[0].start("--listen-consul", address)
+            wait_for("Consul's port", lambda: consul(address, "catalog/nodes"))
+            with Connection(address) as connection:
+                answer = connection.call("PUT", "snapshot", (HERE / f"{name}.snap").read_bytes())
+            assert answer.code == 200, answer.text
+
+            assert consul(address, "kv/k")[0]["Value"] == text("v"), name
+            restored = [check["Definition"] for check in consul(address, "health/checks/web")]
+            assert restored == [{"Interval": "1h0m0s", **definition} for definition in definitions], name
+
+
 def a_standby_of_an_earlier_build_is_opened_and_promoted():
     with Cluster(1, protocol="raft", start=False) as cluster:
         member = cluster.members[0]
@@ -316,6 +334,7 @@ if __name__ == "__main__":
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
+         both_versions_of_the_consul_snapshot_file_are_restored,
          a_restored_member_has_the_cluster_id_of_version_0_8_0_unless_a_lock_is_held,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),

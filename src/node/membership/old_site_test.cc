@@ -47,6 +47,7 @@ TEST(OldSiteTest, ReachableClientUrlsAreKeptUntilTheirPeerAddressIsForgotten) {
   AddOldAddress(peer, ClusterId(1), &policy);
   for (const char* url : {"https://10.0.0.1:2379", "http://127.0.0.1:2379", "unix://etcd:1"})
     AddOldClientUrl(peer, url, &policy);
+  EXPECT_EQ(policy.ZoneOf("https://10.0.0.1:2379"), "superseded-client:10.0.0.1:2380");  // This is stored on disk.
   const ClientAddress reachable{{"10.0.0.1", 2379}, true};
   EXPECT_EQ(OldClientAddresses(policy, peer), std::vector{reachable});
   EXPECT_EQ(OldAddresses(policy, {ClusterId(1)}), std::vector{peer});
