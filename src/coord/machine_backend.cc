@@ -16,6 +16,8 @@ namespace {
 // safe, because the refused command had no effect.
 constexpr int kAttemptsMax = 5;
 constexpr std::uint64_t kTokenRenewalDivisor = 10;  // A token is renewed after a tenth of its TTL.
+// An idle group logs its time only every 10 s, so a token with a short TTL could expire before it seems to have aged.
+constexpr std::uint64_t kTokenEndsSoonMs = 30'000;
 
 // Returns true if the credential resolves to a new Identity when the auth revision changes.
 bool FollowsAuthRevision(const Credential& credential) {
@@ -102,7 +104,8 @@ Result<Identity> MachineBackend::IdentifyToken(const TokenCredential& token) {
   if (found == nullptr) return errors::InvalidAuthToken();
 
   const std::uint64_t left_ms = machine().TokenLifeLeftMs(*found);
-  if (left_ms + found->ttl_ms / kTokenRenewalDivisor <= found->ttl_ms) OnTokenUsed(token.index, found->ttl_ms);
+  const bool has_aged = left_ms + found->ttl_ms / kTokenRenewalDivisor <= found->ttl_ms;
+  if (has_aged || left_ms <= kTokenEndsSoonMs) OnTokenUsed(token.index, found->ttl_ms);
   return Identity{found->user, machine().auth().revision()};
 }
 

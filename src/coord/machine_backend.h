@@ -49,7 +49,7 @@ class MachineBackend : public Backend {
                                    const std::function<void(Status)>& resume) {
     resume(error);
   }
-  // Called when a valid token is used after at least a tenth of its `ttl_ms` has passed. The subclass renews the token.
+  // Called when a valid token is used after a tenth of its `ttl_ms`, or shortly before its end. The subclass renews it.
   virtual void OnTokenUsed(LogIndex token, std::uint64_t ttl_ms) = 0;
 
  private:

@@ -391,26 +391,28 @@ class RenewalRecordingBackend final : public MachineBackend {
   Machine& machine_;
 };
 
-TEST_F(AuthTest, UsedTokenIsRenewedOnceATenthOfItsTtlHasPassed) {
+TEST_F(AuthTest, UsedTokenIsRenewedOnceATenthOfItsTtlHasPassedOrIfItEndsSoon) {
+  struct Case {
+    std::uint64_t ttl_ms, age_ms;
+    bool is_renewed;
+  };
   Begin();
-  m_.time_ns = kSecond;
-  ASSERT_EQ(DoAs({"", m_->auth().revision()}, AssignToken{"u", "digest", 10'000}), "ok");
-  const LogIndex token = m_->applied();
-  RenewalRecordingBackend backend(m_.machine());
-  RequestContext context;
-  context.who = TokenCredential{token, "digest"};
-  const auto use_at = [&](std::uint64_t time_ns) {
-    m_.time_ns = time_ns;
+  for (const Case& use : {Case{300'000, 29'000, false}, Case{300'000, 30'000, true}, Case{5'000, 0, true}}) {
+    m_.time_ns += kSecond;
+    ASSERT_EQ(DoAs({"", m_->auth().revision()}, AssignToken{"u", "digest", use.ttl_ms}), "ok");
+    const LogIndex token = m_->applied();
+    m_.time_ns += use.age_ms * kMillisecond;
     EXPECT_EQ(Do(AdvanceTime{}), "ok");
+
+    RenewalRecordingBackend backend(m_.machine());
+    RequestContext context;
+    context.who = TokenCredential{token, "digest"};
     bool admitted = false;
     backend.Admit(context, Privilege::kUser,
                   [&](const AuthResult& result) { admitted = result.status.ok() && result.user == "u"; });
     EXPECT_TRUE(admitted);
-  };
-  use_at(kSecond + kSecond / 2);
-  EXPECT_TRUE(backend.renewals.empty());
-  use_at(2 * kSecond);
-  EXPECT_THAT(backend.renewals, ElementsAre(testing::Pair(token.value, 10'000u)));
+    EXPECT_EQ(backend.renewals, decltype(backend.renewals)(use.is_renewed ? 1 : 0, {token.value, use.ttl_ms}));
+  }
 }
 
 }  // namespace
