@@ -77,6 +77,7 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       cluster_(options.cluster),
       self_(options.self),
       quota_bytes_(options.quota_bytes),
+      request_timeout_ns_(options.group.request_timeout_ns),
       group_id_(options.group.group),
       group_(group),
       machine_(machine),
@@ -109,8 +110,18 @@ bool GroupBackend::SupportsLevel(std::uint32_t level) const {
   return machine_.feature_level() >= level && (level != coord::kMembersLevel || catch_up_state_.caught_up());
 }
 
+// Only a leader raises the level. A space exists only in a cluster that has reached kSpacesLevel, so the first leader
+// of a space is certain to raise it.
+bool GroupBackend::AwaitsLeaderToRaise(std::uint32_t level) const {
+  if (machine_.feature_level() >= level) return false;
+  const bool is_new_space = group_id_ != coord::kSystemGroup && machine_.feature_level() < coord::kSpacesLevel;
+  return is_new_space || !group_.leadership().established;
+}
+
 // A new cluster starts at the lowest feature level, and raises it once all initial members have connected. A command
 // that needs a higher level waits up to 2 s for that. A membership change also waits until this member has caught up.
+//
+// The time of a slow election does not count. If the deadline passes in it, the client gets an error that it may retry.
 void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left,
                                         Done&& done) {
   if (group_.stepped_aside()) {
@@ -119,9 +130,20 @@ void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Comman
   }
   if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
   if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
+
+  if (AwaitsLeaderToRaise(RequiredFeatureLevel(command))) {
+    const std::uint64_t now_ns = clock_.MonotonicNs();
+    if (deadline_ns == 0 || deadline_ns > now_ns + request_timeout_ns_) deadline_ns = now_ns + request_timeout_ns_;
+    if (now_ns >= deadline_ns) {
+      executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
+      return;
+    }
+  } else {
+    --polls_left;
+  }
   executor_.After(kLevelPollIntervalNs, lifetime_.Guard([this, deadline_ns, command = std::move(command), polls_left,
                                                          done = std::move(done)]() mutable {
-    ProposeWhenSupported(deadline_ns, std::move(command), polls_left - 1, std::move(done));
+    ProposeWhenSupported(deadline_ns, std::move(command), polls_left, std::move(done));
   }));
 }
 

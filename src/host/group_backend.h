@@ -87,6 +87,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::vector<coord::MemberInfo> KnownMembers() const;  // As published to the cluster.
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   bool SupportsLevel(std::uint32_t level) const;
+  bool AwaitsLeaderToRaise(std::uint32_t level) const;
   void ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left, Done&& done);
   void RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
@@ -103,6 +104,7 @@ class GroupBackend final : public coord::MachineBackend {
   const ClusterId cluster_;
   const coord::PublishMember self_;
   std::int64_t quota_bytes_;  // Zero means no limit.
+  const std::uint64_t request_timeout_ns_;
   const GroupId group_id_;
   replica::Group& group_;
   coord::Machine& machine_;

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Tests the life cycle of a space from creation to deletion, and the messages that operators see."""
+import concurrent.futures
 import json
 import signal
 import subprocess
+import time
 import urllib.request
 
 from harness.cluster import QUORATE, Cluster, CommandFailed, run, wait_for
@@ -160,7 +162,26 @@ def a_mixed_cluster_refuses_spaces_until_all_members_support_them():
         cluster.create("a")
 
 
+def a_lock_waits_for_the_slow_first_election_of_a_new_space():
+    with SpacesCluster(5, flags=("--election-timeout", "2s")) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+        leader = cluster.leader()
+        paused = [member for member in cluster.members if member is not leader][:2]
+        cluster.wait_for_locks()
+        for member in paused:
+            member.process.send_signal(signal.SIGSTOP)
+        cluster.quorate("space", "create", "shop", "--on", ",".join(member.name for member in (leader, *paused)), at=leader)
+
+        lock = pool.submit(cluster.call, "locks/acquire", {"name": "first", "ttl_ms": 60_000}, "shop", leader)
+        time.sleep(3)  # A command waits two seconds for a feature level.
+        for member in paused:
+            member.process.send_signal(signal.SIGCONT)
+        error = lock.exception()
+        assert error is None or "no leader" in str(error) or "timed out" in str(error), error  # A busy machine may miss the deadline.
+        wait_for("a lock", lambda: cluster.call("locks/acquire", {"name": "second", "ttl_ms": 100}, "shop"))
+
+
 run([quiesced_spaces_of_each_protocol_fail_over_catch_up_and_survive_restarts, a_lease_expires_while_its_space_is_quiesced,
      a_space_recreated_under_a_deleted_name_has_a_new_id_and_no_data, without_its_quorum_a_space_is_deleted_by_force_only,
      a_space_serves_while_the_cluster_has_no_majority, invalid_space_commands_are_refused_with_an_explanation,
-     a_refused_drain_does_not_change_the_zone, a_mixed_cluster_refuses_spaces_until_all_members_support_them])
+     a_refused_drain_does_not_change_the_zone, a_mixed_cluster_refuses_spaces_until_all_members_support_them,
+     a_lock_waits_for_the_slow_first_election_of_a_new_space])
