@@ -74,8 +74,9 @@ def page_of_144_mb_is_served_beside_stalled_readers_and_across_a_compaction():
         assert member.metric(PINS) == 0
 
 
-def space_with_users_and_tls_streams_and_a_lost_revision_cuts_the_response_off():
-    with SpacesCluster(2, start=False) as cluster:
+def space_with_users_and_tls_streams_across_a_compaction_also_without_a_replica():
+    # If the replica's node seemed silent on a busy machine, the other node would give up its pinned revision.
+    with SpacesCluster(2, start=False, flags=("--election-timeout", "3s")) as cluster:
         near, far = cluster.members
         ca, (port,) = Ca(cluster.directory / "tls", "ca"), free_ports(1)
         for member in (near, far):
@@ -91,12 +92,24 @@ def space_with_users_and_tls_streams_and_a_lost_revision_cuts_the_response_off()
         for client in (secure, Client(far.etcd, ("token", token), ("quorate-space", "shop"))):
             assert len(client.range().kvs) == 200
 
-        with begin_list(far, **{"quorate-space": "shop", "Authorization": token}) as connection:  # This node has no replica to pin.
+        headers = {"quorate-space": "shop", "Authorization": token}
+        with begin_list(far, **headers) as connection:
             response = connection.getresponse()
-            secure.fill(20, b"")
-            secure.start("KV/Compact", rpc.CompactionRequest(revision=221)).result()
+            secure.fill(200, b"")
+            secure.start("KV/Compact", rpc.CompactionRequest(revision=401)).result()
+            listed = json.load(response)
+            assert len(listed["kvs"]) == 200 and all(kv["value"] for kv in listed["kvs"])
+
+        def space_bytes():
+            return int(cluster.call("maintenance/status", headers=headers)["dbSizeInUse"])
+        wait_for("the pin to end, and the records to be removed", lambda: space_bytes() < 1_000_000)
+
+        secure.fill(200, bytes(200_000))
+        with begin_list(far, **headers) as connection:
+            response = connection.getresponse()
+            near.kill()
             with contextlib.suppress(http.client.IncompleteRead):
-                raise AssertionError(f"the response ended normally after {len(response.read())} bytes")
+                raise AssertionError(f"without a replica, the response ended normally after {len(response.read())} bytes")
 
 
 def many_large_puts_at_once_are_all_accepted():
@@ -180,5 +193,5 @@ def page_beyond_two_gib_has_fewer_keys_and_more():
 
 if __name__ == "__main__":
     run([page_of_144_mb_is_served_beside_stalled_readers_and_across_a_compaction, many_large_puts_at_once_are_all_accepted,
-         space_with_users_and_tls_streams_and_a_lost_revision_cuts_the_response_off, unread_console_responses_count_by_their_real_size,
+         space_with_users_and_tls_streams_across_a_compaction_also_without_a_replica, unread_console_responses_count_by_their_real_size,
          refusals_are_counted_and_logged_and_the_doctor_reports_those_that_repeat], slow=[page_beyond_two_gib_has_fewer_keys_and_more])

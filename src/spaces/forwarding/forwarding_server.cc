@@ -207,6 +207,13 @@ void ForwardingServer::Read(const Call& call, WireCodec& in) {
              std::holds_alternative<coord::TxnQuery>(query));
   if (!in.ok()) return;
   if (auto* wait = std::get_if<coord::AwaitTicket>(&query)) return AwaitLockTicket(call, std::move(*wait));
+
+  if (auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && !in.in()->AtEnd()) {
+    std::uint64_t pin_id = kNoId;
+    if (!in.Get(&pin_id)) return;
+    range->pin_owner = subscribers_.at(call.node).PinOwner(pin_id);
+  }
+
   CatchUp(call, barrier, IfServing(call, [this, call, if_small, query = std::move(query)]() mutable {
             const std::uint64_t bytes =
                 if_small ? worker::ResponseSizeEstimator(query).Estimate(backend(), call.context) : 0;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "coord/lock/reader.h"
+#include "store/revision_pins.h"
 
 namespace quorate::spaces::forwarding {
 
@@ -25,6 +26,14 @@ RemoteSubscriber::~RemoteSubscriber() {
 void RemoteSubscriber::Cancel(std::uint64_t id) {
   if (const auto stream = streams_.extract(id)) machine().watches().Cancel(stream.mapped().handle);
   if (const auto wait = waits_.extract(id)) machine().locks().CancelAwait(wait.mapped());
+  pin_owners_.erase(id);
+}
+
+std::shared_ptr<const void> RemoteSubscriber::PinOwner(std::uint64_t id) {
+  if (const auto found = pin_owners_.find(id); found != pin_owners_.end()) return found->second;
+
+  if (pin_owners_.size() == store::RevisionPins::kPinsMax) pin_owners_.erase(pin_owners_.begin());
+  return pin_owners_.emplace(id, std::make_shared<bool>()).first->second;
 }
 
 // ---- watches

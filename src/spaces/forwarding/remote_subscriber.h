@@ -1,4 +1,5 @@
-// RemoteSubscriber holds the watches and lock waits that one node has forwarded to the local replica of a space.
+// RemoteSubscriber holds the watches, lock waits and revision pins that one node has forwarded to the local replica of
+// a space.
 //
 // It applies backpressure: a watch receives no events while it has kWatchWindowBytes unacknowledged, or while the
 // space's queue to that node is congested. The watch keeps its position in the replica's watch hub, so it misses
@@ -10,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -52,8 +54,12 @@ class RemoteSubscriber {
   bool RegisterWait(std::uint64_t id, coord::TicketId ticket);
   void AwaitLockTicket(std::uint64_t id, const coord::RequestContext& context, coord::AwaitTicket query,
                        std::function<void(Result<coord::Answer>)> done);
+
+  // Returns the owner of the pin with this id (store/revision_pins.h). It lives until the node cancels the id.
+  std::shared_ptr<const void> PinOwner(std::uint64_t id);
+
   void Cancel(std::uint64_t id);
-  std::size_t held_count() const { return streams_.size() + waits_.size(); }
+  std::size_t held_count() const { return streams_.size() + waits_.size() + pin_owners_.size(); }
 
  private:
   struct WatchStream final : coord::WatchSink {
@@ -75,6 +81,7 @@ class RemoteSubscriber {
   const NodeId node_;
   std::map<std::uint64_t, WatchStream> streams_;
   std::map<std::uint64_t, coord::CancelAwaitTicket> waits_;
+  std::map<std::uint64_t, std::shared_ptr<const void>> pin_owners_;
   bool was_congested_ = false;
   LifetimeGuard lifetime_;
 };

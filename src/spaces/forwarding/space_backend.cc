@@ -157,7 +157,27 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& que
   }
   coord::Backend* local = IsOneOf<coord::LeaseQuery, coord::StatusQuery>(query) ? nullptr : UpToDateLocalBackend();
   if (local != nullptr) return ReadLocally(*local, context, std::move(query), std::move(done));
-  calls_.Add(MakeReadCall(context, query, std::move(done)));
+
+  ForwardedCalls::Call call = MakeReadCall(context, query, std::move(done));
+  if (const auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && range->pin_owner != nullptr)
+    call.body += Encode(PinIdOf(range->pin_owner));
+  calls_.Add(std::move(call));
+}
+
+std::uint64_t SpaceBackend::PinIdOf(const std::shared_ptr<const void>& owner) {
+  const auto [entry, is_new] = pin_ids_.try_emplace(owner);
+  if (is_new) entry->second = ++context_.last_id;
+  return entry->second;
+}
+
+// A replica that the route has left has dropped this node's pins already.
+void SpaceBackend::CancelEndedPins() {
+  std::erase_if(pin_ids_, [this](const auto& entry) {
+    const auto& [owner, id] = entry;
+    if (!owner.expired()) return false;
+    if (route_.node()) route_.Send(route_.node(), Encode(MessageType::kCancel, id));
+    return true;
+  });
 }
 
 void SpaceBackend::ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
@@ -337,6 +357,7 @@ bool SpaceBackend::Tick() {
   route_.Tick();
   server_.Tick();
   calls_.Tick();
+  CancelEndedPins();
   // A sink is not notified when other streams on its connection release their buffers, so poll.
   watches_.ResumePaused();
   if (++ticks_ % kProgressTicks == 0 && server_.replica() != nullptr) {

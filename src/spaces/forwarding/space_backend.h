@@ -18,6 +18,8 @@
 //     earlier reply, and a read after a ReadBarrier is linearizable even if different replicas serve the two.
 //  3. Each watch records the next revision that it needs, and restarts at that revision when the route changes
 //     (space_watches.h).
+//  4. The parts of a long range share a pin, which keeps their revision readable across a compaction. A forwarded part
+//     names its pin by an id, and the id is cancelled when the range has ended.
 //
 // Failure cases:
 //  - If a replica stops serving, its server replies kNotHere. The route moves to another replica, and the rejected
@@ -98,6 +100,8 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   coord::Backend* UpToDateLocalBackend() const;  // Null unless the route is local and caught up.
   void ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
                    std::function<void(Result<coord::Answer>)>&& done);
+  std::uint64_t PinIdOf(const std::shared_ptr<const void>& owner);
+  void CancelEndedPins();
   void Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done);
   void AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
                        std::function<void(Result<coord::Answer>)> done);
@@ -119,6 +123,7 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   ForwardedCalls calls_{channel_, route_, request_quota_, watch_quota_};
   SpaceWatches watches_{context_, route_, calls_, watch_quota_};
   std::map<std::pair<coord::TicketId, std::uint64_t>, std::uint64_t> waits_;  // Call ids by ticket and listener.
+  std::map<std::weak_ptr<const void>, std::uint64_t, std::owner_less<>> pin_ids_;
   std::optional<worker::MainThreadHub> hub_;
   Revision progress_revision_ = 0, progress_compact_revision_ = 0;
   std::uint64_t ticks_ = 0, last_used_tick_ = 0;

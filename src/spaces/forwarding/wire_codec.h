@@ -25,10 +25,11 @@ enum class MessageType : std::uint8_t {
   kUnsubscribe = 2,
   kWatch = 3,     // RequestContext, WatchRequest, the highest revision that the sender has seen
   kWatchAck = 4,  // the number of event bytes acknowledged
-  kCancel = 5,    // no fields; the id names a watch, a lock wait or a download
+  kCancel = 5,    // no fields; the id names a watch, a lock wait, a download or a pin
   // Calls. Each starts with the index that the replica must have applied, the remaining time, and a RequestContext.
   kPropose = 16,        // whether to propose only if the response is small, Command
-  kRead = 17,           // whether to pass a read barrier, whether to read only if the response is small, Query
+  kRead = 17,           // whether to pass a read barrier, whether to read only if the response is small, Query,
+                        // and for a part of a long range the id of its pin, which older builds ignore
   kBarrier = 18,        // no further fields
   kAdmit = 19,          // Privilege
   kMoveLeader = 20,     // the target node

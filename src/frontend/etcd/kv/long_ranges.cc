@@ -76,7 +76,7 @@ void LongRanges::OnPart(const TaskPtr& task, const Result<RangeReader::Part>& pa
   if (!part.ok()) {
     const bool asked_for_newest = task->request.revision <= 0;
     if (asked_for_newest && coord::ReasonOf(part.status()) == coord::Reason::kCompacted) {
-      // The pin was lost, or the replica is on another node. The newest revision will do as well.
+      // The pin was lost, or another replica serves now. The newest revision will do as well.
       steps_.Add([this, reply, request = task->request] { Answer(reply, request); });
     } else {
       reply.Fail(part.status());
