@@ -68,6 +68,43 @@ def local_serves_every_protocol_and_skips_a_port_that_is_taken():
         assert refused.returncode == 2 and "is not available" in refused.stderr, refused
 
 
+def create_space(name, *flags):
+    """Repeats the command until the space exists, because a new cluster may refuse it, and an election may hide its outcome."""
+    def exists():
+        done = quorate("space", "create", name, *flags, check=False)
+        return done.returncode == 0 or "exists already" in done.stderr
+    wait_for(f"the space {name}", exists)
+
+
+def ports_of_a_space_on_local_raise_no_warning_and_pass_to_another_node():
+    etcd, zookeeper, consul, dns, taken = free_ports(5)
+    with local() as (nodes, _), socket.create_server(("127.0.0.1", taken)):
+        at = ("--endpoints", ",".join(node["etcd"] for node in nodes))
+        doctor = ("doctor", "--ignore", "room,slow-disk,descriptors", *at)
+        create_space("shop", "--listen", f":{etcd}", "--listen-zookeeper", f":{zookeeper}", "--listen-consul", f":{consul}",
+                     "--listen-dns", f":{dns}", *at)
+        wait_for("the port", lambda: quorate("put", "plan", "gold", "--endpoints", f"127.0.0.1:{etcd}"))
+        wait_for("a healthy cluster", lambda: quorate(*doctor))
+
+        create_space("blocked", "--listen", f":{taken}", *at)
+        wait_for("a warning about the other program's port", lambda: f":{taken}" in quorate(*doctor, check=False).stdout)
+
+        members = wait_for("the members", lambda: json.loads(http("POST", f"127.0.0.1:{etcd}/v3/cluster/member/list", b"{}")[2]).get("members"))
+        owner, = (member["name"] for member in members if member.get("clientURLs"))
+        os.kill(next(node["pid"] for node in nodes if node["name"] == owner), signal.SIGKILL)
+        wait_for("another node to take the port", lambda: "gold" in quorate("get", "plan", "--endpoints", f"127.0.0.1:{etcd}").stdout)
+
+
+def a_port_that_opens_on_only_one_of_a_nodes_hosts_raises_a_warning():
+    port, = free_ports(1)
+    with Cluster(1, start=False) as cluster, socket.create_server(("127.0.0.2", port)):
+        node, = cluster.members
+        node.also_listens = [node.etcd.replace("127.0.0.1", "127.0.0.2")]
+        node.start()
+        create_space("shop", "--listen", f":{port}", "--endpoints", node.etcd)
+        wait_for("the warning", lambda: f"127.0.0.2:{port}" in quorate("doctor", "--ignore", "access", "--endpoints", node.etcd, check=False).stdout)
+
+
 def demo_confirms_every_outcome_and_leaves_nothing_behind():
     with tempfile.TemporaryDirectory() as directory:
         # The demo's cluster must ignore the settings of the user's own server.
@@ -142,6 +179,7 @@ def check_config_reads_dotted_keys_and_warns_about_unknown_variables():
 
 
 if __name__ == "__main__":
-    run([local_serves_every_protocol_and_skips_a_port_that_is_taken, demo_confirms_every_outcome_and_leaves_nothing_behind,
+    run([local_serves_every_protocol_and_skips_a_port_that_is_taken, ports_of_a_space_on_local_raise_no_warning_and_pass_to_another_node,
+         a_port_that_opens_on_only_one_of_a_nodes_hosts_raises_a_warning, demo_confirms_every_outcome_and_leaves_nothing_behind,
          an_interrupted_demo_leaves_nothing_behind, backups_and_metrics_cover_all_data_of_a_space, a_misspelt_field_is_refused_or_reported,
          check_config_reads_dotted_keys_and_warns_about_unknown_variables])

@@ -7,26 +7,41 @@
 
 namespace quorate::server {
 
-bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
-  std::set<std::string> urls;
+std::string AdvertisedUrls::EntryOf(SpaceAddress port) const {
   std::string advertised_host;  // The host name that clients use and that the certificate covers.
   for (const std::string& url : config_.advertise_etcd) {
     const Result<HostPort> at = ParseAddress(url);
-    if (!at.ok() || url.starts_with(env::kSocketFileScheme)) continue;
-    if (advertised_host.empty()) advertised_host = at->host;
-    if (url.starts_with("https://") && !config_.space_domains.empty()) {
+    if (advertised_host.empty() && at.ok() && !url.starts_with(env::kSocketFileScheme)) advertised_host = at->host;
+  }
+
+  std::string& host = port.address.host_port.host;
+  const bool same_host_as_default = std::ranges::any_of(
+      config_.listen_etcd, [&host](const auto& listener) { return listener.host_port.host == host; });
+  if (same_host_as_default || host == "0.0.0.0" || host == "::") host = advertised_host;
+  if (port.address.host_port.port == 0 || host.empty()) return "";
+
+  const std::string url = port.address.ToUrl();
+  if (port.protocol != coord::SpacePort::Wire::kEtcd)
+    return url + "=" + port.space + ":" + std::to_string(static_cast<int>(port.protocol));
+  return std::ranges::count(config_.advertise_etcd, url) == 0 ? url + "=" + port.space : "";
+}
+
+bool AdvertisedUrls::IsOpenAt(NodeId node, const SpaceAddress& port) const {
+  const auto found = by_node_.find(node);
+  return found != by_node_.end() && std::ranges::count(found->second, EntryOf(port)) != 0;
+}
+
+bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
+  std::set<std::string> urls;
+  for (const std::string& url : config_.advertise_etcd) {
+    const Result<HostPort> at = ParseAddress(url);
+    if (at.ok() && url.starts_with("https://") && !config_.space_domains.empty())
       urls.insert(ClientAddress{{"*." + config_.space_domains.front(), at->port}, true}.ToUrl());
-    }
   }
-  for (SpaceAddress port : open) {
-    std::string& host = port.address.host_port.host;
-    const bool same_host_as_default = std::ranges::any_of(
-        config_.listen_etcd, [&host](const auto& listener) { return listener.host_port.host == host; });
-    if (same_host_as_default || host == "0.0.0.0" || host == "::") host = advertised_host;
-    if (port.protocol != coord::SpacePort::Wire::kEtcd || port.address.host_port.port == 0 || host.empty()) continue;
-    const std::string url = port.address.ToUrl();
-    if (std::ranges::count(config_.advertise_etcd, url) == 0) urls.insert(url + "=" + port.space);
+  for (const SpaceAddress& port : open) {
+    if (std::string entry = EntryOf(port); !entry.empty()) urls.insert(std::move(entry));
   }
+
   if (std::ranges::equal(urls, local())) return false;
   SetForNode(NodeIdOf(config_.self), {urls.begin(), urls.end()});
   return true;

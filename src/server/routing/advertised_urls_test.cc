@@ -21,5 +21,23 @@ TEST(AdvertisedUrlsTest, PortOfASpaceIsAdvertisedOnlyWhileItIsOpen) {
   EXPECT_TRUE(urls.UrlsOf("shop", NodeIdOf(config.self)).empty());
 }
 
+TEST(AdvertisedUrlsTest, PortOfAnotherProtocolIsKnownToPeersButIsInNoMemberList) {
+  ServeConfig config;
+  AdvertisedUrls here(config), there(config);
+  SpaceAddress port;
+  port.space = "shop";
+  port.protocol = coord::SpacePort::Wire::kZooKeeper;
+  port.address.host_port = {"127.0.0.1", 2400};
+  const NodeId peer(7);
+
+  there.UpdateLocal({port});
+  here.SetForNode(peer, there.local());
+
+  EXPECT_TRUE(here.IsOpenAt(peer, port));
+  EXPECT_TRUE(here.UrlsOf("shop", peer).empty());
+  port.protocol = coord::SpacePort::Wire::kConsul;
+  EXPECT_FALSE(here.IsOpenAt(peer, port));
+}
+
 }  // namespace
 }  // namespace quorate::server

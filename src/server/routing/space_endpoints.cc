@@ -1,6 +1,10 @@
 #include "server/routing/space_endpoints.h"
 
+#include <algorithm>
+#include <functional>
+
 #include "monitor/metrics/exposition.h"
+#include "node/membership/join.h"
 #include "server/routing/space_ports.h"
 
 namespace quorate::server {
@@ -46,7 +50,9 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
     StartConsulServices();
   }
 
-  std::vector<std::string> Problems() const override { return ports_.Problems(); }
+  std::vector<std::string> Problems() const override {
+    return ports_.Problems(std::bind_front(&SpaceEndpointsImpl::IsOpenAtNodeOnThisHost, this));
+  }
 
   std::string Metrics() const override {
     const Accounts accounts = deps_.backends.accounts();
@@ -55,12 +61,21 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
               registry_.size());
     out.Gauge("quorate_spaces_watches", "Watches and lock waits that clients of spaces have open at this node.",
               accounts.at("watches and waits in spaces"));
-    out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", ports_.Problems().size());
+    out.Gauge("quorate_spaces_ports_failing", "Ports of spaces that this node cannot open.", Problems().size());
     AddOffloadMetrics(&out);
     return out.Take();
   }
 
  private:
+  // Of several nodes on one host, as those of `quorate local`, only one can open a port. That is no fault, because
+  // every node serves every space. The others keep trying, so they take the port over when that node stops.
+  bool IsOpenAtNodeOnThisHost(const SpaceAddress& port) const {
+    return std::ranges::any_of(AddressesOf(context_.system_group.backend().members()), [&](const Member& member) {
+      const bool is_neighbour = member.id != deps_.config.self && member.peer.host == deps_.config.advertise_peer.host;
+      return is_neighbour && context_.IsReachable(member.id) && advertised_urls_.IsOpenAt(NodeIdOf(member.id), port);
+    });
+  }
+
   void AddOffloadMetrics(Exposition* out) const {
     const spaces::OffloadCounts counts = deps_.backends.offload_counts();
     if (counts.spaces_per_reactor.empty()) return;

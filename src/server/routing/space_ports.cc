@@ -131,10 +131,10 @@ std::vector<SpaceAddress> SpacePorts::open_addresses() const {
   return all;
 }
 
-std::vector<std::string> SpacePorts::Problems() const {
+std::vector<std::string> SpacePorts::Problems(const std::function<bool(const SpaceAddress&)>& is_served) const {
   std::vector<std::string> all;
   for (const auto& [title, port] : ports_) {
-    if (!port.problem.empty()) all.push_back(port.problem);
+    if (!port.problem.empty() && !is_served(port.target)) all.push_back(port.problem);
   }
   return all;
 }

@@ -6,6 +6,7 @@
 // Runs on the main thread.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -42,7 +43,8 @@ class SpacePorts {
   // Returns true if a port from the table has opened since the last call.
   bool TakeOpened() { return std::exchange(opened_any_, false); }
   std::vector<SpaceAddress> open_addresses() const;
-  std::vector<std::string> Problems() const;
+  // Returns a message for each port that cannot be opened, unless `is_served` says that clients can reach it anyway.
+  std::vector<std::string> Problems(const std::function<bool(const SpaceAddress&)>& is_served) const;
 
  private:
   struct Port {
