@@ -75,9 +75,10 @@ void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done
       context_.node.executor.After(kFeatureLevelRetryNs, retry);
       return;
     }
-    done(coord::errors::Make(coord::Reason::kNotCapable, StatusCode::kFailedPrecondition,
-                             "quorate: this cluster does not know spaces yet: every member must run 0.5 or later, and "
-                             "the upgrade be finished (quorate upgrade finish)"));
+    done(coord::errors::Make(
+        coord::Reason::kNotCapable, StatusCode::kFailedPrecondition,
+        "quorate: this cluster does not know spaces yet: every member must have started and run 0.5 or later, and "
+        "the upgrade be finished (quorate upgrade finish)"));
   };
   context_.system_group.backend().ReadBarrier({}, std::move(run));
 }
