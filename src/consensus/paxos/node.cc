@@ -301,9 +301,15 @@ void Node::On(const Wake&) {
 
 bool Node::MayQuiesce() const {
   const LogIndex chosen = learner_.chosen();
-  if (delivery_.applied != chosen || !acceptor_.accepted().empty() || !writes_.empty() || writes_.Barrier())
-    return false;
+  if (delivery_.applied != chosen || !writes_.empty() || writes_.Barrier()) return false;
   if (configurations_.IsChanging()) return false;
+
+  // An acceptance of an older ballot is no pending work. If the leader's phase 1 did not report it, it stays until the
+  // leader uses that slot, which an idle leader never does.
+  for (const auto& [slot, entry] : acceptor_.accepted()) {
+    if (entry.ballot == acceptor_.promised()) return false;
+  }
+
   if (const auto* follower = std::get_if<Follower>(&role_)) return follower->leader && forwarded_.empty();
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer || leader->reads.waiting() || leader->reads.confirming()) return false;

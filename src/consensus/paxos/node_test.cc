@@ -380,6 +380,20 @@ TEST_F(PaxosNodeTest, FollowerQuiescesOnlyWithLeaderAndWithoutPendingWork) {
   EXPECT_FALSE(Quiesces()) << "the voters are changing";
 }
 
+TEST_F(PaxosNodeTest, FollowerQuiescesWithAnAcceptanceThatTheNewLeaderNeverSaw) {
+  Replica& one = Start();
+  one.Hear(2, kOld, Phase2a{{}, {a_, b_}});
+  one.Hear(2, kOther, Phase2a{{}, {Noop(1, kOther)}});
+  one.Persist();
+  one.Hear(2, kOther, Heartbeat{Slot(1), {}, {}, {}});
+  one.Apply();
+  EXPECT_TRUE(Quiesces());
+
+  one.Hear(2, kOther, Phase2a{Slot(1), {Noop(2, kOther)}});
+  one.Persist();
+  EXPECT_FALSE(Quiesces()) << "the leader has now proposed in that slot";
+}
+
 TEST_F(PaxosNodeTest, LeaderQuiescesOnlyIfIdleAndConnectedPeersAreCurrent) {
   Lead(1).Answer(3, kOwn, 0);
   EXPECT_FALSE(Quiesces());
