@@ -21,6 +21,7 @@ constexpr std::uint64_t kRoundNs = 10 * kMillisecond;
 
 constexpr std::uint64_t kSendingNs = 4 * kSecond;
 constexpr std::uint64_t kDrainingNs = 30 * kSecond;
+constexpr std::uint64_t kCatchUpMaxNs = 10 * kMinute;  // Some runs send snapshots in very small pieces.
 constexpr std::uint64_t kUnexplainedWaitMaxNs = 50 * kMillisecond;
 constexpr std::size_t kLargeWriteBytes = 256 << 10, kFrozenWriteBytes = 1 << 20;
 
@@ -160,7 +161,15 @@ void AdmissionDrill::CheckCommits(const Caller& caller) {
 void AdmissionDrill::RunZooKeeperClients() {
   // A leader that has stepped down during a stall, or a flush of seconds, would cost the live client its connection.
   for (Member* member : cluster_.WithStanding(Standing::kMember)) member->set_flush_max_ns(kMillisecond);
+  const std::uint64_t entries = cluster_.monitor().entries(), catch_up_end_ns = now() + kCatchUpMaxNs;
   if (!cluster_.RunUntil(now() + 10 * kSecond)) return;
+
+  // After the large writes, the member may need a snapshot. It rightly refuses sessions until it has loaded that.
+  while (member_.machine().applied().value < entries) {
+    if (now() >= catch_up_end_ns) Report("a member does not catch up after the stalls");
+    if (!cluster_.RunUntil(now() + kSecond)) return;
+  }
+
   frontend::zookeeper::Options options;
   options.server_id = member_.id().value;
   service_.emplace(

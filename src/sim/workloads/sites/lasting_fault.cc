@@ -63,9 +63,7 @@ std::string LastingFault::Run() {
       end_ns = now() + kObservedNs;
     }
     degraded_since_ns_ = VictimHasFault() ? std::optional(degraded_since_ns_.value_or(now())) : std::nullopt;
-    // A full disk or a hung flush goes unnoticed until enough has been written.
-    const coord::PutRequest filler{"filler", Bytes(std::string(kFillerBytes, 'x'))};
-    if (!met) Propose(*others_.front(), coord::kSystemGroup, filler, [](const auto&) {});
+    if (!met) WriteFiller();
     for (GroupClients& group : groups_) {
       Write(group);
       UseLeases(group);
@@ -142,6 +140,15 @@ void LastingFault::Propose(Member& member, GroupId group, coord::CommandBody bod
   member.executor().Post([&member, group, body = std::move(body), done = std::move(done)] {
     member.backend(group).Propose({}, {{}, body}, done);
   });
+}
+
+// A full disk or a hung flush goes unnoticed until enough has been written. Only one filler is in flight, because those
+// that piled up during the fault would overload the healthy members' flushes afterwards, and count as the fault's cost.
+void LastingFault::WriteFiller() {
+  if (is_filler_in_flight_) return;
+  is_filler_in_flight_ = true;
+  const coord::PutRequest filler{"filler", Bytes(std::string(kFillerBytes, 'x'))};
+  Propose(*others_.front(), coord::kSystemGroup, filler, [this](const auto&) { is_filler_in_flight_ = false; });
 }
 
 void LastingFault::Write(GroupClients& group) {

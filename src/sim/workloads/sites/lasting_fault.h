@@ -61,6 +61,7 @@ class LastingFault {
   void Inject(Kind kind);
   void Propose(Member& member, GroupId group, coord::CommandBody body,
                std::function<void(const Result<coord::CommandOutcome>&)> done);
+  void WriteFiller();
   void Write(GroupClients& group);
   Member& MemberFor(const Client& client, GroupId group) const;
   void UseLeases(GroupClients& group);
@@ -78,6 +79,7 @@ class LastingFault {
   std::list<GroupClients> groups_;
   std::optional<std::uint64_t> degraded_since_ns_;
   std::int64_t leases_granted_ = 0;
+  bool is_filler_in_flight_ = false;
 };
 
 }  // namespace quorate::sim
