@@ -1,6 +1,5 @@
 // The `quorate` executable: one server and its tools.
 #include <CLI/CLI.hpp>
-#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <string>
@@ -11,6 +10,7 @@
 #include "base/crash/crash_report.h"
 #include "base/spelling/closest_match.h"
 #include "base/version.h"
+#include "cli/command_line.h"
 #include "cli/commands.h"
 #include "cli/consul_compat/consul_main.h"
 #include "cli/etcd_compat/etcd/etcd_main.h"
@@ -101,9 +101,7 @@ int Main(int argc, char** argv) {
   DescribeTopPage(app);
   SetProgramName(path, CommandsOf(app));
   try {
-    std::vector<std::string> words = ArrangeWords(app, {argv + 1, argv + argc}, &tail);
-    std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
-    app.parse(std::move(words));
+    ParseCommandLine(app, ArrangeWords(app, {argv + 1, argv + argc}, &tail));
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : 2;  // 0: --help was asked for
   }

@@ -92,9 +92,7 @@ void AddTimeoutAndJsonOptions(CLI::App& command, ConnectionArguments* arguments)
 void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments) {
   const auto check = [endpoints = command.get_option("--endpoints")](const std::string& data_dir) -> std::string {
     if (data_dir.empty()) return "the path is empty";
-    const char* const variable = std::getenv(endpoints->get_envname().c_str());
-    const bool has_flag = endpoints->count() > 0 && (variable == nullptr || endpoints->results().back() != variable);
-    return has_flag ? "--endpoints also selects a member: give only one of them" : "";
+    return endpoints->count() > 0 ? "--endpoints also selects a member: give only one of them" : "";
   };
   // CLI11 runs the function after it has stored the options that were registered earlier.
   command

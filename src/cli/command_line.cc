@@ -1,0 +1,113 @@
+#include "cli/command_line.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+namespace quorate::cli {
+namespace {
+
+// If `flag` is typed, the variable of `beaten` is ignored.
+struct Precedence {
+  std::string_view command;  // Empty for every command that has both flags.
+  const char* flag;
+  const char* beaten;
+};
+
+constexpr Precedence kPrecedences[] = {
+    {"", "--data-dir", "--endpoints"},       {"", "--all-spaces", "--space"},
+    {"", "--password-file", "--password"},   {"doctor", "--config", "--endpoints"},
+    {"doctor", "--config", "--data-dir"},    {"doctor", "--data-dir", "--config"},
+    {"doctor", "--endpoints", "--data-dir"}, {"doctor", "--endpoints", "--config"},
+};
+
+// Returns the last value that was typed for `flag`, or null. Call it before any variable is applied.
+const std::string* TypedValue(const CLI::App& command, const char* flag) {
+  const CLI::Option* option = command.get_option_no_throw(flag);
+  return option == nullptr || option->count() == 0 ? nullptr : &option->results().back();
+}
+
+// Returns the value that the variable of `option` contributes, or an empty string.
+std::string ValueOfVariable(const CLI::App& command, const CLI::Option& option) {
+  const char* const variable = std::getenv(option.get_envname().c_str());
+  if (variable == nullptr || option.count() > 0) return {};
+
+  for (const Precedence& rule : kPrecedences) {
+    const bool applies = rule.command.empty() || rule.command == command.get_name();
+    if (applies && option.check_name(rule.beaten) && TypedValue(command, rule.flag) != nullptr) return {};
+  }
+
+  // --user can carry a password too, as NAME:PASSWORD.
+  std::string value = variable;
+  const std::string* user = TypedValue(command, "--user");
+  if (option.check_name("--password") && user != nullptr && user->find(':') != std::string::npos) return {};
+  const bool has_typed_password = TypedValue(command, "--password") || TypedValue(command, "--password-file");
+  if (option.check_name("--user") && has_typed_password) return value.substr(0, value.find(':'));
+  return value;
+}
+
+void ApplyVariables(CLI::App& command) {
+  std::vector<std::pair<CLI::Option*, std::string>> values;
+  for (CLI::Option* option : command.get_options()) {
+    std::string value = option->get_envname().empty() ? "" : ValueOfVariable(command, *option);
+    if (!value.empty()) values.emplace_back(option, std::move(value));
+  }
+  for (auto& [option, value] : values) option->add_result(std::move(value));
+
+  for (CLI::App* typed : command.get_subcommands()) ApplyVariables(*typed);
+}
+
+// CLI11 would read the variables of all commands, also of those that were not typed. Commands that share their
+// arguments would then overwrite each other's. So CLI11 must not know the variables until it has passed that step.
+class VariableResolver {
+ public:
+  explicit VariableResolver(CLI::App& app) : app_(app) {
+    HideVariables(app);
+
+    // CLI11 runs the callbacks of the top command's options after it has read all words, and before it stores any
+    // value of a subcommand.
+    const auto resolve = [this](const std::string&) {
+      ShowVariables();
+      ApplyVariables(app_);
+    };
+    hook_ = app.add_option_function<std::string>("--resolve-variables", resolve);
+    hook_->group("")->default_str("now")->force_callback();
+  }
+  VariableResolver(const VariableResolver&) = delete;
+  VariableResolver& operator=(const VariableResolver&) = delete;
+  ~VariableResolver() {
+    ShowVariables();
+    app_.remove_option(hook_);
+  }
+
+ private:
+  void HideVariables(CLI::App& command) {
+    for (CLI::Option* option : command.get_options()) {
+      if (option->get_envname().empty()) continue;
+      hidden_.emplace_back(option, option->get_envname());
+      option->envname("");
+    }
+    for (CLI::App* subcommand : command.get_subcommands([](const CLI::App*) { return true; }))
+      HideVariables(*subcommand);
+  }
+
+  void ShowVariables() {
+    for (auto& [option, variable] : std::exchange(hidden_, {})) option->envname(std::move(variable));
+  }
+
+  CLI::App& app_;
+  CLI::Option* hook_ = nullptr;
+  std::vector<std::pair<CLI::Option*, std::string>> hidden_;
+};
+
+}  // namespace
+
+void ParseCommandLine(CLI::App& app, std::vector<std::string> words) {
+  VariableResolver resolver(app);
+  std::ranges::reverse(words);  // CLI11 takes them from the back.
+  app.parse(std::move(words));
+}
+
+}  // namespace quorate::cli
