@@ -51,6 +51,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   space::AddStandby(app, action);
   AddHistory(app, action);
   AddUndo(app, action);
+  AddConfig(app, action);
   AddTop(app, action);
   AddDisconnect(app, action);
   AddLimit(app, action);

@@ -36,7 +36,8 @@ constexpr FlagsOfKind kFlagsByKind[] = {
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--spaces --accounts --rows --requests "
-     "--to-revision --watches --writers --attempt --places --ticket --clients --locks --keep --if-version REVISION "
+     "--to-revision --until-revision --watches --writers --attempt --places --ticket --clients --locks --keep "
+     "--if-version REVISION "
      "--copies --moves-at-once --etcd-port --zookeeper-port --consul-port --dns-port --days TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
@@ -50,7 +51,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
      "--kind --since --until --zookeeper-user --cluster-id --adopt-cluster --recover-cluster "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "
-     "--from-backup --from-snapshot DIR "}};
+     "--from-backup --from-snapshot DIR --match --exclude --expect FOLDER "}};
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an
 // integer. Returns an error message, or an empty string on success.

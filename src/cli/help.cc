@@ -25,7 +25,7 @@ struct CommandGroup {
 // Commands that are in no group are listed under "More".
 constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " serve local demo agent kubernetes zookeeper upgrade recover standby "},
-    {"Keys", " get put del txn watch compact kv dtx znode "},
+    {"Keys", " get put del txn watch compact kv dtx znode config "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
     {"Clients", " top limit disconnect log-level "},
@@ -43,6 +43,7 @@ constexpr std::pair<const char*, const char*> kCommonCommands[] = {
     {"locks", "Take locks with fencing tokens."},
     {"status, doctor", "Show the members; find problems and their fixes."},
     {"top", "Show which clients cause the load."},
+    {"config", "Keep configuration in a folder, such as one in git."},
     {"history, undo", "Find a wrong change, and take it back."},
     {"snapshot", "Back up and restore."},
     {"member, space", "Manage members and independent keyspaces."},

@@ -102,6 +102,7 @@ Result<BackupSource> LoadBackupSource(const BackupRequest& request) {
     }
     ASSIGN_OR_RETURN(backup, std::move(chosen));
     source.created_ns = backup->header.created_wall_ns;
+    source.saved_revision = backup->header.revision;
   }
   server::RebuiltSpace space;
   if (request.data_dir.empty()) {

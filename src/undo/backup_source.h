@@ -31,6 +31,7 @@ struct BackupSource {
   Revision revision = 0;  // At which to read.
   std::string path;
   std::int64_t created_ns = 0;       // Zero if the file does not say.
+  Revision saved_revision = 0;       // The revision of the file at that time.
   bool is_exact = false;             // It is the state that was asked for, and not an older one.
   std::vector<std::string> skipped;  // Why newer files of a folder could not be read.
 };

@@ -1,5 +1,5 @@
-// The three data models of an undo. Each reads and writes through its own client protocol, as any other client would.
-// The arguments must outlive the result.
+// The three data models of a plan. Each reads and writes through its own client protocol, as any other client would.
+// The arguments must outlive the result. Only DataModel::Compare needs a source.
 #pragma once
 
 #include <memory>
@@ -17,9 +17,9 @@ namespace quorate::cli::undo {
 std::unique_ptr<DataModel> OpenEtcdKeys(const Options& options, client::EtcdClient& client,
                                         const coord::Machine* backup, Revision revision);
 Result<std::unique_ptr<DataModel>> OpenZnodes(const Options& options, const ConnectionArguments& connection,
-                                              coord::Machine& backup);
+                                              coord::Machine* backup);
 Result<std::unique_ptr<DataModel>> OpenConsulKeys(const Options& options, const ConnectionArguments& connection,
-                                                  const std::string& token_file, coord::Machine& backup);
+                                                  const std::string& token_file, coord::Machine* backup);
 
 // Selects the keys of `options`.
 etcdserverpb::RangeRequest RangeOf(const Options& options, Revision revision);

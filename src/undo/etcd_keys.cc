@@ -1,9 +1,10 @@
-// The undo of etcd's keys.
+// The DataModel of etcd's keys.
 #include <algorithm>
 
 #include "base/prefix.h"
 #include "txn/sql/ledger.h"
 #include "undo/data_models.h"
+#include "undo/kubernetes_object.h"
 
 namespace quorate::cli::undo {
 namespace {
@@ -35,6 +36,32 @@ Result<RangeResponse> ReadBackupRange(const coord::Machine& backup, const RangeR
     out.set_lease(kv.lease);
   }
   return response;
+}
+
+void AddToTransaction(const Step& step, etcdserverpb::TxnRequest* request) {
+  const Item& item = step.item;
+  etcdserverpb::Compare& compare = *request->add_compare();
+  compare.set_key(item.key);
+  compare.set_target(etcdserverpb::Compare::MOD);
+  compare.set_mod_revision(item.mod_revision);
+
+  if (step.decision == Decision::kRemove) {
+    request->add_success()->mutable_request_delete_range()->set_key(item.key);
+  } else if (IsWrite(step.decision)) {
+    etcdserverpb::PutRequest& put = *request->add_success()->mutable_request_put();
+    put.set_key(item.key);
+    put.set_value(item.value.value_or(""));
+  }
+}
+
+// Turns the refusal of a transaction that is too large into OUT_OF_RANGE.
+Status NameLimit(const Status& refusal) {
+  const auto says = [&refusal](const char* words) { return refusal.message().find(words) != std::string::npos; };
+  if (says("too many operations"))
+    return Status::OutOfRange("it has more operations than the server's --max-txn-ops, which is 128 by default");
+  if (says("request is too large") || says("larger than max"))
+    return Status::OutOfRange("it is larger than the server's --max-request-bytes, which is 1.5 MiB by default");
+  return refusal;
 }
 
 // Reads a range at one revision, in pages of about kPageBytes.
@@ -99,13 +126,54 @@ class EtcdKeys final : public DataModel {
     }
     RETURN_IF_ERROR(AddDeletedKeys(plan));
     WarnAboutYoungerKeys(plan);
+    if (first_mark_ != kNoEnd) {
+      plan->Warn(
+          "Kubernetes had begun to delete some objects by then, and would delete them again. To get them back, use "
+          "--to-revision " +
+          std::to_string(first_mark_ - 1) + ".");
+    }
     if (plan->count(Decision::kRestore) != 0)
       plan->Warn("A restored key has a new create revision, and its version restarts at 1.");
     return Status::Ok();
   }
 
   Result<std::vector<Status>> Write(std::span<const Step> steps) override {
-    return WriteInHalves(steps, std::bind_front(&EtcdKeys::WriteAll, this));
+    return WriteInHalves(steps, [this](std::span<const Step> part) { return WriteAtomically(part, false); });
+  }
+
+  Result<std::vector<Item>> List() override {
+    KeyCursor cursor(std::bind_front(&client::EtcdClient::Range, &client_), RangeOf(options_, 0));
+    std::vector<Item> items;
+    for (;; cursor.Advance()) {
+      ASSIGN_OR_RETURN(const mvccpb::KeyValue* kv, cursor.Peek());
+      if (kv == nullptr) break;
+      items.push_back(ItemOf(*kv));
+    }
+
+    // The keys of sessions and of the ledger come and go, which must not keep the others from being written.
+    const auto is_volatile = [](const Item& item) {
+      return item.has_session || item.key.starts_with(txn::kLedgerPrefix);
+    };
+    listed_at_ = std::ranges::any_of(items, is_volatile) ? 0 : cursor.revision();
+    return items;
+  }
+
+  Status WriteAtomically(std::span<const Step> steps, bool forbids_new_keys) override {
+    etcdserverpb::TxnRequest request;
+    for (const Step& step : steps) AddToTransaction(step, &request);
+    if (forbids_new_keys && listed_at_ != 0) {
+      const RangeRequest range = RangeOf(options_, 0);
+      etcdserverpb::Compare& compare = *request.add_compare();
+      compare.set_key(range.key());
+      compare.set_range_end(range.range_end());
+      compare.set_target(etcdserverpb::Compare::MOD);
+      compare.set_result(etcdserverpb::Compare::LESS);
+      compare.set_mod_revision(listed_at_ + 1);
+    }
+
+    const Result<etcdserverpb::TxnResponse> response = client_.Txn(request);
+    if (!response.ok()) return NameLimit(response.status());
+    return response->succeeded() ? Status::Ok() : ChangedSincePlan();
   }
 
  private:
@@ -116,15 +184,58 @@ class EtcdKeys final : public DataModel {
     bool was_rewritten = false;  // After `revision_`.
   };
 
+  bool restores_last_values() const { return !options_.revert_changed && !options_.original_values; }
+
   Status AddKey(const mvccpb::KeyValue* then, const mvccpb::KeyValue* now, Revision current, Plan* plan) {
-    if ((then != nullptr ? then : now)->key().starts_with(txn::kLedgerPrefix)) return Status::Ok();
-    if (now == nullptr && backup_ == nullptr && !options_.revert_changed) {
+    const std::string& key = (then != nullptr ? then : now)->key();
+    if (key.starts_with(txn::kLedgerPrefix) || !options_.Selects(key)) {
+      if (then != nullptr) plan->Skip(key);
+      return Status::Ok();
+    }
+
+    if (now == nullptr) {
+      const bool needs_deletion = backup_ == nullptr && (restores_last_values() || options_.until != kNoEnd);
+      if (!needs_deletion) return AddDeletedKey(ItemOf(*then), plan);
       deleted_.push_back({*then, revision_, current});
       deleted_bytes_ += std::ssize(then->key()) + std::ssize(then->value());
       return deleted_.size() < probes_max_ && deleted_bytes_ < kPageBytes ? Status::Ok() : AddDeletedKeys(plan);
     }
-    return plan->Add(then == nullptr ? std::optional<Item>() : ItemOf(*then),
-                     now == nullptr ? std::optional<Item>() : ItemOf(*now));
+
+    const bool is_being_deleted = then != nullptr && now->mod_revision() <= options_.until &&
+                                  IsTerminatingKubernetesObject(now->value()) && now->value() != then->value();
+    if (is_being_deleted && !options_.revert_changed && options_.caller.empty()) {
+      plan->Warn(
+          "Kubernetes is still deleting some objects, and what they own. Wait for that, or add --revert-changed.");
+      plan->Skip(key);
+      plan->Note(Decision::kTerminating, key);
+      return Status::Ok();
+    }
+    return plan->Add(then == nullptr ? std::optional<Item>() : ItemOf(*then), ItemOf(*now));
+  }
+
+  Status AddDeletedKey(Item item, Plan* plan) {
+    if (!IsTerminatingKubernetesObject(item.value.value_or("")) || !plan->WouldRestore(item))
+      return plan->Add(std::move(item), std::nullopt);
+
+    plan->Skip(item.key);
+    plan->Note(Decision::kTerminating, item.key);
+    if (backup_ != nullptr) return Status::Ok();
+    const Result<Revision> marked_at = GoBackBeforeDeletionMark(&item, 0);
+    if (marked_at.ok() && *marked_at > 1) first_mark_ = std::min(first_mark_, *marked_at);
+    return Status::Ok();
+  }
+
+  // Kubernetes marks an object some time before it deletes it. This replaces `item` with its last version that has no
+  // mark, but does not go back beyond revision `floor`. Returns the revision of the oldest mark that it has passed.
+  Result<Revision> GoBackBeforeDeletionMark(Item* item, Revision floor) {
+    Revision marked_at = 0;
+    while (item->mod_revision > floor && IsTerminatingKubernetesObject(item->value.value_or(""))) {
+      marked_at = item->mod_revision;
+      ASSIGN_OR_RETURN(const RangeResponse earlier, client_.Range(RangeOf({.key = item->key}, marked_at - 1)));
+      if (earlier.kvs().empty()) break;
+      *item = ItemOf(earlier.kvs(0));
+    }
+    return marked_at;
   }
 
   // Finds the value that each key had just before its deletion. etcd cannot tell when a key was deleted, so this
@@ -147,15 +258,19 @@ class EtcdKeys final : public DataModel {
     }
     for (const DeletedKey& key : std::exchange(deleted_, {})) {
       last_deletion_ = key.gone;
-      latest_deletion_ = std::max(latest_deletion_, key.gone);
+      if (key.gone <= options_.until) latest_deletion_ = std::max(latest_deletion_, key.gone);
       Item item = ItemOf(key.kv);
-      if (key.was_rewritten) {
-        plan->Warn(
-            "Some keys were written again before their deletion, and get that last value. See --revert-changed.");
+      if (key.was_rewritten && restores_last_values()) {
         ASSIGN_OR_RETURN(const RangeResponse last, client_.Range(RangeOf({.key = item.key}, key.alive)));
         if (!last.kvs().empty()) item = ItemOf(last.kvs(0));
+        RETURN_IF_ERROR(GoBackBeforeDeletionMark(&item, revision_).status());
       }
-      RETURN_IF_ERROR(plan->Add(std::move(item), std::nullopt));
+      item.deleted_at = key.gone;
+      if (item.mod_revision > revision_ && plan->WouldRestore(item)) {
+        plan->Warn(
+            "Some keys were written again before their deletion, and get that last value. See --original-values.");
+      }
+      RETURN_IF_ERROR(AddDeletedKey(std::move(item), plan));
     }
     deleted_bytes_ = 0;
     return Status::Ok();
@@ -193,7 +308,7 @@ class EtcdKeys final : public DataModel {
   }
 
   void WarnAboutYoungerKeys(Plan* plan) {
-    if (latest_deletion_ <= revision_ + 1) return;
+    if (latest_deletion_ <= revision_ + 1 || options_.has_patterns()) return;
     RangeRequest younger = RangeOf(options_, latest_deletion_ - 1);
     younger.set_min_create_revision(revision_ + 1);
     younger.set_keys_only(true);
@@ -202,25 +317,6 @@ class EtcdKeys final : public DataModel {
     plan->Warn("Keys that were created after revision " + std::to_string(revision_) +
                " are not restored. If the deletion at revision " + std::to_string(latest_deletion_) +
                " removed such keys too, use --to-revision " + std::to_string(latest_deletion_ - 1) + ".");
-  }
-
-  Status WriteAll(std::span<const Step> steps) {
-    etcdserverpb::TxnRequest request;
-    for (const auto& [decision, item] : steps) {
-      etcdserverpb::Compare& compare = *request.add_compare();
-      compare.set_key(item.key);
-      compare.set_target(etcdserverpb::Compare::MOD);
-      compare.set_mod_revision(item.mod_revision);
-      if (decision == Decision::kRemove) {
-        request.add_success()->mutable_request_delete_range()->set_key(item.key);
-      } else {
-        etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
-        put.set_key(item.key);
-        put.set_value(item.value.value_or(""));
-      }
-    }
-    ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse response, client_.Txn(request));
-    return response.succeeded() ? Status::Ok() : ChangedSincePlan();
   }
 
   const Options& options_;
@@ -232,6 +328,8 @@ class EtcdKeys final : public DataModel {
   std::size_t probes_max_ = 128;
   Revision last_deletion_ = 0;  // That of the previous key.
   Revision latest_deletion_ = 0;
+  Revision first_mark_ = kNoEnd;  // When Kubernetes began to delete the objects that cannot be restored.
+  Revision listed_at_ = 0;        // Zero if new keys must be allowed.
 };
 
 }  // namespace

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 
 #include "backup/restore/progress.h"
 #include "base/codec.h"
+#include "coord/changes/describe_command.h"
 #include "env/posix/posix_disk.h"
-#include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
-#include "toolkit/output.h"
 
 namespace quorate::cli::undo {
 namespace {
@@ -29,27 +29,6 @@ Status StepFileError(const char* action) {
 
 }  // namespace
 
-Status ChangedSincePlan() {
-  return {StatusCode::kAborted, "it has changed since the plan"};
-}
-
-Result<std::vector<Status>> WriteInHalves(std::span<const Step> steps,
-                                          const std::function<Status(std::span<const Step>)>& write_all) {
-  using enum StatusCode;
-  const Status status = write_all(steps);
-  if (status.ok()) return std::vector<Status>(steps.size());
-  const StatusCode code = status.code();
-  const bool may_concern_one_key =
-      code == kAborted || code == kPermissionDenied || code == kFailedPrecondition || code == kInvalidArgument;
-  const bool may_be_too_large = code == kResourceExhausted && !IsAway(status) && steps.size() > 1;
-  if (!may_concern_one_key && !may_be_too_large) return status;
-  if (steps.size() == 1) return std::vector{status};
-  ASSIGN_OR_RETURN(std::vector<Status> results, WriteInHalves(steps.first(steps.size() / 2), write_all));
-  ASSIGN_OR_RETURN(const std::vector<Status> rest, WriteInHalves(steps.subspan(steps.size() / 2), write_all));
-  results.insert(results.end(), rest.begin(), rest.end());
-  return results;
-}
-
 Status Plan::KeepStepsIn(const std::string& directory) {
   std::string path = directory + "/quorate-undo-XXXXXX";
   const int descriptor = ::mkstemp(path.data());
@@ -61,35 +40,88 @@ Status Plan::KeepStepsIn(const std::string& directory) {
 
 Status Plan::Add(std::optional<Item> then, const std::optional<Item>& now) {
   RETURN_IF_ERROR(CheckNotInterrupted());
-  const bool is_unchanged = then && now && then->value == now->value && then->attributes == now->attributes;
-  if (is_unchanged || (!then && !now)) return Status::Ok();
-  // Writes between the backup and the target must stay, because they may exist nowhere else.
-  if (now && target_ != 0) {
-    if (now->mod_revision <= target_) return Status::Ok();
-    if (!then && now->create_revision <= target_) {
-      Warn("Changed keys that are younger than the backup cannot be reverted.");
-      Note(Decision::kChanged, now->key);
-      return Status::Ok();
-    }
-  }
-  Step step;
-  if ((then && then->has_session) || (now && now->has_session)) {
-    step.decision = Decision::kSession;
-  } else if (then && now) {
-    step.decision = options_.revert_changed ? Decision::kRevert : Decision::kChanged;
-  } else if (now) {
-    step.decision = options_.remove_created ? Decision::kRemove : Decision::kCreated;
-  }
-  step.item = then ? *std::move(then) : Item{now->key};
+  if (!then && !now) return Status::Ok();
+  const std::string key = then ? then->key : now->key;
+  if (journal_ != nullptr) journal_->Meet(key, then.has_value(), source_.revision);
+  if (!options_.Selects(key)) return Status::Ok();
+
+  const std::optional<Verdict> verdict = rules_.Decide(&then, now);
+  if (!verdict) return Status::Ok();
+  if (!verdict->warning.empty()) Warn(verdict->warning);
+
+  Step step{verdict->decision, then ? *std::move(then) : Item{key}};
   step.item.mod_revision = now ? now->mod_revision : 0;
   step.item.acl_version = now ? now->acl_version : 0;
-  Note(step.decision, step.item.key);
-  return step.decision <= Decision::kRemove && steps_ != nullptr ? StoreStep(step) : Status::Ok();
+  RETURN_IF_ERROR(AddStep(step, now));
+  if (verdict->remark) Note(*verdict->remark, key);
+  return Status::Ok();
 }
 
-void Plan::Note(Decision decision, const std::string& key) {
-  ++counts_[decision];
-  on_decision_(decision, key);
+bool Plan::WouldRestore(const Item& then) const {
+  if (!options_.Selects(then.key)) return false;
+  std::optional<Item> copy = then;
+  const std::optional<Verdict> verdict = rules_.Decide(&copy, std::nullopt);
+  return verdict && verdict->decision == Decision::kRestore;
+}
+
+Status Plan::AddStep(const Step& step, const std::optional<Item>& now) {
+  ++counts_[step.decision];
+  on_step_(step, now);
+  return IsWrite(step.decision) && steps_ != nullptr ? StoreStep(step) : Status::Ok();
+}
+
+void Plan::Skip(const std::string& key) {
+  if (journal_ != nullptr) journal_->Meet(key, /*is_in_source=*/true, source_.revision);
+}
+
+void Plan::Note(Decision decision, const std::string& key, std::uint64_t count) {
+  counts_[decision] += count;
+  on_step_({decision, {key}}, std::nullopt);
+}
+
+void Plan::AddWhatOnlyTheJournalKnows() {
+  if (journal_ == nullptr) return;
+
+  for (const std::string& key : journal_->MeetRemainingKeys(source_.revision)) {
+    if (!options_.Selects(key)) continue;
+    if (const std::optional<Decision> decision = rules_.DecideAboutUnknownKey(key)) Note(*decision, key);
+  }
+
+  // If a range was deleted twice, the keys of the second time are younger than the target.
+  std::set<std::pair<std::string, std::string>> ranges;
+  for (const RecordedChange& change : journal_->all()) {
+    const bool is_range = change.type == RecordedChange::Type::kDelete && !change.end.empty();
+    if (is_range && rules_.IsSelected(change) && ranges.emplace(change.key, change.end).second)
+      AddUnknownKeysOf(change);
+  }
+}
+
+// The journal counts the keys of a range, but does not name them.
+void Plan::AddUnknownKeysOf(const RecordedChange& range) {
+  const bool is_wholly_selected =
+      range.key.size() < coord::kChangeTextBytesMax && options_.CoversRange(range.key, range.end);
+  if (!is_wholly_selected) {
+    if (!source_.has_all_keys && !journal_->HasAllWritesAfter(source_.revision))
+      Warn("warning: a larger range was deleted at once, so undo cannot check that the backup has all selected keys.");
+    return;
+  }
+
+  const std::int64_t unknown = range.count - journal_->CountMet(range);
+  if (unknown <= 0) return;
+  const std::string text = std::to_string(unknown) + " of the keys that were deleted at once from " + range.key;
+  if (source_.has_all_keys) {
+    Note(Decision::kYounger, text, unknown);
+  } else if (options_.has_patterns()) {
+    Warn("warning: the source lacks " + text + ". The patterns may select some of them.");
+  } else {
+    Note(Decision::kMissing, text, unknown);
+  }
+}
+
+std::uint64_t Plan::CountIf(bool (*matches)(Decision)) const {
+  std::uint64_t sum = 0;
+  for (const auto& [decision, count] : counts_) sum += matches(decision) ? count : 0;
+  return sum;
 }
 
 void Plan::Warn(const std::string& text) {

@@ -1,4 +1,6 @@
-// Plan decides what an undo does with each key, and then does it. A DataModel supplies the keys and makes the writes.
+// Plan collects the steps that take the selected keys from their present state to that of a source, and then makes
+// them. The source is an earlier state for `quorate undo`, and a folder for `quorate config`. A DataModel supplies the
+// keys and makes the writes, and Rules decides about each key.
 //
 // The plan keeps its steps in an unnamed temporary file, so its memory does not grow with the number of keys. Every
 // write is conditional on the state that the plan saw. Planning again after an interruption yields the remaining steps.
@@ -12,98 +14,60 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "base/ids.h"
 #include "base/result.h"
+#include "undo/data_model.h"
+#include "undo/options.h"
+#include "undo/recorded_changes.h"
+#include "undo/rules.h"
 
 namespace quorate::cli::undo {
 
-struct Options {
-  std::string key;
-  bool prefix = false;
-  bool revert_changed = false, remove_created = false, restore_sequential = false;
-  std::vector<std::string> fences = {};  // Fencing tokens, for znodes and Consul's keys.
-};
-
-// A key or a znode at one moment.
-struct Item {
-  std::string key;
-  std::optional<std::string> value = {};  // A znode's data may be null.
-  std::string attributes = {};            // What else counts as content: an encoded ACL, or Consul's flags.
-  Revision create_revision = 0, mod_revision = 0;
-  std::int64_t acl_version = 0;
-  bool has_session = false;  // It has a lease, is ephemeral, or is held as a lock.
-};
-
-// The first three are writes. The others are reasons to leave a key as it is.
-enum class Decision : std::uint8_t {
-  kRestore,
-  kRevert,
-  kRemove,
-  kChanged,
-  kCreated,
-  kSession,
-  kSequential,
-  kUnreadable
-};
-
-struct Step {
-  Decision decision = Decision::kRestore;
-  Item item;  // The content to write, with the versions that the key must still have.
-};
-
-class Plan;
-
-class DataModel {
- public:
-  virtual ~DataModel() = default;
-  // Returns the id of the space behind the port in hexadecimal, or an empty string if the server does not say. Call it
-  // first.
-  virtual Result<std::string> ReadSpaceId() { return std::string(); }
-  // Passes each selected key to `plan`, in the order in which the keys can be written.
-  virtual Status Compare(Plan* plan) = 0;
-  // Returns one result for each step: ABORTED if the key has changed, or another error if the write was refused. An
-  // error of the whole call ends the undo.
-  virtual Result<std::vector<Status>> Write(std::span<const Step> steps) = 0;
-};
-
-// Implements DataModel::Write with a function that makes all steps or none. It halves a batch that fails.
-Result<std::vector<Status>> WriteInHalves(std::span<const Step> steps,
-                                          const std::function<Status(std::span<const Step>)>& write_all);
-Status ChangedSincePlan();
-
 class Plan {
  public:
-  using OnDecision = std::function<void(Decision, const std::string& key)>;
+  using OnStep = std::function<void(const Step& step, const std::optional<Item>& now)>;
 
-  // `target` is the revision to go back to if the old items are older than that, and otherwise zero.
-  Plan(const Options& options, Revision target, OnDecision on_decision)
-      : options_(options), target_(target), on_decision_(std::move(on_decision)) {}
+  // `journal` may be null. It and `options` must outlive the plan.
+  Plan(const Options& options, const Source& source, RecordedChanges* journal, OnStep on_step)
+      : options_(options),
+        source_(source),
+        journal_(journal),
+        rules_(options, source, journal),
+        on_step_(std::move(on_step)) {}
   Status KeepStepsIn(const std::string& directory);  // Only a plan that will be executed needs this.
 
-  // `then` and `now` are unset if the key did not exist at that moment.
+  // A model calls one of these two for each key. `then` and `now` are unset if the key did not exist at that moment.
   Status Add(std::optional<Item> then, const std::optional<Item>& now);
-  void Note(Decision decision, const std::string& key);
+  void Skip(const std::string& key);  // For a key that the source has.
+
+  bool WouldRestore(const Item& then) const;
+  Status AddStep(const Step& step, const std::optional<Item>& now);  // Bypasses the rules.
+  void Note(Decision decision, const std::string& key, std::uint64_t count = 1);
   void Warn(const std::string& text);
+  // Call it after the model has passed all keys. It notes the deleted keys that the source does not have.
+  void AddWhatOnlyTheJournalKnows();
 
   Status Execute(DataModel& model, const std::function<void(const Step&, const Status&)>& on_result);
 
   std::uint64_t count(Decision decision) const { return counts_.contains(decision) ? counts_.at(decision) : 0; }
-  std::uint64_t writes() const {
-    return count(Decision::kRestore) + count(Decision::kRevert) + count(Decision::kRemove);
-  }
+  std::uint64_t writes() const { return CountIf(IsWrite); }
+  std::uint64_t failures() const { return CountIf(IsFailure); }
   const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
+  void AddUnknownKeysOf(const RecordedChange& range);
+  std::uint64_t CountIf(bool (*matches)(Decision)) const;
   Status StoreStep(const Step& step);
   Result<Step> LoadStep(std::uint64_t* bytes);
 
   const Options& options_;
-  const Revision target_;
-  const OnDecision on_decision_;
+  const Source source_;
+  RecordedChanges* const journal_;
+  const Rules rules_;
+  const OnStep on_step_;
   std::map<Decision, std::uint64_t> counts_;
   std::vector<std::string> warnings_;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> steps_{nullptr, std::fclose};

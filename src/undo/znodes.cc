@@ -1,5 +1,6 @@
-// The undo of znodes. Its requests are pipelined, and a session applies them in order.
+// The DataModel of znodes. Its requests are pipelined, and a session applies them in order.
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "base/quantities.h"
@@ -44,8 +45,8 @@ Status StatusOfWrite(Code code) {
 
 class Znodes final : public DataModel {
  public:
-  Znodes(const Options& options, std::unique_ptr<Client> client, const coord::ZnodeTree& backup)
-      : options_(options), client_(std::move(client)), backup_(backup) {}
+  Znodes(const Options& options, std::unique_ptr<Client> client, std::string user, const coord::ZnodeTree* backup)
+      : options_(options), client_(std::move(client)), user_(std::move(user)), backup_(backup) {}
 
   // The sync also makes the session's later reads current.
   Result<std::string> ReadSpaceId() override {
@@ -64,20 +65,12 @@ class Znodes final : public DataModel {
   }
 
   Result<std::vector<Status>> Write(std::span<const Step> steps) override {
-    // A version restarts if a znode is created again, so the plan's zxid is compared first.
     std::vector<Status> results(steps.size());
-    std::vector<LiveZnode> current(steps.size());
-    for (const Step& step : steps) {
-      if (step.decision != Decision::kRestore) SendReads(step.item.key);
-    }
+    ASSIGN_OR_RETURN(const std::vector<LiveZnode> current, ReadCurrent(steps));
     for (std::size_t i = 0; i < steps.size(); ++i) {
-      if (steps[i].decision == Decision::kRestore) continue;
-      const Item& item = steps[i].item;
-      ASSIGN_OR_RETURN(current[i], ReceiveReads(item.key));
-      const std::optional<Item>& now = current[i].item;
-      if (!now || now->mod_revision != item.mod_revision || now->acl_version != item.acl_version)
-        results[i] = ChangedSincePlan();
+      if (HasChanged(steps[i], current[i])) results[i] = ChangedSincePlan();
     }
+
     for (const bool writes_acls : {false, true}) {
       std::vector<std::size_t> sent;
       for (std::size_t i = 0; i < steps.size(); ++i) {
@@ -94,6 +87,54 @@ class Znodes final : public DataModel {
     return results;
   }
 
+  // ZooKeeper cannot read a tree at one zxid. A walk shows one moment if no write came between its first and its last
+  // reply, or if the next walk finds the same.
+  Result<std::vector<Item>> List() override {
+    constexpr int kWalksMax = 10;
+    const auto same_version = [](const Item& a, const Item& b) {
+      return a.key == b.key && a.mod_revision == b.mod_revision;
+    };
+    std::optional<std::vector<Item>> previous;
+    for (int walk = 0; walk < kWalksMax; ++walk) {
+      RETURN_IF_ERROR(ReadSpaceId().status());
+      const Revision first_zxid = client_->last_zxid();
+      ASSIGN_OR_RETURN(std::vector<Item> items, Walk());
+
+      std::vector<Item> lasting;
+      for (const Item& item : items) {
+        if (!item.has_session) lasting.push_back({.key = item.key, .mod_revision = item.mod_revision});
+      }
+      if (client_->last_zxid() == first_zxid || (previous && std::ranges::equal(lasting, *previous, same_version)))
+        return items;
+      previous = std::move(lasting);
+    }
+    return Status::FailedPrecondition("the znodes keep changing, so they cannot be read as of one moment");
+  }
+
+  Status WriteAtomically(std::span<const Step> steps, bool /*forbids_new_keys*/) override {
+    // The server closes the connection instead of refusing a request that is too large.
+    constexpr std::size_t kRequestBytesMax = 0xfffff, kBytesPerOperation = 32;
+    ASSIGN_OR_RETURN(const std::vector<Step> with_acls, InheritAcls(steps));
+    std::size_t bytes = 0;
+    for (const auto& [decision, item] : with_acls) {
+      bytes += kBytesPerOperation + item.key.size() + item.attributes.size();
+      if (IsWrite(decision) && item.value) bytes += item.value->size();
+    }
+    if (bytes > kRequestBytesMax && steps.size() > 1)
+      return Status::OutOfRange("it is larger than the default of ZooKeeper's jute.maxbuffer, which is 1 MiB");
+
+    ASSIGN_OR_RETURN(const std::vector<LiveZnode> current, ReadCurrent(steps));
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+      if (HasChanged(steps[i], current[i])) return ChangedSincePlan();
+    }
+
+    JuteWriter out = BeginMulti();
+    for (std::size_t i = 0; i < steps.size(); ++i) AppendOperation(with_acls[i], current[i], &out);
+    out.MultiEnd();
+    ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
+    return reply.code == Code::kOk ? StatusOfMulti(reply.body) : StatusOfWrite(reply.code);
+  }
+
  private:
   struct Visit {
     std::string path;
@@ -106,6 +147,104 @@ class Znodes final : public DataModel {
     bool is_readable = true;
     std::set<std::string> children;
   };
+
+  std::optional<coord::Znode> FindOld(const std::string& path) const {
+    return backup_ == nullptr ? std::nullopt : backup_->Find(path);
+  }
+
+  // Returns the present state of each step's znode, except for those that are to be created.
+  Result<std::vector<LiveZnode>> ReadCurrent(std::span<const Step> steps) {
+    std::vector<LiveZnode> current(steps.size());
+    for (std::size_t first = 0; first < steps.size(); first += kZnodesPerRound) {
+      const std::size_t end = std::min(steps.size(), first + kZnodesPerRound);
+      for (std::size_t i = first; i < end; ++i) {
+        if (steps[i].decision != Decision::kRestore) SendReads(steps[i].item.key);
+      }
+      for (std::size_t i = first; i < end; ++i) {
+        if (steps[i].decision == Decision::kRestore) continue;
+        ASSIGN_OR_RETURN(current[i], ReceiveReads(steps[i].item.key));
+      }
+    }
+    return current;
+  }
+
+  // A version restarts if a znode is created again, so the plan's zxid is compared before a write compares the version.
+  static bool HasChanged(const Step& step, const LiveZnode& live) {
+    if (step.decision == Decision::kRestore) return false;
+    const std::optional<Item>& now = live.item;
+    return !now || now->mod_revision != step.item.mod_revision || now->acl_version != step.item.acl_version;
+  }
+
+  Result<std::vector<Item>> Walk() {
+    std::vector<Item> items;
+    std::vector<std::string> paths{options_.key};
+    for (std::size_t first = 0, end = 0; first < paths.size(); first = end) {
+      end = std::min(paths.size(), first + kZnodesPerRound);
+      for (std::size_t i = first; i < end; ++i) SendReadsWithChildren(paths[i]);
+      for (std::size_t i = first; i < end; ++i) {
+        const std::string path = paths[i];
+        ASSIGN_OR_RETURN(LiveZnode live, ReceiveReadsWithChildren(path));
+        if (!live.is_readable)
+          return Status(StatusCode::kPermissionDenied, "an ACL forbids reading " + path + ": see --zookeeper-user");
+        if (live.item) items.push_back(*std::move(live.item));
+        for (const std::string& name : live.children) {
+          if (std::string child = coord::ChildOf(path, name); child != coord::kSystemZnode)
+            paths.push_back(std::move(child));
+        }
+      }
+    }
+    std::ranges::sort(items, {}, &Item::key);
+    return items;
+  }
+
+  // Gives each new znode that has no ACL the one of its parent, and adds no step.
+  Result<std::vector<Step>> InheritAcls(std::span<const Step> steps) {
+    std::vector<Step> result(steps.begin(), steps.end());
+    std::map<std::string, std::string> acls;
+    for (auto& [decision, item] : result) {
+      if (decision != Decision::kRestore || !item.attributes.empty()) continue;
+      const std::string parent(coord::ParentOf(item.key));
+      if (!acls.contains(parent)) {
+        ASSIGN_OR_RETURN(acls[parent], AclForChildrenOf(parent));
+      }
+      item.attributes = acls[parent];
+      acls[item.key] = item.attributes;
+    }
+    return result;
+  }
+
+  Result<std::string> AclForChildrenOf(const std::string& parent) {
+    client_->BeginRequest(Op::kGetAcl).Buffer(parent);
+    ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
+    if (reply.code == Code::kNoNode)
+      return Status::NotFound("the znode " + parent + " does not exist: create it first");
+    RETURN_IF_ERROR(StatusOfWrite(reply.code));
+
+    coord::Acl acl = JuteReader(reply.body).Acl();
+    for (coord::AclEntry& entry : acl) {
+      const bool is_hidden = entry.id.scheme == "digest" && entry.id.id.ends_with(":x");
+      if (!is_hidden) continue;
+      if (entry.id.id != user_ + ":x") {
+        return Status(StatusCode::kPermissionDenied, "a new znode gets the ACL of " + parent +
+                                                         ", which only a user with its admin permission can copy");
+      }
+      entry.id = {"auth", ""};  // The server replaces it with the session's own user.
+    }
+    return EncodeAcl(std::move(acl));
+  }
+
+  void SendReadsWithChildren(const std::string& path) {
+    SendReads(path);
+    if (ListsChildrenOf(path)) client_->BeginRequest(Op::kGetChildren).Buffer(path).Bool(false);
+  }
+
+  Result<LiveZnode> ReceiveReadsWithChildren(const std::string& path) {
+    ASSIGN_OR_RETURN(LiveZnode live, ReceiveReads(path));
+    if (!ListsChildrenOf(path)) return live;
+    ASSIGN_OR_RETURN(const Client::Reply children, client_->NextReply());
+    for (const std::string_view name : JuteReader(children.body).Strings()) live.children.emplace(name);
+    return live;
+  }
 
   void SendReads(const std::string& path) {
     client_->BeginRequest(Op::kGetData).Buffer(path).Bool(false);
@@ -131,8 +270,8 @@ class Znodes final : public DataModel {
                  stat.mzxid,
                  stat.aversion,
                  stat.ephemeral_owner != 0};
-    if (const std::optional<coord::Znode> old = backup_.Find(path)) {
-      const coord::Acl& old_acl = backup_.AclOf(*old)->entries();
+    if (const std::optional<coord::Znode> old = FindOld(path)) {
+      const coord::Acl& old_acl = backup_->AclOf(*old)->entries();
       if (live.item->attributes == EncodeAcl(old_acl, /*hides_hashes=*/true))
         live.item->attributes = EncodeAcl(old_acl);
     }
@@ -152,25 +291,20 @@ class Znodes final : public DataModel {
     while (!stack_.empty() && !stack_.back().created && visits.size() < kZnodesPerRound) {
       const std::string& path = visits.emplace_back(std::move(stack_.back())).path;
       stack_.pop_back();
-      SendReads(path);
-      if (ListsChildrenOf(path)) client_->BeginRequest(Op::kGetChildren).Buffer(path).Bool(false);
+      SendReadsWithChildren(path);
     }
     for (const Visit& visit : visits) {
-      ASSIGN_OR_RETURN(LiveZnode live, ReceiveReads(visit.path));
-      if (ListsChildrenOf(visit.path)) {
-        ASSIGN_OR_RETURN(const Client::Reply children, client_->NextReply());
-        for (const std::string_view name : JuteReader(children.body).Strings()) live.children.emplace(name);
-      }
+      ASSIGN_OR_RETURN(LiveZnode live, ReceiveReadsWithChildren(visit.path));
       RETURN_IF_ERROR(AddZnode(visit, std::move(live), plan));
     }
     return Status::Ok();
   }
 
   std::optional<Item> OldItem(const std::string& path) const {
-    const std::optional<coord::Znode> node = backup_.Find(path);
+    const std::optional<coord::Znode> node = backup_->Find(path);
     if (!node) return std::nullopt;
     Item item{.key = path,
-              .attributes = EncodeAcl(backup_.AclOf(*node)->entries()),
+              .attributes = EncodeAcl(backup_->AclOf(*node)->entries()),
               .create_revision = node->czxid,
               .has_session = node->lifetime == coord::Lifetime::kEphemeral};
     if (!node->null_data) item.value = node->data;
@@ -183,38 +317,41 @@ class Znodes final : public DataModel {
     if (path.size() <= kDigits) return false;
     const std::string_view parent = coord::ParentOf(path);
     const auto number = ParseInteger<std::uint32_t>(path.substr(path.size() - kDigits));
-    return number && std::cmp_less(*number, backup_.CountsOf(parent, backup_.Find(parent).value()).created);
+    return number && std::cmp_less(*number, backup_->CountsOf(parent, backup_->Find(parent).value()).created);
   }
 
   Status AddZnode(const Visit& visit, LiveZnode live, Plan* plan) {
     const std::string& path = visit.path;
     const std::optional<Item> old = OldItem(path);
     const bool is_missing = live.is_readable && !live.item;
-    if (is_missing && old && !old->has_session && visit.parent_is_new && WasSequential(path)) {
+    const bool is_wanted = is_missing && old && (IsAncestor(path) ? !old->has_session : plan->WouldRestore(*old));
+    if (is_wanted && visit.parent_is_new && WasSequential(path)) {
       plan->Warn(
           "The parent of sequential znodes was deleted, so its counter restarts. If they are restored, new sequential "
           "znodes can sort before them, and creating one fails as long as its name is taken.");
       if (!options_.restore_sequential) {
         plan->Note(Decision::kSequential, path);
+        for (const std::string& skipped : backup_->Subtree(path)) plan->Skip(skipped);
         return Status::Ok();
       }
     }
     const bool is_new = is_missing || (old && live.item && old->create_revision != live.item->create_revision);
+    if (is_missing && old && (IsAncestor(path) || !is_wanted)) absent_parents_.emplace(path, *old);
     if (IsAncestor(path)) {
       stack_.push_back({options_.key.substr(0, options_.key.find('/', path.size() + 1)), is_new});
-      const std::optional<Item> wanted = OldItem(options_.key);
-      return is_missing && wanted && !wanted->has_session ? plan->Add(old, std::nullopt) : Status::Ok();
+      return Status::Ok();
     }
     if (!live.is_readable) {
-      plan->Note(Decision::kUnreadable, path);
+      plan->Skip(path);
+      if (options_.Selects(path)) plan->Note(Decision::kUnreadable, path);
     } else if (old) {
+      if (is_wanted) RETURN_IF_ERROR(RestoreAbsentParents(path, plan));
       RETURN_IF_ERROR(plan->Add(old, live.item));
     } else if (live.item && path != "/") {
-      live.item->value.reset();
       stack_.push_back({.path = path, .created = live.item});
     }
     if (!options_.prefix) return Status::Ok();
-    for (const coord::PackedZnode& child : backup_.ChildrenOf(path)) live.children.emplace(child.name());
+    for (const coord::PackedZnode& child : backup_->ChildrenOf(path)) live.children.emplace(child.name());
     for (auto name = live.children.rbegin(); name != live.children.rend(); ++name) {
       if (std::string child = coord::ChildOf(path, *name); child != coord::kSystemZnode)
         stack_.push_back({std::move(child), is_new});
@@ -222,29 +359,50 @@ class Znodes final : public DataModel {
     return Status::Ok();
   }
 
-  // These two return false if there is nothing to send. Only a multi can present fencing tokens.
-  bool SendWrite(const Step& step, const LiveZnode& live) {
-    const Item& item = step.item;
-    if (step.decision == Decision::kRevert && item.value == live.item->value) return false;
+  Status RestoreAbsentParents(const std::string& path, Plan* plan) {
+    for (std::size_t slash = path.find('/', 1); slash != std::string::npos; slash = path.find('/', slash + 1)) {
+      auto parent = absent_parents_.extract(path.substr(0, slash));
+      if (!parent.empty())
+        RETURN_IF_ERROR(plan->AddStep({Decision::kRestore, std::move(parent.mapped())}, std::nullopt));
+    }
+    return Status::Ok();
+  }
+
+  // Only a multi can present fencing tokens.
+  JuteWriter BeginMulti() {
     JuteWriter out = client_->BeginRequest(Op::kMulti);
     for (const std::string& token : options_.fences)
       out.MultiHeader(Op::kCheck).Buffer("/" + std::string(coord::kFenceZnodePrefix) + token).Int(coord::kAnyVersion);
+    return out;
+  }
+
+  void AppendOperation(const Step& step, const LiveZnode& live, JuteWriter* out) const {
+    const Item& item = step.item;
     if (step.decision == Decision::kRemove) {
-      out.MultiHeader(Op::kDelete).Buffer(item.key).Int(live.version);
+      out->MultiHeader(Op::kDelete).Buffer(item.key).Int(live.version);
     } else if (step.decision == Decision::kRevert) {
-      out.MultiHeader(Op::kSetData).Buffer(item.key).Buffer(item.value).Int(live.version);
-    } else {
+      out->MultiHeader(Op::kSetData).Buffer(item.key).Buffer(item.value).Int(live.version);
+    } else if (step.decision == Decision::kRestore) {
       constexpr std::int32_t kContainerMode = 4, kTtlMode = 5;
-      const coord::Znode old = backup_.Find(item.key).value();
+      const coord::Znode old = FindOld(item.key).value_or(coord::Znode());
       const bool has_ttl = old.lifetime == coord::Lifetime::kTtl;
-      out.MultiHeader(has_ttl ? Op::kCreateTtl : Op::kCreate).Buffer(item.key).Buffer(item.value);
-      out.Acl(JuteReader(item.attributes).Acl());
+      out->MultiHeader(has_ttl ? Op::kCreateTtl : Op::kCreate).Buffer(item.key).Buffer(item.value);
+      out->Acl(JuteReader(item.attributes).Acl());
       if (has_ttl) {
-        out.Int(kTtlMode).Long(static_cast<std::int64_t>(old.ttl_ms));
+        out->Int(kTtlMode).Long(static_cast<std::int64_t>(old.ttl_ms));
       } else {
-        out.Int(old.lifetime == coord::Lifetime::kContainer ? kContainerMode : 0);
+        out->Int(old.lifetime == coord::Lifetime::kContainer ? kContainerMode : 0);
       }
+    } else {
+      out->MultiHeader(Op::kCheck).Buffer(item.key).Int(live.version);
     }
+  }
+
+  // These two return false if there is nothing to send.
+  bool SendWrite(const Step& step, const LiveZnode& live) {
+    if (step.decision == Decision::kRevert && step.item.value == live.item->value) return false;
+    JuteWriter out = BeginMulti();
+    AppendOperation(step, live, &out);
     out.MultiEnd();
     return true;
   }
@@ -273,19 +431,28 @@ class Znodes final : public DataModel {
 
   const Options& options_;
   const std::unique_ptr<Client> client_;
-  const coord::ZnodeTree& backup_;
+  const std::string user_;  // Of the digest scheme.
+  const coord::ZnodeTree* const backup_;
   std::vector<Visit> stack_;
+  std::map<std::string, Item> absent_parents_;  // Not selected, and restored only if a descendant needs them.
 };
 
 }  // namespace
 
 Result<std::unique_ptr<DataModel>> OpenZnodes(const Options& options, const ConnectionArguments& connection,
-                                              coord::Machine& backup) {
+                                              coord::Machine* backup) {
   if (!coord::IsValidPath(options.key) || (options.key + "/").starts_with(coord::ChildOf(coord::kSystemZnode, "")))
     return Status::InvalidArgument("KEY must be the path of a znode outside /zookeeper");
   ASSIGN_OR_RETURN(const zookeeper::Ensemble ensemble, zookeeper::EnsembleOf(connection));
   ASSIGN_OR_RETURN(std::unique_ptr<Client> client, Client::Open(ensemble));
-  return std::unique_ptr<DataModel>(std::make_unique<Znodes>(options, std::move(client), backup.znodes().tree()));
+  if (!options.reason.empty()) {
+    client->BeginRequest(Op::kSync).Buffer(std::string(frontend::zookeeper::kReasonPath) + options.reason);
+    RETURN_IF_ERROR(client->NextReply().status());
+  }
+
+  const coord::ZnodeTree* const tree = backup == nullptr ? nullptr : &backup->znodes().tree();
+  const std::string user = ensemble.login.substr(0, ensemble.login.find(':'));
+  return std::unique_ptr<DataModel>(std::make_unique<Znodes>(options, std::move(client), user, tree));
 }
 
 }  // namespace quorate::cli::undo

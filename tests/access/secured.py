@@ -34,7 +34,7 @@ class Security:
 
 def exchange(connection, method, path, body=None, headers=None):
     """Returns the status and the text of the response. For a stream, it reads only the first line and closes the connection."""
-    connection.request(method, path, body if body is None or isinstance(body, str) else json.dumps(body), headers or {})
+    connection.request(method, path, body if body is None or isinstance(body, str | bytes) else json.dumps(body), headers or {})
     response = connection.getresponse()
     text = (response.readline() if response.chunked else response.read()).decode(errors="replace")
     if response.chunked:

@@ -1,19 +1,16 @@
 #!/usr/bin/python3
 """Tests `quorate undo` for the three data models, in `default` and in a space on another member, with users, with TLS, and against etcd."""
-import base64
 import json
 import signal
 import subprocess
 import time
 
-from callers import PASSWORD, CallersCluster
+from data_models import LOGIN, ConsulKeys, Keys, Znodes, long_sessions
 from harness.cluster import PATIENCE_SECONDS, QUORATE, run, wait_for
 from harness.etcd.peer import EtcdCluster
 from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import wire as zk
 from secured import SPACES, SecuredMember, Security
-
-LOGIN = ["--user", f"root:{PASSWORD}"]
 
 
 def next_second():
@@ -21,67 +18,6 @@ def next_second():
     second = int(time.time()) + 1
     wait_for("the next second", lambda: time.time() > second)
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(second))
-
-
-class Keys:
-    def __init__(self, cluster, space):
-        self.flags, self.call = ["/app/"], lambda path, **body: cluster.gateway("root", space, path, body)
-        self.all = {"key": b64("/app/"), "range_end": b64("/app0")}
-
-    def put(self, name, value, with_session=False):
-        self.call("kv/put", key=b64(f"/app/{name}"), value=b64(value), lease=self.call("lease/grant", TTL=600)["ID"] if with_session else 0)
-
-    def delete_all(self):
-        self.call("kv/deleterange", **self.all)
-
-    def state(self):
-        return {base64.b64decode(kv["key"])[5:].decode(): base64.b64decode(kv["value"]).decode()
-                for kv in self.call("kv/range", **self.all).get("kvs", [])}
-
-
-class Znodes:
-    def __init__(self, cluster, space):
-        self.flags = ["/app", "--zookeeper", f"127.0.0.1:{cluster.ports['zookeeper', space]}", "--zookeeper-user", f"ann:{PASSWORD}"]
-        self.session, self.acl = cluster.zookeeper(space, timeout_ms=600_000), [(zk.ALL, "digest", zk.digest(f"ann:{PASSWORD}"))]
-
-    def put(self, name, value, with_session=False):
-        self.session.pipeline([zk.create("/app"), zk.create(f"/app/{name}", b"", self.acl, zk.EPHEMERAL if with_session else zk.PERSISTENT)])
-        self.session.ok(zk.set_data(f"/app/{name}", value.encode()))
-
-    def delete_all(self):
-        self.session.ok(zk.raw(503, zk.pack("si", "/app", 100_000)))
-
-    def state(self):
-        self.session.ok(zk.sync())
-        names = self.session.ok(zk.get_children("/app"))
-        assert all(list(map(tuple, self.session.ok(zk.get_acl(f"/app/{name}"))[0])) == self.acl for name in names)
-        return {name: self.session.ok(zk.get_data(f"/app/{name}"))[0].decode() for name in names}
-
-
-class ConsulKeys:
-    FLAGS = 2 ** 64 - 1
-
-    def __init__(self, cluster, space):
-        token = cluster.directory / f"{space}.token"
-        token.write_text(cluster.consul_tokens[space]["SecretID"])
-        self.flags = ["app/", "--consul", f"127.0.0.1:{cluster.ports['consul', space]}", "--token-file", token]
-        self.call = lambda *request: json.loads(cluster.consul(space, *request)[1])
-
-    def put(self, name, value, with_session=False):
-        lock = "&acquire=" + self.call("PUT", "session/create", {"Checks": []})["ID"] if with_session else ""
-        assert self.call("PUT", f"kv/app/{name}?flags={self.FLAGS}{lock}", value)
-
-    def delete_all(self):
-        self.call("DELETE", "kv/app/?recurse")
-
-    def state(self):
-        entries = self.call("GET", "kv/app/?recurse&consistent")
-        assert {entry["Flags"] for entry in entries} == {self.FLAGS}
-        return {entry["Key"][4:]: base64.b64decode(entry["Value"]).decode() for entry in entries}
-
-
-def long_sessions():
-    return CallersCluster("--zookeeper", "maxSessionTimeout=600000,extendedTypesEnabled=true")
 
 
 def each_model_gets_back_what_was_deleted_and_more_only_with_flags():
@@ -131,9 +67,10 @@ def older_backup_spares_what_was_written_between_it_and_the_target():
             for name in ("overwritten", "wrong"):
                 model.put(name, "bad")
             cluster.gateway("root", "default", "kv/compaction", {"revision": revision + 1})
-            text = cluster.as_root("undo", *model.flags, "--prefix", "--to-revision", revision, "--from", backup, "--revert-changed",
-                                   "--remove-created", "--yes")
-            assert model.state() == {"updated": "good", "added": "good", "overwritten": "bad"} and "cannot be reverted" in text, text
+            done = cluster.quorate("undo", *model.flags, "--prefix", "--to-revision", revision, "--from", backup, "--revert-changed",
+                                   "--remove-created", "--yes", *LOGIN, check=False)
+            assert model.state() == {"updated": "good", "added": "good", "overwritten": "bad"}, done
+            assert "cannot be reverted" in done.stdout and done.returncode == 1, done
 
 
 def concurrent_write_is_left_and_a_second_run_finishes_an_interrupted_undo():

@@ -6,5 +6,6 @@ quorate_labelled_test(kubernetes.pods.zab matrix zab ${pods_test} mock)
 quorate_labelled_test(kubernetes.new matrix raft ${pods_test} 1.34)
 quorate_labelled_test(kubernetes.old matrix raft ${pods_test} 1.20)
 quorate_labelled_test(kubernetes.chart matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/chart_test.py)
+quorate_labelled_test(kubernetes.undo matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/undo_namespace_test.py)
 set_tests_properties(kubernetes.pods kubernetes.pods.paxos kubernetes.pods.zab kubernetes.new kubernetes.old kubernetes.chart
-                     PROPERTIES SKIP_RETURN_CODE 77)
+                     kubernetes.undo PROPERTIES SKIP_RETURN_CODE 77)

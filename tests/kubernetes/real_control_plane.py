@@ -27,7 +27,7 @@ SCALE = "/apis/apps/v1/namespaces/quorate/statefulsets/quorate/scale"
 class RealControlPlane:
     address = "127.0.0.1:6443"
 
-    def __init__(self, folder, version):
+    def __init__(self, folder, version, controllers="statefulset,job,disruption"):
         self.folder, self.old, self.objects = pathlib.Path(folder), version == "1.20", []
         self.ca, self.lock = Ca(folder, "kubernetes"), threading.Lock()
         self.connection = http.client.HTTPSConnection(self.address, timeout=PATIENCE_SECONDS, context=ssl.create_default_context(cafile=self.ca.file))
@@ -53,13 +53,15 @@ class RealControlPlane:
         except AssertionError:
             print((self.folder / "kube-apiserver.log").read_text()[-3000:])
             raise
-        self.start(PROGRAMS / version / "bin/kube-controller-manager", f"--kubeconfig={config}", "--leader-elect=false", "--secure-port=0",
-                   "--controllers=statefulset,job,disruption")
+        self.controllers_command = [PROGRAMS / version / "bin/kube-controller-manager", f"--kubeconfig={config}", "--leader-elect=false",
+                                    "--secure-port=0", f"--controllers={controllers}"]
+        self.controllers = self.start(*self.controllers_command)
+        self.store_flags = ["--endpoints=https://127.0.0.1:12379", f"--cacert={self.ca.file}", f"--cert={certificate}", f"--key={key}"]
         self.kubectl("apply", "--validate=false", "-f", "deploy/kubernetes/lasting.yaml")
 
     def start(self, program, *words):
         with open(self.folder / f"{pathlib.Path(program).name}.log", "ab") as log:
-            subprocess.Popen([program, *words], env=self.variables, stdout=log, stderr=log)
+            return subprocess.Popen([program, *words], env=self.variables, stdout=log, stderr=log)
 
     def request(self, method, path, body=None, token="admin"):
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}

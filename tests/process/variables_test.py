@@ -35,7 +35,8 @@ ARGUMENTS = {  # Other commands get "1" for each required argument.
     "dtx resolve": f"{ID} abort --why test", "dtx run": "steps.toml", "dtx recover": "--databases databases.toml",
     "dtx serve": "--databases databases.toml --listen {unused}", "user add": "a:b", "role grant-permission": "r read k",
     "kv watch": "k", "watch": "k", "locks renew": "l 1@1", "locks release": "l 1@1", "locks break": "l --why test", "elect": "e me",
-    "space move": "a --leader --to n1", "bench dtx": "--across a,b", "limit set": "a --requests 1", "undo": "k --to-revision 1"}
+    "space move": "a --leader --to n1", "bench dtx": "--across a,b", "limit set": "a --requests 1", "undo": "k --to-revision 1",
+    "config pull": "/a pulled", "config diff": "/a zk", "config apply": "/a zk"}
 
 
 def output(*words):

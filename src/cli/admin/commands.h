@@ -24,6 +24,7 @@ void AddTls(CLI::App& app, Action* action);
 void AddMoveLeader(CLI::App& app, Action* action);
 void AddHistory(CLI::App& app, Action* action);
 void AddUndo(CLI::App& app, Action* action);
+void AddConfig(CLI::App& app, Action* action);
 void AddTop(CLI::App& app, Action* action);
 void AddDisconnect(CLI::App& app, Action* action);
 void AddLimit(CLI::App& app, Action* action);

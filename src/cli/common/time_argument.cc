@@ -1,105 +1,172 @@
 #include "cli/common/time_argument.h"
 
+#include <absl/strings/str_cat.h>
+#include <re2/re2.h>
+
 #include <array>
-#include <charconv>
+#include <cstdio>
+#include <cstdlib>
 #include <ctime>
 #include <optional>
-#include <string>
+#include <set>
 
 #include "base/quantities.h"
+#include "env/posix/posix_clock.h"
 
 namespace quorate::cli {
 namespace {
 
 constexpr std::int64_t kNsPerSecond = 1'000'000'000;
+constexpr std::int64_t kSecondsPerDay = 86'400;
+constexpr std::int64_t kSecondsMax = 9'000'000'000;  // Nanoseconds since 1970 overflow soon after it.
 
-// "+02:00" in seconds; 0 for "Z".
-std::optional<std::int64_t> ParseOffset(std::string_view text) {
-  if (text == "Z" || text == "z") return 0;
-  if (text.size() != 6 || (text[0] != '+' && text[0] != '-') || text[3] != ':') return std::nullopt;
-  int hours = 0;
-  int minutes = 0;
-  const auto digits = [&](std::size_t at, int* out) {
-    const auto [end, error] = std::from_chars(text.data() + at, text.data() + at + 2, *out);
-    return error == std::errc() && end == text.data() + at + 2;
-  };
-  if (!digits(1, &hours) || !digits(4, &minutes) || hours > 23 || minutes > 59) return std::nullopt;
-  const std::int64_t seconds = hours * 3600 + minutes * 60;
-  return text[0] == '-' ? -seconds : seconds;
+// The parts of a time as it was written. A part that is missing is empty.
+struct WrittenTime {
+  std::string year, month, day, day_name, hour, minute, second, fraction, zone;
+};
+
+Status NotATime(std::string_view text) {
+  return Status::InvalidArgument(
+      absl::StrCat("\"", std::string(text),
+                   "\" is not a time like 14:02, \"yesterday 23:58\", \"2026-11-25 14:02:11\", \"01:23:16 UTC\", "
+                   "2026-11-25T14:02:11.007+01:00 or \"10m ago\". The only zone with a name is UTC"));
+}
+
+std::int64_t FractionToNs(std::string digits) {
+  digits.resize(9, '0');
+  return ParseLeadingInteger<std::int64_t>(digits);
+}
+
+std::optional<std::int64_t> ParseSecondsSince1970(const std::string& text) {
+  std::int64_t seconds = 0;
+  std::string fraction;
+  if (!RE2::FullMatch(text, R"((\d+)(?:\.(\d*))?)", &seconds, &fraction) || seconds > kSecondsMax) return std::nullopt;
+  return seconds * kNsPerSecond + FractionToNs(fraction);
+}
+
+// The result is a whole second, because the journal knows the revision at each of those.
+std::optional<std::int64_t> ParseTimeAgo(std::string text, std::int64_t now_ns) {
+  RE2::Replace(&text, " ago$", "");
+  RE2::Replace(&text, R"(^(\d+) *(?:(s)ec(?:ond)?|(m)in(?:ute)?|(h)our|(d)ay)s?$)", R"(\1\2\3\4\5)");
+  const Result<std::uint64_t> ago_ns = ParseDuration(text);
+  if (!ago_ns.ok() || *ago_ns >= static_cast<std::uint64_t>(now_ns)) return std::nullopt;
+  return (now_ns - static_cast<std::int64_t>(*ago_ns)) / kNsPerSecond * kNsPerSecond;
+}
+
+std::optional<WrittenTime> SplitTime(std::string text) {
+  RE2::Replace(&text, R"(^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$)", R"(\1-\2-\3T\4:\5:\6Z)");  // A backup's name.
+
+  WrittenTime time;
+  const bool matches =
+      RE2::FullMatch(text,
+                     R"((?i)(?:(?:(\d{4})-(\d\d?)-(\d\d?)|(today|yesterday))(?:T| +|$))?)"
+                     R"((?:(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d*))?)?)? *(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?)",
+                     &time.year, &time.month, &time.day, &time.day_name, &time.hour, &time.minute, &time.second,
+                     &time.fraction, &time.zone);
+  if (!matches || (time.year.empty() && time.hour.empty())) return std::nullopt;
+  return time;
+}
+
+std::int64_t LocalOffsetAt(std::time_t seconds) {
+  std::tm parts{};
+  localtime_r(&seconds, &parts);
+  return parts.tm_gmtoff;
+}
+
+// Returns the seconds east of UTC, or nullopt if the offset is out of range.
+std::optional<std::int64_t> OffsetOfZone(std::string zone) {
+  if (zone[0] != '+' && zone[0] != '-') return 0;
+  std::erase(zone, ':');
+  const auto hours = ParseLeadingInteger<std::int64_t>(zone.substr(1, 2));
+  const auto minutes = ParseLeadingInteger<std::int64_t>(zone.substr(3));
+  if (hours > 23 || minutes > 59) return std::nullopt;
+  return (zone[0] == '-' ? -60 : 60) * (60 * hours + minutes);
+}
+
+// Returns what a clock in the time's own zone shows, as seconds since 1970, or nullopt if there is no such reading.
+// `clock_now` is what that clock shows now.
+std::optional<std::int64_t> ClockReadingOf(const WrittenTime& time, std::int64_t clock_now, BareTime bare_day) {
+  const auto number = [](const std::string& digits) { return ParseLeadingInteger<int>(digits); };
+  if (number(time.hour) > 23 || number(time.minute) > 59 || number(time.second) > 60) return std::nullopt;
+  const std::int64_t time_of_day = 3600 * number(time.hour) + 60 * number(time.minute) + number(time.second);
+
+  if (time.year.empty()) {
+    const std::int64_t today = clock_now - clock_now % kSecondsPerDay + time_of_day;
+    const bool is_yet_to_come = time.day_name.empty() && bare_day == BareTime::kLatestPast && today > clock_now;
+    const bool says_yesterday = time.day_name.size() == std::string_view("yesterday").size();
+    return is_yet_to_come || says_yesterday ? today - kSecondsPerDay : today;
+  }
+
+  std::tm date{};
+  date.tm_year = number(time.year) - 1900;
+  date.tm_mon = number(time.month) - 1;
+  date.tm_mday = number(time.day);
+  const std::int64_t midnight = timegm(&date);
+  const bool exists = date.tm_mon == number(time.month) - 1 && date.tm_mday == number(time.day);
+  if (!exists) return std::nullopt;
+  return midnight + time_of_day;
+}
+
+// Returns the instants at which the local clock shows `reading`. A change of the clocks makes them none, or two.
+std::set<std::int64_t> InstantsOfLocalReading(std::int64_t reading) {
+  std::set<std::int64_t> instants;
+  for (const std::int64_t nearby : {reading - kSecondsPerDay, reading + kSecondsPerDay}) {
+    const std::int64_t offset = LocalOffsetAt(nearby);
+    if (LocalOffsetAt(reading - offset) == offset) instants.insert(reading - offset);
+  }
+  return instants;
 }
 
 }  // namespace
 
-Result<std::int64_t> ParseTime(std::string_view text) {
-  const Status wrong =
-      Status::InvalidArgument("\"" + std::string(text) +
-                              "\" is not a time like 2026-11-25T01:02:03Z, 2026-11-25T01:02:03.5+02:00, "
-                              "or seconds since 1970");
+Result<std::int64_t> ParseRecentTime(std::string_view text, std::int64_t now_ns, BareTime day) {
+  ::tzset();
   const std::string copy(text);
-  std::int64_t seconds = 0;
-  std::string_view rest;
-  if (copy.find('T') == std::string::npos) {
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-    if (error != std::errc()) return wrong;
-    rest = text.substr(static_cast<std::size_t>(end - text.data()));
-  } else {
-    std::tm parts{};
-    const char* end = strptime(copy.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);
-    if (end == nullptr) return wrong;
-    seconds = timegm(&parts);
-    rest = text.substr(static_cast<std::size_t>(end - copy.c_str()));
+  if (const std::optional<std::int64_t> wall_ns = ParseSecondsSince1970(copy)) {
+    constexpr std::int64_t kSecondsMin = 1'000'000'000;  // A smaller number may be a revision.
+    if (*wall_ns / kNsPerSecond < kSecondsMin) return NotATime(text);
+    return *wall_ns;
   }
-  std::int64_t fraction_ns = 0;
-  if (rest.starts_with('.')) {
-    rest.remove_prefix(1);
-    std::int64_t unit = kNsPerSecond;
-    while (!rest.empty() && rest[0] >= '0' && rest[0] <= '9') {
-      unit /= 10;
-      fraction_ns += (rest[0] - '0') * unit;
-      rest.remove_prefix(1);
-    }
+  if (const std::optional<std::int64_t> wall_ns = ParseTimeAgo(copy, now_ns)) return *wall_ns;
+
+  const std::optional<WrittenTime> time = SplitTime(copy);
+  if (!time) return NotATime(text);
+  const std::int64_t now = now_ns / kNsPerSecond;
+  const std::optional<std::int64_t> offset = time->zone.empty() ? LocalOffsetAt(now) : OffsetOfZone(time->zone);
+  if (!offset) return NotATime(text);
+  const std::optional<std::int64_t> reading = ClockReadingOf(*time, now + *offset, day);
+  if (!reading) return NotATime(text);
+
+  const std::set<std::int64_t> instants =
+      time->zone.empty() ? InstantsOfLocalReading(*reading) : std::set{*reading - *offset};
+  if (instants.empty())
+    return Status::InvalidArgument("\"" + copy + "\" does not exist here, because the clocks skipped it");
+  const std::int64_t seconds = *instants.begin();
+  if (seconds < 0 || seconds > kSecondsMax) return NotATime(text);
+  if (instants.size() > 1) {
+    return Status::InvalidArgument("\"" + copy + "\" is ambiguous, because the clocks repeated it: write " +
+                                   FormatLocalTime(1000 * seconds) + " or " +
+                                   FormatLocalTime(1000 * *instants.rbegin()));
   }
-  if (copy.find('T') != std::string::npos) {
-    const std::optional<std::int64_t> offset = ParseOffset(rest);
-    if (!offset) return wrong;
-    seconds -= *offset;
-  } else if (!rest.empty()) {
-    return wrong;
-  }
-  if (seconds < 0 || seconds > 9'000'000'000) return wrong;
-  return seconds * kNsPerSecond + fraction_ns;
+  return seconds * kNsPerSecond + FractionToNs(time->fraction);
 }
 
-Result<std::int64_t> ParseRecentTime(const std::string& text, std::int64_t now_ns) {
-  constexpr std::time_t kSecondsMin = 1'000'000'000, kSecondsMax = 9'000'000'000;  // A small number may be a revision.
-  if (Result<std::int64_t> exact = ParseTime(text); exact.ok() && *exact / kNsPerSecond >= kSecondsMin) return exact;
-  const std::time_t now = now_ns / kNsPerSecond;
-  std::time_t seconds = 0;
-  if (const Result<std::uint64_t> ago_ns = ParseDuration(text); ago_ns.ok())
-    seconds = (now_ns - static_cast<std::int64_t>(*ago_ns)) / kNsPerSecond;
-  for (const char* format : {"%H:%M", "%H:%M:%S", "%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"}) {
-    std::tm parts{};
-    localtime_r(&now, &parts);
-    parts.tm_hour = parts.tm_min = parts.tm_sec = 0;
-    parts.tm_isdst = -1;
-    const char* const end = strptime(text.c_str(), format, &parts);
-    if (end == nullptr || *end != '\0') continue;
-    const int day = parts.tm_mday;
-    seconds = std::mktime(&parts);
-    if (parts.tm_mday != day) seconds = 0;  // There is no such day in that month.
-  }
-  if (seconds > 0 && seconds < kSecondsMax) return seconds * kNsPerSecond;
-  return Status::InvalidArgument(
-      "\"" + text +
-      "\" is not a time like 14:02, \"2026-11-25 14:02:11\", 2026-11-25T13:02:11Z, or 10m for ten minutes ago");
+Result<std::int64_t> ParseTime(std::string_view text) {
+  if (const std::optional<std::int64_t> wall_ns = ParseSecondsSince1970(std::string(text))) return *wall_ns;
+  return ParseRecentTime(text, env::PosixClock().WallNs());
 }
 
 std::string FormatLocalTime(std::int64_t wall_ms) {
   const std::time_t seconds = wall_ms / 1000;
   std::tm parts{};
   localtime_r(&seconds, &parts);
-  std::array<char, 40> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S", &parts)};
+
+  std::array<char, 80> text{};
+  const std::size_t length = std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S", &parts);
+  const auto offset_minutes = static_cast<int>(std::abs(parts.tm_gmtoff) / 60);
+  (void)std::snprintf(text.data() + length, text.size() - length, ".%03d%c%02d:%02d", static_cast<int>(wall_ms % 1000),
+                      parts.tm_gmtoff < 0 ? '-' : '+', offset_minutes / 60, offset_minutes % 60);
+  return text.data();
 }
 
 }  // namespace quorate::cli

@@ -4,12 +4,14 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <cstdlib>
+#include <sstream>
 
 #include "base/prefix.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/admin/commands.h"
-#include "cli/admin/history/history_reader.h"
+#include "cli/admin/history/bursts.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/time_argument.h"
 #include "coord/changes/change_list.h"
@@ -19,6 +21,7 @@
 #include "toolkit/output.h"
 #include "toolkit/table.h"
 #include "undo/data_models.h"
+#include "undo/history_reader.h"
 
 namespace quorate::cli {
 namespace {
@@ -29,8 +32,15 @@ using HistoryPeriod = v1::HistoryResponse::Period;
 struct HistoryArguments {
   v1::HistoryRequest request;
   std::string since, until;
-  bool follow = false;
+  bool follow = false, list = false;
+  const CLI::App* command = nullptr;
 };
+
+// docs/reference/journal.md lists them.
+constexpr std::string_view kKinds =
+    "key, znode, consul-key, node, service, check, query, acl-token, acl-policy, acl-role, acl-auth-method, "
+    "acl-binding-rule, user, role, auth, lock, guard, member, space, cluster-settings, history, alarm, feature-level, "
+    "transaction, other";
 
 std::string SubjectText(const HistoryChange& change) {
   std::string text = change.key();
@@ -45,29 +55,51 @@ std::string SubjectText(const HistoryChange& change) {
   return change.detail().empty() ? text : text + (text.empty() ? "(" : " (") + change.detail() + ")";
 }
 
+std::string SubjectText(const Burst& burst) {
+  if (burst.changes == 1) return SubjectText(burst.first);
+  const std::string key = requests::EscapeText(burst.key);
+  if (!burst.is_prefix) return absl::StrCat(key, " (", burst.changes, " times)");
+  return absl::StrCat(key, "... (", burst.keys, burst.first.kind() == coord::kZnodeKind ? " znodes" : " keys",
+                      burst.first.detail() == "undo" ? ", undo)" : ")");
+}
+
+// Returns the flags that make another command reach the same space, without any password.
+std::vector<std::string> ConnectionFlagsOf(const CLI::App& command) {
+  std::vector<std::string> words;
+  for (const std::string flag : {"--endpoints", "--data-dir", "--space", "--cacert", "--cert", "--key", "--user"}) {
+    const CLI::Option& option = *command.get_option(flag);
+    if (option.count() == 0) continue;
+    const auto value = option.as<std::string>();
+    if (flag != "--user") {
+      words.insert(words.end(), {flag, value});
+    } else if (const char* exported = std::getenv(option.get_envname().c_str()); !exported || value != exported) {
+      words.insert(words.end(), {flag, value.substr(0, value.find(':'))});
+    }
+  }
+  if (command.count("--insecure-skip-tls-verify") > 0) words.emplace_back("--insecure-skip-tls-verify");
+  return words;
+}
+
 std::string JsonTime(std::int64_t ms) {
   return ms <= 0 || ms > NsToMs(INT64_MAX) ? "" : FormatRfc3339Nano(MsToNs(ms));
 }
 
 class HistoryPrinter {
  public:
-  HistoryPrinter(client::EtcdClient& client, bool json) : client_(client), json_(json) {}
+  HistoryPrinter(client::EtcdClient& client, bool json, bool merges, std::vector<std::string> connection_flags)
+      : client_(client),
+        json_(json),
+        merges_(merges),
+        connection_flags_(std::move(connection_flags)),
+        bursts_(merges) {}
 
   void PrintChanges(const v1::HistoryResponse& page) {
-    Table table({"TIME", "REVISION", "CALLER", "FROM", "CHANGE", "KEY"});
-    const auto cell = [](const std::string& text) { return text.empty() ? "-" : Printable(text); };
     for (const HistoryChange& change : page.changes()) {
-      if (json_) {
-        PrintJson(change);
-        continue;
-      }
-      table.Add({FormatLocalTime(change.time_ms()), std::to_string(change.revision()), cell(change.caller()),
-                 cell(requests::HostOf(change.address())), cell(change.operation() + " " + change.kind()),
-                 cell(SubjectText(change))});
+      if (json_) PrintJson(change);
+      if (merges_ || !json_) bursts_.Add(change);
     }
-    const std::string text = table.Text();
-    if (!json_ && !page.changes().empty()) std::fputs(text.c_str() + (has_changes_ ? text.find('\n') + 1 : 0), stdout);
-    has_changes_ = has_changes_ || !page.changes().empty();
+    if (!merges_ || !page.more()) PrintBursts();
+
     for (const HistoryPeriod& period : page.periods()) AddPeriod(period);
     if (!page.versions().empty()) versions_ = page.versions();
     missing_ = {page.missing_members().begin(), page.missing_members().end()};
@@ -112,6 +144,43 @@ class HistoryPrinter {
   }
 
  private:
+  void PrintBursts() {
+    const std::vector<Burst> bursts = bursts_.Take();
+    if (json_) {
+      for (const Burst& burst : bursts) PrintJson(burst);
+      return;
+    }
+
+    Table table({"TIME", "REVISION", "CALLER", "FROM", "CHANGE", "KEY"});
+    const auto cell = [](const std::string& text) { return text.empty() ? "-" : Printable(text); };
+    for (const Burst& burst : bursts) {
+      const HistoryChange& first = burst.first;
+      std::string revisions = std::to_string(first.revision());
+      if (burst.last.revision() != first.revision()) absl::StrAppend(&revisions, "-", burst.last.revision());
+      table.Add({FormatLocalTime(first.time_ms()), revisions, cell(first.caller()),
+                 cell(requests::HostOf(first.address())), cell(first.operation() + " " + first.kind()),
+                 cell(SubjectText(burst))});
+    }
+
+    std::istringstream rows(table.Text());
+    std::string row;
+    std::getline(rows, row);
+    if (!bursts.empty() && !std::exchange(has_changes_, true)) PrintLine(row);
+    for (const Burst& burst : bursts) {
+      std::getline(rows, row);
+      PrintLine(row);
+      if (const std::string undo = UndoCommandFor(burst, connection_flags_); !undo.empty()) PrintLine("    " + undo);
+    }
+  }
+
+  void PrintJson(const Burst& burst) const {
+    const std::string undo = UndoCommandFor(burst, connection_flags_);
+    if (undo.empty()) return;
+    JsonObject line;
+    line.Add("type", "burst").Add("first_revision", burst.first.revision()).Add("last_revision", burst.last.revision());
+    PrintLine(line.Add("count", burst.keys).Add("undo", undo).Line());
+  }
+
   static void PrintJson(const HistoryChange& change) {
     JsonObject line;
     line.Add("type", "change").Add("time", JsonTime(change.time_ms())).Add("index", change.index());
@@ -156,7 +225,9 @@ class HistoryPrinter {
   }
 
   client::EtcdClient& client_;
-  const bool json_;
+  const bool json_, merges_;
+  const std::vector<std::string> connection_flags_;
+  BurstCollector bursts_;
   bool has_changes_ = false, has_coverage_ = false;
   std::vector<HistoryPeriod> periods_;
   std::size_t printed_periods_ = 0;
@@ -164,23 +235,42 @@ class HistoryPrinter {
   google::protobuf::RepeatedPtrField<v1::HistoryResponse::Version> versions_;
 };
 
-Result<std::int64_t> FilterTimeMs(const std::string& text) {
-  if (text.empty()) return 0;
-  ASSIGN_OR_RETURN(const std::int64_t wall_ns, ParseRecentTime(text, env::PosixClock().WallNs()));
-  return NsToMs(wall_ns);
+Status SetPeriod(const HistoryArguments& arguments, v1::HistoryRequest* request) {
+  const std::int64_t now_ns = env::PosixClock().WallNs();
+  BareTime until_day = BareTime::kToday;
+  if (!arguments.since.empty()) {
+    ASSIGN_OR_RETURN(const std::int64_t since_ns, ParseRecentTime(arguments.since, now_ns, BareTime::kLatestPast));
+    if (since_ns > now_ns && !arguments.follow) return Status::InvalidArgument("--since lies in the future");
+    request->set_since_ms(NsToMs(since_ns));
+
+    // At 00:05, `--since 23:50 --until 23:58` lies wholly in yesterday.
+    const Result<std::int64_t> today_ns = ParseRecentTime(arguments.since, now_ns, BareTime::kToday);
+    if (!today_ns.ok() || *today_ns != since_ns) until_day = BareTime::kLatestPast;
+  }
+  if (arguments.until.empty()) return Status::Ok();
+
+  ASSIGN_OR_RETURN(const std::int64_t until_ns, ParseRecentTime(arguments.until, now_ns, until_day));
+  request->set_until_ms(NsToMs(until_ns));
+  if (request->since_ms() <= request->until_ms()) return Status::Ok();
+  return Status::InvalidArgument("--since lies after --until: they mean " + FormatLocalTime(request->since_ms()) +
+                                 " and " + FormatLocalTime(request->until_ms()));
+}
+
+std::string CheckKind(const std::string& kind) {
+  const std::vector<std::string_view> kinds = SplitList(kKinds);
+  if (kind.empty() || std::ranges::count(kinds, kind) != 0) return {};
+  return "there is no kind \"" + kind + "\"; the kinds are " + std::string(kKinds);
 }
 
 Status ShowHistory(const HistoryArguments& arguments, space::SpacesClient& client) {
   constexpr useconds_t kFollowIntervalUs = 500'000;
   v1::HistoryRequest request = arguments.request;
-  ASSIGN_OR_RETURN(const std::int64_t since_ms, FilterTimeMs(arguments.since));
-  ASSIGN_OR_RETURN(const std::int64_t until_ms, FilterTimeMs(arguments.until));
-  if (until_ms != 0 && since_ms > until_ms) return Status::InvalidArgument("--since lies after --until");
-  request.set_since_ms(since_ms);
-  request.set_until_ms(until_ms);
+  RETURN_IF_ERROR(SetPeriod(arguments, &request));
   request.set_caller(Printable(request.caller()));
-  HistoryReader reader(client.client(), request);
-  HistoryPrinter printer(client.client(), client.json());
+  undo::HistoryReader reader(client.client(), request);
+  const bool is_one_key = !request.key().empty() && !request.prefix();
+  const bool merges = !arguments.list && !arguments.follow && !is_one_key;
+  HistoryPrinter printer(client.client(), client.json(), merges, ConnectionFlagsOf(*arguments.command));
   for (bool is_following = false, was_ok = true;;) {
     const Result<v1::HistoryResponse> page = reader.NextPage();
     if (page.ok()) {
@@ -207,18 +297,22 @@ void AddHistory(CLI::App& app, Action* action) {
   const auto run = [arguments](space::SpacesClient& client) { return ShowHistory(*arguments, client); };
   CLI::App& command = space::AddCommand(app, "history", "Show who deleted or changed something, and when.", action, run,
                                         space::CalledIn::kSelectedSpace);
+  arguments->command = &command;
   v1::HistoryRequest& request = arguments->request;
   command.add_option("KEY", *request.mutable_key(), "a key, a znode, or the name of another object (default: all)");
   command.add_flag_callback(
       "--prefix", [&request] { request.set_prefix(true); }, "select all keys that start with KEY");
-  command.add_option("--kind", *request.mutable_kind(), "only this kind of object: key, znode, consul-key, user, ...");
+  command.add_option("--kind", *request.mutable_kind(), "only this kind of object: key, znode, consul-key, user, ...")
+      ->check(CheckKind);
   command.add_option("--caller", *request.mutable_caller(), "only the changes by this caller");
-  command.add_option("--since", arguments->since, "only from this time on, like 14:02, \"2026-11-25 14:02\" or 10m");
+  command.add_option("--since", arguments->since,
+                     R"(only from this time on, like 14:02, "yesterday 23:58" or "10m ago")");
   command.add_option("--until", arguments->until, "only before this time");
+  command.add_flag("--list", arguments->list, "list each change, and do not merge a caller's burst into one line");
   command.add_flag("-f,--follow", arguments->follow, "go on printing new changes");
   command.footer(
-      "Needs root of the space. Times are local. Overwrites are recorded only with\n"
-      "`quorate serve --journal all`. To take a change back, pass its time to `quorate undo`.\n"
+      "Needs root of the space. A time without a zone is local. Overwrites are recorded only\n"
+      "with `quorate serve --journal all`. The command below a change plans its undo.\n"
       "Examples:\n"
       "  quorate history /app/config --prefix\n"
       "  quorate history --caller deploy --since 1h");

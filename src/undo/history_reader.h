@@ -6,7 +6,7 @@
 #include "client/etcd_client.h"
 #include "quorate/journal.pb.h"
 
-namespace quorate::cli {
+namespace quorate::cli::undo {
 
 class HistoryReader {
  public:
@@ -36,4 +36,4 @@ class HistoryReader {
   std::uint64_t log_id_ = 0;
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::cli::undo
