@@ -247,6 +247,40 @@ def deleted_key_shows_who_deleted_it_and_its_last_value():
     page.shows(MARKUP, "#diff")
     page.check_view("changes")
 
+    deleted_at = page.rows("Changes")[0][0]
+    assert f"stands for revision {revision}." in cluster.quorate("undo", key, "--space", "shop", "--to", deleted_at).stdout
+    page.activate("Restore this value")
+    page.shows(MARKUP, "#preview")
+    page.activate("Restore")
+    page.shows(MARKUP, "#value")
+    assert cluster.get("shop", key) == MARKUP
+
+
+def an_edit_shows_its_diff_asks_about_broken_json_and_can_be_taken_back():
+    good = '{"limit": 1, "name": "a"}'
+    cluster.put("shop", "edited", good)
+    page.open("#/data?space=shop&key=edited")
+    page.shows('"limit": 1', "#value")
+    page.activate("Edit")
+    page.fill(value=good.replace("1", "2"))
+    page.shows('-   "limit": 1,', "#preview del")
+    page.shows('+   "limit": 2,', "#preview ins")
+
+    page.fill(value=good[:-1])
+    page.activate("Save")
+    page.shows("the new one is not", "dialog [role=alert]")
+    assert cluster.get("shop", "edited") == good
+    page.run("document.querySelector('[name=consent]').click()")
+    page.activate("Save")
+    page.shows(good[:-1], "#value")
+
+    page.activate("Earlier version")
+    page.shows("Restore this value")
+    page.activate("Restore this value")
+    page.activate("Restore")
+    page.shows('  "name": "a"', "#value")
+    assert cluster.get("shop", "edited") == good
+
 
 def consuls_ui_leads_to_services_with_their_checks():
     for number, status in enumerate(("passing", "critical")):
@@ -447,6 +481,7 @@ if __name__ == "__main__":
          an_edit_does_not_overwrite_a_recreated_space,
          consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
          deleted_key_shows_who_deleted_it_and_its_last_value,
+         an_edit_shows_its_diff_asks_about_broken_json_and_can_be_taken_back,
          consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
          spaces_show_replicas_zones_quotas_and_moves,
          clients_show_the_prefixes_in_use_as_text, listings_show_counts_and_sizes_in_each_model,

@@ -5,7 +5,7 @@ import {changesOf} from "./changes.js";
 import {field, input, openDialog} from "./dialog.js";
 import {diff} from "./diff.js";
 import {button, facts, h, loadSection, messageOf, note, section} from "./dom.js";
-import {pretty, size} from "./format.js";
+import {jsonType, plain, pretty, size} from "./format.js";
 import {CHANGED} from "./stores.js";
 
 /** @typedef {import("./route.js").Route} Route */
@@ -53,17 +53,63 @@ export function openCreateDialog(route, store, folder) {
   });
 }
 
+/**
+ * If the space has been recreated or restored, an entry with another value may have the same version.
+ * @param {Store} store @param {Entry} entry
+ */
+async function checkValue(store, entry) {
+  if ((await store.get(entry.key))?.value !== entry.value) throw new Error(CHANGED);
+}
+
+/** Shows what a write would change. JSON is indented, unless that would hide the change. @param {string} before @param {string} after */
+function preview(before, after) {
+  if (before === after) return note("The value is unchanged.");
+  const indents = jsonType(before) === "object" && jsonType(after) === "object" && pretty(before) !== pretty(after);
+  const show = indents ? pretty : plain;
+  return h(diff(show(before), show(after)), {id: "preview", "aria-label": "Changes to save"});
+}
+
+/** @param {Route} route @param {Store} store @param {Entry} entry */
+function openEditDialog(route, store, entry) {
+  const fields = h("div", {}, ...valueFields(entry.value)), changes = h("div", {}, preview(entry.value, entry.value));
+  const consent = /** @type {HTMLInputElement} */ (h("input", {type: "checkbox", name: "consent"}));
+  const question = h("label", {class: "warning choice", hidden: true}, consent, "Save it although it is no longer valid JSON");
+  const breaksJson = (/** @type {string} */ value) => jsonType(entry.value) !== null && jsonType(value) === null;
+
+  fields.oninput = () => {
+    const {value, encoding} = /** @type {any} */ (consent.form).elements;
+    try {
+      changes.replaceChildren(preview(entry.value, parseValue(value.value, encoding.value)));
+    } catch (error) {
+      changes.replaceChildren(note(messageOf(error)));
+    }
+  };
+  openDialog(`Edit ${label(entry.key)}`, [whereNote(route), fields, changes, question], "Save", async values => {
+    const value = valueOf(values);
+    question.hidden = !breaksJson(value);
+    if (breaksJson(value) && !consent.checked) throw new Error("The stored value is valid JSON, and the new one is not. Nothing was written.");
+    await checkValue(store, entry);
+    await store.update(entry, value);
+  });
+}
+
+/** `entry` has no version if the key does not exist. @param {Route} route @param {Store} store @param {Entry} entry @param {Entry} old */
+function openRestoreDialog(route, store, entry, old) {
+  const hadLease = !entry.version && old.facts.some(([name, value]) => name === "lease" && value);
+  const content = [whereNote(route), hadLease && note("The key had a lease. It comes back without one."), preview(entry.value, old.value)];
+  openDialog(`Restore ${label(entry.key)} as of revision ${old.version}?`, content, "Restore", async () => {
+    if (entry.version) await checkValue(store, entry);
+    await (entry.version ? store.update(entry, old.value) : store.create(entry.key, old.value));
+    route.with({revision: ""}).go();
+  });
+}
+
 /** @param {Route} route @param {Store} store @param {Entry} entry */
 function actions(route, store, entry) {
-  // If the space has been recreated or restored, an entry with another value may have the same version.
-  async function checkValue() {
-    if ((await store.get(entry.key))?.value !== entry.value) throw new Error(CHANGED);
-  }
-  const edit = () => openDialog(`Edit ${label(entry.key)}`, [whereNote(route), ...valueFields(entry.value)], "Save",
-    values => checkValue().then(() => store.update(entry, valueOf(values))));
+  const edit = () => openEditDialog(route, store, entry);
   const undoable = route.get("model") ? "Only a backup can bring it back." : "quorate undo can bring it back until its history is compacted.";
   const remove = () => openDialog(`Delete ${label(entry.key)}?`, [whereNote(route), note(undoable)], "Delete",
-    () => checkValue().then(() => store.remove(entry)));
+    () => checkValue(store, entry).then(() => store.remove(entry)));
   return h("div", {class: "bar"}, button("Edit", edit), button("Delete", remove));
 }
 
@@ -76,7 +122,7 @@ async function history(route, store, entry) {
     const old = await store.get(entry.key, route.text("revision"));
     if (!old) return [note("The key did not exist at that revision."), close];
     return [h("h3", {}, `Changes since revision ${old.version}`), diff(pretty(old.value), pretty(entry.value)),
-      h("p", {class: "bar"}, older(old), close)];
+      h("p", {class: "bar"}, button("Restore this value", () => openRestoreDialog(route, store, entry, old)), older(old), close)];
   } catch (error) {
     return [note(/compacted/.test(messageOf(error)) ? "Earlier versions have been compacted." : messageOf(error)), close];
   }

@@ -7,8 +7,15 @@ import {toHex, toText} from "./bytes.js";
 export const count = number => Number(number ?? 0).toLocaleString("en-US");
 /** @param {Numeric} id */
 export const hexId = id => BigInt(id ?? 0).toString(16);
-/** @param {Numeric} unixMs */
-export const time = unixMs => new Date(Number(unixMs ?? 0)).toLocaleString();
+
+/** Returns a local time with its offset from UTC, in the form that `quorate undo --to` takes. @param {Numeric} unixMs */
+export function time(unixMs) {
+  const ms = Number(unixMs ?? 0), minutesAhead = -Math.round(new Date(ms).getTimezoneOffset());
+  const local = new Date(ms + minutesAhead * 60_000);
+  if (Number.isNaN(local.getTime())) return "never";
+  const offset = new Date(Math.abs(minutesAhead) * 60_000).toISOString().slice(11, 16);
+  return local.toISOString().replace("Z", (minutesAhead < 0 ? "-" : "+") + offset);
+}
 
 /** @param {Numeric} bytes */
 export function size(bytes) {
@@ -41,13 +48,17 @@ function indent(json) {
   });
 }
 
-/** Returns a value as indented JSON, as text, or in hexadecimal. @param {string} bytes */
-export function pretty(bytes) {
-  const text = toText(bytes);
-  if (text === null) return toHex(bytes);
+/** Returns the type of a value as JSON, or null if it is not valid JSON. @param {string} bytes */
+export function jsonType(bytes) {
   try {
-    return typeof JSON.parse(text) === "object" ? indent(text) : text;
+    return typeof JSON.parse(toText(bytes) ?? "");
   } catch {
-    return text;
+    return null;
   }
 }
+
+/** Returns a value as text, or in hexadecimal. @param {string} bytes */
+export const plain = bytes => toText(bytes) ?? toHex(bytes);
+
+/** Returns a value as indented JSON, as text, or in hexadecimal. @param {string} bytes */
+export const pretty = bytes => jsonType(bytes) === "object" ? indent(plain(bytes)) : plain(bytes);

@@ -1,7 +1,7 @@
 // The overview: the cluster's health and members, and the traffic of all spaces or of one.
 import {ApiError, consoleRoute, fetchJson, gateway, nameOf, port} from "./api.js";
 import {h, loadSection, messageOf, note, section, styled, table} from "./dom.js";
-import {count, duration, hexId, size} from "./format.js";
+import {count, duration, hexId, size, time} from "./format.js";
 import {rememberMembers} from "./members.js";
 import {plot} from "./plot.js";
 
@@ -118,7 +118,7 @@ async function spaceOverview(space) {
 
 /** @param {unknown} error */
 function unreachable(error) {
-  const what = messageOf(error) + (lastGood ? `. The data below is from ${lastGood.time.toLocaleTimeString()}` : "");
+  const what = messageOf(error) + (lastGood ? `. The data below is from ${time(lastGood.time.getTime())}` : "");
   const mend = [{text: "The other members may be healthy. Open another member's page, or run", command: "quorate doctor"}];
   const health = {verdict: "critical", summary: "this member does not answer", findings: [{severity: "critical", what, mend}]};
   return [verdict(health, ""), h("div", {class: "stale"}, ...(lastGood?.content ?? []).map(node => node.cloneNode(true)))];
