@@ -132,6 +132,7 @@ void Recovery::OnBranchesListed(const std::string& database, DatabasePoll* poll,
   poll->report = {};
   poll->listed_seq = poll->requested_seq;
   poll->listed.clear();
+  poll->decided_before = std::exchange(poll->decided, {});
   std::set<std::string> ids;
   for (const PreparedBranch& branch : *prepared) {
     const bool ours = branch.name && branch.name->service == service_;
@@ -163,10 +164,15 @@ void Recovery::OnEntriesRead(const std::string& database, DatabasePoll* poll, co
 
 void Recovery::ResolveBranch(const std::string& database, DatabasePoll* poll, const PreparedBranch& branch,
                              const Entry& entry, std::uint64_t now_ms) {
-  if (!LimitExpired(entry, now_ms, &poll->expiry_ms)) {  // The client may still end the branch itself.
+  const bool is_decided = entry.outcome != Outcome::kOpen && !entry.by_operator;
+  if (is_decided) poll->decided.insert(branch.raw_name);
+  const bool is_abandoned = is_decided && poll->decided_before.contains(branch.raw_name);
+  if (!is_abandoned && !LimitExpired(entry, now_ms, &poll->expiry_ms)) {  // The client may still end the branch itself.
+    if (is_decided) poll->expiry_ms = std::min(poll->expiry_ms, now_ms + options_.interval_ms / 10);
     poll->report.in_doubt.push_back(branch);
     return;
   }
+
   if (entry.by_operator && Contains(entry.databases, database) && !Contains(entry.found_in, database)) {
     poll->report.in_doubt.push_back(branch);
     Entry found = entry;
@@ -328,6 +334,8 @@ std::string Recovery::Describe() const {
     text += "|" + database + (poll.in_flight ? "+" : "-") + std::to_string(poll.due_ms) + "," +
             std::to_string(poll.outstanding) + poll.report.problem;
     for (const PreparedBranch& branch : poll.listed) text += " " + branch.raw_name;
+    for (const std::string& name : poll.decided) text += " decided " + name;
+    for (const std::string& name : poll.decided_before) text += " decided before " + name;
     // Only the order of the sequence numbers matters.
     for (const ForgetCandidate& candidate : candidates_) {
       text += poll.listed_seq > candidate.read_seq ? "<" : poll.requested_seq > candidate.read_seq ? "=" : ">";

@@ -11,7 +11,8 @@
 // 2. A branch counts as ended only if a later listing of its database lacks it. An error never proves that it has
 //    ended.
 // 3. A database that does not respond delays no other database.
-// 4. Until its time limit expires, a transaction belongs to its client, and recovery does not end its branches.
+// 4. Until its time limit expires, an undecided transaction belongs to its client. Once the client has decided it,
+//    recovery ends a branch that two polls in a row have found. A working client has ended it between them.
 // 5. A transaction that began before the store was restored is not rolled back, unless an operator has decided it
 //    since. The store may have committed it after the backup was taken.
 // 6. If an operator has decided a transaction, each branch is recorded in the ledger before it is ended. A branch that
@@ -133,6 +134,8 @@ class Recovery {
     std::vector<PreparedBranch> listed;  // This ledger's branches in the last successful listing.
     std::size_t outstanding = 0;         // The responses that the current poll still needs.
     std::uint64_t expiry_ms = 0;         // When the first time limit of a listed branch expires.
+    // The names of the branches whose clients had decided, in this poll and in the one before it.
+    std::set<std::string> decided, decided_before;
     DatabaseReport report;
   };
   struct ForgetCandidate {  // An old entry that is deleted once later listings show no branch of it.

@@ -57,7 +57,7 @@ struct ScriptedRecovery {
 TEST(RecoveryPolls, DatabaseIsPolledWhenLimitOfBranchExpiresButWithinATenthAndOneInterval) {
   for (const auto& [limit_ms, due_ms] : {std::pair(2'000U, 2'000U), {1U, 500U}, {9'000U, 5'000U}}) {
     ScriptedRecovery run;
-    run.ListBranch(std::vector{ScriptedRecovery::MakeEntry(Outcome::kCommit, limit_ms)});
+    run.ListBranch(std::vector{ScriptedRecovery::MakeEntry(Outcome::kOpen, limit_ms)});
     EXPECT_THAT(run.recovery.reports().at("a").in_doubt, testing::ElementsAre(run.branch));
     EXPECT_EQ(run.recovery.due_ms(), due_ms);
     EXPECT_THAT(run.recovery.TakeRequests(due_ms - 1), testing::IsEmpty());
@@ -190,13 +190,20 @@ TEST_F(RecoveryRoundsTest, OpenEntryExpiresAtItsLimitUnlessItPredatesARestore) {
   EXPECT_EQ(recovery.oldest_open_ms(), 0U);
 }
 
-TEST_F(RecoveryRoundsTest, OwnBranchEndsWithoutATimerOnlyIfItsDeadlineIsMoreThanAnHourAgo) {
+TEST_F(RecoveryRoundsTest, BranchThatOutlivesItsClientsDecisionForTwoPollsEndsBeforeItsLimit) {
+  for (const auto& [id, outcome] :
+       {std::pair("aborted", Outcome::kAbort), {"committed", Outcome::kCommit}, {"open", Outcome::kOpen}}) {
+    AddEntry(id, outcome).deadline_ms = 60'000;
+    AddBranch("a", id);
+  }
+  EXPECT_EQ(Rounds(2), "|end:aborted end:committed |");
+}
+
+TEST_F(RecoveryRoundsTest, OwnBranchEndsInTheFirstPollIfItsDeadlineIsMoreThanAnHourAgo) {
   AddEntry("x", Outcome::kAbort).deadline_ms = 60'000;
   branches["a"] = {{"foreign", "", std::nullopt}, {"other", "", BranchName{"other", "x", 1, "a"}}};
   AddBranch("a", "x");
-  wall_ms = 3'660'000;
-  EXPECT_EQ(Rounds(1), "|");
-  ++wall_ms;
+  wall_ms = 3'660'001;
   EXPECT_EQ(Rounds(1), "end:x |");
   EXPECT_TRUE(recovery.reports().at("a").in_doubt.empty());
 }
