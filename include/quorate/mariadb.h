@@ -1,4 +1,4 @@
-// MariaDb lets a MariaDB database take part in a Transaction (quorate/transaction.h), over your own libmariadb
+// MariaDb lets a MariaDB or MySQL database take part in a Transaction (quorate/transaction.h), over your own libmariadb
 // connection. Not thread-safe.
 //
 // This file is header-only, so that the client library does not depend on libmariadb. Build with `pkg-config --cflags
@@ -12,7 +12,8 @@
 //    down and cannot be used again.
 // 2. The server closes a connection that stays idle in the transaction for longer than the limit. This matters because
 //    recovery cannot end a prepared branch while its connection is open.
-// 3. The session's own timeouts are restored when the transaction ends, unless you pass Timeouts::kOfSession.
+// 3. The session's own lock timeouts stay if they are shorter. All timeouts are restored when the transaction ends,
+//    unless you pass Timeouts::kOfSession. MySQL has no timeout for idle transactions, so it ignores that argument.
 #pragma once
 
 #include <mysql.h>
@@ -41,7 +42,7 @@ class MariaDb final : public Database {
     limit_ = branch.limit;
     name_ = XaName(branch.xa_global, branch.xa_qualifier, branch.xa_format);
     const std::string start = "XA START " + name_;
-    if (timeouts_ == Timeouts::kOfTransaction) {
+    if (!KeepsTimeouts()) {
       return AskToStart(
           "SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "
           "@quorate_row = @@innodb_lock_wait_timeout, " +
@@ -79,10 +80,7 @@ class MariaDb final : public Database {
       gone = Ask("XA ROLLBACK " + name_)().word == Word::kNo && mysql_errno(connection_) == kUnknownBranch;
       warned = warned || WarnedOfPartialRollback();
     }
-    // The handler ignores errors, so that the rollback works in every XA state.
-    return [this, warned, gone,
-            ended = Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + Restore() + "XA END " + name_ +
-                        "; XA ROLLBACK " + name_)] {
+    return [this, warned, gone, ended = AskIgnoringErrors(Restore() + "XA END " + name_ + "; XA ROLLBACK " + name_)] {
       DatabaseAnswer answer = ended();
       if (answer.word == Word::kYes && (warned || (mysql_warning_count(connection_) > 0 && WarnedOfPartialRollback())))
         answer.why = "changes to non-transactional tables were not rolled back";
@@ -120,6 +118,8 @@ class MariaDb final : public Database {
   static constexpr std::string_view kIncompleteRollback = "1196";
   static constexpr unsigned kUnknownBranch = 1397;  // XAER_NOTA
 
+  bool IsMySql() const { return mariadb_connection(connection_) == 0; }
+  bool KeepsTimeouts() const { return timeouts_ == Timeouts::kOfSession && !IsMySql(); }
   bool InTransaction() const { return (connection_->server_status & SERVER_STATUS_IN_TRANS) != 0; }
   Answer AskToStart(const std::string& statements) {
     return [this, begun = Ask(statements)] {
@@ -142,11 +142,15 @@ class MariaDb final : public Database {
     const auto seconds = std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(limit_).count());
     // Neither database can detect a deadlock that spans both, so lock waits time out after half the limit.
     const std::string patience = std::to_string((seconds + 1) / 2);
-    return "SESSION " + idle + " = " + std::to_string(seconds) + ", SESSION lock_wait_timeout = " + patience +
-           ", SESSION innodb_lock_wait_timeout = " + patience;
+    const auto at_most = [this, &patience](const std::string& name) {
+      const std::string smaller = "CAST(LEAST(@@" + name + ", " + patience + ") AS UNSIGNED)";
+      return ", SESSION " + name + " = " + (KeepsTimeouts() ? patience : smaller);
+    };
+    return "SESSION " + idle + " = " + std::to_string(seconds) + at_most("lock_wait_timeout") +
+           at_most("innodb_lock_wait_timeout");
   }
   std::string Restore() const {
-    if (timeouts_ == Timeouts::kOfSession) return "";
+    if (KeepsTimeouts()) return "";
     return "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, "
            "SESSION innodb_lock_wait_timeout = @quorate_row; ";
   }
@@ -154,6 +158,7 @@ class MariaDb final : public Database {
   // Sends the statements immediately, in one round trip. The server stops at the first statement that fails.
   Answer Ask(const std::string& statements) {
     const bool several = statements.find(';') != std::string::npos;  // XIDs are hexadecimal, so they contain no ';'.
+    if (several && IsMySql()) return AskOneByOne(statements, /*ignores_errors=*/false);
     const std::string text = several ? "BEGIN NOT ATOMIC " + statements + "; END" : statements;
     if (mysql_send_query(connection_, text.data(), text.size()) != 0) return Now(Failure());
     return [this, until = std::chrono::steady_clock::now() + limit_]() -> DatabaseAnswer {
@@ -163,6 +168,23 @@ class MariaDb final : public Database {
       if (mysql_read_query_result(connection_) != 0) return Failure();
       return {};
     };
+  }
+
+  // A rollback must work in every XA state.
+  Answer AskIgnoringErrors(const std::string& statements) {
+    if (IsMySql()) return AskOneByOne(statements, /*ignores_errors=*/true);
+    return Ask("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + statements);
+  }
+
+  // MySQL has compound statements only in stored programs.
+  Answer AskOneByOne(const std::string& statements, bool ignores_errors) {
+    for (std::size_t begin = 0; begin < statements.size();) {
+      const std::size_t end = std::min(statements.find(';', begin), statements.size());
+      DatabaseAnswer answer = Ask(statements.substr(begin, end - begin))();
+      if (answer.word == Word::kUnknown || (answer.word == Word::kNo && !ignores_errors)) return Now(std::move(answer));
+      begin = end + 1;
+    }
+    return Now({});
   }
 
   DatabaseAnswer Failure() const {

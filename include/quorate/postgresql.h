@@ -11,6 +11,7 @@
 //    transaction, PostgreSQL turns that statement into a rollback and reports no error.
 // 2. No call waits for a response longer than the transaction's limit. After such a timeout, the connection is shut
 //    down and cannot be used again.
+// 3. The session's own timeouts stay if they are shorter, unless you pass Timeouts::kOfSession.
 #pragma once
 
 #include <libpq-events.h>
@@ -43,7 +44,7 @@ class PostgreSql final : public Database {
       return Now({Word::kNo, "the connection is in a transaction of its own"});
     started_ = true;
     PQsetInstanceData(connection_, NoteResult, nullptr);
-    if (timeouts_ == Timeouts::kOfTransaction) return Ask("BEGIN" + SetTimeouts("LOCAL"));
+    if (timeouts_ == Timeouts::kOfTransaction) return BeginWithTimeouts();
     const Session session{PQbackendPID(connection_), branch.limit};
     if (session == set_) return Ask("BEGIN");
     return [this, session, begun = Ask("BEGIN" + SetTimeouts("SESSION") + "; COMMIT; BEGIN")] {
@@ -58,13 +59,13 @@ class PostgreSql final : public Database {
     if (!InTransaction()) return Now(Refused());
     prepared_ = ending_ = true;
     if (Saw(kWrite)) return Ask("PREPARE TRANSACTION " + Name(), "PREPARE TRANSACTION");
-    wrote_ = false;
+    last_value_.clear();
     Answer prepared = Ask("SELECT pg_current_xact_id_if_assigned() IS NOT NULL; PREPARE TRANSACTION " + Name(),
                           "PREPARE TRANSACTION");
     return [this, prepared = std::move(prepared)] {
       DatabaseAnswer answer = prepared();
       // A read-only branch does not need to wait for the decision.
-      if (answer.word == Word::kYes && !wrote_ && Commit()().word == Word::kYes) answer.word = Word::kOnlyRead;
+      if (answer.word == Word::kYes && last_value_ != "t" && Commit()().word == Word::kYes) answer.word = Word::kOnlyRead;
       return answer;
     };
   }
@@ -121,6 +122,22 @@ class PostgreSql final : public Database {
     return 1;
   }
 
+  // Asks in the same round trip for statements that put back the session's shorter timeouts. That query has a
+  // transaction of its own, because after it the program could no longer choose an isolation level.
+  Answer BeginWithTimeouts() {
+    const std::string limit = std::to_string(branch_.limit.count());
+    const std::string query =
+        "SELECT string_agg(format('SET LOCAL %s = %L', name, current_setting(name)), '; ') FROM (VALUES "
+        "('lock_timeout', " + limit + " / 2), ('statement_timeout', " + limit + "), "
+        "('idle_in_transaction_session_timeout', " + limit + ")) AS timeouts(name, most) "
+        "WHERE extract(epoch FROM current_setting(name)::interval) * 1000 BETWEEN 1 AND most";
+    return [this, begun = Ask("BEGIN; " + query + "; COMMIT; BEGIN" + SetTimeouts("LOCAL"))] {
+      DatabaseAnswer answer = begun();
+      PQsetInstanceData(connection_, NoteResult, nullptr);  // That COMMIT was not the program's.
+      return answer.word == Word::kYes && !last_value_.empty() ? Ask(std::string(last_value_))() : answer;
+    };
+  }
+
   // Neither database can detect a deadlock that spans both, so lock waits time out after half the limit.
   std::string SetTimeouts(const std::string& scope) const {
     const std::string set = "; SET " + scope;
@@ -170,7 +187,7 @@ class PostgreSql final : public Database {
       }
       // The rows may also be those of a query that the program has not read.
       if (status == PGRES_TUPLES_OK && PQntuples(next.get()) > 0 && PQnfields(next.get()) > 0)
-        wrote_ = PQgetvalue(next.get(), 0, 0)[0] == 't';
+        last_value_ = PQgetvalue(next.get(), 0, 0);
       last = std::move(next);
     }
     return nullptr;
@@ -211,7 +228,7 @@ class PostgreSql final : public Database {
   bool started_ = false;
   bool prepared_ = false;  // PREPARE TRANSACTION was sent and may have succeeded.
   bool ending_ = false;    // The branch was intact when Prepare or CommitAlone took it over from the program.
-  bool wrote_ = false;
+  std::string last_value_;  // The first value of the last query that returned a row.
   std::chrono::steady_clock::time_point until_;
 };
 

@@ -190,7 +190,7 @@ class MariaDb final : public Database {
         problems.emplace_back("it is a Galera cluster, which has no XA transactions");
       if (name == "innodb_flush_log_at_trx_commit" && value != "1") {
         problems.emplace_back(
-            "prepared transactions may be lost: set innodb_flush_log_at_trx_commit = 1 under [mariadb] in my.cnf");
+            "prepared transactions may be lost: set innodb_flush_log_at_trx_commit = 1 under [mysqld] in my.cnf");
       }
     }
     return problems;

@@ -137,8 +137,9 @@ DatabaseConfig ReadDatabase(TomlReader& reader, std::string name, const toml::ta
   config.hosts = ReadHosts(reader, table, static_cast<std::uint16_t>(port.value_or(0)));
   if (!txn::IsDatabaseName(config.name))
     reader.Fail(table, "a database's name is 1 to 32 letters, digits, '-', '_' or '.'");
+  if (config.kind == "mysql") config.kind = "mariadb";  // One driver serves both.
   if (config.kind != "postgresql" && config.kind != "mariadb")
-    reader.Fail(table, config.name + " needs kind = \"postgresql\" or kind = \"mariadb\"");
+    reader.Fail(table, config.name + " needs kind = \"postgresql\" or kind = \"mariadb\" or kind = \"mysql\"");
   if (config.hosts.empty())
     reader.Fail(table, config.name + " needs host = \"...\": a name, an address, or the path of its socket");
   config.password = ReadPassword(reader, table);
