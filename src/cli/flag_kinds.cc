@@ -27,7 +27,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      " --timeout --dial-timeout --keepalive-time --keepalive-timeout --duration --patience --seconds --warmup --after "
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
      "--grace --keep-deleted "
-     "--program-timeout --max-staleness --once-per TTL "},
+     "--program-timeout --max-staleness --once-per --period-offset TTL "},
     {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes "},
     {FlagKind::kList,
      " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https --leader-zones SERVERS "

@@ -110,7 +110,8 @@ def once_per_runs_one_command_in_each_period():
         shell.sh(f"quorate put a '{start - period_ms} 1'")
         assert "already claimed" in wait_exit(shell.run(job, f"quorate locks run {job} -- false && exit 9"), 9)
         wait_exit(shell.run(job, "false"))  # The failed run is not repeated.
-        for record, status in {f"{start + period_ms} 1": 0, "": 1, "12": 1, "1 2 3": 1, "other data": 1}.items():
+        slightly_ahead, far_ahead = f"{int(time.time() * 1000) + 30_000} 1", f"{start + 2 * period_ms} 1"
+        for record, status in {slightly_ahead: 0, far_ahead: 1, "": 1, "12": 1, "1 2 3": 1, "other data": 1}.items():
             shell.sh(f"quorate put a '{record}'")
             wait_exit(shell.run(job, "exit 9"), status)
             assert shell.sh("quorate get a --print-value-only") == record + "\n"

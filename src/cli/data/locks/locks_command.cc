@@ -274,6 +274,14 @@ void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std:
       ->check(CLI::Range(1.0, kLockWaitSecondsMax))
       ->excludes("--shared")
       ->excludes("--places");
+  const auto set_offset = [&args](double seconds) {
+    args.period_offset = std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(seconds));
+  };
+  run->add_option_function<double>("--period-offset", set_offset, "begin each period this much later")
+      ->check(CLI::Range(0.0, kLockWaitSecondsMax))
+      ->needs("--once-per");
+  run->add_flag("--repeat-interrupted", args.repeats_interrupted, "run again if this period's run was interrupted")
+      ->needs("--once-per");
   run->footer(
       "The command gets its fencing token in QUORATE_FENCING_TOKEN. Signals are\n"
       "forwarded to it. If renewals fail, the command and its child processes get\n"

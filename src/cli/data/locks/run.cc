@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "cli/data/locks/lock_print.h"
-#include "cli/data/locks/period_claim.h"
+#include "cli/data/locks/periodic_job.h"
 #include "cli/data/locks/supervisor.h"
 #include "client/boot_time.h"
 #include "toolkit/output.h"
@@ -118,9 +118,11 @@ TakeLock BuildTakeLockRequest(const LockRequestArguments& arguments, const Event
 }
 
 // Keeps the supervisor's deadline in step with the lock and forwards signals, until the supervisor has finished.
-void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaiter& waiter) {
+// Returns true if a signal has asked the command to end.
+bool MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaiter& waiter) {
   using State = quorate::Grant::State;
   State reported_state = State::kHeld;
+  bool was_interrupted = false;
   do {
     const auto current = client::BootTime();  // Read first, so that a pause here only makes the deadline earlier.
     const auto remaining = grant.left();
@@ -133,12 +135,14 @@ void MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaite
       // The terminal already sends Ctrl-C to the command, and many programs treat a second one as a forced stop.
       const bool from_terminal = signal->ssi_code == SI_KERNEL && signal->ssi_signo != SIGHUP;
       if (!from_terminal) supervisor.Signal(static_cast<int>(signal->ssi_signo));
+      for (const unsigned ending : {SIGTERM, SIGINT, SIGQUIT, SIGHUP}) was_interrupted |= signal->ssi_signo == ending;
     }
     const State state = grant.state();
     if (std::exchange(reported_state, state) == state || state == State::kLost) continue;
     PrintRunNotice(grant.token().lock +
                    (state == State::kHeld ? " is renewed again" : " is in doubt: it cannot be renewed on any member"));
   } while (!waiter.Wait(supervisor.fd()));
+  return was_interrupted;
 }
 
 int ReportRunFailure(const quorate::Error& error) {
@@ -188,7 +192,7 @@ Reply<quorate::Grant> AwaitGrant(quorate::Client& client, const quorate::TakeLoc
   return future.get();
 }
 
-int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions& options,
+int AcquireLockAndRun(const ConnectionArguments& connection, const quorate::ClientOptions& options,
                       const LockRequestArguments& arguments, const std::vector<std::string>& command,
                       EventWaiter& waiter) {
   const TakeLock request = BuildTakeLockRequest(arguments, waiter);
@@ -197,12 +201,18 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
   const Status forked = supervisor.Fork(command, grace, waiter.original_mask());
   if (!forked.ok()) return FailToRun(kLocksRunCommand, forked.message());
 
-  quorate::Client client(endpoints, options);
+  quorate::Client client(connection.endpoints, options);
+  std::unique_ptr<client::EtcdClient> clock;
+  std::optional<PeriodicJob> job;
   if (arguments.once_per) {  // Do not wait for the lock while this period's run holds it.
-    const Reply<bool> unclaimed =
-        RetryUnderLimit(waiter, [&] { return IsPeriodUnclaimed(client, arguments.name, *arguments.once_per); });
-    if (!unclaimed.ok()) return ReportRunFailure(unclaimed.error());
-    if (!*unclaimed) return ReportClaimedPeriod(arguments.name);
+    Result<std::unique_ptr<client::EtcdClient>> made = MakeClient(connection);
+    if (!made.ok()) return FailToRun(kLocksRunCommand, made.status().message());
+    clock = *std::move(made);
+    job.emplace(client, *clock, arguments.name,
+                Schedule{*arguments.once_per, arguments.period_offset, arguments.repeats_interrupted});
+    const Reply<bool> is_due = RetryUnderLimit(waiter, [&] { return job->IsDue(); });
+    if (!is_due.ok()) return ReportRunFailure(is_due.error());
+    if (!*is_due) return ReportClaimedPeriod(arguments.name);
   }
 
   int interrupted = 0;
@@ -210,15 +220,22 @@ int AcquireLockAndRun(const std::string& endpoints, const quorate::ClientOptions
       RetryUnderLimit(waiter, [&] { return AwaitGrant(client, request, waiter, &interrupted); });
   if (interrupted != 0) return 128 + interrupted;
   if (!grant.ok()) return ReportRunFailure(grant.error());
-  if (arguments.once_per) {
-    const Reply<bool> won = RetryUnderLimit(waiter, [&] { return ClaimPeriod(client, *grant, *arguments.once_per); });
+  if (job) {
+    const Reply<bool> won = RetryUnderLimit(waiter, [&] { return job->Claim(*grant); });
     if (!won.ok()) return ReportRunFailure(won.error());
     if (!*won) return ReportClaimedPeriod(arguments.name);
   }
 
-  MonitorLock(*grant, supervisor, waiter);
+  const bool was_interrupted = MonitorLock(*grant, supervisor, waiter);
   const std::optional<int> status = supervisor.Finish();
   if (!status) PrintRunNotice(arguments.name + " is lost: the command was terminated");
+  if (job) {
+    const char* end = status == 0 ? "succeeded" : "failed";
+    if (was_interrupted || !status) end = "interrupted";
+    const Reply<quorate::Done> recorded = RetryUnderLimit(waiter, [&] { return job->RecordEnd(*grant, end); });
+    if (!recorded.ok()) PrintRunNotice("could not record how the run has ended: " + recorded.error().text);
+  }
+
   const Reply<quorate::Done> released = grant->Release();
   if (!released.ok())
     PrintRunNotice((grant->lost().stop_requested() ? "" : "could not release the lock, so it will expire: ") +
@@ -240,7 +257,7 @@ int RunUnderLock(const ConnectionArguments& connection, const LockRequestArgumen
   const Result<quorate::ClientOptions> options = MakeLibraryClientOptions(connection);
   if (!options.ok()) return FailToRun(kLocksRunCommand, options.status().message());
   EventWaiter waiter;
-  const int status = AcquireLockAndRun(connection.endpoints, *options, arguments, command, waiter);
+  const int status = AcquireLockAndRun(connection, *options, arguments, command, waiter);
   if (status == 128 + SIGINT) waiter.DieIfInterrupted();
   return status;
 }

@@ -25,7 +25,10 @@ struct LockRequestArguments {
   std::int64_t ttl_seconds = 10;
   std::optional<std::chrono::milliseconds> wait;  // If absent, waits without a limit.
   std::string owner;
-  std::optional<std::chrono::milliseconds> once_per;  // Only for `locks run`.
+  // Only for `locks run`.
+  std::optional<std::chrono::milliseconds> once_per;
+  std::chrono::milliseconds period_offset{0};
+  bool repeats_interrupted = false;
 };
 
 // Returns the command's exit status, or kExitLockLost if the command was terminated because the lock was lost.

@@ -1,6 +1,7 @@
 #include "frontend/etcd/locks/messages.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "base/time_units.h"
 
@@ -72,6 +73,7 @@ void ToWire(const coord::TokenInfo& token, v1::CheckResponse* wire) {
   wire->set_holds(token.holds);
   wire->set_may_write(token.may_write);
   wire->set_newest_token(token.newest_token);
+  wire->set_now_ms(std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1));
 }
 
 void ToWire(const coord::LockList& list, v1::ListLocksResponse* wire) {
