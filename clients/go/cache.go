@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"bytes"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ type Cache struct {
 	calls    callQueue
 	stop     func() error
 	current  atomic.Bool
-	listed   bool // Only the background goroutine uses it.
+	status   RecipeStatus
 
 	mu       sync.RWMutex // The background goroutine is the only writer, so it reads without the mutex.
 	items    map[string]KeyValue
@@ -27,7 +28,7 @@ type Cache struct {
 // effect. If onChange is not nil, another goroutine calls it for each initial key and then for each change, in order.
 func (c *Client) Cache(ctx context.Context, prefix string, onChange func(Event)) (cache *Cache, err error) {
 	cache = &Cache{client: c, prefix: prefix, onChange: onChange, items: map[string]KeyValue{}}
-	if cache.stop, err = c.maintain(ctx, cache.follow, func() *Error { return nil }); err != nil {
+	if cache.stop, err = c.maintain(ctx, &cache.status, cache.follow, func() *Error { return nil }); err != nil {
 		return nil, err
 	}
 	return cache, nil
@@ -62,20 +63,28 @@ func (c *Cache) Revision() int64 {
 // Current reports whether the cache is connected and has caught up.
 func (c *Cache) Current() bool { return c.current.Load() }
 
+// State returns Working only while Current is true.
+func (c *Cache) State() RecipeState { return c.status.stateIf(c.Current()) }
+
 // Close stops the updates. It does not wait for a running call of onChange.
 func (c *Cache) Close() error { return c.stop() }
 
 // follow applies changes until its watch is disconnected.
 func (c *Cache) follow(ctx context.Context, ready func()) *Error {
-	if !c.listed {
-		if err := c.list(ctx); err != nil {
-			return err
-		}
+	// A lost connection may hide a restore. The keys are read again as they were at the cache's revision, so no change
+	// is skipped.
+	read, err := c.list(ctx, c.revision)
+	if err != nil && err.Code == CodeOutOfRange {
+		read, err = c.list(ctx, 0)
 	}
+	if err != nil {
+		return err
+	}
+
 	w := c.client.newWatcher(ctx, keyRange(c.prefix, true), c.revision+1)
 	defer w.Close()
-	err := w.connect()
-	for ; err == nil; err = w.read() {
+	w.seen = read
+	for err = w.start(); err == nil; err = w.read() {
 		c.apply(ctx, w.events, w.nextRevision-1)
 		w.events = nil
 		// Old members report progress too rarely to show that the cache has caught up.
@@ -83,27 +92,28 @@ func (c *Cache) follow(ctx context.Context, ready func()) *Error {
 		ready()
 	}
 	c.current.Store(false)
-	c.listed = err.kind != ErrCompacted
 	return err
 }
 
-// list reads all keys at one revision, and applies the differences.
-func (c *Cache) list(ctx context.Context) *Error {
+// list applies the differences from the keys at a revision, or from the newest ones. It returns the first header.
+func (c *Cache) list(ctx context.Context, revision int64) (first responseHeader, _ *Error) {
 	var changes []Event
-	var revision int64
 	page, exists := keyRange(c.prefix, true), map[string]bool{}
 	for more := true; more; {
 		var response rangeResponse
 		page["limit"], page["revision"] = cachePageSize, revision
 		if err := c.client.do(ctx, c.client.newRequest(repeatable, "kv/range", page), &response); err != nil {
-			return err
+			return first, err
+		}
+		if first.Revision == 0 {
+			first = response.Header
 		}
 		if revision == 0 {
 			revision = response.Header.Revision
 		}
 		for _, item := range response.items() {
 			exists[item.Key], page["key"] = true, []byte(item.Key+"\x00")
-			if c.items[item.Key].ModRevision != item.ModRevision {
+			if old := c.items[item.Key]; old.ModRevision != item.ModRevision || !bytes.Equal(old.Value, item.Value) {
 				changes = append(changes, Event{Key: item.Key, Value: item.Value, Revision: item.ModRevision})
 			}
 		}
@@ -115,7 +125,7 @@ func (c *Cache) list(ctx context.Context) *Error {
 		}
 	}
 	c.apply(ctx, changes, revision)
-	return nil
+	return first, nil
 }
 
 func (c *Cache) apply(ctx context.Context, changes []Event, revision int64) {

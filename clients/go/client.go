@@ -15,6 +15,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log"
 	"net/url"
 	"strings"
 	"sync"
@@ -31,11 +32,17 @@ type Config struct {
 	Space string
 	// User and Password log the client in. Auth tokens are renewed automatically.
 	User, Password string
+	// Credentials returns the user and the password for each login. If it is set, User and Password are ignored.
+	Credentials func(ctx context.Context) (user, password string, err error)
 	// TLS holds the CA and the client's certificate. If it is set, endpoints without a scheme use TLS.
 	TLS *tls.Config
 	// Timeout limits a request whose context has no deadline, including failover. It does not apply to waits for
 	// other clients. The default is five seconds.
 	Timeout time.Duration
+	// Logf gets the failures that no caller can receive. It must not block. The default is log.Printf.
+	Logf func(format string, arguments ...any)
+	// EndRecipesOnRefusal lets a refusal end Lead, OncePer and Observe also after their start.
+	EndRecipesOnRefusal bool
 }
 
 // Client is a client of one cluster. It is safe for concurrent use.
@@ -44,6 +51,8 @@ type Client struct {
 	timeout              time.Duration
 	endpoints            []string
 	tls                  *tls.Config
+	logf                 func(format string, arguments ...any)
+	endsOnRefusal        bool
 	pool                 pool
 	closing, closed      context.Context // Done when Close starts, and when it ends.
 	startClose, endClose context.CancelFunc
@@ -84,8 +93,14 @@ func New(config Config) (*Client, error) {
 		}
 		c.endpoints = append(c.endpoints, base)
 	}
-	if config.User != "" {
-		c.setUser(c.space, config.User, config.Password)
+	if config.Credentials != nil {
+		c.setUser(c.space, config.Credentials)
+	} else if config.User != "" {
+		c.setUser(c.space, fixedCredentials(config.User, config.Password))
+	}
+	c.logf, c.endsOnRefusal = config.Logf, config.EndRecipesOnRefusal
+	if c.logf == nil {
+		c.logf = log.Printf
 	}
 	c.closing, c.startClose = context.WithCancel(context.Background())
 	c.closed, c.endClose = context.WithCancel(context.Background())

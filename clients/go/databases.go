@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -39,7 +40,7 @@ type Database interface {
 // server needs max_prepared_transactions above 0.
 func PostgreSQL(conn *sql.Conn) Database { return &postgreSQL{sqlConnection: sqlConnection{conn}} }
 
-// MariaDB lets a connection to MariaDB take part in a Tx.
+// MariaDB lets a connection to MariaDB or MySQL take part in a Tx.
 func MariaDB(conn *sql.Conn) Database { return &mariaDB{sqlConnection: sqlConnection{conn}} }
 
 type sqlConnection struct{ conn *sql.Conn }
@@ -74,6 +75,15 @@ func (c sqlConnection) rollbackResult(partial bool, err error) error {
 	return ErrPartialRollback
 }
 
+// postgreSQLTimeouts returns the statements that lower the session's timeouts for one transaction. No database can
+// detect a deadlock that spans two of them, so lock waits time out after half of the limit. The query runs before the
+// transaction, whose snapshot it would take.
+const postgreSQLTimeouts = `
+	SELECT string_agg(format('SET LOCAL %s = %s', name,
+		least(nullif((extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; ')
+	FROM (VALUES ('lock_timeout', LIMIT / 2 + 1), ('statement_timeout', LIMIT), ('idle_in_transaction_session_timeout', LIMIT))
+		AS timeouts(name, most)`
+
 type postgreSQL struct {
 	sqlConnection
 	name     string // Quoted for SQL.
@@ -84,11 +94,11 @@ type postgreSQL struct {
 
 func (p *postgreSQL) Start(ctx context.Context, branch Branch) error {
 	*p = postgreSQL{sqlConnection: p.sqlConnection, name: "'" + strings.ReplaceAll(branch.PostgreSQLName, "'", "''") + "'"}
-	limit := branch.Limit.Milliseconds()
-	// No database can detect a deadlock that spans two of them, so lock waits time out after half of the limit.
-	err := p.exec(ctx, "BEGIN; SET LOCAL lock_timeout = %d; SET LOCAL statement_timeout = %d; "+
-		"SET LOCAL idle_in_transaction_session_timeout = %d; SET LOCAL quorate.branch = %s; SET quorate.committed = %[4]s",
-		limit/2+1, limit, limit, p.name)
+	var timeouts string
+	err := p.conn.QueryRowContext(ctx, strings.ReplaceAll(postgreSQLTimeouts, "LIMIT", fmt.Sprint(branch.Limit.Milliseconds()))).Scan(&timeouts)
+	if err == nil {
+		err = p.exec(ctx, "BEGIN; %s; SET LOCAL quorate.branch = %s; SET quorate.committed = %[2]s", timeouts, p.name)
+	}
 	if err != nil {
 		p.Abandon()
 	}
@@ -130,28 +140,35 @@ func (p *postgreSQL) Rollback(ctx context.Context) error {
 	return p.rollbackResult(p.ended, err)
 }
 
-const restoreMariaDBTimeouts = "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, " +
-	"SESSION innodb_lock_wait_timeout = @quorate_row"
-
 type mariaDB struct {
 	sqlConnection
 	xid     string
+	ended   bool // XA END has succeeded, so the program has not ended the branch.
 	partial bool
 }
 
-func (m *mariaDB) run(ctx context.Context, format string, arguments ...any) error {
-	return m.exec(ctx, "BEGIN NOT ATOMIC "+format+"; END", arguments...)
+func (m *mariaDB) Start(ctx context.Context, branch Branch) error {
+	*m = mariaDB{sqlConnection: m.sqlConnection, xid: fmt.Sprintf("X'%x',X'%x',%d", branch.XAGlobal, branch.XAQualifier, branch.XAFormat)}
+	if err := m.exec(ctx, "XA START %s", m.xid); err != nil {
+		return err
+	}
+
+	// Recovery cannot end a prepared branch while its connection is open, so wait_timeout closes the connection of a
+	// stopped program. The subquery uses a table, which clears earlier warnings.
+	seconds := (branch.Limit + time.Second - 1) / time.Second
+	err := m.exec(ctx, "SET @quorate_wait = (SELECT @@wait_timeout FROM (SELECT 1) AS one), @quorate_lock = @@lock_wait_timeout, "+
+		"@quorate_row = @@innodb_lock_wait_timeout, SESSION wait_timeout = %d, "+
+		"SESSION lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %[2]d) AS UNSIGNED), "+
+		"SESSION innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %[2]d) AS UNSIGNED)", seconds, (seconds+1)/2)
+	if err != nil {
+		m.Abandon()
+	}
+	return err
 }
 
-func (m *mariaDB) Start(ctx context.Context, branch Branch) error {
-	m.xid = fmt.Sprintf("X'%x',X'%x',%d", branch.XAGlobal, branch.XAQualifier, branch.XAFormat)
-	m.partial = false
-	seconds := (branch.Limit + time.Second - 1) / time.Second
-	// Recovery cannot end a prepared branch while its connection is open, so wait_timeout closes the connection of a
-	// stopped program.
-	return m.run(ctx, "XA START %s; SET @quorate_ended = 0, @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, "+
-		"@quorate_row = @@innodb_lock_wait_timeout, SESSION wait_timeout = %d, SESSION lock_wait_timeout = %[3]d, "+
-		"SESSION innodb_lock_wait_timeout = %[3]d", m.xid, seconds, (seconds+1)/2)
+func (m *mariaDB) restoreTimeouts(ctx context.Context) error {
+	return m.exec(ctx, "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, "+
+		"SESSION innodb_lock_wait_timeout = @quorate_row")
 }
 
 // readWarnings notices if the last statement has rolled back, as in a deadlock, and left changes in a table without
@@ -169,23 +186,35 @@ func (m *mariaDB) readWarnings(ctx context.Context) {
 
 func (m *mariaDB) Prepare(ctx context.Context) error {
 	m.readWarnings(ctx)
-	return m.run(ctx, "XA END %[1]s; SET @quorate_ended = 1; XA PREPARE %[1]s", m.xid)
+	if err := m.exec(ctx, "XA END %s", m.xid); err != nil {
+		return err
+	}
+	m.ended = true
+	return m.exec(ctx, "XA PREPARE %s", m.xid)
 }
 
 func (m *mariaDB) Commit(ctx context.Context) error {
-	return m.run(ctx, restoreMariaDBTimeouts+"; XA COMMIT %s", m.xid)
+	if err := m.exec(ctx, "XA COMMIT %s", m.xid); err != nil {
+		return err
+	}
+	return m.restoreTimeouts(ctx)
 }
 
 func (m *mariaDB) Rollback(ctx context.Context) error {
 	m.readWarnings(ctx)
-	// The first handler ignores errors, so that the rollback works in every XA state. The errors 1397 and 1400 mean that
-	// the branch is gone. Unless Prepare has ended it, the program has, and may have committed it.
-	err := m.run(ctx, "DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; "+
-		"DECLARE CONTINUE HANDLER FOR 1196 SET @quorate_partial = 1; "+
-		"DECLARE CONTINUE HANDLER FOR 1397, 1400 SET @quorate_partial = NOT @quorate_ended; "+
-		restoreMariaDBTimeouts+", @quorate_partial = 0; XA END %[1]s; XA ROLLBACK %[1]s", m.xid)
-	if err == nil && !m.partial {
-		err = m.conn.QueryRowContext(ctx, "SELECT @quorate_partial").Scan(&m.partial)
+	if !m.ended {
+		_ = m.exec(ctx, "XA END %s", m.xid) // This fails after a deadlock, and the rollback still works.
 	}
-	return m.rollbackResult(m.partial, err)
+
+	switch err := m.exec(ctx, "XA ROLLBACK %s", m.xid); {
+	case err == nil:
+		m.readWarnings(ctx)
+	case branchIsGone.MatchString(err.Error()):
+		m.partial = m.partial || !m.ended
+	case !strings.Contains(err.Error(), "XA_RB"): // Those errors mean that the server has rolled back.
+		return m.rollbackResult(m.partial, err)
+	}
+	return m.rollbackResult(m.partial, m.restoreTimeouts(ctx))
 }
+
+var branchIsGone = regexp.MustCompile("XAER_(NOTA|OUTSIDE|RMFAIL)")

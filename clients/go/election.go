@@ -54,14 +54,16 @@ func (c *Client) NextLeader(ctx context.Context, name string, last Leader) (Lead
 // Lead runs f whenever this process leads the election. The context of f ends when the leadership is in doubt or lost,
 // or when Lead must end. After f has returned, Lead logs its error, resigns, and stands again.
 //
-// Lead blocks until ctx is done, the client is closed, or the cluster refuses it permanently, and returns that reason.
+// Lead blocks until ctx is done or the client is closed, and returns that reason. If the cluster refuses it at its
+// start, it returns the refusal. Later refusals are logged and retried.
 func (c *Client) Lead(ctx context.Context, name, value string, f func(context.Context, Token) error, options ...LockOption) error {
-	mutex := c.NewMutex(name, options...)
-	mutex.options = append(mutex.options, WithOwner(value))
-	return c.repeat(ctx, func(ctx context.Context) *Error {
-		err := mutex.hold(ctx, InDoubt, func(ctx context.Context, l *Lock) *Error {
-			logFailure("the leader of "+name, f(ctx, l.Token()))
-			return nil
+	status := statusIn(options)
+	acquire := c.acquirerFor(name, append(options[:len(options):len(options)], WithOwner(value)), status)
+	return c.repeat(ctx, status, func(ctx context.Context) *Error {
+		err := hold(ctx, InDoubt, acquire, func(ctx context.Context, l *Lock) *Error {
+			status.set(Working, nil, l)
+			c.logFailure("the leader of "+name, f(ctx, l.Token()))
+			return l.lossError()
 		})
 		if err == nil {
 			c.sleep(ctx, jitter(maxBackoff))
@@ -73,12 +75,13 @@ func (c *Client) Lead(ctx context.Context, name, value string, f func(context.Co
 // Observe calls f with the current leader, and then after each change. During a vacancy, elected is false. A short
 // term or vacancy may be skipped. Observe blocks and ends like Lead.
 func (c *Client) Observe(ctx context.Context, name string, f func(leader Leader, elected bool)) error {
-	reported := int64(-1)
-	return c.repeat(ctx, func(ctx context.Context) *Error {
+	reported, status := int64(-1), &RecipeStatus{}
+	return c.repeat(ctx, status, func(ctx context.Context) *Error {
 		holder, err := c.holder(ctx, name)
 		if err != nil {
 			return err
 		}
+		status.set(Working, nil, nil)
 		if holder.Token != reported {
 			reported = holder.Token
 			f(Leader{holder.Owner, Token{name, holder.Token}}, holder.Ticket != 0)

@@ -40,7 +40,8 @@ var (
 	ErrNotFound = errors.New("quorate: not found")
 	// ErrFenced means that a fencing token is stale, or that a guarded key needs one.
 	ErrFenced = errors.New("quorate: fenced")
-	// ErrCompacted means that the history that a watch needs is gone. Read the keys again, and watch from there.
+	// ErrCompacted means that the history that a watch needs was compacted, or replaced by a restore. Read the keys
+	// again, and watch from there.
 	ErrCompacted = errors.New("quorate: the history was compacted")
 	// ErrLockBusy means that a lock was not granted within the time of WithWait.
 	ErrLockBusy = errors.New("quorate: the lock is held")
@@ -113,9 +114,10 @@ func (e *Error) orNil() error {
 
 func (e *Error) unanswered() bool { return e.Code == CodeUnavailable || e.Code == CodeDeadlineExceeded }
 
-// permanent reports whether e is a refusal that a retry cannot fix.
+// permanent reports whether e is a refusal, as the table in the README of the libraries defines it.
 func (e *Error) permanent() bool {
-	return e.Code == CodeInvalidArgument && !e.proxyFailure || e.Code == CodePermissionDenied || e.Code == CodeUnauthenticated
+	return e.Code == CodeInvalidArgument && !e.proxyFailure || e.Code == CodePermissionDenied || e.Code == CodeUnauthenticated ||
+		e.reason == reasonFenced
 }
 
 const reasonFenced, reasonStaleLogin = "FENCED", "STALE_LOGIN"

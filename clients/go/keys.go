@@ -77,12 +77,14 @@ func (c *Client) compareAndSwap(ctx context.Context, key string, modRevision int
 }
 
 type responseHeader struct {
-	Revision int64 `json:",string"`
+	ClusterID string `json:"cluster_id"`
+	Revision  int64  `json:",string"`
 }
 
 type wireKeyValue struct {
 	Key, Value  []byte
 	ModRevision int64 `json:"mod_revision,string"`
+	Lease       int64 `json:",string"`
 }
 
 type rangeResponse struct {

@@ -100,7 +100,31 @@ func (l *Lock) Token() Token { return Token{l.name, l.token} }
 // Context returns a context that is cancelled when the lock is lost or released.
 func (l *Lock) Context() context.Context {
 	l.State() // Notices a loss at once after a pause of the process.
-	return l.ctx
+	return clockContext{l.ctx, l.end, l.session, Lost}
+}
+
+// clockContext reads the clock whenever it is asked. After a pause of the process, that is sooner than any timer.
+type clockContext struct {
+	context.Context
+	cancel  context.CancelFunc
+	session *session
+	endsAt  LockState
+}
+
+func (c clockContext) Done() <-chan struct{} {
+	c.readClock()
+	return c.Context.Done()
+}
+
+func (c clockContext) Err() error {
+	c.readClock()
+	return c.Context.Err()
+}
+
+func (c clockContext) readClock() {
+	if c.session.hasReached(c.endsAt) && c.Context.Err() == nil {
+		c.cancel()
+	}
 }
 
 // State returns the state by the clock, which is correct even directly after a pause of the process.
@@ -125,7 +149,9 @@ func (l *Lock) Remaining() time.Duration {
 }
 
 // Err returns why the lock was lost, in an error that matches ErrLockLost. It returns nil if the lock was not lost.
-func (l *Lock) Err() error {
+func (l *Lock) Err() error { return l.lossError().orNil() }
+
+func (l *Lock) lossError() *Error {
 	l.session.mu.Lock()
 	defer l.session.mu.Unlock()
 	if l.stateLocked() != Lost {

@@ -16,6 +16,11 @@ type lockOptions struct {
 	maxHold  time.Duration
 	onChange func(LockState)
 	signal   func(LockState) // The recipes' listener, which runs under the session's mutex.
+
+	// These concern only recipes.
+	status             *RecipeStatus
+	offset             time.Duration
+	repeatsInterrupted bool
 }
 
 func newLockOptions(name string, options []LockOption) lockOptions {
@@ -67,3 +72,13 @@ func WithMaxHold(limit time.Duration) LockOption { return func(o *lockOptions) {
 
 // WithOnChange calls f when the lock is InDoubt, Held again, or Lost. The calls run in order, on their own goroutine.
 func WithOnChange(f func(LockState)) LockOption { return func(o *lockOptions) { o.onChange = f } }
+
+// WithStatus makes Lead or OncePer report its state in status.
+func WithStatus(status *RecipeStatus) LockOption { return func(o *lockOptions) { o.status = status } }
+
+// WithOffset makes each period of OncePer begin that much later.
+func WithOffset(offset time.Duration) LockOption { return func(o *lockOptions) { o.offset = offset } }
+
+// WithRepeatInterrupted makes OncePer run again in the same period if the last run was told to stop before it had
+// returned.
+func WithRepeatInterrupted() LockOption { return func(o *lockOptions) { o.repeatsInterrupted = true } }

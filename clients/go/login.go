@@ -17,14 +17,25 @@ func (l *login) usable() bool { return !l.refused.Load() }
 func (c *Client) SignIn(ctx context.Context, space, user, password string) error {
 	ctx, cancel := withDefaultTimeout(ctx, c.timeout)
 	defer cancel()
-	_, err := c.setUser(space, user, password).get(ctx, c)
+	_, err := c.setUser(space, fixedCredentials(user, password)).get(ctx, c)
 	return err.orNil()
 }
 
-func (c *Client) setUser(space, user, password string) *shared[*login] {
+type credentials = func(context.Context) (user, password string, err error)
+
+func fixedCredentials(user, password string) credentials {
+	return func(context.Context) (string, string, error) { return user, password, nil }
+}
+
+func (c *Client) setUser(space string, ask credentials) *shared[*login] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.logins[space] = &shared[*login]{produce: func(ctx context.Context) (*login, *Error) {
+		user, password, failure := ask(ctx)
+		if failure != nil {
+			return nil, &Error{Code: CodeUnknown, Message: "the function for the credentials has failed: " + failure.Error(), cause: failure}
+		}
+
 		var response struct{ Token string }
 		r := c.newRequest(repeatable, "auth/authenticate", object{"name": user, "password": password})
 		r.space = space

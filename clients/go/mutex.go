@@ -21,15 +21,18 @@ func (m *Mutex) Lock(ctx context.Context) (*Lock, error) {
 	return l, err.orNil()
 }
 
-// Do runs f while it holds the mutex. The context of f ends with ctx, a loss of the lock, or Client.Close. If the lock
-// was lost, the error matches ErrLockLost. Otherwise Do returns the result of f.
+// Do runs f while it holds the mutex, and returns the result of f. The context of f ends with ctx, a loss of the lock,
+// or Client.Close. If the lock was lost, the error matches ErrLockLost, and also wraps the error of f.
 func (m *Mutex) Do(ctx context.Context, f func(context.Context, Token) error) (result error) {
 	ctx, leave := m.client.enter(ctx)
 	defer leave()
-	err := m.hold(ctx, Lost, func(ctx context.Context, l *Lock) *Error {
+	err := hold(ctx, Lost, m.lock, func(ctx context.Context, l *Lock) *Error {
 		result = f(ctx, l.Token())
-		if loss := l.Err(); loss != nil {
-			result = loss
+		if loss := l.lossError(); loss != nil {
+			if result != nil {
+				loss.Message += "; the function has failed: " + result.Error()
+			}
+			loss.cause, result = result, loss
 		}
 		return nil
 	})
@@ -48,17 +51,20 @@ func (m *Mutex) lock(ctx context.Context, signal func(LockState)) (*Lock, *Error
 		if err == nil || err.permanent() || err.kind != nil || o.wait != nil || m.client.closing.Err() != nil {
 			return l, err
 		}
-		if !m.client.sleep(ctx, pauses.after(ctx, err)) {
+		if !m.client.pauseAfter(ctx, &pauses, err) {
 			return nil, m.client.interruption(ctx)
 		}
 	}
 }
 
-// hold runs f under the lock, and cancels its context when the lock reaches the state stopAt or a later one.
-func (m *Mutex) hold(outer context.Context, stopAt LockState, f func(context.Context, *Lock) *Error) *Error {
+// acquirer waits for a lock. It makes signal the lock's listener.
+type acquirer func(ctx context.Context, signal func(LockState)) (*Lock, *Error)
+
+// hold runs f under a lock, and cancels its context when the lock reaches the state stopAt or a later one.
+func hold(outer context.Context, stopAt LockState, acquire acquirer, f func(context.Context, *Lock) *Error) *Error {
 	ctx, cancel := context.WithCancel(outer)
 	defer cancel()
-	l, err := m.lock(ctx, func(state LockState) {
+	l, err := acquire(ctx, func(state LockState) {
 		if state >= stopAt {
 			cancel()
 		}
@@ -67,5 +73,5 @@ func (m *Mutex) hold(outer context.Context, stopAt LockState, f func(context.Con
 		return err
 	}
 	defer l.ReleaseContext(outer) // If that context is done, the release continues, and Close waits for it.
-	return f(ctx, l)
+	return f(clockContext{ctx, cancel, l.session, stopAt}, l)
 }

@@ -168,7 +168,7 @@ func (p *pool) dial() {
 		} else {
 			failures++
 			if failures == quietRounds*len(c.endpoints) {
-				logFailure("no member serves this client", err)
+				c.logFailure("no member serves this client", err)
 			}
 			if time.Since(start) >= p.dialLimit {
 				p.dialLimit = shorter(2*p.dialLimit, maxDialLimit)

@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"bytes"
 	"context"
 	"sync/atomic"
 	"time"
@@ -10,11 +11,12 @@ import (
 type Registration struct {
 	client  *Client
 	key     string
-	value   []byte
+	value   atomic.Pointer[[]byte]
+	status  RecipeStatus
 	ttl     time.Duration
 	stop    func() error
-	session *session                // Only the background goroutine uses it.
-	written atomic.Pointer[session] // The session of the key, or nil while the key may be missing.
+	session atomic.Pointer[session]
+	ownsKey atomic.Bool
 }
 
 // Register writes a key that disappears at most ttl after this process dies. The key is restored if it is deleted or
@@ -23,17 +25,35 @@ func (c *Client) Register(ctx context.Context, key string, value []byte, ttl tim
 	if err := validateTTL(ttl); err != nil {
 		return nil, err
 	}
-	r = &Registration{client: c, key: key, value: copyOf(value), ttl: ttl}
-	if r.stop, err = c.maintain(ctx, r.writeAndWatch, r.revoke); err != nil {
+	r, value = &Registration{client: c, key: key, ttl: ttl}, copyOf(value)
+	r.value.Store(&value)
+	if r.stop, err = c.maintain(ctx, &r.status, r.writeAndWatch, r.revoke); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-// Registered reports whether the key is written and its lease is not lost.
+// Registered reports whether the key is this registration's, and not that of another process.
 func (r *Registration) Registered() bool {
-	s := r.written.Load()
-	return s != nil && s.ctx.Err() == nil
+	s := r.session.Load()
+	return r.ownsKey.Load() && s.ctx.Err() == nil && !s.hasReached(Lost)
+}
+
+// State returns Working only while Registered is true.
+func (r *Registration) State() RecipeState { return r.status.stateIf(r.Registered()) }
+
+// SetValue changes the key's value, or the one that it gets once it is this registration's. After a failure, call it
+// again.
+func (r *Registration) SetValue(ctx context.Context, value []byte) error {
+	ctx, cancel := withDefaultTimeout(ctx, r.client.timeout)
+	defer cancel()
+	value = copyOf(value)
+	r.value.Store(&value)
+	if !r.Registered() {
+		return nil
+	}
+	_, err := r.write(ctx, r.session.Load())
+	return err.orNil()
 }
 
 // Close removes the key. If no member answers within the client's timeout, the key ends with its TTL.
@@ -42,14 +62,14 @@ func (r *Registration) Close() error { return r.stop() }
 // writeAndWatch returns when the key must be written again.
 func (r *Registration) writeAndWatch(ctx context.Context, ready func()) *Error {
 	c := r.client
-	if r.session == nil || r.session.ctx.Err() != nil {
+	if old := r.session.Load(); old == nil || old.ctx.Err() != nil {
 		s, err := c.openSession(ctx, r.ttl, true)
 		if err != nil {
 			return err
 		}
-		r.session = s
+		r.session.Store(s)
 	}
-	s := r.session
+	s := r.session.Load()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -59,31 +79,62 @@ func (r *Registration) writeAndWatch(ctx context.Context, ready func()) *Error {
 		case <-ctx.Done():
 		}
 	}()
-	var response struct{ Header responseHeader }
-	put := c.newRequest(repeatable, "kv/put", object{"key": []byte(r.key), "value": r.value, "lease": s.lease})
-	if err := c.do(ctx, put, &response); err != nil {
-		if err.Code == CodeNotFound {
-			s.end()
-		}
+
+	written, err := r.write(ctx, s)
+	if err != nil {
 		return err
 	}
-	// Writes are ignored, so that two processes with the same key do not overwrite each other forever.
-	w := c.newWatcher(ctx, object{"key": []byte(r.key), "filters": []string{"NOPUT"}}, response.Header.Revision+1)
+	// The watch includes this put, which may have overtaken one with a newer value.
+	w := c.newWatcher(ctx, keyRange(r.key, false), written.Revision)
+	w.seen = written
 	if err := w.connect(); err != nil {
 		return err
 	}
-	r.written.Store(s)
-	defer r.written.Store(nil)
+	r.ownsKey.Store(true)
+	defer r.ownsKey.Store(false)
 	ready()
-	return w.awaitEvents()
+	return r.awaitFreeKey(w, s)
+}
+
+func (r *Registration) write(ctx context.Context, s *session) (responseHeader, *Error) {
+	var response struct{ Header responseHeader }
+	put := r.client.newRequest(repeatable, "kv/put", object{"key": []byte(r.key), "value": *r.value.Load(), "lease": s.lease})
+	err := r.client.do(ctx, put, &response)
+	if err != nil && err.Code == CodeNotFound {
+		s.end()
+	}
+	return response.Header, err
+}
+
+func (r *Registration) awaitFreeKey(w *Watcher, s *session) *Error {
+	for {
+		if err := w.awaitEvents(); err != nil {
+			return err
+		}
+		w.events = nil
+		var found rangeResponse
+		err := r.client.do(w.ctx, r.client.newRequest(repeatable, "kv/range", keyRange(r.key, false)), &found)
+		if err != nil || len(found.Kvs) == 0 || found.Kvs[0].Lease == 0 {
+			return err
+		}
+
+		// A key with another lease stays, or two processes would overwrite each other forever.
+		r.ownsKey.Store(found.Kvs[0].Lease == s.lease)
+		if r.ownsKey.Load() && !bytes.Equal(found.Kvs[0].Value, *r.value.Load()) {
+			if _, err := r.write(w.ctx, s); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 func (r *Registration) revoke() *Error {
-	if r.session == nil {
+	s := r.session.Load()
+	if s == nil {
 		return nil
 	}
-	r.session.end()
-	err := r.client.call(context.Background(), deduplicated, "lease/revoke", object{"ID": r.session.lease}, &struct{}{})
+	s.end()
+	err := r.client.call(context.Background(), deduplicated, "lease/revoke", object{"ID": s.lease}, &struct{}{})
 	if err != nil && err.Code == CodeNotFound {
 		return nil
 	}

@@ -87,6 +87,7 @@ type backoff struct {
 	round    int // If set, only each round of this many failures is followed by a pause.
 	failures int
 	pause    time.Duration
+	reason   string // The failure that was logged last.
 }
 
 func (b *backoff) reset() { b.failures, b.pause = 0, 0 }

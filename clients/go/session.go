@@ -3,6 +3,7 @@ package quorate
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,12 +16,13 @@ const (
 // successful renewal was sent, so holders learn of a loss before the cluster can grant their locks to other clients.
 // Its times are those of bootTime.
 type session struct {
-	client *Client
-	lease  int64
-	ttl    time.Duration
-	ctx    context.Context // Done when the session is lost.
-	end    context.CancelFunc
-	timer  *time.Timer
+	client      *Client
+	lease       int64
+	ttl         time.Duration
+	ctx         context.Context // Done when the session is lost.
+	end         context.CancelFunc
+	timer       *time.Timer
+	lastRenewal atomic.Int64 // A copy of renewedAt, for contexts, which must not take the mutex.
 
 	mu        sync.Mutex     // Also guards the session's locks. The application's code never runs under it.
 	locks     map[*Lock]bool // Holders and waiters.
@@ -65,6 +67,7 @@ func (c *Client) openSession(ctx context.Context, ttl time.Duration, pinned bool
 	}
 	s := &session{client: c, lease: response.ID, ttl: ttl, timer: time.NewTimer(0), locks: map[*Lock]bool{},
 		pinned: pinned, renewedAt: r.sentAt, renewAt: r.sentAt + ttl/4}
+	s.lastRenewal.Store(int64(r.sentAt))
 	s.ctx, s.end = context.WithCancel(c.closed)
 	go func() {
 		defer s.timer.Stop()
@@ -80,6 +83,12 @@ func (c *Client) openSession(ctx context.Context, ttl time.Duration, pinned bool
 
 // lostAt leaves the last tenth of the TTL for clock drift, and for the holder to stop.
 func (s *session) lostAt() time.Duration { return s.renewedAt + s.ttl/10*9 }
+
+// hasReached reports whether the clock shows the state InDoubt or Lost, or a later one.
+func (s *session) hasReached(state LockState) bool {
+	unrenewed := bootTime() - time.Duration(s.lastRenewal.Load())
+	return unrenewed >= s.ttl/10*9 || state == InDoubt && unrenewed >= s.ttl/2
+}
 
 func (s *session) usable() bool {
 	s.mu.Lock()
@@ -175,6 +184,7 @@ func (s *session) renew(conn *connection) {
 		s.loseLocked(newError(CodeNotFound, "the session has ended"))
 	case r.sentAt > s.renewedAt:
 		s.renewedAt, s.renewAt, s.renewing = r.sentAt, r.sentAt+s.ttl/4, nil
+		s.lastRenewal.Store(int64(r.sentAt))
 		s.checkUncoveredLocked()
 	}
 }

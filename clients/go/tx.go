@@ -144,7 +144,7 @@ func (tx *Tx) Commit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, longer(2*tx.limit-time.Since(tx.start), tx.client.timeout))
 	defer cancel()
 	for _, name := range sortedKeys(tx.databases) {
-		if err := tx.databases[name].Prepare(ctx); err != nil {
+		if err := tx.prepare(ctx, tx.databases[name]); err != nil {
 			return tx.fail(name, err)
 		}
 	}
@@ -168,9 +168,23 @@ func (tx *Tx) Commit(ctx context.Context) error {
 	}
 }
 
+// prepare does not let ctx interrupt the database. The driver would close the connection, and the branch could stay
+// prepared, with its rows locked until recovery finds it.
+func (tx *Tx) prepare(ctx context.Context, database Database) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(context.Background(), tx.limit)
+	defer cancel()
+	if err := database.Prepare(limited); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
 // Rollback aborts the transaction. It does nothing if the transaction has ended, so it is safe to defer. It can only
 // log a partial rollback, whereas RollbackContext returns it.
-func (tx *Tx) Rollback() { logFailure("rollback", tx.RollbackContext(context.Background())) }
+func (tx *Tx) Rollback() { tx.client.logFailure("rollback", tx.RollbackContext(context.Background())) }
 
 // RollbackContext is like Rollback. If changes may remain, its error matches ErrPartialRollback. If ctx ends first, it
 // returns the error of ctx, and closes the remaining connections, which rolls them back without that check.

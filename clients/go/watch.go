@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -25,8 +26,10 @@ type Watcher struct {
 	cancel       context.CancelFunc
 	keys         object
 	nextRevision int64
-	stream       *stream // Nil while the watcher is disconnected.
-	createdAt    int64   // The member's revision when the stream was opened.
+	stream       *stream        // Nil while the watcher is disconnected.
+	createdAt    int64          // The member's revision when the stream was opened.
+	seen         responseHeader // The history that the watch has followed, and its highest known revision.
+	lastEvent    *Event
 	events       []Event
 	forwarding   sync.Once
 	channel      chan Event
@@ -63,17 +66,24 @@ func (c *Client) newWatcher(ctx context.Context, keys object, fromRevision int64
 
 func (c *Client) watch(ctx context.Context, keys object, fromRevision int64) (*Watcher, error) {
 	w := c.newWatcher(ctx, keys, fromRevision)
+	if err := w.start(); err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+// start connects within the client's timeout. If it fails, it closes the watcher.
+func (w *Watcher) start() *Error {
 	// The stream outlives the timeout, so the timeout cannot be part of its context.
-	timeout := time.AfterFunc(c.timeout, w.cancel)
+	timeout := time.AfterFunc(w.client.timeout, w.cancel)
 	err := w.connect()
 	if !timeout.Stop() {
 		err = &Error{Code: CodeDeadlineExceeded, Message: "timed out: no member started the watch"}
 	}
 	if err != nil {
 		w.cancel()
-		return nil, err
 	}
-	return w, nil
+	return err
 }
 
 // Next blocks until the next event, however long no member is reachable. If history is missing, the error matches
@@ -149,20 +159,68 @@ func (w *Watcher) connect() *Error {
 	c := w.client
 	w.keys["start_revision"], w.keys["progress_notify"] = w.nextRevision, true
 	r := c.newRequest(longPoll, "watch", object{"create_request": w.keys})
-	return c.retry(w.ctx, r, func() (err *Error) {
+	var created watchResponse
+	err := c.retry(w.ctx, r, func() (err *Error) {
 		if r.token, err = c.authToken(w.ctx, r, c.space); err != nil {
 			return err
 		}
 		if w.stream, err = c.open(w.ctx, nil, r); err != nil {
 			return err
 		}
-		created, err := w.receive()
-		w.createdAt = created.Header.Revision
-		if err == nil && w.nextRevision == 0 {
-			w.nextRevision = w.createdAt + 1
-		}
+		created, err = w.receive()
 		return err
 	})
+	if err != nil {
+		return err
+	}
+
+	if err := w.checkHistory(created.Header); err != nil {
+		w.stream.close()
+		w.stream = nil
+		return err
+	}
+	w.createdAt = created.Header.Revision
+	if w.nextRevision == 0 {
+		w.nextRevision = w.createdAt + 1
+	}
+	return nil
+}
+
+// checkHistory notices a restore. The cluster can keep its id, and then the restore shows in a revision that has gone
+// back, or in a last event that has not happened.
+func (w *Watcher) checkHistory(created responseHeader) *Error {
+	c, replaced := w.client, newError(CodeOutOfRange, "the store has another history now, as after a restore").as(ErrCompacted)
+	if w.seen.ClusterID != "" && w.seen.ClusterID != created.ClusterID {
+		return replaced
+	}
+	if created.Revision < w.seen.Revision { // The member may only lag behind, but a read does not.
+		var current rangeResponse
+		if err := c.do(w.ctx, c.newRequest(repeatable, "kv/range", object{"key": w.keys["key"], "count_only": true}), &current); err != nil {
+			return err
+		}
+		if current.Header.Revision < w.seen.Revision {
+			return replaced
+		}
+	} else {
+		w.seen = created
+	}
+
+	event := w.lastEvent
+	if event == nil {
+		return nil
+	}
+	var then rangeResponse
+	err := c.do(w.ctx, c.newRequest(repeatable, "kv/range", object{"key": []byte(event.Key), "revision": event.Revision}), &then)
+	if err != nil && err.Code == CodeOutOfRange { // It has been compacted, which proves nothing.
+		return nil
+	}
+	if err != nil || event.Deleted && len(then.Kvs) == 0 {
+		return err
+	}
+	if event.Deleted || len(then.Kvs) == 0 || then.Kvs[0].ModRevision != event.Revision || !bytes.Equal(then.Kvs[0].Value, event.Value) {
+		return replaced
+	}
+	return nil
 }
 
 // read processes one message of the open stream.
@@ -175,6 +233,14 @@ func (w *Watcher) read() *Error {
 	for _, event := range response.Events {
 		seen = event.Kv.ModRevision
 		w.events = append(w.events, Event{string(event.Kv.Key), event.Kv.Value, event.Type == "DELETE", seen})
+	}
+	if len(response.Events) > 0 {
+		last := w.events[len(w.events)-1]
+		last.Value = copyOf(last.Value) // The application may change its own.
+		w.lastEvent = &last
+	}
+	if response.Header.Revision > w.seen.Revision {
+		w.seen.Revision = response.Header.Revision
 	}
 	if seen >= w.nextRevision {
 		w.nextRevision = seen + 1
