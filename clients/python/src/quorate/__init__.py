@@ -4,7 +4,7 @@
     with client.lock("billing") as lock:
         client.put("billing/total", "12", fence=lock.token)
 
-`quorate.aio` has the same client for asyncio.
+`quorate.aio` has the same client for asyncio. `quorate.sqlalchemy` and `quorate.django` commit through those frameworks.
 """
 from ._cache import Cache, Group
 from ._client import Client
@@ -13,7 +13,8 @@ from ._draft import Draft
 from ._errors import (AlreadyCommitted, Code, Compacted, Deadlock, Fenced, LockBusy, LockLost, OutcomeUnknown, PartialRollback, QuorateError,
                       TransactionAborted, Unavailable)
 from ._lock import Lock, Mutex
-from ._recipes import Recipe, Registration, Turn
+from ._recipes import Recipe, RecipeState, Turn
+from ._registration import Registration
 from ._session import LockState
 from ._transaction import Outcome, Transaction
 from ._values import Event, KeyValue, Leader, Listing, Token
@@ -22,5 +23,6 @@ from ._watch import Watch
 __all__ = [
     "AlreadyCommitted", "Branch", "Cache", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "Group", "KeyValue",
     "Leader", "Listing", "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Mutex", "Outcome", "OutcomeUnknown", "PartialRollback",
-    "PostgreSQL", "QuorateError", "Recipe", "Registration", "Token", "Transaction", "TransactionAborted", "Turn", "Unavailable", "Watch",
+    "PostgreSQL", "QuorateError", "Recipe", "RecipeState", "Registration", "Token", "Transaction", "TransactionAborted", "Turn", "Unavailable",
+    "Watch",
 ]

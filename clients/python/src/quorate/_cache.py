@@ -1,10 +1,12 @@
 """Recipes that keep a local copy of a prefix."""
 import math
-import threading
 from collections.abc import Callable
 
 from ._core import Core
-from ._recipes import Recipe, Registration
+from ._errors import Code, QuorateError, Unavailable
+from ._recipes import Recipe
+from ._registration import Registration
+from ._threads import real_lock
 from ._values import Data, Event, Json, KeyValue, Listing, decode_listing, encode, key_range, to_bytes
 from ._watch import WatchStream
 
@@ -19,7 +21,7 @@ class Cache(Recipe):
         super().__init__(core, prefix)
         self._keys, self._on_change = key_range(prefix, True), on_change
         self._is_current = False
-        self._mutex = threading.Lock()  # Guards the following fields.
+        self._mutex = real_lock()  # Guards the following fields.
         self._items: dict[bytes, KeyValue] = {}
         self._revision = 0
 
@@ -43,34 +45,49 @@ class Cache(Recipe):
             items, revision = list(self._items.values()), self._revision
         return Listing(sorted(items, key=lambda item: item.key), revision)
 
+    def _is_working(self) -> bool:
+        return self._is_current
+
     async def _run_once(self) -> None:
-        await self._list()
-        stream = WatchStream(self._core.cluster, self._keys, self._revision + 1)
+        # A lost connection may hide a restore. The keys are read again as they were at the cache's revision, so no change is skipped.
         try:
-            await stream.open(math.inf)
-            self._set_ready()
-            while True:
+            read = await self._list(self._revision)
+        except QuorateError as error:
+            if error.code != Code.OUT_OF_RANGE:
+                raise
+            read = await self._list(0)
+
+        stream = WatchStream(self._core.cluster, self._keys, self._revision + 1, read)
+        try:
+            await stream.open()
+            while stream.is_connected:
                 self._is_current = stream.is_current()
+                self._set_working()
                 events = await stream.step()
                 self._apply(events, stream.next_revision - 1)
         finally:
             self._is_current = False
             stream.close()
+        raise Unavailable(Code.UNAVAILABLE, "its watch was disconnected")
 
-    async def _list(self) -> None:
-        body: Json = {**self._keys, "limit": PAGE_KEYS}
+    async def _list(self, revision: int) -> Json:
+        """Applies the differences from the keys at `revision`, or from the newest ones. Returns the first response."""
+        body: Json = {**self._keys, "limit": PAGE_KEYS, "revision": revision}
+        first: Json = {}
         changes: list[Event] = []
         missing = set(self._items)
         while True:
             response = await self._core.cluster.call("kv/range", body, deadline=math.inf)
             page = decode_listing(response)
-            revision = body.setdefault("revision", page.revision)
+            first = first or response
+            body["revision"] = revision = revision or page.revision
             changes += [Event(item.key, item.value, item.mod_revision) for item in page.items if self._items.get(item.key) != item]
             missing.difference_update(item.key for item in page.items)
             if not response.get("more"):
                 break
             body["key"] = encode(page.items[-1].key + b"\0")
         self._apply(changes + [Event(key, None, revision) for key in missing], revision)
+        return {"header": first["header"]}
 
     def _apply(self, events: list[Event], revision: int) -> None:
         with self._mutex:

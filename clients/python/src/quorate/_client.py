@@ -8,17 +8,19 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
 from ._cache import Cache, Group
-from ._cluster import Cluster
+from ._cluster import Cluster, Credentials
 from ._core import Core
 from ._databases import Database
 from ._draft import Draft, transact
 from ._http import Endpoint
 from ._lock import Lock, Mutex, OnChange, thread_number
 from ._loop import Listener, call_soon, clean_up, run
-from ._recipes import Job, Lead, OncePer, Recipe, Registration, Turn, running_recipe
+from ._once_per import OncePer
+from ._recipes import Job, Lead, Recipe, Turn, running_recipe
+from ._registration import Registration
 from ._tickets import LockOptions
 from ._transaction import Outcome, Transaction, outcome_of
-from ._values import Data, Event, Fence, Json, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
+from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
 from ._watch import Watch, WatchStream
 
 T = TypeVar("T")
@@ -41,15 +43,18 @@ class Client:
         user: The user to log in as, with `password`. Auth tokens are renewed automatically.
         tls: The CA and the client's certificate. If it is set, endpoints without a scheme use TLS.
         timeout: The seconds that a request may take, including failover.
+        credentials: Returns a user and a password for each login, in place of `user` and `password`. It runs on another thread.
+        end_recipes_on_refusal: Let a refusal end lead(), once_per() and observe() also after their start.
     """
 
     def __init__(self, endpoints: str | Sequence[str], *, space: str = "", user: str = "", password: str = "", tls: ssl.SSLContext | None = None,
-                 timeout: float = 5.0) -> None:
+                 timeout: float = 5.0, credentials: Credentials | None = None, end_recipes_on_refusal: bool = False) -> None:
         if not endpoints:
             raise ValueError("a client needs at least one endpoint")
         self._endpoints = [Endpoint(address.strip(), tls) for address in (endpoints.split(",") if isinstance(endpoints, str) else endpoints)]
         self._space, self._timeout = space, timeout
-        self._credentials: dict[str, Json] = {space: {"name": user, "password": password}} if user else {}
+        self._credentials: dict[str, tuple[str, str] | Credentials] = {space: credentials or (user, password)} if credentials or user else {}
+        self._end_recipes_on_refusal = end_recipes_on_refusal
         self._cores: dict[int, Core] = {}  # By process id.
         weakref.finalize(self, _close_idle_connections, self._cores).atexit = False
 
@@ -82,9 +87,15 @@ class Client:
         while state := run(self._core().observe(name, state)):
             yield state[0]
 
-    def once_per(self, name: str, period: float, function: Callable[[Turn], object], *, ttl: int = 10) -> Recipe:
-        """Runs `function` on another thread in each period of that many seconds, unless another process has claimed the period."""
-        return OncePer(self._core(), LockOptions(name, ttl), Job(function), period)._start_blocking(None)
+    def once_per(self, name: str, period: float, function: Callable[[Turn], object], *, ttl: int = 10, offset: float = 0.0,
+                 repeat_interrupted: bool = False) -> Recipe:
+        """Runs `function` on another thread in each period of that many seconds, unless another process has claimed the period.
+
+        Args:
+            offset: The seconds by which each period begins later. Periods count from 1970 in UTC, by the cluster's clock.
+            repeat_interrupted: Run again in the same period if the last run was told to stop before it had returned.
+        """
+        return OncePer(self._core(), LockOptions(name, ttl), Job(function), period, offset, repeat_interrupted)._start_blocking(None)
 
     def register(self, key: Data, value: Data = b"", *, ttl: int = 10, timeout: float = math.inf) -> Registration:
         """Writes a key, and keeps it until the registration is closed, or for at most `ttl` seconds after this process dies."""
@@ -193,7 +204,8 @@ class Client:
         """A forked child gets connections and sessions of its own."""
         process = os.getpid()
         if process not in self._cores:
-            self._cores.setdefault(process, Core(Cluster(self._endpoints, self._space, self._timeout, self._credentials)))
+            cluster = Cluster(self._endpoints, self._space, self._timeout, self._credentials)
+            self._cores.setdefault(process, Core(cluster, self._end_recipes_on_refusal))
         return self._cores[process]
 
     def _is_own_recipe_calling(self) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ._errors import Code, OutcomeUnknown, QuorateError, Unavailable, client_closed, error_for
 from ._http import AttemptFailed, Connection, Endpoint
-from ._loop import Backoff, spawn
+from ._loop import Backoff, in_thread, spawn
 from ._pool import ConnectionPool
 from ._values import Json
 
@@ -18,6 +18,7 @@ SILENCE_SECONDS, SILENCE_SECONDS_MAX = 2.5, 20.0
 SILENCE_SECONDS_OF_WRITE = 8.0
 SILENCE_SECONDS_WITHOUT_HEARTBEATS = 10.0
 LOGIN_SECONDS = 60.0
+Credentials = Callable[[], tuple[str, str]]  # Returns a user and a password.
 
 
 class Effect(enum.Enum):
@@ -52,9 +53,9 @@ def space_header(space: str) -> dict[str, str]:
 
 
 class Cluster:
-    """One process's access to a cluster. `credentials` has the body of the login for each space."""
+    """One process's access to a cluster. `credentials` has the login for each space, or a function that returns it."""
 
-    def __init__(self, endpoints: Sequence[Endpoint], space: str, timeout: float, credentials: dict[str, Json]) -> None:
+    def __init__(self, endpoints: Sequence[Endpoint], space: str, timeout: float, credentials: dict[str, tuple[str, str] | Credentials]) -> None:
         self.space, self.timeout = space, timeout
         self.pool = ConnectionPool(endpoints, space_header(space))
         self.is_closed = False
@@ -108,7 +109,9 @@ class Cluster:
         finally:
             self.on_close.discard(interrupt)
         if request.uncertain and request.effect is not Effect.REPEATABLE:
-            raise OutcomeUnknown(error.code, error.message) from error.__cause__
+            unknown = OutcomeUnknown(error.code, error.message)
+            unknown._is_from_proxy = error._is_from_proxy
+            raise unknown from error.__cause__
         raise error
 
     async def _retry(self, request: Request) -> Json:
@@ -176,7 +179,7 @@ class Cluster:
     # Login
 
     async def sign_in(self, space: str, user: str, password: str) -> None:
-        self._credentials[space] = {"name": user, "password": password}
+        self._credentials[space] = (user, password)
         self._tokens.pop(space, None)
         await self._log_in(space, self.timeout)
 
@@ -192,7 +195,13 @@ class Cluster:
     async def _log_in(self, space: str, timeout: float) -> None:
         credentials, token = self._credentials[space], ""
         try:
-            request = Request("auth/authenticate", credentials, deadline=time.monotonic() + timeout, login_space=space, survives_close=self.is_closed)
+            user, password = await asyncio.wait_for(in_thread(credentials), self.timeout) if callable(credentials) else credentials
+        except Exception as error:
+            raise QuorateError(Code.UNKNOWN, f"the function for the credentials has failed: {error!r}") from error
+
+        try:
+            request = Request("auth/authenticate", {"name": user, "password": password}, deadline=time.monotonic() + timeout, login_space=space,
+                              survives_close=self.is_closed)
             token = (await self.send(request)).get("token", "")
         except QuorateError as error:
             if error.code != Code.FAILED_PRECONDITION:  # That code means that authentication is disabled.

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from ._cluster import Cluster, Effect, Request
 from ._errors import QuorateError, client_closed, is_permanent
-from ._loop import Backoff, run, spawn
+from ._loop import Backoff, run, spawn, warn
 from ._tickets import Tickets
 from ._values import Data, Json, KeyValue, Leader, Token, decode_item, encode, has_revision, key_range, revision_of, to_bytes, write_operation
 
@@ -29,8 +29,9 @@ def _finish_releases() -> None:
 class Core:
     """The state of one client in one process."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, ends_recipes_on_refusal: bool) -> None:
         self.cluster, self.tickets = cluster, Tickets(cluster)
+        self.ends_recipes_on_refusal = ends_recipes_on_refusal
         self.recipes: set[asyncio.Task[None]] = set()
         self._closing: asyncio.Task[None] | None = None
         _all_tickets.add(self.tickets)
@@ -98,12 +99,15 @@ class Core:
 
     async def observe(self, name: str, last: list[Leader | None]) -> list[Leader | None]:
         """Waits for a state that is not in `last`, and returns it in a list. The list is empty once the client is closed."""
-        backoff = Backoff()
+        backoff, reported = Backoff(), ""
         while not self.cluster.is_closed:
             try:
                 return [await self.leader(name, lambda leader: leader not in last, math.inf)]
             except QuorateError as error:
-                if is_permanent(error):
+                if is_permanent(error) and (not last or self.ends_recipes_on_refusal):
                     raise
+                if str(error) != reported:
+                    reported = str(error)
+                    warn(f"the observer of {name!r} will try again: {error}")
             await backoff.pause()
         return []

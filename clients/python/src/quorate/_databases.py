@@ -1,13 +1,22 @@
-"""Lets PostgreSQL and MariaDB take part in a Transaction, over the program's own DB-API connections."""
+"""Lets PostgreSQL, MariaDB and MySQL take part in a Transaction, over the program's own DB-API connections."""
+import abc
 import contextlib
 import dataclasses
 import math
+import sys
+from collections.abc import Callable
 from typing import Any, Protocol
 
 from ._errors import Code, PartialRollback
 
 POSTGRESQL_IDLE, POSTGRESQL_IN_TRANSACTION = 0, 2
 MARIADB_INCOMPLETE_ROLLBACK = 1196
+# Returns the statements that lower the session's timeouts for one transaction. No database can detect a deadlock that spans two of them,
+# so lock waits time out after half of the limit. The query runs before the transaction, whose snapshot it would take.
+POSTGRESQL_TIMEOUTS = """
+    SELECT string_agg(format('SET LOCAL %s = %s', name,
+                             least(nullif((extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; ')
+    FROM (VALUES ('lock_timeout', {0} / 2 + 1), ('statement_timeout', {0}), ('idle_in_transaction_session_timeout', {0})) AS timeouts(name, most)"""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -40,6 +49,22 @@ class Database(Protocol):
         """Closes the connection, and so leaves the branch to recovery."""
 
 
+class BufferingDatabase(Database, abc.ABC):
+    """A participant whose framework holds changes back, and has hooks that may use the other participants."""
+
+    @abc.abstractmethod
+    def flush(self) -> bool:
+        """Sends the changes to the database, and returns whether there were any."""
+
+    @abc.abstractmethod
+    def check_flushed(self) -> None:
+        """Raises an exception if a change has come too late for the prepared branch."""
+
+    @abc.abstractmethod
+    def after_commit(self) -> None:
+        """Runs the hooks, once all branches have been committed or left to recovery."""
+
+
 def _execute(connection: Any, statement: str) -> Any:
     """Returns the first row, or None."""
     with contextlib.closing(connection.cursor()) as cursor:
@@ -48,29 +73,38 @@ def _execute(connection: Any, statement: str) -> Any:
 
 
 class PostgreSQL:
-    """A connection of psycopg 3 or psycopg2. The server needs max_prepared_transactions above 0."""
+    """A connection of psycopg 3 or psycopg2. The server needs max_prepared_transactions above 0.
+
+    The branch is a two-phase transaction of the driver, which therefore refuses the program's commit() and rollback().
+    """
 
     def __init__(self, connection: Any) -> None:
         self._connection = connection
-        self._name = ""
-        self._prepared = self._autocommit = self._is_verified = False
+        self._is_psycopg2 = not hasattr(connection, "pgconn")
+        self._name = self._quoted_name = ""
+        self._is_prepared = self._is_verified = self._autocommit = False
 
     def start(self, branch: Branch) -> None:
-        if self._connection.info.transaction_status != POSTGRESQL_IDLE:
+        connection = self._connection
+        if connection.info.transaction_status != POSTGRESQL_IDLE:
             raise RuntimeError("the connection is closed, or in a transaction of its own")
-        self._name, self._prepared = "'" + branch.postgresql_name.replace("'", "''") + "'", False
-        self._is_verified = False
-        # The driver must not send BEGIN, because COMMIT PREPARED cannot run inside a transaction.
-        self._autocommit, self._connection.autocommit = self._connection.autocommit, True
-        limit = math.ceil(branch.limit * 1000)
+        self._name, self._quoted_name = branch.postgresql_name, "'" + branch.postgresql_name.replace("'", "''") + "'"
+        self._is_prepared = self._is_verified = False
+        self._autocommit = connection.autocommit
+
         try:
-            # No database can detect a deadlock that spans two of them, so lock waits time out after half of the limit.
-            _execute(self._connection, f"BEGIN {self._modes()}; SET LOCAL lock_timeout = {limit // 2 + 1}; SET LOCAL statement_timeout = {limit}; "
-                                       f"SET LOCAL idle_in_transaction_session_timeout = {limit}; SET LOCAL quorate.branch = {self._name}; "
-                                       f"SET quorate.committed = {self._name}")
-        except Exception:
+            connection.autocommit = True
+            with contextlib.closing(self._plain_cursor()) as cursor:
+                cursor.execute(POSTGRESQL_TIMEOUTS.format(math.ceil(branch.limit * 1000)))
+                (timeouts,) = cursor.fetchone()
+            connection.autocommit = False
+            connection.tpc_begin(self._name)
+            _execute(connection, f"{timeouts}; SET LOCAL quorate.branch = {self._quoted_name}; SET quorate.committed = {self._quoted_name}")
+        except BaseException:
             with contextlib.suppress(Exception):
-                self.rollback()
+                connection.tpc_rollback()
+            with contextlib.suppress(Exception):
+                connection.autocommit = self._autocommit
             raise
 
     def prepare(self) -> None:
@@ -78,24 +112,29 @@ class PostgreSQL:
         self._is_verified = self._names_branch("quorate.branch")
         if not self._is_verified:
             raise RuntimeError("the program has ended the transaction itself")
-        _execute(self._connection, f"PREPARE TRANSACTION {self._name}")
-        self._prepared = True
+
+        if self._is_psycopg2:
+            self._connection.tpc_prepare()
+        else:  # After a failed tpc_prepare(), as for a deferred constraint, psycopg 3 could never leave the transaction.
+            _execute(self._connection, f"PREPARE TRANSACTION {self._quoted_name}")
+        self._is_prepared = True
 
     def commit(self) -> None:
-        self._end(f"COMMIT PREPARED {self._name}")
+        self._end(self._connection.tpc_commit)
 
     def rollback(self) -> None:
-        if self._is_verified:
-            self._end(f"ROLLBACK PREPARED {self._name}" if self._prepared else "ROLLBACK")
-            return
         connection = self._connection
-        if connection.closed == 1 and not getattr(connection, "broken", False):  # In psycopg 3, `with connection:` commits and closes.
+        if self._is_verified:
+            self._end(connection.tpc_rollback)
+            return
+        if connection.closed == 1 and not getattr(connection, "broken", False):
             raise PartialRollback(Code.DATA_LOSS, "the program has closed the connection, and may have committed before")
+
+        # After a ROLLBACK in the program's SQL, psycopg2 commits the further statements one by one.
         status = connection.info.transaction_status
-        # Even after the program's own rollback, its further statements were committed one by one.
         has_ended = status == POSTGRESQL_IDLE or (status == POSTGRESQL_IN_TRANSACTION and not self._names_branch("quorate.branch"))
-        if status != POSTGRESQL_IDLE:
-            _execute(connection, "ROLLBACK")
+        connection.tpc_rollback()
+        connection.autocommit = True
         has_ended = has_ended or self._names_branch("quorate.committed")  # This setting survives only a commit.
         connection.autocommit = self._autocommit
         if has_ended:
@@ -104,57 +143,78 @@ class PostgreSQL:
     def abandon(self) -> None:
         self._connection.close()
 
+    def _plain_cursor(self) -> Any:
+        """Returns a cursor whose rows are tuples, whatever the program has chosen for the connection."""
+        if self._is_psycopg2:
+            return self._connection.cursor(cursor_factory=sys.modules["psycopg2.extensions"].cursor)
+        return self._connection.cursor(row_factory=lambda _: tuple)
+
     def _names_branch(self, setting: str) -> bool:
-        return bool(_execute(self._connection, f"SELECT 1 WHERE current_setting('{setting}', true) = {self._name}"))
+        return bool(_execute(self._connection, f"SELECT 1 WHERE current_setting('{setting}', true) = {self._quoted_name}"))
 
-    def _modes(self) -> str:
-        """Returns the modes that psycopg 3 would add to its own BEGIN. In autocommit mode, psycopg2 sets them for the session."""
-        level = getattr(self._connection.isolation_level, "name", "")
-        modes = [level and "ISOLATION LEVEL " + level.replace("_", " "), getattr(self._connection, "read_only", None) and "READ ONLY",
-                 self._connection.deferrable and "DEFERRABLE"]
-        return " ".join(filter(None, modes))
-
-    def _end(self, statement: str) -> None:
-        _execute(self._connection, statement)
+    def _end(self, end: Callable[..., None]) -> None:
+        if self._is_prepared and not self._is_psycopg2:
+            self._connection.tpc_rollback()  # This sends nothing. It only tells the driver that it is in no transaction.
+            end(self._name)
+        else:
+            end()
         self._connection.autocommit = self._autocommit
 
 
 class MariaDB:
-    """A connection of PyMySQL, or of another DB-API driver for MariaDB."""
-
-    _RESTORE = ("SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, "
-                "SESSION innodb_lock_wait_timeout = @quorate_row")
+    """A connection to MariaDB or MySQL, of PyMySQL or another DB-API driver. The server refuses the program's commit() and rollback()."""
 
     def __init__(self, connection: Any) -> None:
         self._connection = connection
         self._xid = ""
-        self._was_warned = False
+        self._was_warned = self._has_ended = False
 
     def start(self, branch: Branch) -> None:
         self._xid = f"X'{branch.xa_global.encode().hex()}',X'{branch.xa_qualifier.encode().hex()}',{branch.xa_format}"
-        self._was_warned = False
-        seconds = math.ceil(branch.limit)
+        self._was_warned = self._has_ended = False
+        _execute(self._connection, f"XA START {self._xid}")
+
         # Recovery cannot end a prepared branch while its connection is open, so wait_timeout closes the connection of a stopped program.
-        self._run(f"XA START {self._xid}; SET @quorate_ended = 0; "
-                  "SET @quorate_wait = @@wait_timeout, @quorate_lock = @@lock_wait_timeout, @quorate_row = @@innodb_lock_wait_timeout, "
-                  f"SESSION wait_timeout = {seconds}, SESSION lock_wait_timeout = {(seconds + 1) // 2}, "
-                  f"SESSION innodb_lock_wait_timeout = {(seconds + 1) // 2}")
+        # The subquery uses a table, which clears earlier warnings.
+        seconds = math.ceil(branch.limit)
+        lock_seconds = (seconds + 1) // 2
+        try:
+            _execute(self._connection, "SET @quorate_wait = (SELECT @@wait_timeout FROM (SELECT 1) AS one), @quorate_lock = @@lock_wait_timeout, "
+                                       f"@quorate_row = @@innodb_lock_wait_timeout, SESSION wait_timeout = {seconds}, "
+                                       f"SESSION lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, {lock_seconds}) AS UNSIGNED), "
+                                       f"SESSION innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, {lock_seconds}) AS UNSIGNED)")
+        except BaseException:
+            with contextlib.suppress(Exception):
+                self.abandon()
+            raise
 
     def prepare(self) -> None:
         self._was_warned = self._has_warned()
-        self._run(f"XA END {self._xid}; SET @quorate_ended = 1; XA PREPARE {self._xid}")
+        _execute(self._connection, f"XA END {self._xid}")
+        self._has_ended = True
+        _execute(self._connection, f"XA PREPARE {self._xid}")
 
     def commit(self) -> None:
-        self._run(f"{self._RESTORE}; XA COMMIT {self._xid}")
+        _execute(self._connection, f"XA COMMIT {self._xid}")
+        self._restore_timeouts()
 
     def rollback(self) -> None:
-        warned = self._was_warned or self._has_warned()
-        # The first handler ignores errors, so that the rollback works in every XA state. The errors 1397 and 1400 mean that the branch is gone.
-        self._run("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; "
-                  f"DECLARE CONTINUE HANDLER FOR {MARIADB_INCOMPLETE_ROLLBACK} SET @quorate_partial = 1; "
-                  "DECLARE CONTINUE HANDLER FOR 1397, 1400 SET @quorate_partial = NOT @quorate_ended; "
-                  f"{self._RESTORE}, @quorate_partial = 0; XA END {self._xid}; XA ROLLBACK {self._xid}")
-        if warned or _execute(self._connection, "SELECT 1 FROM DUAL WHERE @quorate_partial"):
+        is_partial = self._was_warned or self._has_warned()
+        if not self._has_ended:
+            with contextlib.suppress(Exception):  # This fails after a deadlock, and the rollback still works.
+                _execute(self._connection, f"XA END {self._xid}")
+
+        try:
+            _execute(self._connection, f"XA ROLLBACK {self._xid}")
+            is_partial = is_partial or self._has_warned()
+        except Exception as error:
+            is_gone = "XAER_NOTA" in str(error) or "XAER_OUTSIDE" in str(error) or "XAER_RMFAIL" in str(error)
+            if not is_gone and "XA_RB" not in str(error):
+                raise
+            is_partial = is_partial or (is_gone and not self._has_ended)
+
+        self._restore_timeouts()
+        if is_partial:
             raise PartialRollback(Code.DATA_LOSS, "the program has changed a table without transactions, or has ended the transaction itself")
 
     def abandon(self) -> None:
@@ -166,5 +226,15 @@ class MariaDB:
             cursor.execute("SHOW WARNINGS")
             return any(row["Code" if isinstance(row, dict) else 1] == MARIADB_INCOMPLETE_ROLLBACK for row in cursor.fetchall())
 
-    def _run(self, statements: str) -> None:
-        _execute(self._connection, f"BEGIN NOT ATOMIC {statements}; END")
+    def _restore_timeouts(self) -> None:
+        _execute(self._connection, "SET SESSION wait_timeout = @quorate_wait, SESSION lock_wait_timeout = @quorate_lock, "
+                                   "SESSION innodb_lock_wait_timeout = @quorate_row")
+
+
+def participant_for(dialect: str, connection: Any) -> Database:
+    """`dialect` is the name that SQLAlchemy or Django gives the database."""
+    if dialect == "postgresql":
+        return PostgreSQL(connection)
+    if dialect in ("mysql", "mariadb"):
+        return MariaDB(connection)
+    raise ValueError(f"a database of the kind {dialect} cannot take part in a transaction")

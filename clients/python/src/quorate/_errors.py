@@ -1,6 +1,8 @@
 """The exceptions of the client."""
 import enum
 
+FROM_PROXY = "FROM_PROXY"  # The reason of an HTTP error that a proxy has sent for its own reasons, such as a rate limit.
+
 
 class Code(enum.IntEnum):
     """gRPC's status codes, which the server also uses in JSON."""
@@ -27,6 +29,7 @@ class QuorateError(Exception):
     """A request failed. Unless `may_have_happened` is true, it had no effect and never will."""
 
     may_have_happened = False
+    _is_from_proxy = False
 
     def __init__(self, code: Code, message: str) -> None:
         super().__init__(code, message)  # Passing both keeps the exception picklable.
@@ -52,7 +55,7 @@ class Fenced(QuorateError):
 
 
 class Compacted(QuorateError):
-    """The history that a watch needs is gone. Read the keys again, and watch from the revision of that read."""
+    """The history that a watch needs was compacted, or replaced by a restore. Read the keys again, and watch from the revision of that read."""
 
 
 class LockBusy(QuorateError):
@@ -86,7 +89,9 @@ def client_closed() -> QuorateError:
 
 
 def is_permanent(error: QuorateError) -> bool:
-    return error.code in (Code.INVALID_ARGUMENT, Code.PERMISSION_DENIED, Code.UNAUTHENTICATED)
+    """Returns whether the error is a refusal, as the table in clients/README.md defines it."""
+    is_refusal = error.code in (Code.INVALID_ARGUMENT, Code.PERMISSION_DENIED, Code.UNAUTHENTICATED) or isinstance(error, Fenced)
+    return is_refusal and not error._is_from_proxy
 
 
 def error_for(code: Code, message: str, reason: str = "") -> QuorateError:
@@ -95,4 +100,6 @@ def error_for(code: Code, message: str, reason: str = "") -> QuorateError:
         return Unavailable(code, message)
     if code == Code.FAILED_PRECONDITION and reason == "FENCED":
         return Fenced(code, message)
-    return QuorateError(code, message)
+    error = QuorateError(code, message)
+    error._is_from_proxy = reason == FROM_PROXY
+    return error

@@ -6,15 +6,19 @@ import math
 import socket
 import ssl
 import urllib.parse
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
 
-from ._errors import Code
+from ._errors import FROM_PROXY, Code
 from ._loop import in_thread
+from ._receive_buffer import ReceiveBuffer
+from ._threads import original
 from ._values import Json
 
 HEARTBEAT_HEADER = "quorate-heartbeat-ms"
-COMMON_HEADERS = {"Grpc-Metadata-Hasleader": "true", HEARTBEAT_HEADER: "1000"}
-READ_BYTES = 1 << 16
+COMMON_HEADERS = f"Grpc-Metadata-Hasleader: true\r\n{HEARTBEAT_HEADER}: 1000\r\n"
+HEAD_BYTES_MAX = 1 << 16
+REFUSAL_STATUSES = (404, 405, 413, 414, 421, 431)  # They concern the target or the size. A proxy may send others after forwarding a request.
 SLOWEST_BYTES_PER_SECOND = 1 << 15
 UNCERTAIN_CODES = (Code.CANCELLED, Code.UNKNOWN, Code.DEADLINE_EXCEEDED, Code.INTERNAL, Code.UNAVAILABLE)
 # Members up to version 0.7.3 send no reasons.
@@ -42,7 +46,7 @@ class Endpoint:
 
     async def connect(self) -> "Connection":
         try:
-            found = await in_thread(lambda: socket.getaddrinfo(self.host, self.port, type=socket.SOCK_STREAM))
+            found = await in_thread(self._resolve, is_application=False)
             first = self.failures % len(found)
             *others, last = (str(entry[4][0]) for entry in found[first:] + found[:first])
             for address in others:
@@ -52,51 +56,61 @@ class Endpoint:
         except (OSError, RuntimeError) as error:  # RuntimeError means that no thread could be started.
             raise AttemptFailed(Code.UNAVAILABLE, f"{self.address}: {error}", False) from error
 
+    def _resolve(self) -> list[Any]:
+        return list(original("socket", "getaddrinfo")(self.host, self.port, type=socket.SOCK_STREAM))
+
     async def _connect_to(self, address: str) -> "Connection":
-        return Connection(self, *await asyncio.open_connection(address, self.port, ssl=self.tls, server_hostname=self.host if self.tls else None))
+        _, received = await asyncio.get_running_loop().create_connection(ReceiveBuffer, address, self.port, ssl=self.tls,
+                                                                         server_hostname=self.host if self.tls else None)
+        return Connection(self, received)
 
 
 class Connection:
     """An HTTP/1.1 connection, which carries one request at a time."""
 
-    def __init__(self, endpoint: Endpoint, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.endpoint, self._reader, self._writer = endpoint, reader, writer
+    def __init__(self, endpoint: Endpoint, received: ReceiveBuffer) -> None:
+        self.endpoint, self._received, self._transport = endpoint, received, received.transport
         self.generation = -1  # See ConnectionPool.
         self.has_heartbeats = False
         self.silence_seconds = math.inf
         self.tolerates_silence: Callable[[], Awaitable[bool]] | None = None  # Decides whether to wait that long again.
         self._upload_seconds = 0.0
-        self._status = 0
         self._is_reusable = True
+
+        # The progress of the response.
+        self._status = 0  # Zero until the head is read.
+        self._is_chunked = self._is_in_trailers = self._keeps_alive = self._has_ended = False
+        self._bytes_left: float = 0  # Of the body, or of the current chunk.
+        self._body = bytearray()
+        self._is_incomplete = False  # The body is known to have no line feed.
 
     def is_usable(self) -> bool:
         """Returns false if the member has closed this idle connection. A write sent there would have an unknown outcome."""
-        return self._is_reusable and not self._reader.at_eof() and not self._writer.is_closing()
+        return self._is_reusable and not self._transport.is_closing()
 
     def close(self) -> None:
-        if not self._writer.is_closing():
+        if not self._transport.is_closing():
             with contextlib.suppress(OSError, AttributeError):  # A forked child's descriptor would keep the connection open.
-                self._writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
-            self._writer.transport.abort()
+                self._transport.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
+            self._transport.abort()
 
     def send(self, path: str, body: Json, headers: Mapping[str, str]) -> None:
         data = json.dumps(body).encode()
-        fields = {"Host": self.endpoint.authority, "Content-Length": str(len(data)), **COMMON_HEADERS, **headers}
-        if not all(value.isprintable() for value in fields.values()):
+        if not "".join(headers.values()).isprintable():
             raise ValueError("a header has a control character")
-        head = f"POST /v3/{path} HTTP/1.1\r\n" + "".join(f"{name}: {value}\r\n" for name, value in fields.items()) + "\r\n"
-        self._is_reusable = False
+        head = f"POST /v3/{path} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\nContent-Length: {len(data)}\r\n{COMMON_HEADERS}"
+        head += "".join([f"{name}: {value}\r\n" for name, value in headers.items()]) + "\r\n"
+
+        self._status, self._is_reusable, self._has_ended = 0, False, False
         self._upload_seconds = len(data) / SLOWEST_BYTES_PER_SECOND
-        self._lines = self._read_lines()
-        self._writer.write(head.encode() + data)
+        self._transport.write(head.encode() + data)
 
     async def receive(self, whole: bool) -> Json:
         """Returns the next message of the response. If `whole` is true, reads the response to its end."""
         try:
-            line = await anext(self._lines, b"")
-            while whole and await anext(self._lines, None) is not None:
-                pass
-        except (OSError, EOFError, ValueError, asyncio.LimitOverrunError) as error:
+            while (line := self._take_message(whole)) is None:
+                await self._wait_for_data()
+        except (OSError, EOFError, ValueError) as error:
             text = "the connection was closed" if isinstance(error, EOFError) else error
             raise AttemptFailed(Code.UNAVAILABLE, f"{self.endpoint.address}: {text}", True) from error
         try:
@@ -107,8 +121,8 @@ class Connection:
         except (ValueError, KeyError, TypeError, AttributeError):
             text = f"{self.endpoint.address}: HTTP {self._status} {line[:200]!r}" if line else f"{self.endpoint.address} ended the response"
             code = Code.INVALID_ARGUMENT if 400 <= self._status < 500 else Code.UNAVAILABLE
-            # These statuses refuse a request's target or size. A proxy may send others after forwarding the request.
-            raise AttemptFailed(code, text, self._status not in (404, 405, 413, 414, 421, 431)) from None
+            is_refusal = self._status in REFUSAL_STATUSES
+            raise AttemptFailed(code, text, not is_refusal, "" if is_refusal else FROM_PROXY) from None
         return result
 
     def _failure(self, error: Json) -> AttemptFailed:
@@ -117,50 +131,64 @@ class Connection:
             reason = next((name for text, name in REASONS_BY_TEXT.items() if text in error["message"]), reason)
         return AttemptFailed(code, error["message"], error.get("may_have_happened", code in UNCERTAIN_CODES), reason)
 
-    async def _read_lines(self) -> AsyncIterator[bytes]:
-        """Leaves out empty lines, which are heartbeats."""
-        line = bytearray()
-        async for data in self._read_response():
-            *ends, start = data.split(b"\n")
-            for end in ends:
-                if line or end:
-                    yield bytes(line + end)
-                line.clear()
-            line += start
-        yield bytes(line)
+    def _take_message(self, whole: bool) -> bytes | None:
+        """Returns the next line of the body, or None if more data is needed. It leaves out empty lines, which are heartbeats."""
+        if not self._status and not self._parse_head():
+            return None
+        searched = len(self._body) if self._is_incomplete else 0
+        self._parse_body()
+        while self._body.startswith(b"\n"):
+            del self._body[0]
 
-    async def _read_response(self) -> AsyncIterator[bytes]:
-        status_line, *lines = (await self._read(lambda: self._reader.readuntil(b"\r\n\r\n"))).decode("latin-1").lower().split("\r\n")
-        headers = {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+        end = self._body.find(b"\n", searched) if self._has_ended or not whole else -1
+        self._is_incomplete = end < 0 and not whole
+        if end < 0 and not self._has_ended:
+            return None
+        line = bytes(self._body if end < 0 else self._body[:end])
+        del self._body[:len(self._body) if whole else len(line) + 1]
+        return line
+
+    def _parse_head(self) -> bool:
+        head = self._received.take_until(b"\r\n\r\n", HEAD_BYTES_MAX)
+        if head is None:
+            return False
+        status_line, *lines = head.decode("latin-1").lower().split("\r\n")
+        headers = {name: value.strip() for name, _, value in [line.partition(":") for line in lines]}
         version, status, *_ = status_line.split()
+
         self._status, self.has_heartbeats = int(status), HEARTBEAT_HEADER in headers
-        if headers.get("transfer-encoding") == "chunked":
-            while size := int((await self._read_line()).partition(b";")[0], 16):
-                yield await self._read_exactly(size)
-                await self._read_line()
-            while await self._read_line():  # Trailers.
-                pass
-        elif "content-length" in headers:
-            yield await self._read_exactly(int(headers["content-length"]))
-        else:
-            while data := await self._read(lambda: self._reader.read(READ_BYTES)):
-                yield data
-        self._is_reusable = version == "http/1.1" and "close" not in headers.get("connection", "")
+        self._keeps_alive = version == "http/1.1" and "close" not in headers.get("connection", "")
+        self._is_chunked, self._is_in_trailers = headers.get("transfer-encoding") == "chunked", False
+        self._bytes_left = 0 if self._is_chunked else int(headers["content-length"]) if "content-length" in headers else math.inf
+        return True
 
-    async def _read_line(self) -> bytes:
-        return (await self._read(self._reader.readuntil)).strip()
+    def _parse_body(self) -> None:
+        """Moves what has arrived of the body to `_body`, without the framing."""
+        while not self._has_ended:
+            data = self._received.take(self._bytes_left)
+            self._body += data
+            self._bytes_left -= len(data)
+            if self._bytes_left:
+                self._has_ended = self._bytes_left == math.inf and self._received.is_closed  # Such a body ends with its connection.
+                return
+            if self._is_chunked:
+                line = self._received.take_until(b"\r\n", HEAD_BYTES_MAX)
+                if line is None:
+                    return
+                self._parse_chunk_line(line)
+            else:
+                self._has_ended = True
+        self._is_reusable = self._keeps_alive
 
-    async def _read_exactly(self, size: int) -> bytes:
-        data = bytearray()
-        while len(data) < size:  # In pieces, because a slow transfer is no silence.
-            data += await self._read(lambda: self._reader.readexactly(min(size - len(data), READ_BYTES)))
-        return bytes(data)
+    def _parse_chunk_line(self, line: bytes) -> None:
+        """An empty line ends a chunk or the trailers. A chunk of no bytes begins the trailers."""
+        if self._is_in_trailers:
+            self._has_ended = not line
+        elif line:
+            self._bytes_left = int(line.partition(b";")[0], 16)
+            self._is_in_trailers = self._bytes_left == 0
 
-    async def _read(self, read: Callable[[], Awaitable[bytes]]) -> bytes:
-        while True:
-            try:
-                async with asyncio.timeout(self.silence_seconds + self._upload_seconds) as limit:
-                    return await read()
-            except TimeoutError:
-                if not (limit.expired() and self.tolerates_silence and await self.tolerates_silence()):
-                    raise TimeoutError("the member did not answer") from None
+    async def _wait_for_data(self) -> None:
+        while not await self._received.wait(self.silence_seconds + self._upload_seconds):
+            if not (self.tolerates_silence and await self.tolerates_silence()):
+                raise TimeoutError("the member did not answer")

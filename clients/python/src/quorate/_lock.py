@@ -12,20 +12,21 @@ from typing import Any, TypeVar
 from ._errors import Code, Deadlock, LockBusy, LockLost, QuorateError
 from ._loop import Listener, call_soon, clean_up, run, warn
 from ._session import LockState
+from ._threads import ClockEvent, thread_storage
 from ._tickets import LockOptions, Ticket, Tickets
 from ._values import Token
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 OnChange = Callable[[LockState], object] | None
-_this_thread = threading.local()
 
 
 def thread_number() -> int:
     """Returns a random number that identifies the calling thread to all clients of this process."""
-    if not hasattr(_this_thread, "number"):
-        _this_thread.number = secrets.randbits(62) + 1
-    return int(_this_thread.number) + os.getpid()  # A forked child inherits the number.
+    this_thread = thread_storage()
+    if not hasattr(this_thread, "number"):
+        this_thread.number = secrets.randbits(62) + 1
+    return int(this_thread.number) + os.getpid()  # A forked child inherits the number.
 
 
 async def end_block(ticket: Ticket, block_has_failed: bool) -> None:
@@ -61,10 +62,10 @@ class Lock:
 
     def __init__(self, tickets: Tickets, options: LockOptions, wait: float, on_change: OnChange, thread: int, retries: bool = False) -> None:
         """For use by Client only. Blocks until the lock is granted."""
-        self.lost = threading.Event()
         self._listener = Listener(on_change) if on_change else None
         self._entered = threading.Lock()
-        self._ticket = Ticket(tickets, options, self._report, thread)
+        self._ticket = ticket = Ticket(tickets, options, self._report, thread)
+        self.lost: threading.Event = ClockEvent(lambda: ticket.state() is LockState.LOST)
         try:
             run(self._ticket.acquire_with_retries(wait) if retries else self._ticket.acquire(wait))
         except BaseException:

@@ -3,10 +3,8 @@
 The loop has a thread of its own and never runs the application's code, so a busy application cannot delay a renewal. Unless they say
 otherwise, the library's internal classes are used only on this loop.
 """
-import _thread
 import asyncio
 import collections
-import concurrent.futures
 import contextlib
 import logging
 import os
@@ -18,22 +16,47 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Generic, TypeVar
 
 from ._errors import Code, QuorateError
+from ._threads import gevent_hub, original, start_application_thread, start_real_thread, wait_for_call
 
 T = TypeVar("T")
 logger = logging.getLogger("quorate")
-_loops: dict[int, asyncio.AbstractEventLoop] = {}  # By process id. A forked child keeps its parent's loop, so that no finalizer runs.
 _tasks: set[asyncio.Task[Any]] = set()  # The loop itself has only weak references.
 
 
-def _current_loop() -> asyncio.AbstractEventLoop:
+def _make_selector() -> selectors.BaseSelector:
+    """Unlike epoll and kqueue, poll has no state that a forked child would share."""
+    if not hasattr(selectors, "PollSelector"):
+        return selectors.SelectSelector()
+
+    class RealPollSelector(selectors.PollSelector):
+        _selector_cls = original("select", "poll")
+    return RealPollSelector()
+
+
+class _Loop(asyncio.SelectorEventLoop):
+    def __init__(self) -> None:
+        super().__init__(_make_selector())
+        self.application_hub = gevent_hub()
+        self.thread: int | None = None
+
+    def serve(self) -> None:
+        self.thread = threading.get_ident()
+        self.run_forever()
+
+
+_loops: dict[int, _Loop] = {}  # By process id. A forked child keeps its parent's loop, so that no finalizer runs.
+
+
+def _current_loop() -> _Loop:
     process = os.getpid()
     if process not in _loops:
-        # Unlike epoll and kqueue, poll has no state that a forked child would share.
-        loop = asyncio.SelectorEventLoop(getattr(selectors, "PollSelector", selectors.SelectSelector)())
-        if _loops.setdefault(process, loop) is loop:
-            threading.Thread(target=loop.run_forever, name="quorate", daemon=True).start()
-        else:
+        loop = _Loop()
+        if _loops.setdefault(process, loop) is not loop:
             loop.close()
+        elif loop.application_hub is None:
+            threading.Thread(target=loop.serve, name="quorate", daemon=True).start()
+        else:
+            start_real_thread(loop.serve)
     return _loops[process]
 
 
@@ -45,7 +68,7 @@ def call_soon(function: Callable[[], object]) -> None:
 
 def _can_wait() -> bool:
     """The garbage collector may run the application's finalizers on the loop's thread, or after that thread has stopped."""
-    return not sys.is_finalizing() and asyncio._get_running_loop() is not _current_loop()
+    return not sys.is_finalizing() and threading.get_ident() != _current_loop().thread
 
 
 def clean_up(coroutine: Coroutine[Any, Any, None]) -> None:
@@ -63,11 +86,26 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
     if not _can_wait():
         coroutine.close()
         raise QuorateError(Code.FAILED_PRECONDITION, "this finalizer cannot wait for a request")
-    future = asyncio.run_coroutine_threadsafe(coroutine, _current_loop())
+
+    # This takes half the time of run_coroutine_threadsafe, which chains two futures.
+    def start(on_done: Callable[[], object]) -> None:
+        started.append(loop.create_task(coroutine))
+        started[0].add_done_callback(lambda _: on_done())
+
+    def cancel() -> None:
+        if started:
+            started[0].cancel()
+    loop = _current_loop()
+    if loop.application_hub is not None and not loop.application_hub.main_hub:
+        loop.application_hub = gevent_hub()  # The first call came from a thread of gevent's pool, whose hub may never run again.
+
+    started: list[asyncio.Task[T]] = []
     try:
-        return future.result()
-    finally:
-        future.cancel()
+        wait_for_call(lambda on_done: loop.call_soon_threadsafe(start, on_done))
+    except BaseException:
+        loop.call_soon_threadsafe(cancel)
+        raise
+    return started[0].result()
 
 
 async def run_async(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -87,23 +125,25 @@ def spawn(coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     return task
 
 
-def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
+def in_thread(function: Callable[[], T], is_application: bool = True) -> asyncio.Future[T]:
     """Unlike asyncio.to_thread, this needs no free worker, and still works after the main thread has ended."""
+    def finish(setter: Callable[[Any], object], outcome: object) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(lambda: future.done() or setter(outcome))
+
     def call() -> None:
         try:
-            future.set_result(function())
+            finish(future.set_result, function())
         except BaseException as error:
-            future.set_exception(error)
+            finish(future.set_exception, error)
 
-    def start() -> None:
-        try:
-            threading.Thread(target=call, name="quorate worker", daemon=True).start()
-        except RuntimeError as error:
-            future.set_exception(error)
-    future: concurrent.futures.Future[T] = concurrent.futures.Future()
-    future.set_running_or_notify_cancel()
-    _thread.start_new_thread(start, ())  # Thread.start() waits for the new thread, where a finalizer may wait for the loop.
-    return asyncio.wrap_future(future)
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[T] = loop.create_future()
+    if is_application:
+        start_application_thread(call, _current_loop().application_hub, lambda error: finish(future.set_exception, error))
+    else:
+        start_real_thread(call)
+    return future
 
 
 class Listener(Generic[T]):

@@ -3,22 +3,24 @@ import asyncio
 import contextlib
 import contextvars
 import dataclasses
+import enum
 import math
 import random
-import re
+import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from typing import Self
 
 from ._core import Core
-from ._errors import Code, Compacted, OutcomeUnknown, QuorateError, Unavailable, client_closed, is_permanent
+from ._errors import Code, LockBusy, QuorateError, Unavailable, client_closed, is_permanent
 from ._loop import Backoff, call_soon, clean_up, in_thread, logger, run, spawn, warn
-from ._session import LockState, Session, checked_ttl
+from ._session import LockState
+from ._threads import ClockEvent, gevent_hub
 from ._tickets import LockOptions, Ticket
-from ._values import Data, Token, encode, key_range, revision_of
-from ._watch import WatchStream
+from ._values import Data, Token
 
+STEADY_SECONDS = 1.0  # After a recipe has run for this long, its pauses begin again with the shortest.
 # A function that closes its own recipe or client must not wait for itself.
 running_recipe: contextvars.ContextVar["Recipe | None"] = contextvars.ContextVar("running_recipe", default=None)
 
@@ -28,18 +30,31 @@ class Turn:
     """The argument of a function that Client.lead() or Client.once_per() runs."""
 
     token: Token
-    stop: threading.Event  # Set when the function should return.
+    stop: threading.Event  # Set when the function should return. Asking it reads the clock, so it is right directly after a pause.
     period_start: float = 0.0  # For once_per(), in seconds since 1970.
 
 
+class RecipeState(enum.Enum):
+    STARTING = "starting"
+    WORKING = "working"  # This includes waiting for the leadership, or for the next period.
+    RETRYING = "retrying"
+    ENDED = "ended"
+
+
 class Recipe:
-    """A running recipe. As a context manager, it is closed on exit. Its public methods are thread-safe."""
+    """A running recipe. As a context manager, it is closed on exit. Its public methods are thread-safe.
+
+    Attributes:
+        error: The failure that the recipe is retrying, or that has ended it.
+    """
+
+    _may_end_on_refusal = False  # Whether Client's end_recipes_on_refusal concerns it.
 
     def __init__(self, core: Core, name: Data) -> None:
         self._core, self._name = core, name
         self._task: asyncio.Task[None] | None = None
+        self.error: QuorateError | None = None
         self._is_ready = False  # From then on, no error ends the recipe.
-        self._last_error = "no member answered"
         self._ready_or_ended = asyncio.Event()
         self._backoff = Backoff()
 
@@ -48,6 +63,15 @@ class Recipe:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    @property
+    def state(self) -> RecipeState:
+        """A readiness probe should pass only in the state WORKING."""
+        if self._core.cluster.is_inherited or (self._task and self._task.done()):
+            return RecipeState.ENDED
+        if not self._is_ready:
+            return RecipeState.STARTING
+        return RecipeState.WORKING if self.error is None and self._is_working() else RecipeState.RETRYING
 
     def close(self) -> None:
         """Stops the recipe, waits for its function, and releases what it holds."""
@@ -65,7 +89,15 @@ class Recipe:
         except BaseException:
             call_soon(self._cancel)
             raise
+
+        # Without a waiter, gevent would take a greenlet that waits for the recipe's function for a deadlock.
+        if gevent_hub() is not None:
+            sys.modules["gevent"].spawn(lambda: run(self._wait_for_end()))
         return self
+
+    async def _wait_for_end(self) -> None:
+        with contextlib.suppress(QuorateError):
+            await self._wait(None)
 
     async def _start(self, timeout: float | None) -> None:
         """With a timeout, waits until the recipe is ready."""
@@ -81,13 +113,17 @@ class Recipe:
             async with asyncio.timeout(timeout):
                 await self._ready_or_ended.wait()
         except TimeoutError:
-            raise Unavailable(Code.DEADLINE_EXCEEDED, "timed out: " + (self._core.cluster.pool.last_failure or self._last_error)) from None
+            reason = self._core.cluster.pool.last_failure or self.error or "no member answered"
+            raise Unavailable(Code.DEADLINE_EXCEEDED, f"timed out: {reason}") from None
         if not self._is_ready:
             await self._wait(None)
             raise client_closed()
 
-    def _set_ready(self) -> None:
-        self._is_ready = True
+    def _is_working(self) -> bool:
+        return True
+
+    def _set_working(self) -> None:
+        self._is_ready, self.error = True, None
         self._ready_or_ended.set()
 
     def _cancel(self) -> None:
@@ -109,13 +145,18 @@ class Recipe:
 
     async def _repeat(self) -> None:
         while True:
+            started_at = time.monotonic()
             try:
                 await self._run_once()
-                self._backoff = Backoff()
             except QuorateError as error:
-                self._last_error = error.message
-                ends = is_permanent(error) and not self._is_ready
-                warn(f"the recipe for {self._name!r} {'has ended' if ends else 'will try again'}: {error}")
+                opts_out = self._may_end_on_refusal and self._core.ends_recipes_on_refusal
+                ends = is_permanent(error) and (not self._is_ready or opts_out)
+                if ends or str(error) != str(self.error):
+                    warn(f"the recipe for {self._name!r} {'has ended' if ends else 'will try again'}: {error}")
+                if time.monotonic() - started_at > STEADY_SECONDS:
+                    self._backoff = Backoff()
+
+                self.error = error
                 if ends:
                     raise
                 await self._backoff.pause()
@@ -132,149 +173,82 @@ class Job:
             raise TypeError("a coroutine function needs quorate.aio.Client")
         self._function = function
 
-    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[None]:
-        def call() -> None:
+    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[bool]:
+        """The result says whether the function has returned without an exception."""
+        def call() -> bool:
             running_recipe.set(recipe)
             try:
                 self._function(turn)
             except BaseException:
                 logger.exception("the function for %r failed", turn.token.lock)
+                return False
+            return True
         return in_thread(call)
 
     def cancel(self) -> None:
         """A thread can only be asked to stop, through Turn.stop."""
 
 
-class Lead(Recipe):
-    _stops_in_doubt = True
+class LockRecipe(Recipe):
+    """Runs the application's function under a lock."""
+
+    _may_end_on_refusal = True
+    _stops_at: tuple[LockState, ...]
 
     def __init__(self, core: Core, options: LockOptions, job: Job) -> None:
         super().__init__(core, options.name)
         self._options, self._job = options, job
+        self._ticket: Ticket | None = None  # Set while the lock is held.
+        self._stop = threading.Event()
 
-    async def _run_once(self) -> None:
-        await self._take_turn()
-        await asyncio.sleep(random.uniform(0.5, 1))  # A function that fails at once must not flood the cluster.
+    def _is_working(self) -> bool:
+        ticket = self._ticket
+        # A run may release its lock between these two reads.
+        return ticket is None or ticket.state() in (LockState.HELD, LockState.RELEASED)
 
-    async def _claim(self, token: Token) -> float | None:
-        """Returns Turn.period_start, or None if the function must not run."""
-        return 0.0
-
-    async def _take_turn(self) -> None:
+    @contextlib.asynccontextmanager
+    async def _holding_lock(self) -> AsyncIterator[Ticket]:
         def on_change(state: LockState) -> None:
-            if not stop.is_set() and (state is LockState.LOST or self._stops_in_doubt):
-                stop.set()
+            if state in self._stops_at and self._ticket is ticket:
+                self._stop.set()
                 self._job.cancel()
-        stop, done = threading.Event(), None
+
+        # A waiter hears nothing, so an attempt without a wait first shows whether the cluster accepts it.
         ticket = Ticket(self._core.tickets, self._options, on_change)
-        await ticket.acquire(math.inf)
         try:
-            period_start = await self._claim(ticket.token)
-            if period_start is not None and not stop.is_set():
-                done = self._job.start(self, Turn(ticket.token, stop, period_start))
-                await asyncio.wait([done])
+            await ticket.acquire(0)
+        except LockBusy:
+            self._set_working()
+            await ticket.acquire(math.inf)
+
+        self._ticket, self._stop = ticket, ClockEvent(lambda: ticket.state() in self._stops_at)
+        try:
+            yield ticket
         finally:
-            on_change(LockState.LOST)
-            if done and not done.done():
-                await asyncio.wait([done])
+            self._ticket = None
+            self._stop.set()
             ticket.abandon()
 
-
-class OncePer(Lead):
-    """The key with the lock's name has the start of the last claimed period in milliseconds, and the token of the claim."""
-
-    _stops_in_doubt = False  # Nobody would repeat the run.
-
-    def __init__(self, core: Core, options: LockOptions, job: Job, period: float) -> None:
-        if not 1 <= period < math.inf:
-            raise ValueError("a period is at least one second")
-        super().__init__(core, options, job)
-        self._period_ms = round(period * 1000)
-
-    def _period_start(self) -> int:
-        return time.time_ns() // 1_000_000 // self._period_ms * self._period_ms
-
-    async def _read_claim(self) -> tuple[int, int, int]:
-        """Returns the period's start, the token and the key's mod revision."""
-        item = await self._core.get(self._name)
-        if item is None:
-            return -1, 0, 0
-        if not (claim := re.fullmatch(rb"(\d{1,19}) (\d{1,19})", item.value)):
-            raise QuorateError(Code.INVALID_ARGUMENT, f"the key {self._name!r} holds something other than the last run of a job")
-        return int(claim[1]), int(claim[2]), item.mod_revision
-
-    async def _run_once(self) -> None:
-        start = self._period_start()
-        claimed, _, _ = await self._read_claim()
-        if claimed < start:
-            await self._take_turn()
-            return
-        if claimed > start + self._period_ms:
-            warn(f"the job {self._name!r} is claimed for a future period, so a clock is wrong")
-        while self._period_start() == start:  # The wall clock may be set meanwhile.
-            await asyncio.sleep(min(1, (start + self._period_ms) / 1000 - time.time()))
-
-    async def _claim(self, token: Token) -> float | None:
-        while True:
-            try:
-                claimed, claimed_by, revision = await self._read_claim()
-                if claimed_by == token.number:
-                    return claimed / 1000
-                start = self._period_start()
-                if claimed >= start:
-                    return None
-                if await self._core.compare_and_swap(self._name, revision, f"{start} {token.number}", str(token)):
-                    return start / 1000
-            except (OutcomeUnknown, Unavailable):
-                await self._backoff.pause()
-
-
-class Registration(Recipe):
-    """A key that exists while this process lives."""
-
-    def __init__(self, core: Core, key: Data, value: Data, ttl: int) -> None:
-        """For use by Client only."""
-        super().__init__(core, key)
-        self._put, self._ttl = {"key": encode(key), "value": encode(value)}, checked_ttl(ttl)
-        self._written_in: Session | None = None
-
-    @property
-    def is_registered(self) -> bool:
-        session = self._written_in
-        return session is not None and not session.loss()
-
-    async def _run_once(self) -> None:
-        def on_change() -> None:
-            if session.loss():
-                keeping.cancel()
-        session = await Session.grant(self._core.cluster, self._ttl)
-        keeping = spawn(self._keep_key(session))
-        session.add_user(on_change)
+    async def _run_job(self, token: Token, period_start: float = 0.0) -> bool:
+        """Returns whether the function has succeeded. If this is cancelled, it stops the function and waits for it."""
+        self._set_working()
+        if self._stop.is_set():
+            return False
+        done = self._job.start(self, Turn(token, self._stop, period_start))
         try:
-            await asyncio.wait([keeping])
-            if loss := session.loss():
-                raise loss
-            keeping.result()
-        finally:
-            self._written_in = None
-            keeping.cancel()
-            session.remove_user(on_change)
-            if not session.loss():  # Otherwise the key may as well last until the next lease takes it over.
-                self._core.tickets.start_release(session, "lease/revoke", {"ID": session.lease})
+            return await asyncio.shield(done)
+        except asyncio.CancelledError:
+            self._stop.set()
+            self._job.cancel()
+            await asyncio.wait([done])
+            raise
 
-    async def _keep_key(self, session: Session) -> None:
-        cluster = self._core.cluster
-        while True:
-            # Repeating this put is safe, because it fails once its lease has ended.
-            written = await cluster.call("kv/put", {**self._put, "lease": session.lease}, deadline=math.inf)
-            # Only deletions count, or two processes with the same key would overwrite each other endlessly.
-            deletions = WatchStream(cluster, {**key_range(self._name, False), "filters": ["NOPUT"]}, revision_of(written) + 1)
-            try:
-                await deletions.open(math.inf)
-                self._written_in = session
-                self._set_ready()
-                with contextlib.suppress(Compacted):
-                    await deletions.wait_for_events()
-            finally:
-                deletions.close()
-            self._written_in = None
+
+class Lead(LockRecipe):
+    _stops_at = (LockState.IN_DOUBT, LockState.LOST)
+
+    async def _run_once(self) -> None:
+        async with self._holding_lock() as ticket:
+            await self._run_job(ticket.token)
+            ticket.check_not_lost()
+        await asyncio.sleep(random.uniform(0.5, 1))  # A function that fails at once must not flood the cluster.

@@ -4,13 +4,13 @@ The TTL is counted from when the last successful renewal was sent, so the client
 """
 import asyncio
 import enum
-import threading
 import time
 from collections.abc import Callable
 
 from ._cluster import Cluster, Effect, Request
 from ._errors import Code, QuorateError, Unavailable, client_closed
 from ._loop import Backoff, spawn
+from ._threads import real_lock
 from ._values import Json
 
 TTL_MIN, TTL_MAX = 2, 86_400
@@ -49,7 +49,7 @@ class Session:
         self._users: set[Callable[[], None]] = set()
         self._timer: asyncio.Task[None] | None = None
         self._attempts, self._renew_at = 0, granted_at + RENEW_AFTER * ttl
-        self._mutex = threading.RLock()  # Guards the following fields, so that no renewal undoes a loss that a thread has seen.
+        self._mutex = real_lock()  # Guards the following fields, so that no renewal undoes a loss that a thread has seen.
         self._renewed_at = granted_at
         self._loss: QuorateError | None = None
 

@@ -173,12 +173,14 @@ class Ticket:
         self._loss, self._attempt = None, spawn(self._request(wait))
         self._tickets.waiting.add(self)
         try:
-            await asyncio.wait([self._attempt])
+            await self._attempt
             if self._loss:
                 raise self._loss
-            self._attempt.result()
-        except BaseException:
+        except BaseException as error:
             self._withdraw()
+            caller = asyncio.current_task()
+            if isinstance(error, asyncio.CancelledError) and self._loss and caller and not caller.cancelling():
+                raise self._loss from None  # The loss has cancelled the attempt.
             raise
         finally:
             self._tickets.waiting.discard(self)

@@ -7,16 +7,17 @@ import contextlib
 import enum
 import math
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from types import TracebackType
 
 from ._cluster import Cluster, Effect
-from ._databases import Branch, Database
+from ._databases import Branch, BufferingDatabase, Database
 from ._errors import AlreadyCommitted, Code, OutcomeUnknown, PartialRollback, QuorateError, TransactionAborted
 from ._loop import run
 from ._values import Data, Json, Token, has_revision, new_transaction_id, to_bytes, write_operation
 
 REASON_CHARACTERS_MAX = 200
+FLUSH_ROUNDS_MAX = 100
 
 
 class Outcome(enum.Enum):
@@ -49,7 +50,7 @@ class Transaction:
         self._compares: list[Json] = []
         self._writes: dict[bytes, bytes | None] = {}
         self._started: dict[str, Database] = {}
-        self._ended = False
+        self._ended = self._has_committed = False
         body = {"id": self.id, "databases": list(databases), "limit_ms": math.ceil(limit * 1000), "retry": bool(id)}
         begun = run(cluster.call("dtx/begin", body))
         if outcome_of(begun) is Outcome.COMMITTED:
@@ -92,8 +93,15 @@ class Transaction:
     def commit(self) -> None:
         """Commits all databases and keys. Raises TransactionAborted if nothing has changed, and OutcomeUnknown if the decision is unknown."""
         self._check_open()
+        buffering = {name: database for name, database in self._started.items() if isinstance(database, BufferingDatabase)}
+        for _ in range(FLUSH_ROUNDS_MAX):  # The hooks of one flush may add to another participant.
+            if not any([self._vote(name, one.flush) for name, one in buffering.items()]):
+                break
         for name, database in self._started.items():
             self._vote(name, database.prepare)
+        for name, one in buffering.items():
+            self._vote(name, one.check_flushed)
+
         outcome, self._ended = Outcome.UNKNOWN, True  # From here on, rollback() must not touch the branches.
         try:
             outcome, reason = self._decide()
@@ -103,6 +111,10 @@ class Transaction:
             raise TransactionAborted(Code.ABORTED, f"transaction {self.id} was aborted: {reason}")
         if outcome is Outcome.UNKNOWN:
             raise OutcomeUnknown(Code.UNAVAILABLE, f"the outcome of transaction {self.id} is unknown: {reason}")
+
+        with contextlib.ExitStack() as hooks:  # All of them run, even if one raises an exception.
+            for one in reversed(buffering.values()):
+                hooks.callback(one.after_commit)
 
     def rollback(self, reason: str = "") -> None:
         """Aborts the transaction, and records `reason` for operators. Does nothing if the transaction has ended.
@@ -116,13 +128,23 @@ class Transaction:
             finally:
                 self._abort(reason)
 
+    @contextlib.contextmanager
+    def _savepoint(self) -> Iterator[None]:
+        """Takes back the block's changes to keys if it fails."""
+        compares, writes = list(self._compares), dict(self._writes)
+        try:
+            yield
+        except BaseException:
+            self._compares, self._writes = compares, writes
+            raise
+
     def _check_open(self) -> None:
         if self._ended:
             raise RuntimeError("the transaction has already ended")
 
-    def _vote(self, name: str, step: Callable[[], None]) -> None:
+    def _vote(self, name: str, step: Callable[[], object]) -> object:
         try:
-            step()
+            return step()
         except BaseException as error:
             self.rollback(f"{name}: {error}")
             if not isinstance(error, Exception):
@@ -147,17 +169,22 @@ class Transaction:
             return Outcome.UNKNOWN
 
     def _end_branches(self, outcome: Outcome) -> None:
-        self._ended, remains = True, []
-        for name, database in self._started.items():
-            if outcome is not Outcome.UNKNOWN:
+        self._ended, self._has_committed, remains = True, outcome is Outcome.COMMITTED, []
+        ended: set[str] = set()
+        try:
+            for name, database in self._started.items() if outcome is not Outcome.UNKNOWN else ():
                 with contextlib.suppress(Exception):
                     try:
                         (database.commit if outcome is Outcome.COMMITTED else database.rollback)()
                     except PartialRollback as partial:
                         remains.append(f"{name}: {partial}")
-                    continue
-            self.pending.append(name)
-            with contextlib.suppress(Exception):
-                database.abandon()
+                    ended.add(name)
+        finally:
+            # This also runs after KeyboardInterrupt or gevent's Timeout, so that no prepared branch goes back to a pool.
+            self.pending = [name for name in self._started if name not in ended]
+            for name in self.pending:
+                with contextlib.suppress(Exception):
+                    self._started[name].abandon()
+
         if remains:
             raise PartialRollback(Code.DATA_LOSS, f"transaction {self.id} was aborted, but changes may remain in " + "; ".join(remains))

@@ -16,11 +16,14 @@ from typing import Any, TypeVar
 
 from . import _client
 from ._cache import Cache, Group
+from ._cluster import Credentials
 from ._draft import Draft, transact
 from ._errors import Code, Deadlock, LockBusy
 from ._lock import OnChange, end_block, pop_hold
 from ._loop import call_soon, clean_up, in_thread, logger, run_async
-from ._recipes import Job, Lead, OncePer, Recipe, Registration, Turn, running_recipe
+from ._once_per import OncePer
+from ._recipes import Job, Lead, Recipe, Turn, running_recipe
+from ._registration import Registration
 from ._session import LockState
 from ._tickets import LockOptions, Ticket, Tickets
 from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
@@ -56,26 +59,32 @@ class _TaskJob(Job):
 
     def __init__(self, function: Callable[[Turn], Awaitable[object]]) -> None:
         self._coroutine_function = function
-        self._task: asyncio.Task[None] | None = None
+        self._task: asyncio.Task[bool] | None = None
         self._schedule: Callable[[Callable[[], object]], None] = _on_this_loop(lambda action: action())
 
-    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[None]:
-        async def call() -> None:
+    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[bool]:
+        async def call() -> bool:
             running_recipe.set(recipe)
             try:
                 await self._coroutine_function(turn)
             except Exception:
                 logger.exception("the function for %r failed", turn.token.lock)
+                return False
+            return True
 
         def create_task() -> None:
             self._task = asyncio.create_task(call())
-            self._task.add_done_callback(lambda _: done.set_result(None))
-        done: concurrent.futures.Future[None] = concurrent.futures.Future()
+            self._task.add_done_callback(lambda task: done.set_result(not task.cancelled() and not task.exception() and task.result()))
+        done: concurrent.futures.Future[bool] = concurrent.futures.Future()
         self._schedule(create_task)
         return asyncio.wrap_future(done)
 
     def cancel(self) -> None:
-        self._schedule(lambda: self._task and self._task.cancel())
+        def cancel_once() -> None:  # A second cancellation would interrupt the function's cleanup.
+            task, self._task = self._task, None
+            if task:
+                task.cancel()
+        self._schedule(cancel_once)
 
 
 class _Events:
@@ -214,8 +223,9 @@ class Client:
     """A client for asyncio. `blocking` is the client that it wraps; use that from a thread for transactions with databases."""
 
     def __init__(self, endpoints: str | Sequence[str], *, space: str = "", user: str = "", password: str = "", tls: ssl.SSLContext | None = None,
-                 timeout: float = 5.0) -> None:
-        self.blocking = _client.Client(endpoints, space=space, user=user, password=password, tls=tls, timeout=timeout)
+                 timeout: float = 5.0, credentials: Credentials | None = None, end_recipes_on_refusal: bool = False) -> None:
+        self.blocking = _client.Client(endpoints, space=space, user=user, password=password, tls=tls, timeout=timeout, credentials=credentials,
+                                       end_recipes_on_refusal=end_recipes_on_refusal)
         self._core = self.blocking._core
 
     async def __aenter__(self) -> "Client":
@@ -236,13 +246,24 @@ class Client:
 
     async def lead(self, name: str, value: str, function: Callable[[Turn], Awaitable[object]], *, ttl: int = 10) -> None:
         """Runs until it is cancelled or the client is closed. `function` is cancelled when it must stop."""
-        async with _running(Lead(self._core(), LockOptions(name, ttl, value), _TaskJob(function)), None) as recipe:
+        async with self.leading(name, value, function, ttl=ttl) as recipe:
             await run_async(recipe._wait(None))
 
-    async def once_per(self, name: str, period: float, function: Callable[[Turn], Awaitable[object]], *, ttl: int = 10) -> None:
+    def leading(self, name: str, value: str, function: Callable[[Turn], Awaitable[object]], *,
+                ttl: int = 10) -> contextlib.AbstractAsyncContextManager[Recipe]:
+        """Like lead(), for the time of a block. The recipe has a state."""
+        return _running(Lead(self._core(), LockOptions(name, ttl, value), _TaskJob(function)), None)
+
+    async def once_per(self, name: str, period: float, function: Callable[[Turn], Awaitable[object]], *, ttl: int = 10, offset: float = 0.0,
+                       repeat_interrupted: bool = False) -> None:
         """Runs and stops like lead()."""
-        async with _running(OncePer(self._core(), LockOptions(name, ttl), _TaskJob(function), period), None) as recipe:
+        async with self.periodic_job(name, period, function, ttl=ttl, offset=offset, repeat_interrupted=repeat_interrupted) as recipe:
             await run_async(recipe._wait(None))
+
+    def periodic_job(self, name: str, period: float, function: Callable[[Turn], Awaitable[object]], *, ttl: int = 10, offset: float = 0.0,
+                     repeat_interrupted: bool = False) -> contextlib.AbstractAsyncContextManager[Recipe]:
+        """Like once_per(), for the time of a block. The recipe has a state."""
+        return _running(OncePer(self._core(), LockOptions(name, ttl), _TaskJob(function), period, offset, repeat_interrupted), None)
 
     def observe(self, name: str) -> AsyncIterator[Leader | None]:
         return _Leaders(self.blocking, name)
