@@ -50,29 +50,58 @@ public final class Cache extends Recipe {
   }
 
   @Override
+  boolean isWorking() {
+    return current;
+  }
+
+  @Override
+  boolean endsOnRefusal() {
+    return false;
+  }
+
+  @Override
   void step() {
-    long from = list() + 1;
-    try (WatchStream changes = new WatchStream(cluster, Json.prefix(prefix), from, lifetime)) {
-      while (!lifetime.isCancelled()) {
+    // A lost connection may hide a restore. The keys are read again as they were at the cache's
+    // revision, so no change is skipped.
+    JsonObject read;
+    try {
+      read = list(revision);
+    } catch (QuorateException e) {
+      if (e.code() != Code.OUT_OF_RANGE) {
+        throw e;
+      }
+      read = list(0);
+    }
+
+    try (WatchStream changes = new WatchStream(cluster, Json.prefix(prefix), revision + 1, lifetime)) {
+      changes.continueAfter(read);
+      changes.start();
+      while (changes.isConnected()) {
+        current = changes.isCurrent();
+        setWorking();
         List<Event> events = changes.next();
         apply(events, changes.revision());
-        current = changes.isCurrent();
-        established.complete(null);
       }
     } finally {
       current = false;
     }
+    throw new UnavailableException(Code.UNAVAILABLE, "its watch was disconnected");
   }
 
-  /** Reads all keys at one revision, applies the differences, and returns that revision. */
-  private long list() {
-    JsonObject request = Json.add(Json.prefix(prefix), "limit", PAGE_SIZE);
+  /**
+   * Applies the differences from the keys at a revision, or from the newest ones. Returns the first
+   * response.
+   */
+  private JsonObject list(long at) {
+    JsonObject request = Json.add(Json.prefix(prefix), "limit", PAGE_SIZE, "revision", at);
     Map<String, KeyValue> missing = new TreeMap<>(items);
     List<Event> events = new ArrayList<>();
-    long listed = 0;
+    long listed = at;
+    JsonObject first = null;
     JsonObject page;
     do {
       page = cluster.call("kv/range", request, Call.Kind.REPEATABLE, lifetime);
+      first = first == null ? page : first;
       listed = listed == 0 ? Json.revision(page) : listed;
       for (JsonObject encoded : Json.objects(page, "kvs")) {
         KeyValue item = Json.item(encoded);
@@ -87,7 +116,7 @@ public final class Cache extends Recipe {
       events.add(new Event(new KeyValue(key, new byte[0], listed), true));
     }
     apply(events, listed);
-    return listed;
+    return first;
   }
 
   private void apply(List<Event> events, long reached) {

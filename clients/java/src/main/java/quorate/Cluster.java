@@ -5,9 +5,12 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
@@ -24,9 +27,12 @@ final class Cluster {
   final ConnectionPool pool;
   final String space;
   final Duration timeout;
+  final boolean endsRecipesOnRefusal;
   volatile String lastFailure = "no member answered"; // Explains a timeout.
 
-  Cluster(List<String> endpoints, String space, SSLContext tls, Duration timeout) {
+  Cluster(List<String> endpoints, String space, SSLContext tls, Duration timeout,
+      boolean endsRecipesOnRefusal) {
+    this.endsRecipesOnRefusal = endsRecipesOnRefusal;
     this.space = space;
     this.timeout = Duration.ofNanos(Limit.nanos(timeout));
     pool = new ConnectionPool(this, endpoints, tls);
@@ -89,12 +95,21 @@ final class Cluster {
     }
   }
 
-  void setLogin(String name, String user, String password) {
-    JsonObject body = Json.object("name", user, "password", password);
-    logins.put(name, new SharedResult<>(this, () -> logIn(name, body)));
+  void setLogin(String name, Callable<Credentials> credentials) {
+    logins.put(name, new SharedResult<>(this, () -> logIn(name, credentials)));
   }
 
-  private String logIn(String name, JsonObject body) {
+  private String logIn(String name, Callable<Credentials> source) {
+    JsonObject body;
+    try {
+      FutureTask<Credentials> asking = new FutureTask<>(source);
+      workers.execute(asking);
+      Credentials credentials = asking.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
+      body = Json.object("name", credentials.user(), "password", credentials.password());
+    } catch (Exception e) {
+      throw new QuorateException(Code.UNKNOWN, "the function for the credentials has failed: " + e);
+    }
+
     Call call = new Call(this, Call.Kind.REPEATABLE, lifetime);
     call.setHeader("quorate-space", Json.percentEncode(name));
     try {

@@ -4,6 +4,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Optional;
+import javax.transaction.xa.XAResource;
 
 /** A participant in a {@link Transaction}. */
 public interface Database {
@@ -19,7 +20,27 @@ public interface Database {
     return new PostgreSql(connection);
   }
 
-  /** Returns a participant for a connection to MariaDB. */
+  /**
+   * Returns a participant for the resource and the connection of an {@link javax.sql.XAConnection},
+   * which must be in auto-commit mode. The driver then refuses the program's own commit and rollback.
+   */
+  static Database xa(XAResource resource, Connection connection) throws SQLException {
+    // MariaDB and MySQL refuse those themselves, and their resources send the same statements.
+    Database plain = of(connection);
+    return plain instanceof PostgreSql ? new PostgreSqlXa(resource, connection) : plain;
+  }
+
+  /** Returns the participant for the kind of database that the connection leads to. */
+  static Database of(Connection connection) throws SQLException {
+    String product = connection.getMetaData().getDatabaseProductName();
+    return switch (product) {
+      case "PostgreSQL" -> postgreSql(connection);
+      case "MariaDB", "MySQL" -> mariaDb(connection);
+      default -> throw new SQLException(product + " cannot take part in a transaction");
+    };
+  }
+
+  /** Returns a participant for a connection to MariaDB or MySQL. */
   static Database mariaDb(Connection connection) {
     return new MariaDb(connection);
   }

@@ -49,7 +49,10 @@ record Election(Cluster cluster, String name) {
 
       @Override
       void step() {
-        reported = Election.this.await(leader -> !leader.equals(reported), lifetime);
+        reported = Election.this.await(leader -> {
+          setWorking();
+          return !leader.equals(reported);
+        }, lifetime);
         try {
           listener.accept(reported);
         } catch (RuntimeException e) {
@@ -65,7 +68,9 @@ record Election(Cluster cluster, String name) {
       void step() {
         withLock(name, options, lock -> {
           BooleanSupplier mustStop = () -> lifetime.isCancelled() || lock.state() != LockState.HELD;
+          setWorking();
           new Run(lock.token(), Instant.now(), mustStop).execute(task, cluster.workers);
+          lock.checkNotLost();
         });
         lifetime.backOff(Integer.MAX_VALUE); // A function that fails at once must not spin.
       }

@@ -162,8 +162,11 @@ final class Exchange implements AutoCloseable {
         case 404, 405, 413, 414, 421, 431 -> true;
         default -> false;
       };
-      throw QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
-          String.format("%s: HTTP %d %.200s", connection.endpoint, status, line), !refused);
+      QuorateException failure =
+          QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
+              String.format("%s: HTTP %d %.200s", connection.endpoint, status, line), !refused);
+      failure.fromProxy = !refused;
+      throw failure;
     }
     if (call.kind == Call.Kind.PROBE && code != Code.UNAVAILABLE) {
       return error; // A refusal also shows that the member works.

@@ -36,6 +36,10 @@ public final class Group implements AutoCloseable {
     return cache.isCurrent();
   }
 
+  public Recipe.State state() {
+    return cache.state();
+  }
+
   /** Stops following the members. Registrations stay. */
   @Override
   public void close() {

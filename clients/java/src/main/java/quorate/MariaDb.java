@@ -7,14 +7,16 @@ import java.sql.Statement;
 import java.util.HexFormat;
 import java.util.Set;
 
-/** Runs a branch with MariaDB's XA statements. */
+/** Runs a branch with the XA statements of MariaDB and MySQL. */
 final class MariaDb extends JdbcDatabase {
   private static final String RESTORE_TIMEOUTS = "SET SESSION wait_timeout = @quorate_wait, "
       + "SESSION lock_wait_timeout = @quorate_lock, SESSION innodb_lock_wait_timeout = @quorate_row";
   private static final int INCOMPLETE_ROLLBACK = 1196;
   private static final Set<Integer> NO_SUCH_BRANCH = Set.of(1397, 1399, 1400);
+  private static final Set<Integer> ROLLED_BACK = Set.of(1402, 1613, 1614);
 
   private String xid;
+  private boolean ended; // XA END has succeeded, so the program has not ended the branch.
 
   MariaDb(Connection connection) {
     super(connection);
@@ -24,42 +26,63 @@ final class MariaDb extends JdbcDatabase {
   public void start(Branch branch) throws SQLException {
     xid = hex(branch.xaGlobal()) + "," + hex(branch.xaQualifier()) + "," + branch.xaFormat();
     remains = null;
-    execute("SELECT 1 FROM (SELECT 1) AS one"); // Using a table clears earlier warnings.
-    long seconds = (branch.limit().toMillis() + 999) / 1000;
+    ended = false;
+    execute("XA START " + xid);
+
     // Recovery cannot end a prepared branch while its connection is open, so wait_timeout closes
-    // the connection of a stopped program.
-    run("XA START " + xid + "; SET @quorate_wait = @@wait_timeout, "
-        + "@quorate_lock = @@lock_wait_timeout, @quorate_row = @@innodb_lock_wait_timeout, "
-        + "SESSION wait_timeout = " + seconds + ", SESSION lock_wait_timeout = " + (seconds + 1) / 2
-        + ", SESSION innodb_lock_wait_timeout = " + (seconds + 1) / 2);
+    // the connection of a stopped program. The subquery uses a table, which clears earlier warnings.
+    long seconds = (branch.limit().toMillis() + 999) / 1000;
+    long lockSeconds = (seconds + 1) / 2;
+    try {
+      execute("SET @quorate_wait = (SELECT @@wait_timeout FROM (SELECT 1) AS one), "
+          + "@quorate_lock = @@lock_wait_timeout, @quorate_row = @@innodb_lock_wait_timeout, "
+          + "SESSION wait_timeout = " + seconds + ", "
+          + atMost("lock_wait_timeout", lockSeconds) + ", "
+          + atMost("innodb_lock_wait_timeout", lockSeconds));
+    } catch (SQLException e) {
+      abandon();
+      throw e;
+    }
   }
 
   @Override
   public void prepare() throws SQLException {
     readWarnings();
-    run("XA END " + xid + "; XA PREPARE " + xid);
+    execute("XA END " + xid);
+    ended = true;
+    execute("XA PREPARE " + xid);
   }
 
   @Override
   public void commit() throws SQLException {
-    run(RESTORE_TIMEOUTS + "; XA COMMIT " + xid);
+    execute("XA COMMIT " + xid);
+    execute(RESTORE_TIMEOUTS);
   }
 
   @Override
   public void rollback() throws SQLException {
     readWarnings();
-    // The handler ignores errors, so that the rollback works in every XA state.
-    run("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; " + RESTORE_TIMEOUTS
-        + "; XA END " + xid);
+    try {
+      if (!ended) {
+        execute("XA END " + xid);
+      }
+    } catch (SQLException e) {
+      // This fails after a deadlock, and the rollback still works.
+    }
+
     try {
       execute("XA ROLLBACK " + xid);
+      readWarnings();
     } catch (SQLException e) {
-      if (NO_SUCH_BRANCH.contains(e.getErrorCode())) {
+      boolean isGone = NO_SUCH_BRANCH.contains(e.getErrorCode());
+      if (!isGone && !ROLLED_BACK.contains(e.getErrorCode())) {
+        throw e;
+      }
+      if (isGone && !ended) {
         remains = ENDED_BY_PROGRAM;
       }
-      throw e;
     }
-    readWarnings();
+    execute(RESTORE_TIMEOUTS);
   }
 
   /** After a deadlock, the warning comes with the program's statement instead of the rollback. */
@@ -74,8 +97,8 @@ final class MariaDb extends JdbcDatabase {
     }
   }
 
-  private void run(String statements) throws SQLException {
-    execute("BEGIN NOT ATOMIC " + statements + "; END");
+  private static String atMost(String name, long seconds) {
+    return "SESSION " + name + " = CAST(LEAST(@@" + name + ", " + seconds + ") AS UNSIGNED)";
   }
 
   private static String hex(String text) {

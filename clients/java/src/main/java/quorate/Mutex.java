@@ -103,7 +103,7 @@ public final class Mutex implements Lock {
         return true;
       } catch (QuorateException e) {
         boolean passing =
-            e.isUnanswered() || e.code() == Code.NOT_FOUND || e instanceof LockBusyException;
+            !e.isRefusal() && e.code() != Code.CANCELLED && !(e instanceof DeadlockException);
         if (!passing && !Thread.currentThread().isInterrupted()) {
           throw e;
         }

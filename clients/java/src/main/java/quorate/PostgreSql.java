@@ -1,11 +1,21 @@
 package quorate;
 
 import java.sql.Connection;
+import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 
 /** Runs a branch with PostgreSQL's prepared transactions. */
-final class PostgreSql extends JdbcDatabase {
+class PostgreSql extends JdbcDatabase {
   private static final String IN_FAILED_TRANSACTION = "25P02";
+  // Returns the statements that lower the session's timeouts for one transaction. No database can
+  // detect a deadlock that spans two, so lock waits end after half the limit. The query runs before
+  // the transaction, whose snapshot it would take.
+  private static final String TIMEOUTS = """
+      SELECT string_agg(format('SET LOCAL %s = %s', name, least(nullif(
+          (extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; ')
+      FROM (VALUES ('lock_timeout', LIMIT / 2 + 1), ('statement_timeout', LIMIT),
+          ('idle_in_transaction_session_timeout', LIMIT)) AS timeouts(name, most)""";
 
   private String name; // Quoted for SQL.
   private boolean intact; // The program has left the transaction open until its preparation.
@@ -25,13 +35,10 @@ final class PostgreSql extends JdbcDatabase {
     intact = false;
     prepared = false;
     remains = null;
-    long limit = branch.limit().toMillis();
+
     try {
-      // No database can detect a deadlock that spans two, so lock waits end after half the limit.
-      execute("BEGIN; SET LOCAL lock_timeout = " + (limit / 2 + 1)
-          + "; SET LOCAL statement_timeout = " + limit
-          + "; SET LOCAL idle_in_transaction_session_timeout = " + limit
-          + "; SET LOCAL quorate.branch = " + name + "; SET quorate.committed = " + name);
+      begin(branch, timeouts(branch) + "; SET LOCAL quorate.branch = " + name
+          + "; SET quorate.committed = " + name);
     } catch (SQLException e) {
       abandon();
       throw e;
@@ -46,7 +53,7 @@ final class PostgreSql extends JdbcDatabase {
       throw new SQLException(remains);
     }
     intact = true;
-    execute("PREPARE TRANSACTION " + name);
+    sendPrepare();
     prepared = true;
   }
 
@@ -66,10 +73,32 @@ final class PostgreSql extends JdbcDatabase {
         throw e;
       }
     }
-    execute(prepared ? "ROLLBACK PREPARED " + name : "ROLLBACK");
+    sendRollback(prepared);
     // The failed transaction may have been a later one. This setting survives only a commit.
     if (!intact && namesBranch("quorate.committed")) {
       remains = ENDED_BY_PROGRAM;
+    }
+  }
+
+  /** Begins the transaction, and runs the statements in it. */
+  void begin(Branch branch, String statements) throws SQLException {
+    execute("BEGIN; " + statements);
+  }
+
+  void sendPrepare() throws SQLException {
+    execute("PREPARE TRANSACTION " + name);
+  }
+
+  void sendRollback(boolean isPrepared) throws SQLException {
+    execute(isPrepared ? "ROLLBACK PREPARED " + name : "ROLLBACK");
+  }
+
+  private String timeouts(Branch branch) throws SQLException {
+    String query = TIMEOUTS.replace("LIMIT", String.valueOf(branch.limit().toMillis()));
+    try (Statement statement = connection.createStatement();
+        ResultSet row = statement.executeQuery(query)) {
+      row.next();
+      return row.getString(1);
     }
   }
 

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.Callable;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import javax.net.ssl.SSLContext;
@@ -30,8 +31,8 @@ public final class QuorateClient implements AutoCloseable {
   public static final class Builder {
     private final List<String> endpoints;
     private String space = "";
-    private String user = "";
-    private String password = "";
+    private Callable<Credentials> credentials; // Null without a login.
+    private boolean endsRecipesOnRefusal;
     private SSLContext tls;
     private Duration timeout = Duration.ofSeconds(5);
 
@@ -47,8 +48,20 @@ public final class QuorateClient implements AutoCloseable {
 
     /** Logs in as a user. Auth tokens are renewed automatically. */
     public Builder login(String user, String password) {
-      this.user = Objects.requireNonNull(user);
-      this.password = Objects.requireNonNull(password);
+      Objects.requireNonNull(password);
+      credentials = user.isEmpty() ? null : () -> new Credentials(user, password);
+      return this;
+    }
+
+    /** Asks for the user and the password at each login, on a worker thread. */
+    public Builder login(Callable<Credentials> credentials) {
+      this.credentials = Objects.requireNonNull(credentials);
+      return this;
+    }
+
+    /** Lets a refusal end a candidate, an observer or a periodic job also after its start. */
+    public Builder endRecipesOnRefusal() {
+      endsRecipesOnRefusal = true;
       return this;
     }
 
@@ -71,9 +84,9 @@ public final class QuorateClient implements AutoCloseable {
 
     /** Returns the client. The first request connects. */
     public QuorateClient build() {
-      Cluster cluster = new Cluster(endpoints, space, tls, timeout);
-      if (!user.isEmpty()) {
-        cluster.setLogin(space, user, password);
+      Cluster cluster = new Cluster(endpoints, space, tls, timeout, endsRecipesOnRefusal);
+      if (credentials != null) {
+        cluster.setLogin(space, credentials);
       }
       return new QuorateClient(cluster);
     }
@@ -146,7 +159,12 @@ public final class QuorateClient implements AutoCloseable {
 
   /** Runs the task at most once in each period among all processes, and stops it after a loss. */
   public Recipe oncePer(String name, Duration period, Duration ttl, Run.Task task) {
-    return new PeriodicJob(cluster, name, period, LockOptions.exclusive().withTtl(ttl), task).start();
+    return oncePer(name, Schedule.every(period), ttl, task);
+  }
+
+  public Recipe oncePer(String name, Schedule schedule, Duration ttl, Run.Task task) {
+    LockOptions options = LockOptions.exclusive().withTtl(ttl);
+    return new PeriodicJob(cluster, name, schedule, options, task).start();
   }
 
   /** Keeps a key alive for as long as this process lives. Returns once the key is written. */
@@ -286,7 +304,7 @@ public final class QuorateClient implements AutoCloseable {
 
   /** Logs in to another space, for that space's keys in {@link #transact}. */
   public void signIn(String space, String user, String password) {
-    cluster.setLogin(space, user, password);
+    cluster.setLogin(space, () -> new Credentials(user, password));
     cluster.logins.get(space).get(cluster.limit(cluster.timeout));
   }
 

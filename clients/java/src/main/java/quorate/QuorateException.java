@@ -9,6 +9,7 @@ public class QuorateException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
   private final Code code;
+  boolean fromProxy; // A proxy has sent the error for its own reasons, such as a rate limit.
 
   QuorateException(Code code, String message) {
     super(message);
@@ -42,18 +43,15 @@ public class QuorateException extends RuntimeException {
     }
     QuorateException changed = of(code, getMessage(), uncertain);
     changed.initCause(getCause());
+    changed.fromProxy = fromProxy;
     return changed;
   }
 
-  /** Returns whether repeating the request cannot help. */
+  /** Returns whether this is a refusal, as the table in the README of the libraries defines it. */
   boolean isRefusal() {
     return switch (code) {
-      case INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED -> !mayHaveHappened();
+      case INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED -> !fromProxy;
       default -> this instanceof FencedException;
     };
-  }
-
-  boolean isUnanswered() {
-    return code == Code.UNAVAILABLE || code == Code.DEADLINE_EXCEEDED;
   }
 }

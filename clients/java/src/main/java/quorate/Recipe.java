@@ -1,6 +1,7 @@
 package quorate;
 
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 
@@ -9,16 +10,42 @@ import java.util.function.Consumer;
  * is closed. Thread-safe.
  */
 public abstract class Recipe implements AutoCloseable {
+  /** A readiness probe should pass only in the state {@link #WORKING}. */
+  public enum State {
+    STARTING,
+    /** This includes waiting for the leadership, or for the next period. */
+    WORKING,
+    RETRYING,
+    ENDED
+  }
+
   final Cluster cluster;
   final Limit lifetime;
   // A refusal ends the recipe, unless the recipe has completed this future.
   final CompletableFuture<Void> established = new CompletableFuture<>();
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private volatile Thread thread;
+  private volatile QuorateException failure;
+  private volatile FencedLock held;
 
   Recipe(Cluster cluster) {
     this.cluster = cluster;
     lifetime = cluster.accepting.within(Limit.FOREVER);
+  }
+
+  public final State state() {
+    if (ended.isDone()) {
+      return State.ENDED;
+    }
+    if (!established.isDone()) {
+      return State.STARTING;
+    }
+    return failure == null && isWorking() ? State.WORKING : State.RETRYING;
+  }
+
+  /** Returns the failure that the recipe is retrying, or that has ended it. */
+  public final Optional<QuorateException> failure() {
+    return Optional.ofNullable(failure);
   }
 
   /** Tells the recipe to stop, and returns at once. */
@@ -53,6 +80,27 @@ public abstract class Recipe implements AutoCloseable {
   /** Runs after the last step. */
   void finish() {}
 
+  boolean isWorking() {
+    FencedLock lock = held;
+    if (lock == null) {
+      return true;
+    }
+
+    // A run may have released its lock since the first read.
+    LockState state = lock.state();
+    return state == LockState.HELD || state == LockState.RELEASED;
+  }
+
+  /** Returns whether a refusal ends the recipe after it has worked. */
+  boolean endsOnRefusal() {
+    return cluster.endsRecipesOnRefusal;
+  }
+
+  final void setWorking() {
+    failure = null;
+    established.complete(null);
+  }
+
   final boolean isCurrentThread() {
     return thread == Thread.currentThread();
   }
@@ -86,10 +134,21 @@ public abstract class Recipe implements AutoCloseable {
 
   /** Waits for a lock, runs the action, and releases the lock. */
   final void withLock(String name, LockOptions options, Consumer<FencedLock> action) {
-    FencedLock lock = cluster.sessions.acquire(name, options.withoutDeadlockDetection(), lifetime);
+    // A waiter hears nothing, so an attempt without a wait first shows whether it is accepted.
+    LockOptions waiting = options.withoutDeadlockDetection();
+    FencedLock lock;
+    try {
+      lock = cluster.sessions.acquire(name, waiting.withWait(Duration.ZERO), lifetime);
+    } catch (LockBusyException e) {
+      setWorking();
+      lock = cluster.sessions.acquire(name, waiting, lifetime);
+    }
+
+    held = lock;
     try {
       action.accept(lock);
     } finally {
+      held = null;
       lock.release();
       if (lock.state() == LockState.RELEASED) {
         cluster.accepting.within(cluster.timeout).await(lock.ended); // A closing client waits itself.
@@ -121,11 +180,13 @@ public abstract class Recipe implements AutoCloseable {
         step();
         failures = 0;
       } catch (QuorateException e) {
-        if (e.isRefusal() && !established.isDone()) {
+        boolean isNew = failure == null || !failure.getMessage().equals(e.getMessage());
+        failure = e;
+        if (e.isRefusal() && (!established.isDone() || endsOnRefusal())) {
           throw e;
         }
         cluster.lastFailure = e.getMessage();
-        if (failures == 0 && !lifetime.isCancelled()) {
+        if (isNew && !lifetime.isCancelled()) {
           Workers.warn("a recipe will try again: " + e.getMessage(), null);
         }
         lifetime.backOff(failures);

@@ -2,25 +2,49 @@ package quorate;
 
 import com.google.gson.JsonObject;
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
 
 /** Keeps a key alive on a lease of its own, and restores it. Closing deletes the key. */
 public final class Registration extends Recipe {
   private final String key;
-  private final byte[] value;
   private final Duration ttl;
+  private volatile String value;
   private volatile Session session;
-  private volatile boolean written;
+  private volatile boolean ownsKey;
 
   Registration(Cluster cluster, String key, String value, Duration ttl) {
     super(cluster);
     this.key = key;
-    this.value = Json.utf8(value);
+    this.value = Objects.requireNonNull(value);
     this.ttl = LockOptions.checkTtl(ttl);
   }
 
-  /** Returns whether the key is written, and its lease is not lost. */
+  /** Returns whether the key is this registration's, and not that of another process. */
   public boolean isRegistered() {
-    return written && session.state() != LockState.LOST;
+    return ownsKey && session.state() != LockState.LOST;
+  }
+
+  /**
+   * Changes the key's value, or the one that it gets once it is this registration's. After a
+   * failure, call it again.
+   */
+  public void setValue(String newValue) {
+    value = Objects.requireNonNull(newValue);
+    if (isRegistered()) {
+      write(session, lifetime.within(cluster.timeout));
+    }
+  }
+
+  @Override
+  boolean isWorking() {
+    return isRegistered();
+  }
+
+  @Override
+  boolean endsOnRefusal() {
+    return false;
   }
 
   @Override
@@ -29,18 +53,38 @@ public final class Registration extends Recipe {
       session = new Session(cluster, ttl, lifetime);
       session.ownsKey = true;
     }
+
+    // The watch includes this put, which may have overtaken one with a newer value.
+    JsonObject written = write(session, session.lifetime);
     try (WatchStream changes =
-        new WatchStream(cluster, Json.key(key), write() + 1, session.lifetime)) {
+        new WatchStream(cluster, Json.key(key), Json.revision(written), session.lifetime)) {
+      changes.continueAfter(written);
       changes.next();
-      written = true;
-      established.complete(null);
-      // Other writes are ignored, so that two processes with one key do not fight.
-      while (written) {
-        written = changes.next().stream().noneMatch(Event::deleted);
+      ownsKey = true;
+      setWorking();
+      boolean isFree = false;
+      while (!isFree) {
+        isFree = !changes.next().isEmpty() && checkKey();
       }
     } finally {
-      written = false;
+      ownsKey = false;
     }
+  }
+
+  /** Finds out who owns the key, and returns whether nobody does. */
+  private boolean checkKey() {
+    JsonObject found = cluster.call("kv/range", Json.key(key), Call.Kind.REPEATABLE, session.lifetime);
+    List<JsonObject> items = Json.objects(found, "kvs");
+    if (items.isEmpty() || !items.get(0).has("lease")) {
+      return true;
+    }
+
+    // A key with another lease stays, or two processes would overwrite each other forever.
+    ownsKey = Json.text(items.get(0), "lease").equals(String.valueOf(session.lease));
+    if (ownsKey && !Arrays.equals(Json.item(items.get(0)).value(), Json.utf8(value))) {
+      write(session, session.lifetime);
+    }
+    return false;
   }
 
   @Override
@@ -56,13 +100,13 @@ public final class Registration extends Recipe {
     }
   }
 
-  private long write() {
-    JsonObject body = Json.add(Json.key(key), "value", value, "lease", session.lease);
+  private JsonObject write(Session owner, Limit limit) {
+    JsonObject body = Json.add(Json.key(key), "value", Json.utf8(value), "lease", owner.lease);
     try {
-      return Json.revision(cluster.call("kv/put", body, Call.Kind.REPEATABLE, session.lifetime));
+      return cluster.call("kv/put", body, Call.Kind.REPEATABLE, limit);
     } catch (QuorateException e) {
       if (e.code() == Code.NOT_FOUND) {
-        session.lose(e.code(), e.getMessage());
+        owner.lose(e.code(), e.getMessage());
       }
       throw e;
     }

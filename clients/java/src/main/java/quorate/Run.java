@@ -42,7 +42,9 @@ public final class Run {
     return stopping;
   }
 
-  void execute(Task task, Workers workers) {
+  /** Returns "succeeded", "failed", or "interrupted" if the function was told to stop. */
+  String execute(Task task, Workers workers) {
+    String end = "succeeded";
     Runnable tick = this::isStopping;
     workers.addTick(tick);
     try {
@@ -50,6 +52,7 @@ public final class Run {
         task.run(this);
       }
     } catch (Exception e) {
+      end = "failed";
       boolean interrupted = e instanceof InterruptedException
           || (e instanceof QuorateException failure && failure.code() == Code.CANCELLED);
       if (!interrupted) {
@@ -58,9 +61,11 @@ public final class Run {
     } finally {
       workers.removeTick(tick);
       synchronized (this) { // No interrupt may reach the thread after the function.
+        end = stopping ? "interrupted" : end;
         stopping = true;
         Thread.interrupted();
       }
     }
+    return end;
   }
 }

@@ -22,13 +22,7 @@ public final class Watch implements AutoCloseable {
   Watch(Cluster cluster, JsonObject keys, long fromRevision) {
     this.cluster = cluster;
     stream = new WatchStream(cluster, keys, fromRevision, cluster.lifetime);
-    try {
-      cluster.await(CompletableFuture.supplyAsync(stream::next, cluster.workers),
-          cluster.limit(cluster.timeout));
-    } catch (QuorateException e) {
-      close();
-      throw e;
-    }
+    stream.start();
   }
 
   /**

@@ -3,6 +3,7 @@ package quorate;
 import com.google.gson.JsonObject;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * Receives the messages of a watch, and resumes it on another member without missing or repeating an
@@ -18,11 +19,37 @@ final class WatchStream implements AutoCloseable {
   private Call call;
   private Exchange stream; // Null while the watch is disconnected.
 
+  // What the watch has seen of the history.
+  private String clusterId;
+  private long seenRevision;
+  private JsonObject lastEvent;
+
   WatchStream(Cluster cluster, JsonObject keys, long fromRevision, Limit outer) {
     this.cluster = cluster;
     this.keys = keys;
     nextRevision = fromRevision;
     limit = outer.within(Limit.FOREVER);
+  }
+
+  /** Makes the watch fail unless it finds the history from which this response came. */
+  void continueAfter(JsonObject response) {
+    clusterId = clusterIdOf(response);
+    seenRevision = Json.revision(response);
+  }
+
+  /** Connects within the client's timeout. If that fails, it closes the watch. */
+  void start() {
+    try {
+      cluster.await(
+          CompletableFuture.supplyAsync(this::next, cluster.workers), limit.within(cluster.timeout));
+    } catch (QuorateException e) {
+      close();
+      throw e;
+    }
+  }
+
+  boolean isConnected() {
+    return stream != null;
   }
 
   /** Returns the events of one message. Returns none after connecting, and after disconnecting. */
@@ -32,7 +59,14 @@ final class WatchStream implements AutoCloseable {
         limit.backOff(failures - 1);
       }
       call = new Call(cluster, Call.Kind.LONG_POLL, limit);
-      return call.retry(this::connect);
+      JsonObject created = call.retry(this::connect);
+      try {
+        checkHistory(created);
+      } catch (QuorateException e) {
+        disconnect();
+        throw e;
+      }
+      return List.of();
     }
     try {
       List<Event> events = eventsOf(receive());
@@ -60,15 +94,68 @@ final class WatchStream implements AutoCloseable {
     limit.cancel();
   }
 
-  private List<Event> connect() {
+  private JsonObject connect() {
     Json.add(keys, "start_revision", nextRevision, "progress_notify", true);
     stream = call.open("watch", Json.object("create_request", keys));
-    long created = Json.revision(receive());
+    JsonObject message = receive();
+    long created = Json.revision(message);
     catchUpTo = call.heartbeats ? created : 0; // Older members report their progress too rarely.
     if (nextRevision == 0) {
       nextRevision = created + 1;
     }
-    return List.of();
+    return message;
+  }
+
+  private void disconnect() {
+    stream.close();
+    stream = null;
+  }
+
+  private static String clusterIdOf(JsonObject response) {
+    return Json.text(response.getAsJsonObject("header"), "cluster_id");
+  }
+
+  /**
+   * Notices a restore. The cluster can keep its id, and then the restore shows in a revision that
+   * has gone back, or in a last event that has not happened.
+   */
+  private void checkHistory(JsonObject created) {
+    boolean isSame = clusterId == null || clusterId.equals(clusterIdOf(created));
+    if (isSame && Json.revision(created) < seenRevision) { // A member may lag, but a read does not.
+      JsonObject current = read(Json.object("key", keys.get("key"), "count_only", true));
+      isSame = Json.revision(current) >= seenRevision;
+    }
+    if (!isSame || !hasLastEventHappened()) {
+      throw new CompactedException(
+          Code.OUT_OF_RANGE, "the store has another history now, as after a restore");
+    }
+    clusterId = clusterIdOf(created);
+    seenRevision = Math.max(seenRevision, Json.revision(created));
+  }
+
+  private boolean hasLastEventHappened() {
+    if (lastEvent == null) {
+      return true;
+    }
+    JsonObject written = lastEvent.getAsJsonObject("kv");
+    try {
+      List<KeyValue> then = Json.items(
+          read(Json.object("key", written.get("key"), "revision", written.get("mod_revision"))));
+      return then.equals(isDeletion(lastEvent) ? List.of() : List.of(Json.item(written)));
+    } catch (QuorateException e) {
+      if (e.code() != Code.OUT_OF_RANGE) {
+        throw e;
+      }
+      return true; // It has been compacted, which proves nothing.
+    }
+  }
+
+  private JsonObject read(JsonObject request) {
+    return cluster.call("kv/range", request, Call.Kind.REPEATABLE, limit);
+  }
+
+  private static boolean isDeletion(JsonObject event) {
+    return Json.text(event, "type").equals("DELETE");
   }
 
   private List<Event> eventsOf(JsonObject message) {
@@ -76,9 +163,11 @@ final class WatchStream implements AutoCloseable {
     long seen = Json.revision(message); // A message without events reports progress.
     for (JsonObject event : Json.objects(message, "events")) {
       KeyValue item = Json.item(event.getAsJsonObject("kv"));
-      events.add(new Event(item, Json.text(event, "type").equals("DELETE")));
+      events.add(new Event(item, isDeletion(event)));
       seen = item.modRevision();
+      lastEvent = event;
     }
+    seenRevision = Math.max(seenRevision, Json.revision(message));
     nextRevision = Math.max(nextRevision, seen + 1);
     return events;
   }
@@ -96,8 +185,7 @@ final class WatchStream implements AutoCloseable {
       }
       return message;
     } catch (QuorateException e) {
-      stream.close();
-      stream = null;
+      disconnect();
       throw e;
     }
   }
