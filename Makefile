@@ -21,7 +21,7 @@ help:
 	@echo "make test-ci        the other suites, the seeded bugs, and lint of all new code; CI runs it after make test"
 	@echo "make check          format, layers, purity, sizes, lint of what changed: before each commit"
 	@echo "make format         rewrite the sources in the house format"
-	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes the tables in docs/reference"
+	@echo "make bench          Quorate and etcd, and the three protocols, side by side; writes docs/dev/measurements.md"
 	@echo "make test-sanitize  unit tests and real processes under asan+ubsan and under tsan; PART=name: one part"
 	@echo "make fuzz           hostile bytes for every decoder until Ctrl-C; FUZZ_SECONDS=600 make fuzz: so long for each"
 	@echo "make sim-long       the simulator until Ctrl-C; a report in build/sim-long, and failure if a rare branch was never reached"
@@ -74,6 +74,7 @@ test-full: packages-client-packages packages-arm64
 test-full: packages-zookeeper-users packages-zookeeper-3.9 packages-chdb
 test-ci test-full test-sanitize bench: packages-consul
 test-ci test-full test-sanitize bench: packages-dns
+test-full: packages-frameworks
 test-full: packages-consul-users packages-consul-acl-users packages-traefik packages-resolvers packages-file-systems
 
 test: packages-build packages-test packages-databases packages-peers

@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -23,8 +24,11 @@ import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
+import javax.sql.XAConnection;
+import org.postgresql.xa.PGXADataSource;
 import quorate.Cache;
 import quorate.Code;
+import quorate.Credentials;
 import quorate.Database;
 import quorate.Event;
 import quorate.FencedLock;
@@ -35,7 +39,10 @@ import quorate.LockOptions;
 import quorate.Mutex;
 import quorate.QuorateClient;
 import quorate.QuorateException;
+import quorate.Recipe;
+import quorate.Registration;
 import quorate.Run;
+import quorate.Schedule;
 import quorate.Token;
 import quorate.Transaction;
 import quorate.Watch;
@@ -58,6 +65,8 @@ final class Driver {
   private Watch watch;
   private Group group;
   private Cache cache;
+  private Recipe recipe;
+  private Database ordersParticipant;
   private Connection orders;
   private Connection stock;
 
@@ -65,6 +74,12 @@ final class Driver {
     QuorateClient.Builder builder = QuorateClient.builder(setting("ENDPOINTS"))
         .space(setting("SPACE")).login(setting("USER"), setting("PASSWORD"))
         .timeout(TIMEOUT);
+    if (file("PASSWORD_FILE") != null) {
+      builder.login(() -> new Credentials(setting("USER"), Files.readString(file("PASSWORD_FILE"))));
+    }
+    if (!setting("END_ON_REFUSAL").isEmpty()) {
+      builder.endRecipesOnRefusal();
+    }
     client = (setting("CA").isEmpty() ? builder : builder.tls(file("CA"), file("CERT"), file("KEY"))).build();
   }
 
@@ -157,6 +172,7 @@ final class Driver {
       case "lock-cancel": return lockAndCancel(a[1], exclusive(a[2]), Long.parseLong(a[3]));
       case "reenter": return reenter(a[1]);
       case "members": return group.members().entrySet().stream().map(Object::toString).collect(Collectors.joining(" "));
+      case "recipe": return words(recipe.state());
       case "cached": return cached();
       default: runWithoutResult(a);
     }
@@ -181,26 +197,54 @@ final class Driver {
         mutex.lock();
         mutex.grant().awaitLoss(ENDLESS);
       }
-      case "lead" -> client.lead(a[1], a[2], seconds(a[3]), run -> lead(run, a[1], a[2]));
+      case "lead" -> recipe = client.lead(a[1], a[2], seconds(a[3]), run -> lead(run, a[1], a[2]));
+      case "lead-paused" -> client.lead(a[1], "", seconds(a[2]), run -> {
+        // Linux wakes the thread whose id is given. With the id of the process, this thread could run on for a moment.
+        String threadId = Files.readSymbolicLink(Path.of("/proc/thread-self")).getFileName().toString();
+        new ProcessBuilder("kill", "-STOP", threadId).start().onExit().join();
+        OUT.println(run.isStopping() ? "event stop" : "event go on");
+      });
+      case "set-value" -> ((Registration) recipe).setValue(a[1]);
       case "observe" -> client.observe(a[1], leader -> OUT.println("event leader " + leader.map(Leader::value).orElse("-")));
       case "join" -> {
         group = client.group(a[1]);
-        group.join(a[2], a[3], seconds(a[4]));
+        recipe = group.join(a[2], a[3], seconds(a[4]));
       }
-      case "cache" -> cache = client.cache(a[1], event -> OUT.println("event change " + change(event)), ENDLESS);
-      case "once-per" -> client.oncePer(a[1], millis(a[2]), seconds(a[3]), run -> {
+      case "cache" -> {
+        cache = client.cache(a[1], event -> OUT.println("event change " + change(event)), ENDLESS);
+        recipe = cache;
+      }
+      case "once-per" -> recipe = client.oncePer(a[1], schedule(a), seconds(a[3]), run -> {
         OUT.println("event run " + run.start().toEpochMilli() + " " + run.token().number());
         if (a[4].equals("endless")) {
           Thread.sleep(ENDLESS.toMillis());
+        } else if (a[4].equals("failing")) {
+          throw new IllegalStateException("on purpose");
         }
       });
       case "churn" -> churn();
-      case "connect" -> {
-        orders = DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + a[1] + "/shop?user=shop&sslmode=disable");
-        stock = DriverManager.getConnection("jdbc:mariadb://127.0.0.1:" + a[2] + "/shop?user=shop");
-      }
+      case "connect" -> connect(a[1], a[2]);
       default -> throw new IllegalArgumentException(a[0]);
     }
+  }
+
+  private static Schedule schedule(String[] a) {
+    Schedule schedule = Schedule.every(millis(a[2])).withOffset(millis(a.length > 5 ? a[5] : "0"));
+    return a[a.length - 1].equals("repeat") ? schedule.repeatingInterrupted() : schedule;
+  }
+
+  private void connect(String ordersPort, String stockPort) throws SQLException {
+    PGXADataSource source = new PGXADataSource();
+    source.setUrl("jdbc:postgresql://127.0.0.1:" + ordersPort + "/shop?user=shop&sslmode=disable");
+    if (setting("XA").isEmpty()) {
+      orders = source.getConnection();
+      ordersParticipant = Database.postgreSql(orders);
+    } else {
+      XAConnection xa = source.getXAConnection();
+      orders = xa.getConnection();
+      ordersParticipant = Database.xa(xa.getXAResource(), orders);
+    }
+    stock = DriverManager.getConnection("jdbc:mariadb://127.0.0.1:" + stockPort + "/shop?user=shop");
   }
 
   private static void churn() throws InterruptedException {
@@ -336,7 +380,7 @@ final class Driver {
   }
 
   private String sell(String id, String row, String amount, String key, String lock, String end) throws SQLException {
-    Map<String, Database> databases = Map.of("orders", Database.postgreSql(orders), "stock", Database.mariaDb(stock));
+    Map<String, Database> databases = Map.of("orders", ordersParticipant, "stock", Database.mariaDb(stock));
     try (Transaction sale = client.begin(databases, id.equals("-") ? null : id, TIMEOUT);
         Statement inOrders = orders.createStatement();
         Statement inStock = stock.createStatement()) {
@@ -351,6 +395,12 @@ final class Driver {
       List.of(tokens(lock)).forEach(sale::fence);
       if (end.startsWith("own-commit")) {
         inOrders.execute("COMMIT");
+      } else if (end.startsWith("stray-commit")) {
+        try {
+          orders.commit();
+        } catch (SQLException e) {
+          // The driver must refuse it.
+        }
       } else if (end.startsWith("myisam")) {
         inStock.execute("INSERT INTO notes VALUES (" + row + ")");
       }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the C++, Python, Go and Java libraries through the same scenarios, against real members and real databases.
 
-Usage: conformance_test.py [--slow | case...]. QUORATE_LANGUAGES=go,java selects libraries.
+Usage: conformance_test.py [--slow | case...]. QUORATE_LANGUAGES=go,java selects libraries, and QUORATE_STOCK=mysql replaces MariaDB.
 """
 import itertools
 import signal
@@ -11,7 +11,7 @@ from drivers import LANGUAGES
 from harness.certificates import Ca
 from harness.cluster import free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-from scenarios import BALANCE, HOUR, create_spaces, enable_auth, for_each_library, scenario
+from scenarios import BALANCE, DATABASE_STEPS, DECISION_STEPS, HOUR, create_spaces, enable_auth, for_each_library, kill_during_commit, scenario
 
 
 @scenario
@@ -291,35 +291,77 @@ def changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort(library):
         assert client.error("sell", "-", library.new_row(), 1, key, "-", "commit") == "aborted", f"the transaction after {end}"
 
 
-def kill_during_commit(library, steps):
-    """Each step is (who receives a request, its text, whether the request or the reply is lost, whether the transaction must commit)."""
-    cluster, sales = library.cluster, []
-    proxies = {"store": library.proxy(), **{name: library.proxy(f"127.0.0.1:{getattr(cluster, name).port}") for name in ("orders", "stock")}}
-    for target, text, lost, commits in steps:
-        row = library.new_row()
-        key = f"{library.name}/{row}"
-        client = library.connect(proxies["store"].address, orders=proxies["orders"], stock=proxies["stock"], timeout_ms=10_000)
-        proxies[target].lose(lost, text or key)
-        client.send("sell", "-", row, 1, key, "-", "commit")
-        proxies[target].wait()
-        if commits:
-            wait_for("the decision", lambda: library.value(key))
-        client.kill()
-        sales.append((row, key, commits))
-    library.once_for_all(lambda: wait_for("recovery", lambda: not cluster.orders.prepared() and not cluster.stock.prepared()))
-    assert [(library.moved(row), library.value(key)) for row, key, _ in sales] == [(1, "1") if commits else (0, None) for _, _, commits in sales]
-
-
 @scenario
 def a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt(library):
-    kill_during_commit(library, [("store", "", "request", False), ("store", "", "reply", True)])
+    kill_during_commit(library, DECISION_STEPS)
 
 
 @scenario
 def a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt(library):
-    steps = [("stock", "XA START", False), ("orders", "PREPARE TRANSACTION", False), ("stock", "XA PREPARE", False),
-             ("orders", "COMMIT PREPARED", True), ("stock", "XA COMMIT", True)]
-    kill_during_commit(library, [(target, text, lost, commits) for target, text, commits in steps for lost in ("request", "reply")])
+    kill_during_commit(library, DATABASE_STEPS)
+
+
+@scenario
+def a_java_program_that_is_killed_at_each_step_of_xa_leaves_nothing_in_doubt(library):
+    kill_during_commit(library, DECISION_STEPS + DATABASE_STEPS if library.language == "java" else [], xa=1)
+
+
+@scenario
+def the_drivers_two_phase_interface_refuses_a_stray_commit(library):
+    if library.language not in ("python", "java"):
+        return
+    client, row = library.connect(xa=1), library.new_row()
+    client("sell", "-", row, 1, library.name, "-", "stray-commit-rollback")
+    assert client.error("sell", "-", row, BALANCE + 1, library.name, "-", "commit") == "aborted"
+    assert library.moved(row) == 0
+    client("sell", "-", row, 1, library.name, "-", "stray-commit")
+    assert library.moved(row) == 1
+
+
+@scenario
+def a_branch_keeps_the_smaller_lock_timeout_and_survives_a_failed_preparation(library):
+    orders, stock = library.cluster.orders, library.cluster.stock
+
+    def set_up():
+        # The triggers note the timeouts that each update runs with. The one in `orders` runs, and may fail, during the preparation.
+        orders.query("CREATE TABLE seen (id INT, timeout TEXT); ALTER DATABASE shop SET lock_timeout = '200ms';"
+                     "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN ASSERT NEW.amount <> 13;"
+                     "INSERT INTO seen VALUES (NEW.id, current_setting('lock_timeout') || '/' || current_setting('statement_timeout'));"
+                     "RETURN NEW; END $$;"
+                     "CREATE CONSTRAINT TRIGGER note AFTER UPDATE ON account INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()")
+        stock.query("CREATE TABLE seen (id INT, timeout TEXT); SET GLOBAL innodb_lock_wait_timeout = 2;"
+                    "CREATE TRIGGER note AFTER UPDATE ON account FOR EACH ROW "
+                    "INSERT INTO seen VALUES (NEW.id, CONCAT(@@innodb_lock_wait_timeout, '/', @@lock_wait_timeout))")
+
+    def tear_down():
+        orders.query("DROP TRIGGER note ON account; ALTER DATABASE shop RESET lock_timeout")
+        stock.query("DROP TRIGGER note; SET GLOBAL innodb_lock_wait_timeout = DEFAULT")
+
+    library.once_for_all(set_up)
+    for settings in ({}, {"xa": 1}) if library.language == "java" else ({},):
+        client, row = library.connect(**settings), library.new_row()
+        assert client.error("sell", "-", row, BALANCE - 13, f"{library.name}{row}", "-", "commit") == "aborted"
+        client("sell", "-", row, 1, f"{library.name}{row}", "-", "commit")
+        assert [database.query(f"SELECT timeout FROM seen WHERE id = {row}") for database in (orders, stock)] == [["200ms/1min"], ["2/30"]]
+    library.once_for_all(tear_down)
+
+
+@scenario
+def a_known_outcome_does_not_wait_for_the_time_limit(library):
+    cluster, limit_ms = library.cluster, 1000 * HOUR
+    if library.language == "go":
+        library.connect(timeout_ms=limit_ms)("sell-hurried", library.new_row(), 300)
+        assert not cluster.orders.prepared() and not cluster.stock.prepared()
+    library.once_for_all(lambda: None)
+
+    network, row = library.proxy(f"127.0.0.1:{cluster.orders.port}"), library.new_row()
+    client = library.connect(orders=network, timeout_ms=limit_ms)
+    network.lose("request", "COMMIT PREPARED")
+    client.send("sell", "-", row, 1, library.name, "-", "commit")
+    network.wait()
+    client.kill()
+    wait_for("recovery", lambda: cluster.orders.query(f"SELECT amount FROM account WHERE id = {row}") == [str(BALANCE - 1)])
+    assert library.moved(row) == 1
 
 
 @scenario
@@ -404,7 +446,10 @@ if __name__ == "__main__":
          an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown,
          transactions_run_again_after_a_conflict_or_a_phantom, databases_and_keys_change_together_or_not_at_all,
          a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt, locks_queues_and_watches_survive_a_killed_leader,
-         changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort, tls_users_and_spaces_work_together],
+         changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort, tls_users_and_spaces_work_together,
+         the_drivers_two_phase_interface_refuses_a_stray_commit, a_branch_keeps_the_smaller_lock_timeout_and_survives_a_failed_preparation,
+         a_known_outcome_does_not_wait_for_the_time_limit],
         slow=[a_holder_that_is_cut_off_is_warned_before_the_next_grant, waiters_and_watches_leave_a_silent_member,
               a_waiter_whose_connection_alone_is_silent_gets_its_lock, renewals_keep_a_holder_and_a_waiter_and_end_a_doubt,
-              a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt, closed_java_clients_leave_no_threads])
+              a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt, closed_java_clients_leave_no_threads,
+              a_java_program_that_is_killed_at_each_step_of_xa_leaves_nothing_in_doubt])

@@ -3,6 +3,8 @@ import asyncio
 import concurrent.futures
 import contextlib
 import os
+import pathlib
+import signal
 import ssl
 import sys
 import threading
@@ -27,6 +29,10 @@ def say(*words):
     os.write(1, (" ".join(map(str, words)).replace("\n", " ") + "\n").encode())
 
 
+def read_credentials():
+    return setting("USER"), pathlib.Path(setting("PASSWORD_FILE")).read_text()
+
+
 def in_parallel(threads, function):
     with concurrent.futures.ThreadPoolExecutor(int(threads)) as pool:
         return list(pool.map(function, range(int(threads))))
@@ -38,7 +44,8 @@ class Commands:
         if setting("CERT"):
             tls.load_cert_chain(setting("CERT"), setting("KEY"))
         self.aio = quorate.aio.Client(setting("ENDPOINTS"), space=setting("SPACE"), user=setting("USER"), password=setting("PASSWORD"), tls=tls,
-                                      timeout=int(setting("TIMEOUT_MS")) / 1000)
+                                      timeout=int(setting("TIMEOUT_MS")) / 1000, end_recipes_on_refusal=bool(setting("END_ON_REFUSAL")),
+                                      credentials=read_credentials if setting("PASSWORD_FILE") else None)
         self.client, self.locks, self.is_closing = self.aio.blocking, {}, False
 
     def token(self, name):
@@ -129,7 +136,10 @@ class Commands:
             if lock != "-":
                 sale.fence(self.token(lock))
             if end.startswith("own-commit"):
-                self.orders.commit()
+                self.orders.execute("COMMIT")
+            if end.startswith("stray-commit"):
+                with contextlib.suppress(psycopg.ProgrammingError):
+                    self.orders.commit()
             if end.startswith("myisam"):
                 self.stock.cursor().execute("INSERT INTO notes VALUES (%s)", (int(row),))
             if end.endswith("rollback"):
@@ -202,7 +212,19 @@ class Commands:
             if self.is_closing:
                 self.client.put(name + "/last", value, fence=turn.token)
             say("event stopped")
-        self.client.lead(name, value, work, ttl=int(ttl))
+        self.last_recipe = self.client.lead(name, value, work, ttl=int(ttl))
+
+    def lead_paused(self, name, ttl):
+        def work(turn):
+            signal.raise_signal(signal.SIGSTOP)  # A signal to the process would let this thread run on for a moment.
+            say("event", "stop" if turn.stop.is_set() else "go on")
+        self.client.lead(name, "", work, ttl=int(ttl))
+
+    def recipe(self):
+        return self.last_recipe.state.value
+
+    def set_value(self, value):
+        self.last_recipe.set_value(value)
 
     def observe(self, name):
         def report():
@@ -212,24 +234,28 @@ class Commands:
 
     def join(self, prefix, name, value, ttl):
         self.group = self.client.group(prefix)
-        self.group.join(name, value, ttl=int(ttl))
+        self.last_recipe = self.group.join(name, value, ttl=int(ttl))
 
     def members(self):
         return " ".join(f"{name}={value.decode()}" for name, value in self.group.members().items())
 
     def cache(self, prefix):
         self.copy = self.client.cache(prefix, on_change=lambda event: say("event change", event.key.decode(), (event.value or b"-").decode()))
+        self.last_recipe = self.copy
 
     def cached(self):
         state, listing = "current" if self.copy.is_current else "stale", self.copy.listing()
         return " ".join([state, str(listing.revision), *(f"{item.key.decode()}={item.value.decode()}" for item in listing.items)])
 
-    def once_per(self, name, period_ms, ttl, length):
+    def once_per(self, name, period_ms, ttl, length, offset_ms=0, repeats="once"):
         def work(turn):
             say("event run", round(turn.period_start * 1000), turn.token.number)
             if length == "endless":
                 turn.stop.wait()
-        self.client.once_per(name, int(period_ms) / 1000, work, ttl=int(ttl))
+            if length == "failing":
+                raise RuntimeError("on purpose")
+        self.last_recipe = self.client.once_per(name, int(period_ms) / 1000, work, ttl=int(ttl), offset=int(offset_ms) / 1000,
+                                                repeat_interrupted=repeats == "repeat")
 
 
 def main():

@@ -1,7 +1,8 @@
 """Builds and controls the drivers: one small program per library, which turns lines of text into calls of that library.
 
 A driver takes its settings from the variables DRIVER_ENDPOINTS, _SPACE, _USER, _PASSWORD, _CA, _CERT, _KEY and _TIMEOUT_MS, which also limits
-`sell`. It runs one command at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a
+`sell`. With _PASSWORD_FILE, it reads the password at each login. _END_ON_REFUSAL sets that option, and _XA selects Java's XA participant.
+It runs one command at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a
 lock changes. LOCK names a lock whose token the command presents, and "-" is an absent value.
 
     lock NAME exclusive|shared|PERMITS TTL WAIT_MS    the token; a WAIT_MS of -1 means no limit
@@ -16,7 +17,8 @@ lock changes. LOCK names a lock whose token the command presents, and "-" is an 
     claim PREFIX KEY                                  creates PREFIX + KEY in eu unless three such keys exist, and returns their number
     connect POSTGRESQL_PORT MARIADB_PORT
     sell ID ROW AMOUNT KEY LOCK END                   moves AMOUNT between the databases, and creates KEY, which must not exist
-                                                      END is commit, rollback, own-commit[-rollback] or myisam[-rollback]
+                                                      END is commit, rollback, own-commit[-rollback], stray-commit[-rollback] or myisam[-rollback]
+    sell-hurried ROW COUNT                            Go only: commits with deadlines that end at any step
     outcome ID
     churn                                             Java only: opens and closes many clients, and waits until their threads are gone
     bench NAME THREADS SECONDS                        the number of acquisitions; each thread has its own lock
@@ -35,7 +37,11 @@ The C++ driver lacks these commands:
     observe NAME                                      events: "leader VALUE"
     join PREFIX NAME VALUE TTL, members               members: NAME=VALUE...
     cache PREFIX, cached                              events: "change KEY VALUE"; cached: current|stale, the revision, KEY=VALUE...
-    once-per NAME PERIOD_MS TTL quick|endless         events: "run PERIOD_START_MS TOKEN"
+    once-per NAME PERIOD_MS TTL quick|failing|endless [OFFSET_MS once|repeat]    events: "run PERIOD_START_MS TOKEN"
+    lead-paused NAME TTL                              stops its own process; then the event "stop" or "go on" answers whether it still leads
+    set-value VALUE                                   changes the value of `join`
+    recipe                                            the state of the last lead, once-per, join or cache
+    mutex-lost NAME                                   Go only: what the error matches if the function fails after the longest hold
 
 The kinds of errors are unknown (the write may have happened), unavailable, fenced, busy, deadlock, lost, compacted, aborted, committed, denied,
 partial (a rollback has left changes) and other.
@@ -84,7 +90,7 @@ def command_of(language, for_test=True):
         subprocess.run(["go", "build", *(["-race"] if for_test else []), "-o", program, "."], cwd=HERE / "go", env=variables, check=True)
         return ["env", "GORACE=halt_on_error=1", program]
     classes = WORK / "java"
-    subprocess.run(["javac", "-Xlint:all,-path", "-Werror", "-encoding", "UTF-8", "-cp", JARS[0], "-d", classes, HERE / "Driver.java",
+    subprocess.run(["javac", "-Xlint:all,-path", "-Werror", "-encoding", "UTF-8", "-cp", ":".join(JARS), "-d", classes, HERE / "Driver.java",
                     *(ROOT / "clients/java/src").rglob("*.java")], check=True)
     return ["java", *(["-XX:TieredStopAtLevel=1"] if for_test else []), "-cp", ":".join([str(classes), *JARS]), "Driver"]
 

@@ -15,6 +15,8 @@ class FaultyProxy(Proxy):
         self.patterns, self.deliver, self.triggered = [], False, threading.Event()
         self.silent = False  # If true, all data is discarded, as by a network that has failed.
         self.closes_connections = False  # If true, each HTTP/1.1 request asks the server to close its connection.
+        self.refusal = None  # If set, each request gets this HTTP status.
+        self.rewrites = {}  # Replaces bytes in the responses.
         self.muted = set()  # Sockets whose data is discarded.
         self.client = None  # The client's side of the connection that was silenced last.
         super().__init__(targets)
@@ -54,6 +56,11 @@ class FaultyProxy(Proxy):
                     self.sent.append(data)
                 if from_client and self.closes_connections:
                     data = data.replace(b" HTTP/1.1\r\n", b" HTTP/1.1\r\nConnection: close\r\n")
+                for old, new in self.rewrites.items():
+                    data = data if from_client else data.replace(old, new)
+                if from_client and self.refusal:
+                    source.sendall(f"HTTP/1.1 {self.refusal} Error\r\nConnection: close\r\nContent-Length: 0\r\n\r\n".encode())
+                    break
                 if from_client and any(pattern in data for pattern in self.patterns):
                     self.patterns, self.client = [], source
                     self.muted |= {source, sink}

@@ -179,6 +179,7 @@ def recipes_run_as_tasks_with_asyncio():
 def the_libraries_and_the_chart_carry_the_version_of_the_project():
     version = re.search(r"project\(quorate VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     for file, text in (("clients/python/pyproject.toml", f'version = "{version}"'), ("clients/java/pom.xml", f"<version>{version}</version>"),
+                       ("clients/java/spring/pom.xml", f"<version>{version}</version>"),
                        ("clients/java/README.md", f"<version>{version}</version>"), ("clients/java/README.md", f"-{version}.jar"),
                        ("deploy/helm/Chart.yaml", f"version: {version}\nappVersion: {version}\n")):
         assert text in (ROOT / file).read_text(), f"{file} lacks {text}"

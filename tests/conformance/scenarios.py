@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import functools
 import itertools
+import os
 import threading
 
 from drivers import LANGUAGES, Driver, Refused, command_of
@@ -14,6 +15,8 @@ from harness.spaces import SpacesCluster, b64
 
 HOUR = 3600  # A lock with this TTL is not renewed during a test, and does not expire.
 BALANCE = 100
+STOCK_SERVERS = {"mariadb": databases.MariaDb, "mysql": databases.MySql, "mysql-without-gtids": databases.MySqlWithoutGtids}
+GATEWAY_LANGUAGES = [language for language in LANGUAGES if language != "cpp"]  # That library has no recipes, and uses gRPC.
 ROWS = itertools.count(1)
 RESOURCES = contextlib.ExitStack()
 atexit.register(RESOURCES.close)
@@ -32,7 +35,7 @@ def shared():
     """Returns a cluster with the spaces eu and us, which recovers the branches in its databases `orders` and `stock`."""
     cluster = RESOURCES.enter_context(SpacesCluster(3, start=False))
     cluster.directory.chmod(0o755)
-    for name, kind in (("orders", databases.Postgres), ("stock", databases.MariaDb)):
+    for name, kind in (("orders", databases.Postgres), ("stock", STOCK_SERVERS[os.environ.get("QUORATE_STOCK", "mariadb")])):
         setattr(cluster, name, kind(cluster.directory))
         RESOURCES.callback(getattr(cluster, name).kill)
     cluster.stock.query("CREATE TABLE notes (id INT) ENGINE = MyISAM")
@@ -122,6 +125,38 @@ class Library:
         return stock - BALANCE
 
 
+# Each step is (who receives a request, its text, whether the request or the reply is lost, whether the transaction must commit).
+DECISION_STEPS = [("store", "", "request", False), ("store", "", "reply", True)]
+DATABASE_STEPS = [(target, text, lost, commits)
+                  for target, text, commits in (("stock", "XA START", False), ("orders", "PREPARE TRANSACTION", False),
+                                                ("stock", "XA PREPARE", False), ("orders", "COMMIT PREPARED", True), ("stock", "XA COMMIT", True))
+                  for lost in ("request", "reply")]
+
+
+def kill_during_commit(library, steps, start_sale=None, **settings):
+    """`start_sale` gets the proxies, a row and a key, and returns a process that moves 1 and writes it to the key. By default, it is a driver."""
+    def start_driver(proxies, row, key):
+        client = library.connect(proxies["store"].address, orders=proxies["orders"], stock=proxies["stock"], timeout_ms=10_000, **settings)
+        client.send("sell", "-", row, 1, key, "-", "commit")
+        return client
+
+    cluster, sales = library.cluster, []
+    proxies = {"store": library.proxy(), **{name: library.proxy(f"127.0.0.1:{getattr(cluster, name).port}") for name in ("orders", "stock")}}
+    for target, text, lost, commits in steps:
+        row = library.new_row()
+        key = f"{library.name}/{row}"
+        proxies[target].lose(lost, text or key)
+        program = (start_sale or start_driver)(proxies, row, key)
+        proxies[target].wait()
+        if commits:
+            wait_for("the decision", lambda: library.value(key))
+        program.kill()
+        sales.append((row, key, commits))
+
+    library.once_for_all(lambda: wait_for("recovery", lambda: not cluster.orders.prepared() and not cluster.stock.prepared()))
+    assert [(library.moved(row), library.value(key)) for row, key, _ in sales] == [(1, "1") if commits else (0, None) for _, _, commits in sales]
+
+
 def for_each_library(scenario, cluster, languages=LANGUAGES):
     meeting = threading.Barrier(len(languages), timeout=4 * PATIENCE_SECONDS)
 
@@ -147,6 +182,4 @@ def scenario(function):
 
 
 def gateway_scenario(function):
-    """Leaves out the C++ library, which has no recipes and uses one gRPC connection."""
-    languages = [language for language in LANGUAGES if language != "cpp"]
-    return functools.wraps(function)(lambda: for_each_library(function, without_databases(), languages) if languages else None)
+    return functools.wraps(function)(lambda: for_each_library(function, without_databases(), GATEWAY_LANGUAGES) if GATEWAY_LANGUAGES else None)

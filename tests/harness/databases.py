@@ -1,4 +1,4 @@
-"""Creates, starts, kills and queries private PostgreSQL and MariaDB servers. Needs `tools/install-packages databases`."""
+"""Creates, starts, kills and queries private PostgreSQL, MariaDB and MySQL servers. Needs `tools/install-packages databases`."""
 import contextlib
 import copy
 import os
@@ -10,6 +10,7 @@ import subprocess
 from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
 
 PGBOUNCER = ROOT / "build/pgbouncer/usr/sbin/pgbouncer"
+MYSQL = ROOT / "build/mysql/bin/mysqld"  # tools/install-packages frameworks
 PREPARED_MAX = max(1_000, int(os.environ.get("QUORATE_BRANCHES", "0")) + 10)
 ACCOUNTS = "CREATE TABLE account (id INT PRIMARY KEY, amount INT NOT NULL CHECK (amount >= 0))"
 
@@ -162,3 +163,28 @@ class MariaDb(Database):
 
     def prepared(self):
         return self.query("XA RECOVER")
+
+
+class MySql(MariaDb):
+    def __init__(self, directory, name="stock"):
+        Database.__init__(self, directory, name, "mysql")
+        self.data, self.socket = self.directory / "data", self.directory / "s"
+        self.command = [MYSQL, "--no-defaults", f"--datadir={self.data}", f"--tmpdir={self.directory}", "--innodb-buffer-pool-size=16M",
+                        *(["--user=root"] if os.getuid() == 0 else [])]
+        subprocess.run([*self.command, "--initialize-insecure"], check=True, capture_output=True)
+        self.start()
+        self.query("CREATE DATABASE shop; CREATE USER shop@'%'; GRANT ALL ON *.* TO shop@'%'", database="")
+        self.query(ACCOUNTS)
+
+    def start(self, *flags):
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen([*self.command, f"--socket={self.socket}", f"--port={self.port}", "--bind-address=127.0.0.1",
+                                             "--mysqlx=OFF", "--performance-schema=OFF", *flags], stdout=log, stderr=log)
+        wait_for("MySQL", lambda: self.query("SELECT 1", database="") == ["1"])
+
+
+class MySqlWithoutGtids(MySql):
+    """Has the defaults of MySQL 8. With GTIDs, the server refuses the mixed transactions that a rollback cannot undo."""
+
+    def start(self, *flags):
+        super().start("--gtid-mode=OFF", "--enforce-gtid-consistency=OFF", *flags)

@@ -140,6 +140,29 @@ func sell(id string, row, amount int64, key, lock, end string) (any, error) {
 	return tx.ID(), tx.Commit(ctx)
 }
 
+// sellHurried fails if a deadline has cost a connection, or has left a branch to recovery.
+func sellHurried(row, count int64) error {
+	var usual time.Duration
+	for i := int64(0); i <= count; i++ {
+		tx := must(client.Begin(ctx, map[string]quorate.Database{"orders": quorate.PostgreSQL(orders), "stock": quorate.MariaDB(stock)}, nil))
+		must(orders.ExecContext(ctx, "UPDATE account SET amount = amount WHERE id = $1", row))
+		must(stock.ExecContext(ctx, "UPDATE account SET amount = amount WHERE id = ?", row))
+		if start := time.Now(); i == 0 {
+			must(0, tx.Commit(ctx))
+			usual = time.Since(start)
+			continue
+		}
+
+		hurried, cancel := context.WithTimeout(ctx, usual*time.Duration(i)/time.Duration(count))
+		err := tx.Commit(hurried)
+		cancel()
+		if err != nil && !errors.Is(err, quorate.ErrAborted) || len(tx.Pending()) > 0 {
+			return fmt.Errorf("%v is pending after %v", tx.Pending(), err)
+		}
+	}
+	return nil
+}
+
 func bench(name string, threads, seconds int64) int64 {
 	var count atomic.Int64
 	var group sync.WaitGroup
@@ -212,6 +235,8 @@ func run(command string, a []string) (result any, err error) {
 		return "", nil
 	case "sell":
 		return sell(a[0], number(a[1]), number(a[2]), a[3], a[4], a[5])
+	case "sell-hurried":
+		return "", sellHurried(number(a[0]), number(a[1]))
 	case "outcome":
 		outcome, err := client.OutcomeOf(ctx, a[0])
 		return map[quorate.Outcome]string{quorate.Committed: "committed", quorate.Aborted: "aborted", quorate.Undecided: "unknown"}[outcome], err
@@ -240,7 +265,14 @@ func kindOf(err error) string {
 func main() {
 	config := quorate.Config{
 		Endpoints: strings.Split(setting("ENDPOINTS"), ","), Space: setting("SPACE"), User: setting("USER"),
-		Password: setting("PASSWORD"), Timeout: timeout,
+		Password: setting("PASSWORD"), Timeout: timeout, EndRecipesOnRefusal: setting("END_ON_REFUSAL") != "",
+		Logf: func(format string, arguments ...any) { fmt.Fprintf(os.Stderr, "go: "+format+"\n", arguments...) },
+	}
+	if file := setting("PASSWORD_FILE"); file != "" {
+		config.Credentials = func(context.Context) (string, string, error) {
+			password, err := os.ReadFile(file)
+			return config.User, string(password), err
+		}
 	}
 	if setting("CA") != "" {
 		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}

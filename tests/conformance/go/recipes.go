@@ -6,24 +6,34 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"sort"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"quorate.example/quorate"
 )
 
 var (
-	closing atomic.Bool
-	group   *quorate.Group
-	cache   *quorate.Cache
+	closing      atomic.Bool
+	group        *quorate.Group
+	cache        *quorate.Cache
+	registration *quorate.Registration
+	recipeState  func() quorate.RecipeState
 )
 
 func seconds(text string) time.Duration      { return time.Duration(number(text)) * time.Second }
 func millis(text string) time.Duration       { return time.Duration(number(text)) * time.Millisecond }
 func withTTL(text string) quorate.LockOption { return quorate.WithTTL(seconds(text)) }
+
+func withStatus() quorate.LockOption {
+	status := &quorate.RecipeStatus{}
+	recipeState = status.State
+	return quorate.WithStatus(status)
+}
 
 func describe(event quorate.Event) string {
 	if event.Deleted {
@@ -103,7 +113,24 @@ func runRecipe(command string, a []string) (result any, err error) {
 			}
 			fmt.Println("event stopped")
 			return err
-		}, withTTL(a[2]))
+		}, withTTL(a[2]), withStatus())
+	case "lead-paused":
+		go client.Lead(ctx, a[0], "", func(leading context.Context, _ quorate.Token) error {
+			runtime.LockOSThread() // The signal must stop this thread before it goes on.
+			err := syscall.Tgkill(os.Getpid(), syscall.Gettid(), syscall.SIGSTOP)
+			fmt.Println("event", map[bool]string{true: "stop", false: "go on"}[leading.Err() != nil])
+			return err
+		}, withTTL(a[1]))
+	case "recipe":
+		return recipeState(), nil
+	case "set-value":
+		err = registration.SetValue(ctx, []byte(a[0]))
+	case "mutex-lost":
+		err := client.NewMutex(a[0], quorate.WithMaxHold(time.Millisecond)).Do(ctx, func(held context.Context, _ quorate.Token) error {
+			<-held.Done()
+			return os.ErrExist
+		})
+		return fmt.Sprint(errors.Is(err, quorate.ErrLockLost), errors.Is(err, os.ErrExist)), nil
 	case "observe":
 		go client.Observe(ctx, a[0], func(leader quorate.Leader, elected bool) {
 			if !elected {
@@ -113,7 +140,8 @@ func runRecipe(command string, a []string) (result any, err error) {
 		})
 	case "join":
 		if group, err = client.Group(ctx, a[0], nil); err == nil {
-			_, err = group.Join(ctx, a[1], []byte(a[2]), seconds(a[3]))
+			registration, err = group.Join(ctx, a[1], []byte(a[2]), seconds(a[3]))
+			recipeState = registration.State
 		}
 	case "members":
 		var members []string
@@ -124,6 +152,7 @@ func runRecipe(command string, a []string) (result any, err error) {
 		return strings.Join(members, " "), nil
 	case "cache":
 		cache, err = client.Cache(ctx, a[0], func(event quorate.Event) { fmt.Println("event change", describe(event)) })
+		recipeState = cache.State
 	case "cached":
 		state := map[bool]string{true: "current", false: "stale"}[cache.Current()]
 		items, revision := cache.Items()
@@ -133,13 +162,23 @@ func runRecipe(command string, a []string) (result any, err error) {
 		}
 		return strings.Join(words, " "), nil
 	case "once-per":
+		options := []quorate.LockOption{withTTL(a[2]), withStatus()}
+		if len(a) > 4 {
+			options = append(options, quorate.WithOffset(millis(a[4])))
+		}
+		if a[len(a)-1] == "repeat" {
+			options = append(options, quorate.WithRepeatInterrupted())
+		}
 		go client.OncePer(ctx, a[0], millis(a[1]), func(running context.Context, token quorate.Token, start time.Time) error {
 			fmt.Println("event run", start.UnixMilli(), token.Number)
 			if a[3] == "endless" {
 				<-running.Done()
 			}
+			if a[3] == "failing" {
+				return errors.New("on purpose")
+			}
 			return nil
-		}, withTTL(a[2]))
+		}, options...)
 	default:
 		panic("unknown command " + command)
 	}

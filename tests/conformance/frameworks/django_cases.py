@@ -1,0 +1,102 @@
+"""Usage: django_cases.py ENDPOINTS POSTGRESQL_PORT MARIADB_PORT FIRST_ROW"""
+import contextlib
+import itertools
+import sys
+import time
+import unittest
+import unittest.mock
+
+from django.db import IntegrityError, connections, transaction
+
+import quorate
+from django_shop import Account
+from quorate.django import atomic
+
+ALIASES = {"orders": "default", "stock": "stock"}
+client = quorate.Client(sys.argv[1], timeout=60)
+rows = itertools.count(int(sys.argv[4]))
+
+
+class Cases(unittest.TestCase):
+    def setUp(self):
+        self.hooks = []
+
+    def write(self, sale):
+        row = next(rows)
+        sale.put(f"django/{row}", "1")
+        for alias in ALIASES.values():
+            Account.objects.using(alias).get_or_create(id=row, defaults={"amount": 1})
+            transaction.on_commit(lambda: self.hooks.append((row, any(one.in_atomic_block for one in connections.all()))), using=alias)
+        return row
+
+    def check(self, row, committed):
+        found = [Account.objects.using(alias).filter(id=row).exists() for alias in ALIASES.values()]
+        self.assertEqual([*found, client.get(f"django/{row}") is not None], [committed] * 3)
+        self.assertEqual([hook for hook in self.hooks if hook[0] == row], [(row, False)] * 2 if committed else [])
+        self.assertTrue(all(one.get_autocommit() for one in connections.all()))
+
+    def test_hooks_run_after_the_commit(self):
+        with atomic(client, ALIASES) as sale:
+            row = self.write(sale)
+            self.assertEqual(self.hooks, [])
+        self.check(row, committed=True)
+
+    def test_an_abort_takes_back_get_or_create_and_runs_no_hook(self):
+        with self.assertRaises(quorate.TransactionAborted), atomic(client, ALIASES) as sale:
+            row = self.write(sale)
+            sale.expect("django/absent", 1)
+        self.check(row, committed=False)
+
+    def test_a_deliberate_rollback_runs_no_hook(self):
+        with atomic(client, ALIASES) as sale:
+            row = self.write(sale)
+            sale.rollback()
+            self.assertRaises(transaction.TransactionManagementError, Account.objects.create, id=row, amount=1)
+        self.check(row, committed=False)
+
+    def test_a_nested_block_takes_back_its_rows_keys_and_hooks(self):
+        with atomic(client, ALIASES) as sale:
+            kept = self.write(sale)
+            with contextlib.suppress(KeyError), atomic(client, ALIASES) as inner:
+                dropped = self.write(inner)
+                raise KeyError
+            with atomic(client, ALIASES) as inner:
+                nested = self.write(inner)
+        for row, committed in ((kept, True), (dropped, False), (nested, True)):
+            self.check(row, committed)
+
+    def test_a_swallowed_error_aborts(self):
+        for alias in ALIASES.values():
+            with self.assertRaises(quorate.TransactionAborted), atomic(client, ALIASES) as sale:
+                row = self.write(sale)
+                with contextlib.suppress(IntegrityError):
+                    Account.objects.using(alias).create(id=row, amount=1)
+            self.check(row, committed=False)
+
+    def test_a_broken_connection_aborts_and_the_next_block_works(self):
+        for alias in ALIASES.values():
+            with self.assertRaises(quorate.QuorateError), atomic(client, ALIASES) as sale:
+                row = self.write(sale)
+                connections[alias].connection.close()
+            self.check(row, committed=False)
+            with atomic(client, ALIASES) as sale:
+                row = self.write(sale)
+            self.check(row, committed=True)
+
+    def test_a_nested_block_with_other_databases_is_refused(self):
+        with atomic(client, {"orders": "default"}), self.assertRaises(transaction.TransactionManagementError), atomic(client, ["stock"]):
+            pass
+
+    def test_hooks_run_if_a_branch_is_left_to_recovery(self):
+        with unittest.mock.patch.object(quorate.PostgreSQL, "commit", side_effect=OSError), atomic(client, ALIASES) as sale:
+            row = self.write(sale)
+        while not Account.objects.filter(id=row).exists():
+            time.sleep(0.1)
+        self.check(row, committed=True)
+
+    def test_a_block_inside_djangos_own_is_refused(self):
+        with transaction.atomic(), self.assertRaises(transaction.TransactionManagementError), atomic(client, ALIASES):
+            pass
+
+
+unittest.main(argv=sys.argv[:1])

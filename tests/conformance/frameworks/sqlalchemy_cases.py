@@ -1,0 +1,112 @@
+"""Usage: sqlalchemy_cases.py ENDPOINTS ORDERS_URL STOCK_URL FIRST_ROW. Each pool has one connection, so every case gets that of the last."""
+import itertools
+import sys
+import time
+import unittest
+import unittest.mock
+
+from sqlalchemy import create_engine, event, text
+from sqlalchemy.exc import IntegrityError
+from sqlalchemy.orm import Session
+
+import quorate
+from quorate.sqlalchemy import Participant
+from sqlalchemy_shop import Account
+
+client = quorate.Client(sys.argv[1], timeout=60)
+engines = [create_engine(url, pool_size=1, max_overflow=0) for url in sys.argv[2:4]]
+rows = itertools.count(int(sys.argv[4]))
+
+
+class Cases(unittest.TestCase):
+    def setUp(self):
+        self.orders, self.stock = self.sessions = [Session(engine) for engine in engines]
+        self.row, self.commits = next(rows), []
+        self.key = f"sqlalchemy/{self.row}"
+        event.listen(self.orders, "after_commit", lambda session: self.commits.append(session.in_nested_transaction()))
+
+    def begin(self):
+        sale = client.begin({"orders": Participant(self.orders), "stock": Participant(self.stock)})
+        sale.put(self.key, "1")
+        for session in self.sessions:
+            session.add(Account(id=self.row, amount=1))
+        return sale
+
+    def check(self, committed):
+        """Also checks that the connections are back as they came: an ordinary rollback must still take a row back."""
+        self.assertEqual(self.commits.count(False), 1 if committed else 0)
+        self.assertEqual(client.get(self.key) is not None, committed)
+        for session in self.sessions:
+            other = next(rows)
+            session.add(Account(id=other, amount=1))
+            session.flush()
+            session.rollback()
+            self.assertEqual([session.get(Account, row) is not None for row in (self.row, other)], [committed, False])
+            session.close()
+
+    def test_rows_that_were_never_flushed_are_committed(self):
+        with self.begin():
+            pass
+        self.check(committed=True)
+
+    def test_an_abort_takes_back_flushed_rows(self):
+        with self.assertRaises(quorate.TransactionAborted), self.begin() as sale:
+            sale.expect(self.key, 1)
+        self.check(committed=False)
+
+    def test_a_failed_flush_and_a_rollback_abort_everything(self):
+        for session in self.sessions:
+            with self.assertRaises(quorate.TransactionAborted), self.begin():
+                session.add(Account(id=next(rows), amount=-1))
+                self.assertRaisesRegex(Exception, "(?i)constraint", session.flush)
+                session.rollback()
+                self.assertRaises(RuntimeError, session.execute, text("SELECT 1"))
+            self.check(committed=False)
+
+    def test_a_flush_that_fails_at_the_commit_aborts_everything(self):
+        with self.assertRaises(quorate.TransactionAborted), self.begin():
+            self.stock.add(Account(id=next(rows), amount=-1))
+        self.check(committed=False)
+
+    def test_a_stray_commit_is_refused(self):
+        with self.assertRaisesRegex(RuntimeError, "takes part"), self.begin():
+            self.orders.commit()
+        self.check(committed=False)
+
+    def test_a_savepoint_contains_a_failure(self):
+        with self.begin():
+            for session in self.sessions:
+                with self.assertRaises(IntegrityError), session.begin_nested():
+                    session.execute(text(f"INSERT INTO account VALUES ({self.row}, 1)"))
+                with session.begin_nested():
+                    session.execute(text("SELECT 1"))
+        self.check(committed=True)
+
+    def test_hooks_can_use_the_other_session(self):
+        audit, seen = next(rows), []
+        event.listen(self.stock, "before_flush", lambda *_: self.orders.add(Account(id=audit, amount=1)), once=True)
+        event.listen(self.orders, "after_commit", lambda _: (self.stock.close(), seen.append(self.stock.get(Account, self.row))), once=True)
+        with self.begin():
+            pass
+        self.assertTrue(seen[0] and self.orders.get(Account, audit))
+        self.check(committed=True)
+
+    def test_an_interruption_after_the_decision_leaves_the_rest_to_recovery(self):
+        sale = self.begin()
+        with unittest.mock.patch.object(quorate.PostgreSQL, "commit", side_effect=KeyboardInterrupt), self.assertRaises(KeyboardInterrupt):
+            sale.commit()
+        self.assertEqual(sale.pending, ["orders", "stock"])
+        for session in self.sessions:
+            session.close()
+            while not session.get(Account, self.row):
+                session.rollback()
+                time.sleep(0.1)
+            session.close()
+
+    def test_a_session_with_work_of_its_own_is_refused(self):
+        self.stock.execute(text("SELECT 1"))
+        self.assertRaises(quorate.TransactionAborted, self.begin)
+        self.check(committed=False)
+
+
+unittest.main(argv=sys.argv[:1])
