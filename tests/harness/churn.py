@@ -276,7 +276,8 @@ class Churn:
         self.wait_despite_faults("the spaces to have their replicas", lambda: all(
             space["state"] == "serving" for space in self.cluster.spaces() if only in (None, space["settings"]["name"])))
 
-    def replace_a_disk(self):
+    def lose_data(self, damage):
+        """Kills a node, and starts it again after `damage(node)`. Every space first gets enough replicas to survive that."""
         with self.node_lock:
             for space in wait_for("the list", self.cluster.spaces):
                 if space["settings"]["name"] in self.live_spaces and space["settings"]["copies"] < 3:
@@ -285,10 +286,14 @@ class Churn:
             self.check_nodes_are_running()
             node = self.rng.choice(self.cluster.members[1:])
             node.kill()
-            shutil.rmtree(node.data_dir)
+            damage(node)
             node.start(*self.rng.choice(self.THREAD_FLAGS))
             wait_for("it to be back", node.healthy)
             self.wait_serving()
+        return node
+
+    def replace_a_disk(self):
+        self.lose_data(lambda node: shutil.rmtree(node.data_dir))
 
     def replace_a_node(self):
         """Adds a node, then drains and removes another."""

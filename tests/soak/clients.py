@@ -9,6 +9,7 @@ import contextlib
 import functools
 import http.client
 import itertools
+import json
 import signal
 import subprocess
 import time
@@ -26,6 +27,15 @@ TIMEOUT_SECONDS = 10
 SESSION_SECONDS = 10
 Register = collections.namedtuple("Register", "key value mod_revision")
 numbers = itertools.count(1)
+
+
+def call_consul(cluster, address, space, method, path, body=None, *expected_codes):
+    with consul.Connection(address, cluster.consul_tokens[space], TIMEOUT_SECONDS, cluster.tls_context) as connection:
+        answer = connection.call(method, path, body)
+    if answer.code >= 500 or answer.code == 429:
+        raise CommandFailed(answer.text)
+    assert answer.code in (200, *expected_codes), f"{space}: {method} {path}: {answer.code} {answer.text}"
+    return answer
 
 
 class RegisterClient:
@@ -104,7 +114,7 @@ class ZooKeeperClient(RegisterClient):
         """Returns the reply's value, or None if it has one of `expected_errors`."""
         reply = self.connection.call(request)
         if reply.error in (wire.Error.CONNECTION_LOSS, wire.Error.OPERATION_TIMEOUT, wire.Error.SESSION_EXPIRED, wire.Error.SESSION_MOVED,
-                           wire.Error.SYSTEM):
+                           wire.Error.SYSTEM, wire.Error.QUOTA_EXCEEDED):
             raise CommandFailed(repr(reply.error))
         assert reply.error in (wire.Error.OK, *expected_errors), f"{self.space}: {request}: {reply}"
         return reply.value
@@ -164,12 +174,7 @@ class ConsulClient(RegisterClient):
     address = None
 
     def call(self, method, path, body=None, *expected_codes):
-        with consul.Connection(self.address, self.cluster.consul_tokens[self.space], TIMEOUT_SECONDS, self.cluster.tls_context) as connection:
-            answer = connection.call(method, path, body)
-        if answer.code >= 500 or answer.code == 429:
-            raise CommandFailed(answer.text)
-        assert answer.code in (200, *expected_codes), f"{self.space}: {method} {path}: {answer.code} {answer.text}"
-        return answer
+        return call_consul(self.cluster, self.address, self.space, method, path, body, *expected_codes)
 
     def read(self):
         answer = self.call("GET", "kv/r?recurse&consistent", None, 404)
@@ -247,6 +252,57 @@ class LockClient:
     def finish(self):
         wait_for(f"the lock of {self.space} to be free",
                  lambda: self.cluster.call("locks/acquire", {"name": "counter", "ttl_ms": 100, "no_wait": True}, self.space))
+
+
+class FrozenClient:
+    """Opens a watch of all etcd keys, sends more ZooKeeper requests than a rate limit lets pass, and then neither reads nor pings.
+
+    Its session must end although its requests are still queued. The other clients of the space must go on meanwhile.
+    """
+
+    QUEUED_REQUESTS = 3000  # The limit needs 100 s for them, and the session's timeout is 4 s.
+
+    def __init__(self, cluster, space):
+        self.cluster, self.space = cluster, space
+        self.connections, self.ephemeral, self.sessions_ended = contextlib.ExitStack(), None, 0
+        self.next_freeze = 0
+
+    def connect(self, node):
+        wrap = functools.partial(self.cluster.tls_context.wrap_socket, server_hostname="localhost")
+        connection = wire.Connection(self.cluster.address(node, self.space, "zookeeper"), None, 4000, wrap=wrap, timeout=TIMEOUT_SECONDS)
+        return self.connections.enter_context(connection)
+
+    def freeze(self, node):
+        watch = http.client.HTTPSConnection(node.etcd, timeout=TIMEOUT_SECONDS, context=self.cluster.tls_context)
+        self.connections.callback(watch.close)
+        watch.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("\0"), "range_end": b64("\0")}}),
+                      {"quorate-space": self.space})
+        if (response := watch.getresponse()).status != http.HTTPStatus.OK:
+            raise CommandFailed(f"the watch was refused: {response.reason}")
+
+        session, path = self.connect(node), f"/frozen{next(numbers)}"
+        if error := session.call(wire.create(path, b"", wire.OPEN, wire.EPHEMERAL)).error:
+            raise CommandFailed(repr(error))
+        self.ephemeral = path
+        session.send(*[wire.set_data(path, bytes(100))] * self.QUEUED_REQUESTS)
+
+    def step(self, rng):
+        node = rng.choice(self.cluster.members)
+        if self.ephemeral:
+            with self.connect(node) as observer:
+                synced, found = observer.call(wire.sync()), observer.call(wire.exists(self.ephemeral))
+            assert found.error or found.value.version < self.QUEUED_REQUESTS / 2, f"{self.space}: queued requests keep a frozen session alive"
+            if synced.error or found.error != wire.Error.NO_NODE:
+                raise CommandFailed("the frozen session has not ended")
+            self.ephemeral, self.next_freeze = None, time.monotonic() + 30
+            self.sessions_ended += 1
+        elif time.monotonic() >= self.next_freeze:
+            self.connections.close()
+            self.freeze(node)
+
+    def finish(self):
+        self.connections.close()
+        assert self.sessions_ended, f"{self.space}: no frozen session has ended"
 
 
 def read_accounts(cluster, at=None):

@@ -7,7 +7,8 @@ import statistics
 MIB = 1 << 20
 GROWTH_MAX = 0.1
 # What each resource may grow by in addition to GROWTH_MAX, because it varies by about this much with the faults.
-SLACK = {"memory MiB": 16, "descriptors": 10, "threads": 2, "log MiB": 64, "disk MiB": 4}
+SLACK = {"memory MiB": 16, "heap MiB": 2, "descriptors": 10, "threads": 2, "log MiB": 64, "disk MiB": 4}
+LATE_HEAP_GROWTH_MIB_MAX = 2  # From the third quarter to the last. A slow leak would stay within GROWTH_MAX.
 
 
 def mib_below(folder, skip=()):
@@ -54,9 +55,14 @@ def quarters(samples, resource):
 
 
 def growing(samples):
-    """Returns the resources whose last quarter is too far above their second. The first quarter is the warm-up."""
-    medians = {resource: quarters(samples, resource) for resource in SLACK}
-    return [resource for resource, (_, second, _, last) in medians.items() if last > second * (1 + GROWTH_MAX) + SLACK[resource]]
+    """Returns the resources that have not levelled off. The first quarter is the warm-up."""
+    def grows(resource):
+        _, second, third, last = quarters(samples, resource)
+        if resource == "heap MiB" and last > third + LATE_HEAP_GROWTH_MIB_MAX:
+            return True
+        return last > second * (1 + GROWTH_MAX) + SLACK[resource]
+
+    return [resource for resource in SLACK if grows(resource)]
 
 
 def table(samples):

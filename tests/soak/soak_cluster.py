@@ -1,4 +1,7 @@
 """Provides the cluster of the soak test: five secured nodes whose links and disks can fail, and two SQL databases."""
+import contextlib
+import http.client
+import json
 import os
 import ssl
 import subprocess
@@ -7,7 +10,8 @@ import grpc
 
 from harness import databases
 from harness.bank import SPACES, Bank
-from harness.cluster import QUORATE, Member, free_ports, wait_for
+from harness.capacity import memory_limit
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Member, Skipped, free_ports, wait_for
 from harness.consul import api as consul
 from harness.failing_calls import Faults
 from harness.sites import SitesCluster
@@ -15,6 +19,9 @@ from harness.space_client import WITH_WORKERS
 
 # The limits are small, so that the caches and the log reach them early in a run.
 LIMITS = ("--memory", "64MiB", "--log-keep", "4MiB", "--auto-compaction-retention", "1m", "--journal", "all", "--journal-size", "2MiB")
+SLOW_SNAPSHOTS = ("--snapshot-rate", "2MiB")  # A transfer then lasts long enough to meet the next fault.
+MEMORY_LIMIT_MIB = 256
+TOMBSTONES_MAX, ENDED_TICKETS_MAX = 8192, 4096  # What a replica keeps at most.
 SHARED_SPACES = ["default", *SPACES]  # These last for the whole run, and serve all three client protocols.
 USER = {"name": "app", "password": "secret"}  # Has a rate limit in each shared space.
 
@@ -23,7 +30,8 @@ class SoakCluster(SitesCluster, Bank):
     """Each node is alone in its zone, so that `cut` can isolate any node or link."""
 
     def __init__(self):
-        super().__init__("abcde", round_trip_ms=0, flags=LIMITS)
+        self.cgroups, self.has_memory_limit = contextlib.ExitStack(), True
+        super().__init__("abcde", round_trip_ms=0, flags=(*LIMITS, *SLOW_SNAPSHOTS))
         self.create_certificates()
         self.secure(self)
         self.flags += ("--consul", "acl.enabled=true,acl.default_policy=deny")
@@ -42,6 +50,7 @@ class SoakCluster(SitesCluster, Bank):
             database.kill()
         self.cut()
         super().__exit__(*how)
+        self.cgroups.close()
 
     def create_certificates(self):
         """All commands that the test runs later present the certificate of root."""
@@ -65,6 +74,11 @@ class SoakCluster(SitesCluster, Bank):
         member.own_variables = member.faults.environment
         zookeeper = f"secureClientPortAddress={member.host},secureClientPort={member.zookeeper.rpartition(':')[2]}"
         member.own_flags = ("--zone", zone, "--zookeeper", zookeeper, "--listen-consul", member.consul)
+        try:
+            self.cgroups.enter_context(memory_limit(member, MEMORY_LIMIT_MIB))
+        except Skipped as reason:
+            print(f"    {member.name} has no memory limit: {reason}")
+            self.has_memory_limit = False
 
     @staticmethod
     def start(member):
@@ -87,7 +101,24 @@ class SoakCluster(SitesCluster, Bank):
                 self.quorate(*command.split(), "--space", space)
             self.quorate("limit", "set", space, "--caller", USER["name"], "--requests", 10)
             self.consul_tokens[space] = wait_for("Consul's first token", lambda: self.bootstrap_acls(space))
+            self.fill_bounded_tables(space)
         self.quorate("limit", "set", "eu", "--requests", 30)
+
+    def fill_bounded_tables(self, space):
+        """Deletes Consul keys and abandons locks. The clients would need hours to fill those tables, and that would look like a leak."""
+        node = self.members[0]
+        with consul.Connection(self.address(node, space, "consul"), self.consul_tokens[space], tls_context=self.tls_context) as connection:
+            for first in range(0, TOMBSTONES_MAX, 32):
+                operations = [{"KV": {"Verb": verb, "Key": f"filler/{first + offset}"}} for verb in ("set", "delete") for offset in range(32)]
+                wait_for("a transaction", lambda: connection.call("PUT", "txn", operations).code == 200)
+
+        with contextlib.closing(http.client.HTTPSConnection(node.etcd, timeout=PATIENCE_SECONDS, context=self.tls_context)) as connection:
+            def acquire(name):
+                connection.request("POST", "/v3/locks/acquire", json.dumps({"name": name, "ttl_ms": 100}), {"quorate-space": space})
+                return "ticket" in json.load(connection.getresponse())
+
+            for number in range(ENDED_TICKETS_MAX):
+                wait_for("a lock", lambda: acquire(f"filler/{number}"))
 
     def bootstrap_acls(self, space):
         with consul.Connection(self.address(self.members[0], space, "consul"), tls_context=self.tls_context) as connection:

@@ -23,6 +23,7 @@ from harness.cluster import QUORATE, ROOT, CommandFailed, Ports, run, wait_for
 from harness.space_client import WITH_WORKERS, SpaceClient
 from harness.spaces import SpacesCluster
 import clients
+import lock_holders
 import resources
 from soak_cluster import SHARED_SPACES, SoakCluster
 
@@ -31,6 +32,8 @@ SEED = int(os.environ.get("QUORATE_SEED", "1"))
 REPORT = ROOT / "build/soak"
 LEVELLING_SECONDS = 1800  # In a shorter run, the caches are still filling.
 OVER_LIMIT = 'quorate_notable_requests_total{kind="over-limit"}'
+LOCK_HOLDERS = (lock_holders.TicketHolder, lock_holders.LeaseHolder, lock_holders.ConsulSessionHolder)
+SLOW_CLIENTS = (clients.LockClient, clients.SqlClient, clients.FrozenClient, *LOCK_HOLDERS)
 BAD_LOG_LINE = re.compile(r"(keyspace was damaged|is quarantined|raising the alarm|the replica of space \S+ cannot be opened(?!.*No space left)).*")
 
 
@@ -48,12 +51,13 @@ class Soak(Churn):
         self.histories += [client.history for client in registers[::2]]
         self.other_clients = [*registers, *(clients.LockClient(cluster, space) for space in SHARED_SPACES * 2),
                               clients.TransferClient(cluster, classic=False), clients.TransferClient(cluster, classic=True),
-                              clients.SqlClient(cluster)]
+                              clients.SqlClient(cluster), clients.FrozenClient(cluster, "eu"),
+                              *(kind(cluster, space) for kind in LOCK_HOLDERS for space in ("default", "us"))]
 
     def run_client(self, client, rng):
         """Also fails if the client makes no progress for ten minutes."""
         kind, last_success = type(client).__name__, time.monotonic()
-        while not self.stop_load.wait(rng.uniform(0, 2 if isinstance(client, (clients.LockClient, clients.SqlClient)) else 0.5)):
+        while not self.stop_load.wait(rng.uniform(0, 2 if isinstance(client, SLOW_CLIENTS) else 0.5)):
             try:
                 client.step(rng)
                 last_success = time.monotonic()
@@ -94,6 +98,56 @@ class Soak(Churn):
         newest = max((register.mod_revision for register in registers), default=0)
         history.record_read(0, max(floor, newest), registers)
 
+    def truncate_a_log(self):
+        """Cuts the newest segment of a node's log, as a faulty disk may. The node must not vote again, and be replaced."""
+        def truncate(node):
+            segment = max((node.data_dir / "wal").glob("*.segment"))
+            os.truncate(segment, self.rng.randrange(len(segment.read_bytes().rstrip(b"\0")) + 1))
+
+        node = self.lose_data(truncate)
+        archives = list(node.data_dir.glob("set-back-*"))
+        assert archives, f"{node.name} serves again with its truncated log"
+        for archive in archives:
+            shutil.rmtree(archive)
+        self.counts["replacements after a truncated log"] += 1
+
+    def leave_a_node_behind(self):
+        """Makes a node need a large snapshot of `default`. The faults resume while that is being sent."""
+        with self.node_lock:
+            node = self.rng.choice(self.cluster.members[1:])
+            node.kill()
+            wait_for("24 MiB of writes", lambda: subprocess.run(
+                [QUORATE, *"bench fill --keys 1500 --value-bytes 16000 --batch 20 --endpoints".split(), self.cluster.members[0].etcd],
+                check=True, capture_output=True))
+            node.start(*WITH_WORKERS)
+            wait_for(f"{node.name} to open its log", lambda: self.cluster.metrics(node))  # A full disk would end it before that.
+        self.wait_despite_faults(f"{node.name} to catch up", node.healthy)
+        with contextlib.suppress(OSError):  # A fault may have killed it again.
+            self.counts["slow snapshots"] += node.metric("quorate_snapshots_installed_total") > 0
+        self.command("del", "bench/", "--prefix")
+
+    def fill_the_memory(self):
+        """Writes more names of keys than fit in memory. The nodes must refuse them, and none may be killed.
+
+        The space is not on the first node, whose memory is sampled.
+        """
+        if not self.cluster.has_memory_limit:
+            return
+
+        with self.node_lock:
+            nodes = self.rng.sample(self.cluster.members[1:], 3)
+            self.command("space", "create", "hog", "--on", ",".join(node.name for node in nodes), done_if="exists already")
+            self.wait_serving("hog")
+            fill = [QUORATE, *"bench fill --keys 100000 --key-bytes 4000 --value-bytes 0 --conns 2 --space hog --endpoints".split(), nodes[0].etcd]
+            wait_for("the refusal", lambda: "database space exceeded" in subprocess.run(fill, capture_output=True, text=True).stderr)
+            self.check_nodes_are_running()
+            self.counts["refusals at the memory limit"] += 1
+
+        self.remove("hog")
+        for node in self.cluster.members:
+            for file in node.data_dir.glob("deleted/*hog*"):  # They would fill the test machine's disk.
+                file.unlink(missing_ok=True)
+
     def inspect(self):
         """Reads the journals and the usage tables of all nodes."""
         self.command("history", "guarded/", "--prefix", "--space", self.rng.choice(SHARED_SPACES))
@@ -132,7 +186,8 @@ class Soak(Churn):
 
     def steps(self):
         return [*super().steps(), self.move_a_shared_space, self.move_a_shared_space, self.restore_the_cluster, self.check_histories,
-                self.check_nodes, self.inspect, self.exceed_a_limit]
+                self.check_nodes, self.inspect, self.exceed_a_limit, self.truncate_a_log, self.leave_a_node_behind,
+                self.fill_the_memory]
 
     # ---- faults
 
@@ -194,8 +249,11 @@ class Soak(Churn):
 
     def check_live_spaces(self):
         super().check_live_spaces()
-        for fault in ("full disks", "hung disks"):
-            assert self.counts[fault] or SECONDS < LEVELLING_SECONDS, f"no call has met {fault}"
+        required = ["full disks", "hung disks", "replacements after a truncated log", "slow snapshots"]
+        if self.cluster.has_memory_limit:
+            required.append("refusals at the memory limit")
+        for fault in required:
+            assert self.counts[fault] or SECONDS < LEVELLING_SECONDS, f"the run had no {fault}"
         assert self.cluster.members[0].metric(OVER_LIMIT), "no request has met a limit"
         for client in self.other_clients:
             if isinstance(client, clients.RegisterClient):
@@ -208,10 +266,15 @@ class Soak(Churn):
 
 
 def steady_growth_is_reported_and_a_plateau_is_not():
-    def samples(memory):
-        return [{**dict.fromkeys(resources.SLACK, 50), "memory MiB": memory(minute)} for minute in range(120)]
-    assert resources.growing(samples(lambda minute: 100 + minute)) == ["memory MiB"]
-    assert resources.growing(samples(lambda minute: 100 + 5 * min(minute, 25) + 200 * (minute % 10 == 0))) == []
+    def growing(resource, value_at):
+        return resources.growing([{**dict.fromkeys(resources.SLACK, 50), resource: value_at(minute)} for minute in range(120)])
+
+    def plateau_with_peaks(minute):
+        return 100 + 5 * min(minute, 25) + (200 if minute % 10 == 0 else 0)
+
+    assert growing("memory MiB", lambda minute: 100 + minute) == ["memory MiB"]
+    assert growing("heap MiB", lambda minute: 100 + minute / 10) == ["heap MiB"]
+    assert growing("memory MiB", plateau_with_peaks) == growing("heap MiB", plateau_with_peaks) == []
 
 
 def histories_stay_consistent_and_resources_level_off_under_all_faults():
