@@ -3,6 +3,7 @@
 # Protobuf's code is not instrumented.
 set(decoders
     base/bug.cc base/bytes.cc base/check.cc base/codec.cc base/crc32c.cc base/limits/log_topics.cc base/limits/refusals.cc base/log.cc base/log_sinks.cc base/probe.cc base/quantities.cc
+    base/result.cc
     consensus/change.cc consensus/entry.cc consensus/meta_codec.cc
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
     coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
@@ -11,7 +12,7 @@ set(decoders
     base/base64.cc base/json_string.cc base/sha256.cc base/utf8.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/writer.cc
     net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server/request_accounting.cc net/server/request_pacer.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
-    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/closest_match.cc base/text.cc
+    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/spelling/closest_match.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
     node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/pages.cc
     backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
@@ -22,7 +23,7 @@ add_library(fuzz_decoders STATIC ${decoders} main.cc)
 set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # Cuts the build time to a third.
 # The file-local names of these files would clash with others in a unity build.
 set(apart base/probe.cc base/quantities.cc env/start_history.cc env/incarnation_tracker.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc
-          store/record.cc store/write_buffer.cc)
+          base/result.cc store/record.cc store/write_buffer.cc)
 list(TRANSFORM apart PREPEND ${CMAKE_SOURCE_DIR}/src/)
 set_source_files_properties(${apart} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The disabled UBSan checks cost more than all others together, and AddressSanitizer catches most of the same errors.
@@ -59,9 +60,10 @@ fuzz_rest_of(host host host/membership)
 fuzz_rest_of(zookeeper frontend/zookeeper)
 fuzz_rest_of(consul frontend/consul frontend/consul/routes)
 fuzz_rest_of(login frontend/consul/login)
+fuzz_rest_of(migration frontend/consul/migration)
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc
             ${CMAKE_SOURCE_DIR}/src/env/send_window.cc ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
-target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector lib::crypt re2 z)
+target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector lib::crypt fmt re2 z)
 
 # For the targets that reach into server/, import/ and the spaces.
 set(rest_units "")
@@ -76,7 +78,8 @@ set(parsers
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/x509_subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc node/directory/lineage.cc
-    node/membership/server_report.cc server/etcd_switch/log_election.cc)
+    node/membership/server_report.cc server/etcd_switch/log_election.cc monitor/health/switch_checks.cc node/process/lock_out.cc
+    node/config/zookeeper/old_data.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
 file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # The server has this in monitor/status/, which is not linked here.
 add_library(fuzz_server STATIC ${rest_units} ${parsers} ${CMAKE_CURRENT_BINARY_DIR}/boost_json.cc)
