@@ -68,9 +68,10 @@ def lock_does_not_overtake_the_unlock_before_it():
 
 
 def behind_a_backlog_a_frozen_session_ends_and_a_live_one_loses_no_write():
-    with CallersCluster() as cluster:
-        for space in SPACES:
-            cluster.as_root("limit", "set", space, "--address", "127.0.0.1", "--requests", "50", at=cluster.first)
+    with CallersCluster("--election-timeout", "3s") as cluster:  # A node closes the connections that it relays to a silent node.
+        # A ZooKeeper connection is served where its space is. Only the node that takes the command enforces the limit at once.
+        for space, node in zip(SPACES, cluster.members):
+            cluster.as_root("limit", "set", space, "--address", "127.0.0.1", "--requests", "50", at=node)
         live = [KazooClient(f"127.0.0.1:{cluster.ports['zookeeper', space]}", timeout=4) for space in SPACES]
         frozen = [cluster.zookeeper(space, timeout_ms=4_000) for space in SPACES]
         state_changes, results = [], []

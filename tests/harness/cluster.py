@@ -1,7 +1,7 @@
 """Real `quorate serve` processes for the tests: start, kill, restart, wait for a condition. Standard library only."""
+import collections
 import functools
 import http.client
-import itertools
 import json
 import os
 import pathlib
@@ -37,34 +37,52 @@ class CommandFailed(AssertionError):
 
 
 class Ports:
-    """A block of ports that this process has to itself among all tests on this machine, below those that the kernel gives to outgoing
-    connections. Whoever holds the block's name, an abstract unix socket, has it; it is given back when the process ends, however it ends."""
+    """Blocks of ports that this process has to itself among all tests on this machine, below those that the kernel gives to outgoing
+    connections. A block belongs to the process that holds its name, an abstract unix socket, so it is released however the process ends.
 
-    FIRST, BLOCK, BLOCKS = 10_000, 200, 110
+    A port stays unusable for a minute after a connection on it has ended, so earlier tests can leave a block with very few free ports.
+    Starting that block again would give one port to two members of a cluster. The process therefore claims further blocks first.
+    """
+
+    FIRST, BLOCK, BLOCKS, OWN_BLOCKS_MAX = 10_000, 200, 110, 5
     lock = threading.Lock()  # threads that began together would each take a block, and all but one give it back
 
     def __init__(self):
-        self.name = socket.socket(socket.AF_UNIX)
+        self.names, self.owned, self.untried = [], [], collections.deque()
+        self.claim_block()
+        assert self.owned, "every block of ports is taken"
+
+    def claim_block(self):
+        name = socket.socket(socket.AF_UNIX)
         for block in range(self.BLOCKS):
             try:
-                self.name.bind(f"\0quorate-test-ports-{block}")
+                name.bind(f"\0quorate-test-ports-{block}")
             except OSError:
                 continue
             first = self.FIRST + block * self.BLOCK
-            self.next = itertools.cycle(range(first, first + self.BLOCK))
+            self.names.append(name)
+            self.owned.extend(range(first, first + self.BLOCK))
+            self.untried.extend(range(first, first + self.BLOCK))
             return
-        raise AssertionError("every block of ports is taken")
+        name.close()
+
+    def next_candidate(self):
+        if not self.untried and len(self.names) < self.OWN_BLOCKS_MAX:
+            self.claim_block()
+        if not self.untried:
+            self.untried.extend(self.owned)
+        return self.untried.popleft()
 
     def take(self):
-        for _ in range(self.BLOCK):
-            port = next(self.next)
+        for _ in range(self.BLOCK * self.OWN_BLOCKS_MAX):
+            port = self.next_candidate()
             with socket.socket() as s:
                 try:
                     s.bind(("127.0.0.1", port))
                     return port
                 except OSError:
                     pass  # somebody else's, or a connection on it ended a moment ago
-        raise AssertionError("every port of this test's block is in use")
+        raise AssertionError("every port of this test's blocks is in use")
 
 
 @functools.cache
@@ -73,10 +91,10 @@ def ports():
 
 
 def free_ports(count, block=None):
-    """Returns different ports that are free now, from `block` or else from the process's own block.
+    """Returns different ports that are free now, from `block` or else from the process's own blocks.
 
-    After a whole block, the same ports come again, even if a member that is down still needs one. A test that starts many clusters beside a
-    lasting one must therefore give them a block of their own.
+    After all of those blocks, the same ports come again, even if a member that is down still needs one. A test that starts many clusters
+    beside a lasting one must therefore give them a block of their own.
     """
     with Ports.lock:
         return [(block or ports()).take() for _ in range(count)]
