@@ -58,7 +58,7 @@ void AddImport(CLI::App& parent, Action* action) {
       ->capture_default_str();
   command
       ->add_option("--patience", arguments->unavailable_timeout_seconds,
-                   "how long to retry if the destination is unreachable")
+                   "how long to retry if the destination becomes unreachable")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
   AddTimeoutAndJsonOptions(*command, &arguments->to);

@@ -25,6 +25,7 @@ import shlex
 import signal
 import subprocess
 import threading
+import tomllib
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports, run
 from harness.crashes import expect_exit
@@ -175,6 +176,13 @@ def commands_that_are_not_run_exist():
     assert not wrong, "\n" + "\n".join(wrong)
 
 
+def the_install_guides_settings_are_those_of_the_checklist():
+    (_, command, _), = commands(ROOT / "docs/guide/checklist.md", "sh")
+    flags = {name: value or True for name, value in re.findall(r"--([a-z-]+)(?: ([^-\\\s]\S*))?", command)}
+    (_, lines), = blocks(ROOT / "docs/guide/install.md", "toml")
+    assert tomllib.loads("\n".join(lines)) == flags
+
+
 # ---- commands that are run
 
 class Shell:
@@ -321,4 +329,4 @@ def every_metric_that_is_named_exists():
 
 run([every_link_resolves_and_every_page_is_linked, pages_named_in_source_files_exist, documented_folder_dependencies_match_check_layers,
      commands_that_are_not_run_exist, console_blocks_print_the_documented_output, every_message_that_is_explained_exists,
-     every_metric_that_is_named_exists])
+     every_metric_that_is_named_exists, the_install_guides_settings_are_those_of_the_checklist])

@@ -113,7 +113,7 @@ Status RefuseAfterWayBack(const std::filesystem::path& data_dir, const std::file
   return Status::FailedPrecondition(
       folder.string() + " holds " + server + "'s data again, so this member's data in " + data_dir.string() +
       " may be outdated. To switch again, move the member's data away, and import once more. If " + server +
-      " has had no writes since, move that folder away instead");
+      " has had no writes since, move " + folder.string() + " away instead");
 }
 
 }  // namespace quorate::server
