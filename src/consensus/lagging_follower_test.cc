@@ -1,125 +1,74 @@
 // Tests, for every protocol, what a leader does if it cannot read or send the log entries that a follower needs.
 #include <gtest/gtest.h>
 
-#include <algorithm>
-#include <deque>
-#include <map>
-#include <memory>
 #include <string>
-#include <utility>
 
 #include "consensus/core.h"
+#include "consensus/testing/in_memory_group.h"
 
 namespace quorate::consensus {
 namespace {
 
 constexpr ReplicaId kLaggingFollower(1);
-constexpr int kLoadsMax = 50;
+
+Options WithoutLogCache() {
+  Options options;
+  options.log_cache_bytes = 0;  // Applied entries are then only on disk.
+  return options;
+}
 
 class LaggingFollowerTest : public testing::TestWithParam<Protocol> {
  protected:
-  struct Packet {
-    ReplicaId from, to;
-    Bytes payload;
-  };
-
-  LaggingFollowerTest() {
-    Options options;
-    options.log_cache_bytes = 0;  // Applied entries are then only on disk.
-    for (std::uint64_t id = 1; id <= 3; ++id) options.initial.voters.emplace_back(id);
-    for (const ReplicaId id : options.initial.voters) {
-      options.self = id;
-      options.seed = id.value;
-      cores_[id] = MakeCore(GetParam(), options, {}).value();
-    }
-    Link(ReplicaId(2), ReplicaId(3));
-  }
-  void Link(ReplicaId a, ReplicaId b) {
-    links_[std::minmax(a, b)] = LinkId(++last_link_);
-    Step(a, LinkUp{b, LinkId(last_link_), Incarnation(1)});
-    Step(b, LinkUp{a, LinkId(last_link_), Incarnation(1)});
-  }
-  // Simulates a disk on which writes complete immediately and reads return no entries.
-  void Step(ReplicaId id, Event event) {
-    Core& core = *cores_[id];
-    core.Step(std::move(event));
-    while (core.HasReady() && loads_ < kLoadsMax) {
-      Ready ready = core.TakeReady();
-      for (Outbound& out : ready.outbound) network_.push_back({id, out.to, std::move(out.payload)});
-      if (ready.leadership && ready.leadership->role == Role::kLeader && ready.leadership->established) leader_ = id;
-      for (const SendSnapshot& send : ready.send_snapshot) snapshots_ += send.to == kLaggingFollower ? 1 : 0;
-      if (ready.write) core.Step(Persisted{ready.write->seq});
-      if (!ready.decided.empty()) core.Step(Applied{decided_[id] = ready.decided.back().index});
-      if (!ready.load_log) continue;
-      ++loads_;
-      core.Step(LogLoaded{ready.load_log->first, {}});
-    }
-  }
-  template <class Condition>
-  void RunUntil(Condition condition) {
-    for (int ticks = 0; ticks < 1'000 && !condition() && loads_ < kLoadsMax; ++ticks) {
-      for (const auto& [id, core] : cores_) Step(id, Tick{});
-      while (!network_.empty()) {
-        const Packet packet = std::exchange(network_.front(), {});
-        network_.pop_front();
-        const auto link = links_.find(std::minmax(packet.from, packet.to));
-        if (link != links_.end()) Step(packet.to, Receive{packet.from, link->second, packet.payload});
-      }
-    }
-    EXPECT_TRUE(condition());
-  }
-  void RunTicks(int ticks) {
-    RunUntil([&ticks] { return --ticks < 0; });
+  void SetUp() override {
+    group_.Link(ReplicaId(2), ReplicaId(3));
+    ASSERT_TRUE(group_.RunUntil([this] { return group_.elections() > 0; }));
+    leader_ = group_.leader();
   }
 
-  std::map<ReplicaId, std::unique_ptr<Core>> cores_;
-  std::map<std::pair<ReplicaId, ReplicaId>, LinkId> links_;
-  std::deque<Packet> network_;
-  std::map<ReplicaId, LogIndex> decided_;
+  void Write(std::uint64_t id) { group_.Step(leader_, Propose{{leader_, Incarnation(1), ProposalId(id)}, Bytes("x")}); }
+
+  void ConnectFollowerAfterWrites() {
+    for (std::uint64_t id = 1; id <= 5; ++id) Write(id);
+    EXPECT_TRUE(group_.RunUntil([this] { return group_.decided(leader_) >= LogIndex(5); }));
+    group_.Link(kLaggingFollower, ReplicaId(2));
+    group_.Link(kLaggingFollower, ReplicaId(3));
+  }
+
+  InMemoryGroup group_{GetParam(), 3, WithoutLogCache()};
   ReplicaId leader_;
-  std::uint64_t last_link_ = 0;
-  int loads_ = 0, snapshots_ = 0;
 };
 
 TEST_P(LaggingFollowerTest, FollowerThatNeedsUnreadableEntriesGetsSnapshot) {
-  RunUntil([this] { return static_cast<bool>(leader_); });
-  const ReplicaId leader = leader_;
-  for (std::uint64_t i = 1; i <= 5; ++i) Step(leader, Propose{{leader, Incarnation(1), ProposalId(i)}, Bytes("x")});
-  RunUntil([&] { return decided_[leader] >= LogIndex(5); });
-  Link(kLaggingFollower, ReplicaId(2));
-  Link(kLaggingFollower, ReplicaId(3));
-  RunUntil([this] { return snapshots_ > 0; });
-  EXPECT_GT(loads_, 0);
-  EXPECT_LT(loads_, kLoadsMax) << "the same is read again and again";
+  ConnectFollowerAfterWrites();
+  EXPECT_TRUE(group_.RunUntil([this] { return group_.snapshots_sent_to(kLaggingFollower) > 0; }));
+  EXPECT_GT(group_.loads(), 0);
+  EXPECT_LT(group_.loads(), InMemoryGroup::kLoadsMax) << "the same is read again and again";
 }
 
 TEST_P(LaggingFollowerTest, CongestedFollowerGetsHeartbeatsButNoEntries) {
-  RunUntil([this] { return static_cast<bool>(leader_); });
-  RunTicks(20);
-  const ReplicaId leader = leader_, follower(leader == ReplicaId(2) ? 3 : 2);
-  const LogIndex before = decided_[leader];
-  Step(leader, Congestion{{follower}});
-  Step(leader, Propose{{leader, Incarnation(1), ProposalId(1)}, Bytes("x")});
-  leader_ = {};
-  RunTicks(300);
-  EXPECT_EQ(decided_[leader], before);
-  EXPECT_FALSE(leader_) << "there was an election";
-  Step(leader, Congestion{});
-  RunUntil([&] { return decided_[follower] == before.Next(); });
+  group_.RunTicks(20);
+  const ReplicaId follower(leader_ == ReplicaId(2) ? 3 : 2);
+  const LogIndex before = group_.decided(leader_);
+  const int elections = group_.elections();
+
+  group_.Step(leader_, Congestion{{follower}});
+  Write(1);
+  group_.RunTicks(300);
+  EXPECT_EQ(group_.decided(leader_), before);
+  EXPECT_EQ(group_.elections(), elections);
+
+  group_.Step(leader_, Congestion{});
+  EXPECT_TRUE(group_.RunUntil([&] { return group_.decided(follower) == before.Next(); }));
 }
 
 TEST_P(LaggingFollowerTest, CongestionStopsLoadsForThatFollowerOnly) {
-  RunUntil([this] { return static_cast<bool>(leader_); });
-  const ReplicaId leader = leader_;
-  Step(leader, Congestion{{kLaggingFollower}});
-  for (std::uint64_t i = 1; i <= 5; ++i) Step(leader, Propose{{leader, Incarnation(1), ProposalId(i)}, Bytes("x")});
-  RunUntil([&] { return decided_[leader] >= LogIndex(5); });
-  Link(kLaggingFollower, ReplicaId(2));
-  Link(kLaggingFollower, ReplicaId(3));
-  RunTicks(300);
-  EXPECT_EQ(loads_, 0);
-  Step(leader, Congestion{});
-  RunUntil([this] { return loads_ > 0; });
+  group_.Step(leader_, Congestion{{kLaggingFollower}});
+  ConnectFollowerAfterWrites();
+  group_.RunTicks(300);
+  EXPECT_EQ(group_.loads(), 0);
+
+  group_.Step(leader_, Congestion{});
+  EXPECT_TRUE(group_.RunUntil([this] { return group_.loads() > 0; }));
 }
 
 INSTANTIATE_TEST_SUITE_P(Protocols, LaggingFollowerTest, testing::ValuesIn(kProtocols),
