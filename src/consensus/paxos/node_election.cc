@@ -126,12 +126,18 @@ void Node::OnPoll(ReplicaId from, const Poll& poll) {
       !ClingsToLeader(poll.campaign) && !ServesAnother(from, poll.campaign) && !IsTooFarBehind(poll.first_open);
   const auto* candidate = std::get_if<Candidate>(&role_);
   if (granted && candidate != nullptr && candidate->polling) {
-    // Two that ask each other at once would both begin phase 1 and preempt each other. The one that knows more goes on,
-    // of equals the one with the smaller id, unless the other has refused it already; who does not go on steps back.
+    // If two members poll at once, both would begin phase 1 and preempt each other. So the one that has learned more
+    // continues, or the one with the smaller id, and the other steps back.
     const LogIndex own = learner_.chosen().Next();
+    const bool preferred = poll.first_open > own || (poll.first_open == own && from < self());
+
+    // A poll that is not going to win always gives way. Otherwise a candidate that reaches no majority would refuse
+    // forever the only member that does.
     const auto answer = candidate->answers.find(from);
-    const bool refused_us = answer != candidate->answers.end() && !answer->second;
-    granted = poll.first_open > own || (poll.first_open == own && from < self()) || refused_us;
+    const bool answered = answer != candidate->answers.end();
+    const bool refused_us = answered && !answer->second;
+    const bool stalled = answered && timer_.elapsed >= own_.options.election_ticks / 2;
+    granted = preferred || refused_us || stalled;
     QUORATE_PROBE(paxos_two_poll_each_other);
     if (granted) BecomeFollower(acceptor_.promised(), std::nullopt);
   }

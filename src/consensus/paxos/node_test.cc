@@ -223,6 +223,16 @@ TEST_F(PaxosNodeTest, PollingReplicaYieldsToLongerLogOrSmallerIdOrReplicaThatRef
   }
 }
 
+TEST_F(PaxosNodeTest, PollingReplicaYieldsToASupporterOnlyAfterHalfAnElectionTimeout) {
+  options_.self = kThree;
+  options_.initial = Members({1, 2, 3, 4, 5});
+  Start().Ticks(20);
+  one_->Hear(4, {}, PollReply{1, true});
+  EXPECT_FALSE(Grants(4));
+  one_->Ticks(static_cast<int>(options_.election_ticks / 2));
+  EXPECT_TRUE(Grants(4));
+}
+
 TEST_F(PaxosNodeTest, RefusedPollEndsAndNextBallotExceedsRoundsInReplies) {
   Start().Ticks(40);
   one_->Hear(2, {}, PollReply{1, true});  // This answers the previous poll.

@@ -120,12 +120,17 @@ void Node::HandlePreVote(ReplicaId from, Term term, const VoteRequest& request) 
   bool granted = term > hard_.term && IsUpToDate(request) && !ClingsToLeader(request.campaign);
   const auto* candidate = std::get_if<Candidate>(&role_);
   if (granted && candidate != nullptr && candidate->pre) {
-    // Two that ask each other at once would both win and then split the real vote. The one with the better log goes on,
-    // of equals the one with the smaller id, unless the other has refused it already; who does not go on steps back.
+    // If two members campaign at once, both would win the pre-vote and then split the real vote. So the one with the
+    // better log continues, or the one with the smaller id, and the other steps back.
     const bool equal = request.last_term == log_.last_generation() && request.last_index == log_.last();
+
+    // A pre-vote that is not going to win always gives way. Otherwise a pre-candidate that reaches no majority would
+    // refuse forever the only member that does.
     const auto answer = candidate->answers.find(from);
-    const bool refused_us = answer != candidate->answers.end() && !answer->second;
-    granted = !equal || from < options_.self || refused_us;
+    const bool answered = answer != candidate->answers.end();
+    const bool refused_us = answered && !answer->second;
+    const bool stalled = answered && timer_.elapsed >= options_.election_ticks / 2;
+    granted = !equal || from < options_.self || refused_us || stalled;
     QUORATE_PROBE(raft_two_ask_each_other_for_pre_votes);
     if (granted) BecomeFollower(hard_.term, std::nullopt);
   }

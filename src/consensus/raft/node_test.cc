@@ -155,6 +155,16 @@ TEST_F(RaftNodeTest, PreCandidateYieldsToABetterLogOrToAPeerThatRefusedIt) {
   }
 }
 
+TEST_F(RaftNodeTest, PreCandidateYieldsToASupporterOnlyAfterHalfAnElectionTimeout) {
+  options_.initial.voters = {k1, k2, k3, k4, ReplicaId(5)};
+  Start();
+  node_.Tick(kTimeout);
+  node_.Deliver(3, 3, VoteReply{true, true});
+  EXPECT_FALSE(Grants(3, PreVote()));
+  node_.Tick(kElectionTicks / 2);
+  EXPECT_TRUE(Grants(3, PreVote()));
+}
+
 TEST_F(RaftNodeTest, CandidateCountsOnlyRepliesToItsCurrentRequest) {
   options_.initial.learners = {k4};
   Start();

@@ -2,8 +2,8 @@
 //
 // Deviations from ZooKeeper, all of them about time only, since discovery decides: notifications travel on the peer
 // link; a quorum's agreement is waited on for a heartbeat interval, and not at all once nobody else can have a better
-// vote; a member joins a leader that says of itself that it is established, without asking a quorum of followers; a
-// leaving leader names its successor to all its followers.
+// vote; a member joins a leader that it voted for, or that says that it is established, without asking a quorum of
+// followers; a leaving leader names its successor to all its followers.
 //
 // A member also abstains from proposing itself in two cases:
 //  - It has looked for an election timeout without hearing a quorum. Votes are relayed, so a member that does reach a
@@ -180,14 +180,12 @@ void Node::HandleLooking(ReplicaId from, const Notification& heard) {
 void Node::HandleSettled(ReplicaId from, const Notification& heard) {
   if (std::holds_alternative<Looking>(role_)) {
     Notification word = heard;
-    // The leader's quorum may not be a quorum in this member's configuration. This member therefore trusts the leader's
-    // claim if it cannot lead itself, if the leader's configuration is newer, or if it voted for a leader whose
-    // configuration differs. Following too early is safe, because discovery verifies the quorum.
+    // This member may be unable to count the leader's quorum: it may not hear the other followers, or they may not be a
+    // quorum in its configuration. It therefore trusts the leader's claim if it voted for that leader, if it cannot
+    // lead itself, or if the leader's configuration is newer. Following too early is safe, because discovery verifies
+    // the quorum.
     const bool voted_for_sender = election_.vote().leader == from;
-    const bool config_may_be_stale = voted_for_sender ? heard.config != ConfigZxid() : heard.config > ConfigZxid();
-    // A member that abstains may not hear the leader's other followers, so it trusts the leader that it voted for.
-    const bool trusts_own_vote = voted_for_sender && election_.abstains();
-    word.established = heard.established || !MayLead() || config_may_be_stale || trusts_own_vote;
+    word.established = heard.established || voted_for_sender || !MayLead() || heard.config > ConfigZxid();
     election_.OnSettled(from, word);
     return Conclude();
   }
