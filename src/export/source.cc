@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <optional>
 #include <set>
 #include <thread>
 #include <utility>
@@ -11,6 +12,8 @@
 #include "backup/restore/directory_set.h"
 #include "coord/consul/records.h"
 #include "coord/space/space_table.h"
+#include "coord/znode/paths.h"
+#include "coord/znode/rows.h"
 #include "host/restore_rows.h"
 #include "toolkit/interrupt.h"
 
@@ -38,13 +41,25 @@ Result<server::SourceState> DownloadState(client::EtcdClient& client, const std:
   return server::FromPart(staging.PathOf(name), server::WholeFile(), {});
 }
 
-// Leaves out Consul's timers, because a renewal changes them and no data.
+// Leaves out what changes without a client's write and is not exported.
+std::uint64_t HashOfExportedPart(const replica::SnapshotRow& row) {
+  // A renewal changes a timer and no data.
+  const bool is_consul_timer =
+      IsInTable(row, store::Table::kConsul) && row.key.starts_with(static_cast<char>(coord::consul::RecordKind::kTimer));
+  if (is_consul_timer) return 0;
+
+  // The leader rewrites this znode some seconds after the members have changed. Only its ACL is exported.
+  static const std::string config_key = coord::RowKey(coord::ZnodeRow::kNode, coord::kConfigZnode);
+  if (IsInTable(row, store::Table::kZnode) && row.key == config_key) {
+    if (const std::optional<coord::Znode> config = coord::DecodeZnode(row.value.view())) return config->acl;
+  }
+  return host::HashOfRows({row});
+}
+
 Result<std::uint64_t> HashOfTable(const server::SourceState& state, store::Table table) {
   std::uint64_t hash = 0;
-  RETURN_IF_ERROR(ForEachRow(state, table, [&](const replica::SnapshotRow& row) {
-    const bool is_timer =
-        table == store::Table::kConsul && row.key.starts_with(static_cast<char>(coord::consul::RecordKind::kTimer));
-    if (!is_timer) hash += host::HashOfRows({row});
+  RETURN_IF_ERROR(ForEachRow(state, table, [&hash](const replica::SnapshotRow& row) {
+    hash += HashOfExportedPart(row);
     return Status::Ok();
   }));
   return hash;
@@ -54,9 +69,11 @@ Status ConfirmUnchanged(client::EtcdClient& client, const server::SourceState& e
                         StagingDirectory& staging) {
   ASSIGN_OR_RETURN(const Revision revision, ReadCurrentRevision(client));
   if (revision == exported.header.revision) return Status::Ok();
-  Status changed = Status::DataLoss("clients are still writing: the export is of revision " +
-                                    std::to_string(exported.header.revision) + ", and the cluster has reached " +
-                                    std::to_string(revision) + ". Stop the clients or the cluster");
+  Status changed = Status::DataLoss(
+      "clients are still writing, or the cluster has made a change of its own, such as an expiry: the export is of "
+      "revision " +
+      std::to_string(exported.header.revision) + ", and the cluster has reached " + std::to_string(revision) +
+      ". Stop the clients or the cluster, and try again");
   // etcd's clients see every revision. The clients of the other protocols do not miss each other's writes.
   if (table == store::Table::kKv) return changed;
 

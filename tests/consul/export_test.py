@@ -12,6 +12,7 @@ from harness.cluster import PATIENCE_SECONDS, wait_for
 from harness.consul.hosts import Hosts
 from harness.consul.jwt import Signer, add_method, login
 from harness.consul.servers import Consul, Quorate, needs_consul, run, same
+from harness.export import export
 from configured import Configured
 from discovery import make_token, quorate, register, token_file
 from import_test import fill, import_command, without_hashes
@@ -65,12 +66,6 @@ def check_same_answers(server, expected, ignored=()):
         assert found.index >= answer.index, (path, found.index, answer.index)
 
 
-def export(target, *flags):
-    done = quorate("export", "consul", target, "--json", *flags)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
-
-
 def restore(servers, file, token):
     """Restores `file` into the datacenter, whose management token is `token` from then on."""
     answer = servers.leader().put("snapshot", file.read_bytes())
@@ -98,7 +93,7 @@ def round_trip(size, seed):
         middle.call("POST", "query", {"Name": "unknown-to-go", "Template": {"Type": "name_prefix_match", "Regexp": r"^(\C+)$"},
                                       "Service": {"Service": "web"}}).good
         tokens = {secret: without_hashes(middle.get("acl/token/self", token=secret)) for secret in (early, late, logged_in)}
-        assert "unknown-to-go" in str(export(new.directory / "back.snap", "--endpoints", new.endpoints)["left_out"])
+        assert "unknown-to-go" in str(export("consul", new.directory / "back.snap", "--endpoints", new.endpoints)["left_out"])
 
         restore(back, new.directory / "back.snap", old.token)
         target = back.leader()

@@ -10,6 +10,7 @@ from harness import cluster
 from harness.cluster import PATIENCE_SECONDS, Cluster, free_ports, run, wait_for
 from harness.consul.api import Connection
 from harness.etcd.peer import EtcdCluster
+from harness.export import STILL_WRITING, export, try_export
 from harness.zookeeper import wire as zk
 
 FORMATS = ("etcd", "zookeeper", "consul")
@@ -41,17 +42,19 @@ class Servers(Cluster):
             with Connection(member.consul, None) as client:
                 wait_for("a write", lambda: client.call("PUT", f"kv/{name}", "x").code == 200)
 
-    def run_export(self, protocol, *flags):
+    def next_target(self):
         self.exports += 1
         self.target = self.directory / f"export-{self.exports}"
-        return quorate("export", protocol, self.target, "--json", *flags)
+        return self.target
+
+    def run_export(self, protocol, *flags):
+        return try_export(protocol, self.next_target(), *flags)
 
     def export(self, protocol, *flags):
-        done = self.run_export(protocol, *flags)
-        assert done.returncode == 0, (protocol, flags, done.stderr)
+        report = export(protocol, self.next_target(), *flags)
         for path in [self.target, *self.target.glob("**/*")]:
             assert stat.S_IMODE(path.stat().st_mode) & 0o077 == 0, path
-        return json.loads(done.stdout)
+        return report
 
     def refuses(self, why, protocol, *flags):
         before = set(self.directory.iterdir())
@@ -76,8 +79,7 @@ def each_format_is_exported_from_each_source():
         for protocol in FORMATS:
             servers.write(protocol, "second")
 
-        live = {protocol: servers.export(protocol, "--endpoints", leader.etcd) for protocol in ("zookeeper", "consul")}
-        live["etcd"] = wait_for("a quiet cluster", lambda: json.loads(servers.run_export("etcd", "--endpoints", leader.etcd).stdout))
+        live = {protocol: servers.export(protocol, "--endpoints", leader.etcd) for protocol in FORMATS}
         for protocol, report in live.items():
             assert "2 " in report["contents"], report
             for other in set(FORMATS) - {protocol}:
@@ -108,7 +110,7 @@ def an_export_fails_while_clients_write_and_overwrites_nothing():
             writer = threading.Thread(target=write_until_stopped, args=(protocol,))
             writer.start()
             try:
-                wait_for("a refusal", lambda: "still writing" in servers.run_export(protocol, "--endpoints", servers.endpoints).stderr)
+                wait_for("a refusal", lambda: STILL_WRITING in servers.run_export(protocol, "--endpoints", servers.endpoints).stderr)
                 assert not servers.target.exists()
                 accepted = servers.export(protocol, "--endpoints", servers.endpoints, ACCEPT)
             finally:
@@ -120,6 +122,28 @@ def an_export_fails_while_clients_write_and_overwrites_nothing():
             existing.write_text("mine")
             done = quorate("export", protocol, existing, "--endpoints", servers.endpoints)
             assert done.returncode != 0 and "exists" in done.stderr and existing.read_text() == "mine", done
+
+
+def a_new_list_of_servers_does_not_fail_a_zookeeper_export():
+    with Servers(3) as servers:
+        leader = servers.leader()
+        follower = next(member for member in servers.members if member is not leader)
+        with wait_for("a session", lambda: zk.Connection(leader.zookeeper, timeout_ms=40_000)) as client:
+            def listed_servers():
+                return (client.ok(zk.get_data("/zookeeper/config"))[0] or b"").count(b"server.")
+
+            def exports_until_the_list_is_shorter():
+                done = servers.run_export("zookeeper", "--endpoints", leader.etcd)
+                assert STILL_WRITING not in done.stderr, done
+                return done.returncode == 0 and listed_servers() == 2
+
+            def is_removed():
+                done = quorate("member", "remove", follower.name, "--endpoints", leader.etcd)
+                return done.returncode == 0 or "no member is called" in done.stderr
+
+            wait_for("the list of servers", lambda: listed_servers() == 3)
+            wait_for("the removal", is_removed)
+            wait_for("the shorter list", exports_until_the_list_is_shorter)
 
 
 def a_space_is_exported_alone():
@@ -166,8 +190,7 @@ def etcds_data_survives_the_way_to_quorate_and_back():
         churn(new, 1)
 
         expected = visible_state(new)
-        done = quorate("export", "etcd", new.directory / "back.db", "--endpoints", new.endpoints)
-        assert done.returncode == 0, done.stderr
+        export("etcd", new.directory / "back.db", "--endpoints", new.endpoints)
         member = back.members[0]
         back.etcdctl("snapshot", "restore", str(new.directory / "back.db"), "--name", "n1", "--data-dir", str(member.data_dir),
                      "--initial-cluster", f"n1=http://{member.peer}", "--initial-advertise-peer-urls", f"http://{member.peer}")
@@ -178,4 +201,4 @@ def etcds_data_survives_the_way_to_quorate_and_back():
 
 if __name__ == "__main__":
     run([each_format_is_exported_from_each_source, an_export_fails_while_clients_write_and_overwrites_nothing,
-         a_space_is_exported_alone, etcds_data_survives_the_way_to_quorate_and_back])
+         a_new_list_of_servers_does_not_fail_a_zookeeper_export, a_space_is_exported_alone, etcds_data_survives_the_way_to_quorate_and_back])

@@ -1,23 +1,18 @@
 #!/usr/bin/python3
 """Tests the way from a real ZooKeeper to Quorate and back, and that neither server answers with outdated data."""
-import json
 import shutil
 import signal
 import subprocess
 
 from harness import cluster
 from harness.cluster import PATIENCE_SECONDS, wait_for
+from harness.export import export
 from harness.zookeeper import wire as zk
 from harness.zookeeper.servers import Quorate, ZooKeeper, run, same
 from import_test import SETTINGS, add_expiring_nodes, as_ann, awaiting_import, churn, imported, populate, tree
 from zoo_cfg_test import ZooCfgEnsemble
 
 ROOTS = ("/live", "/still", "/zookeeper/quota")
-
-
-def export(target, *flags):
-    command = [cluster.QUORATE, "export", "zookeeper", target, "--json", *flags]
-    return json.loads(subprocess.check_output(command, timeout=PATIENCE_SECONDS))
 
 
 def start_from(exported, ensemble):
@@ -45,7 +40,7 @@ def round_trip(size, version, seed):
         newcomer = new.connect(timeout_ms=6000)
         newcomer.ok(zk.create("/newcomer", b"", zk.OPEN, zk.EPHEMERAL))
         expected = tree(holder, *ROOTS)
-        report = export(new.directory / "back", "--endpoints", new.endpoints)
+        report = export("zookeeper", new.directory / "back", "--endpoints", new.endpoints)
         assert any("extendedTypesEnabled" in step for step in report["needs"]), report
         new.members[0].kill()
 
@@ -170,7 +165,7 @@ def znodes_made_on_quorate_are_exported_from_a_stopped_directory():
         churn(new, 6)
         expected = tree(client, *ROOTS)
         new.members[0].kill()
-        export(new.directory / "back", "--from-data-dir", new.members[0].data_dir)
+        export("zookeeper", new.directory / "back", "--from-data-dir", new.members[0].data_dir)
         start_from(new.directory / "back", back)
         same(tree(as_ann(back), *ROOTS), expected)
 
