@@ -131,8 +131,8 @@ void Node::OnPoll(ReplicaId from, const Poll& poll) {
     const LogIndex own = learner_.chosen().Next();
     const bool preferred = poll.first_open > own || (poll.first_open == own && from < self());
 
-    // A poll that is not going to win always gives way. Otherwise a candidate that reaches no majority would refuse
-    // forever the only member that does.
+    // A candidate also yields to a member that has refused it, and after half a timeout to any member that has
+    // answered. Otherwise one that reaches no majority would refuse forever the only member that does.
     const auto answer = candidate->answers.find(from);
     const bool answered = answer != candidate->answers.end();
     const bool refused_us = answered && !answer->second;

@@ -228,8 +228,9 @@ TEST_F(PaxosNodeTest, PollingReplicaYieldsToASupporterOnlyAfterHalfAnElectionTim
   options_.initial = Members({1, 2, 3, 4, 5});
   Start().Ticks(20);
   one_->Hear(4, {}, PollReply{1, true});
+  one_->Ticks(static_cast<int>(options_.election_ticks / 2) - 1);
   EXPECT_FALSE(Grants(4));
-  one_->Ticks(static_cast<int>(options_.election_ticks / 2));
+  one_->Ticks(1);
   EXPECT_TRUE(Grants(4));
 }
 

@@ -124,8 +124,8 @@ void Node::HandlePreVote(ReplicaId from, Term term, const VoteRequest& request) 
     // better log continues, or the one with the smaller id, and the other steps back.
     const bool equal = request.last_term == log_.last_generation() && request.last_index == log_.last();
 
-    // A pre-vote that is not going to win always gives way. Otherwise a pre-candidate that reaches no majority would
-    // refuse forever the only member that does.
+    // A pre-candidate also yields to a member that has refused it, and after half a timeout to any member that has
+    // answered. Otherwise one that reaches no majority would refuse forever the only member that does.
     const auto answer = candidate->answers.find(from);
     const bool answered = answer != candidate->answers.end();
     const bool refused_us = answered && !answer->second;

@@ -160,8 +160,9 @@ TEST_F(RaftNodeTest, PreCandidateYieldsToASupporterOnlyAfterHalfAnElectionTimeou
   Start();
   node_.Tick(kTimeout);
   node_.Deliver(3, 3, VoteReply{true, true});
+  node_.Tick(kElectionTicks / 2 - 1);
   EXPECT_FALSE(Grants(3, PreVote()));
-  node_.Tick(kElectionTicks / 2);
+  node_.Tick(1);
   EXPECT_TRUE(Grants(3, PreVote()));
 }
 
