@@ -91,6 +91,15 @@ bool Election::HasHeardQuorum(const Membership& members) const {
          }) == VoteResult::kWon;
 }
 
+bool Election::IsRefused(const Membership& members) const {
+  if (vote_.leader != self_ || !HasHeardQuorum(members)) return false;
+
+  // A member that still follows or leads has not been asked yet.
+  return ResultOfVote(members, [this](ReplicaId voter) {
+           return AgreesWithMe(voter) || settled_.contains(voter) ? Answer::kYes : Answer::kMissing;
+         }) != VoteResult::kWon;
+}
+
 bool Election::IsUnanimous(const Membership& members, const std::set<ReplicaId>& gone) const {
   const std::vector<ReplicaId> all = AllReplicas(members);
   return std::all_of(all.begin(), all.end(),

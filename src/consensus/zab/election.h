@@ -52,6 +52,8 @@ class Election {
   bool abstains() const { return own_history_.has_value(); }
   // Whether a quorum of `members` has been heard in this round, whatever its votes are.
   bool HasHeardQuorum(const Membership& members) const;
+  // Whether this member votes for itself and has heard a quorum, of which too many are looking and vote otherwise.
+  bool IsRefused(const Membership& members) const;
   // A quorum of `members` votes as this member does.
   bool HasQuorum(const Membership& members) const;
   // So does every voter that is not in `gone`: no better vote can come.

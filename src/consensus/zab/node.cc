@@ -386,6 +386,10 @@ std::optional<Ticks> Node::NextDeadline() const {
     if (candidacy_.leaderless_ticks < candidacy_.delay_ticks) {
       ticks = std::min(ticks, candidacy_.delay_ticks - candidacy_.leaderless_ticks);
     }
+    if (election_.IsRefused(members())) {
+      ticks = std::min(ticks, left(options_.election_ticks, candidacy_.refused_ticks));
+    }
+    if (candidacy_.backoff_ticks > 0) ticks = std::min(ticks, candidacy_.backoff_ticks);
     if (election_.HasQuorum(members())) ticks = 1;
   }
   if (!forwarded_.empty()) ticks = std::min<std::uint64_t>(ticks, 1);

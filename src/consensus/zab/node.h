@@ -106,6 +106,8 @@ class Node final : public Core {
     std::uint64_t delay_ticks = 0;       // See DelayCampaigns.
     std::uint64_t leaderless_ticks = 0;  // Since it last had an established leader, up to `delay_ticks`.
     std::uint64_t isolated_ticks = 0;    // Spent looking without hearing a quorum, up to an election timeout.
+    std::uint64_t refused_ticks = 0;     // Spent as a refused candidate, up to an election timeout.
+    std::uint64_t backoff_ticks = 0;     // How much longer it abstains because it was refused.
   };
   struct Memory {  // of this life, across roles
     SessionNumber sessions;

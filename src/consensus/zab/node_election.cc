@@ -5,9 +5,12 @@
 // vote; a member joins a leader that it voted for, or that says that it is established, without asking a quorum of
 // followers; a leaving leader names its successor to all its followers.
 //
-// A member also abstains from proposing itself in two cases:
+// A member also abstains from proposing itself in three cases:
 //  - It has looked for an election timeout without hearing a quorum. Votes are relayed, so a member that does reach a
 //    quorum would otherwise keep electing a member that can never gather one.
+//  - It has been refused for an election timeout. It hears a quorum, but some of that quorum abstain with a fresher
+//    history, or do not hear it. Its vote would otherwise keep beating that of a member that can be elected. It
+//    abstains for one timeout for each voter, which is long enough for every other such candidate to withdraw in turn.
 //  - Its campaigns are delayed (DelayCampaigns), and it has not yet been without a leader for that long.
 #include <algorithm>
 #include <utility>
@@ -43,22 +46,26 @@ bool Node::ShouldAbstain() const {
   const bool only_voter = members().voters == std::vector{options_.self} && members().outgoing.empty();
   const bool delayed = candidacy_.leaderless_ticks < candidacy_.delay_ticks;
   const bool isolated = candidacy_.isolated_ticks >= options_.election_ticks;
-  return MayLead() && !only_voter && (delayed || isolated);
+  return MayLead() && !only_voter && (delayed || isolated || candidacy_.backoff_ticks > 0);
 }
 
 void Node::TickCandidacy() {
   if (CurrentLeadership().established) {
-    candidacy_.leaderless_ticks = 0;
-    candidacy_.isolated_ticks = 0;
+    candidacy_ = {.delay_ticks = candidacy_.delay_ticks};
     return;
   }
   if (candidacy_.leaderless_ticks < candidacy_.delay_ticks) ++candidacy_.leaderless_ticks;
-  const bool isolated = std::holds_alternative<Looking>(role_) && MayLead() && !election_.HasHeardQuorum(members());
+  if (candidacy_.backoff_ticks > 0) --candidacy_.backoff_ticks;
+  if (!std::holds_alternative<Looking>(role_) || !MayLead()) return;
+
+  const bool isolated = !election_.HasHeardQuorum(members());
   if (isolated && candidacy_.isolated_ticks < options_.election_ticks) ++candidacy_.isolated_ticks;
+  if (election_.IsRefused(members())) ++candidacy_.refused_ticks;
 }
 
 void Node::ReconsiderCandidacy() {
   if (election_.HasHeardQuorum(members())) candidacy_.isolated_ticks = 0;
+  if (election_.HasQuorum(members())) candidacy_.refused_ticks = 0;
   if (election_.abstains() && !ShouldAbstain() && election_.StopAbstaining(VoteForSelf())) NotifyAll();
 }
 
@@ -212,10 +219,18 @@ void Node::Conclude() {
 }
 
 void Node::TickLooking(Looking& looking) {
-  if (candidacy_.isolated_ticks >= options_.election_ticks && !election_.abstains() && ShouldAbstain()) {
+  const bool refused = candidacy_.refused_ticks >= options_.election_ticks;
+  if (refused) {
+    candidacy_.refused_ticks = 0;
+    // Without the jitter, two members on a slow link can withdraw in turns forever.
+    candidacy_.backoff_ticks = members().voters.size() * options_.election_ticks + Jitter(options_.election_ticks);
+  }
+  const bool isolated = candidacy_.isolated_ticks >= options_.election_ticks;
+  if ((refused || isolated) && !election_.abstains() && ShouldAbstain()) {
     GoLooking();  // Only a new round can withdraw a vote.
     return;
   }
+
   looking.agreed_ticks = election_.HasQuorum(members()) ? looking.agreed_ticks + 1 : 0;
   if (++looking.silent_ticks >= looking.notify_interval) {
     looking.notify_interval = std::min(2 * looking.notify_interval, kIntervalMax * options_.election_ticks);

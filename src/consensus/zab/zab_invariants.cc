@@ -93,6 +93,7 @@ std::uint64_t Node::Fingerprint() const {
   h.Add(memory_.offered ? memory_.offered->last : LogIndex());
   h.Add(memory_.staged.end.epoch).Add(memory_.staged.end.index).Add(memory_.staged_for.number);
   h.Add(candidacy_.delay_ticks).Add(candidacy_.leaderless_ticks).Add(candidacy_.isolated_ticks);
+  h.Add(candidacy_.refused_ticks).Add(candidacy_.backoff_ticks);
   h.Add(role_.index());
   if (const auto* looking = std::get_if<Looking>(&role_)) {
     h.Add(left(options_.heartbeat_ticks, looking->agreed_ticks)).Add(looking->notify_interval);
