@@ -5,11 +5,13 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string_view>
 #include <thread>
 #include <utility>
 
 #include "backup/restore/backup_identity.h"
 #include "backup/restore/directory_set.h"
+#include "coord/consul/indexes.h"
 #include "coord/consul/records.h"
 #include "coord/space/space_table.h"
 #include "coord/znode/paths.h"
@@ -41,12 +43,19 @@ Result<server::SourceState> DownloadState(client::EtcdClient& client, const std:
   return server::FromPart(staging.PathOf(name), server::WholeFile(), {});
 }
 
+// A renewal changes only a timer. Members that run checks send their heartbeats by rewriting notes.
+bool IsConsulBookkeeping(std::string_view key) {
+  using coord::consul::RecordKind;
+  if (key.empty()) return false;
+
+  const auto kind = static_cast<RecordKind>(key[0]);
+  if (kind == RecordKind::kTopicMark) return key.substr(1) == coord::consul::TopicOf(coord::consul::TopicKind::kNotes);
+  return kind == RecordKind::kTimer || kind == RecordKind::kNote;
+}
+
 // Leaves out what changes without a client's write and is not exported.
 std::uint64_t HashOfExportedPart(const replica::SnapshotRow& row) {
-  // A renewal changes a timer and no data.
-  const bool is_consul_timer =
-      IsInTable(row, store::Table::kConsul) && row.key.starts_with(static_cast<char>(coord::consul::RecordKind::kTimer));
-  if (is_consul_timer) return 0;
+  if (IsInTable(row, store::Table::kConsul) && IsConsulBookkeeping(row.key)) return 0;
 
   // The leader rewrites this znode some seconds after the members have changed. Only its ACL is exported.
   static const std::string config_key = coord::RowKey(coord::ZnodeRow::kNode, coord::kConfigZnode);

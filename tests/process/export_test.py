@@ -24,8 +24,8 @@ def quorate(*words):
 class Servers(Cluster):
     """A cluster whose members serve all three protocols."""
 
-    def __init__(self, size):
-        super().__init__(size, flags=["--election-timeout", "1500ms"])
+    def __init__(self, size, *flags):
+        super().__init__(size, flags=["--election-timeout", "1500ms", *flags])
         self.exports = 0
         for member in self.members:
             member.zookeeper, member.consul = (f"127.0.0.1:{port}" for port in free_ports(2))
@@ -142,8 +142,23 @@ def a_new_list_of_servers_does_not_fail_a_zookeeper_export():
                 return done.returncode == 0 or "no member is called" in done.stderr
 
             wait_for("the list of servers", lambda: listed_servers() == 3)
+            servers.export("zookeeper", "--endpoints", leader.etcd)  # Once the list has settled, the leader delays the next one.
             wait_for("the removal", is_removed)
             wait_for("the shorter list", exports_until_the_list_is_shorter)
+
+
+def heartbeats_of_a_member_that_runs_checks_do_not_fail_a_consul_export():
+    with Servers(1, "--check-networks", "127.0.0.0/8") as servers, Connection(servers.members[0].consul, None) as client:
+        check = {"Name": "port", "TCP": servers.members[0].consul, "Interval": "1s"}
+        wait_for("the registration", lambda: client.call("PUT", "agent/check/register", check).code == 200)
+        wait_for("the check to pass", lambda: client.call("GET", "agent/checks").good["port"]["Status"] == "passing")
+        first = servers.export("consul", "--endpoints", servers.endpoints)
+
+        def exports_until_two_heartbeats_have_passed():
+            done = servers.run_export("consul", "--endpoints", servers.endpoints)
+            assert done.returncode == 0, done
+            return json.loads(done.stdout)["revision"] >= first["revision"] + 2
+        wait_for("two heartbeats", exports_until_two_heartbeats_have_passed)
 
 
 def a_space_is_exported_alone():
@@ -201,4 +216,5 @@ def etcds_data_survives_the_way_to_quorate_and_back():
 
 if __name__ == "__main__":
     run([each_format_is_exported_from_each_source, an_export_fails_while_clients_write_and_overwrites_nothing,
-         a_new_list_of_servers_does_not_fail_a_zookeeper_export, a_space_is_exported_alone, etcds_data_survives_the_way_to_quorate_and_back])
+         a_new_list_of_servers_does_not_fail_a_zookeeper_export, heartbeats_of_a_member_that_runs_checks_do_not_fail_a_consul_export,
+         a_space_is_exported_alone, etcds_data_survives_the_way_to_quorate_and_back])
