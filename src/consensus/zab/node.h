@@ -163,6 +163,7 @@ class Node final : public Core {
   // ---- node_election.cc
   Zxid ConfigZxid() const;
   void Handle(ReplicaId from, const Notification& heard);
+  void OnLeaderLooking(const Following& following, const Notification& heard);
   void HandleLooking(ReplicaId from, const Notification& heard);
   void HandleSettled(ReplicaId from, const Notification& heard);
   bool MayVoteWith(ReplicaId from, const Notification& heard) const;

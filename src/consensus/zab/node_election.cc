@@ -162,7 +162,24 @@ void Node::Handle(ReplicaId from, const Notification& heard) {
   }
 }
 
+// The member that this one has begun to follow says that it is looking.
+void Node::OnLeaderLooking(const Following& following, const Notification& heard) {
+  const bool round_goes_on = following.phase == Phase::kJoining && heard.round == election_.round();
+  if (!round_goes_on) {
+    GoLooking();
+    return;
+  }
+  if (heard.vote.leader == following.leader) return;  // It has not noticed yet that this round has elected it.
+
+  // It has heard a better vote. A new round would discard that vote, and on uneven links it could do so every time.
+  LeaveRole();
+  role_ = Looking{.notify_interval = options_.election_ticks};
+}
+
 void Node::HandleLooking(ReplicaId from, const Notification& heard) {
+  const auto* following = std::get_if<Following>(&role_);
+  if (following != nullptr && following->leader == from) OnLeaderLooking(*following, heard);
+
   if (std::holds_alternative<Looking>(role_)) {
     if (!MayVoteWith(from, heard)) return;
     const Election::Effect effect = election_.OnLooking(from, heard);
@@ -172,13 +189,6 @@ void Node::HandleLooking(ReplicaId from, const Notification& heard) {
     }
     if (effect == Election::Effect::kAnswer) Notify(from);
     return Conclude();
-  }
-  const auto* following = std::get_if<Following>(&role_);
-  if (following != nullptr && following->leader == from) {
-    // It may not have noticed yet that this round has elected it; otherwise it leads no more.
-    const bool about_to_lead =
-        following->phase == Phase::kJoining && heard.round == election_.round() && heard.vote.leader == from;
-    if (!about_to_lead) return GoLooking();
   }
   if (auto* leading = std::get_if<Leading>(&role_)) DropSession(*leading, from);
   Notify(from);
