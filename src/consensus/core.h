@@ -268,6 +268,8 @@ struct Options {
   std::uint64_t seed = 0;                          // of the core's own generator: election jitter
   bool jitter = true;  // false: every drawn wait is the longest it may be. For exploration, where no clock decides who
                        // is first, and a generator's state would only make equal states differ
+  // Only for Zab. A follower that would have to buffer more entries than this gets a snapshot instead.
+  std::uint64_t staged_bytes_max = 128 << 20;
   // Paxos alone; the same on every member for ever. Acceptors that each phase takes, 0 = a majority: every phase 1
   // quorum must meet every phase 2 quorum. `alpha`: how many slots may be open, and after how many a change of the
   // members is in force; range [1, 65'536].

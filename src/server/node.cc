@@ -69,7 +69,8 @@ constexpr std::uint64_t kLeaveAfterNs = 500'000'000;  // time for the last answe
 constexpr std::uint64_t kEngineCacheShare = 16;       // of --memory
 constexpr std::uint64_t kReleaseStepsOfKeeping = 4;   // the log is released in steps of a quarter of what it keeps
 constexpr std::uint64_t kLongestOpeningNs = std::uint64_t{365} * 86'400 * 1'000'000'000;
-constexpr std::uint64_t kAnswerShare = 4;  // of --memory, to one read
+constexpr std::uint64_t kAnswerShare = 4;   // of --memory, to one read
+constexpr std::uint64_t kStagingShare = 4;  // of --memory, to the entries that a Zab follower buffers
 constexpr std::uint64_t kAnswerBytesMin = 64 << 20;
 constexpr std::uint64_t kLeapBelow = 1024;  // by how much more than one a start may raise the incarnation
 constexpr std::uint64_t kKeepPositionsNs = 30'000'000'000;  // how far the others are
@@ -605,6 +606,7 @@ class Node {
     options.core.self = config_.self;
     options.core.initial.voters = config_.initial_voters;
     options.core.seed = random_.Next();
+    options.core.staged_bytes_max = config_.memory_bytes / kStagingShare;
     options.phase_ns = random_.Below(config_.heartbeat_ns);
     options.core.heartbeat_ticks = config_.heartbeat_ns / options.tick_ns;
     options.core.election_ticks = (config_.election_ns + options.tick_ns - 1) / options.tick_ns;

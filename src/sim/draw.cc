@@ -20,6 +20,7 @@ consensus::Options DrawCore(SeededRandom& random) {
   core.inflight_messages_max = std::uint64_t{1} << random.Between(4, 8);  // fewer cannot carry the bursts
   core.inflight_bytes_max = std::uint64_t{1} << random.Between(10, 20);
   core.message_bytes_max = std::uint64_t{1} << random.Between(4, 14);
+  core.staged_bytes_max = 4 * core.inflight_bytes_max;
   core.heartbeat_ticks = random.Between(1, 5);
   core.election_ticks = core.heartbeat_ticks * random.Between(2, 8);
   return core;

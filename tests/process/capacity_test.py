@@ -8,7 +8,7 @@ import os
 import time
 
 from harness.capacity import fill_file_system, memory_limit, small_file_system
-from harness.cluster import CommandFailed, free_ports, run, wait_for
+from harness.cluster import Cluster, CommandFailed, free_ports, run, wait_for
 from harness.consul import api as consul
 from harness.spaces import SpacesCluster, b64
 from harness.suite import named_case
@@ -185,6 +185,24 @@ def full_member_loads_a_snapshot_under_the_same_limit():
         assert "snapshot" in behind.log_text()
 
 
+def check_catching_up_on_more_log_than_memory(protocol, changes_leader):
+    flags = ["--log-keep", "1GiB", "--memory", f"{LIMIT_MIB // 2}MiB", "--election-timeout", "3s"]
+    with Cluster(3, protocol, flags=flags) as cluster:
+        leader = cluster.leader()
+        behind = next(member for member in cluster.members if member is not leader)
+        with memory_limit(behind, LIMIT_MIB):
+            behind.kill()
+            for _ in range(LIMIT_MIB // 16):
+                cluster.fill(16, leader.etcd)
+            if changes_leader:
+                leader.kill()
+                leader.start()
+                wait_for("a new leader", leader.healthy)
+
+            behind.start()
+            cluster.wait_equal_hashes()
+
+
 def one_small_member_only_alerts_and_the_guard_can_be_turned_off():
     for size, flags in ((3, ()), (1, ("--memory-guard=false", "--memory", "64MiB"))):
         with CapacityCluster(size, *flags) as cluster, memory_limit(cluster.members[0], 2 * LIMIT_MIB):
@@ -269,6 +287,8 @@ if __name__ == "__main__":
          named_case("three_full_volumes_are_emptied", check_full_volumes, 3, "tmpfs", 150, add_values, delete_keys),
          sessions_still_open_after_another_program_has_taken_the_reserve, consul_restore_that_exceeds_the_quota_leaves_nothing_behind],
         slow=[full_member_loads_a_snapshot_under_the_same_limit, one_small_member_only_alerts_and_the_guard_can_be_turned_off,
+              *(named_case(f"{protocol}_member_catches_up_with_{leader}_leader_within_its_limit", check_catching_up_on_more_log_than_memory,
+                           protocol, leader == "a_new") for protocol in ("raft", "paxos", "zab") for leader in ("the_same", "a_new")),
               named_case("small_znodes_in_a_space_are_refused", check_memory_limit, add_small_znodes, delete_znodes, "znodes", True),
               named_case("key_names_are_refused", check_memory_limit, add_key_names, delete_key_names_in_parts, "and history", False),
               named_case("consul_keys_are_refused", check_memory_limit, add_consul_keys, delete_consul_keys, "Consul's data", False),

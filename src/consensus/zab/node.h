@@ -213,6 +213,8 @@ class Node final : public Core {
   void MaybeCommit();
   void AdvanceCommit(Leading& leading, LogIndex commit);
   bool TakesProposals(ReplicaId replica) const;
+  bool MayEndSyncEarly(const Leading& leading, ReplicaId to, const Session& session) const;
+  bool IsTooMuchToStage(const Leading& leading, ReplicaId to, const Session& session) const;
   LogIndex StreamEnd(const Leading& leading, ReplicaId to, const Session& session) const;
   bool WantsEntries(const Leading& leading, ReplicaId to, const Session& session) const;
   bool OwesWord(const Leading& leading, ReplicaId to, const Session& session) const;

@@ -13,7 +13,8 @@
 namespace quorate::consensus::zab {
 namespace {
 constexpr std::uint64_t kLoadMessages = 4;  // a cold load fetches as much as this many messages carry
-}
+constexpr std::uint64_t kStagedEntryOverheadBytes = 96;
+}  // namespace
 
 void Node::SendToFollower(Leading& leading, ReplicaId to, Session& session, Body body, PersistSeq after) {
   Send(to, {leading.epoch, session.number, std::move(body)}, after <= writes_.persisted() ? PersistSeq() : after);
@@ -92,6 +93,7 @@ bool Node::TakesProposals(ReplicaId replica) const {
 // Returns the last entry that may be sent now. A learner gets only committed entries.
 LogIndex Node::StreamEnd(const Leading& leading, ReplicaId to, const Session& session) const {
   if (QUORATE_BUG(zab_propose_skips_syncing) && session.stage == Stage::kSynced) return session.next.Prev();
+  if (MayEndSyncEarly(leading, to, session)) return session.next.Prev();
   if (TakesProposals(to) || QUORATE_BUG(zab_observer_told_before_commit)) return log_.last();
   return std::max(hard_.commit, leading.history_end);
 }
@@ -140,7 +142,7 @@ bool Node::FlushStream(Leading& leading, ReplicaId to, Session& session, Ready* 
     return true;
   }
   if (WantsEntries(leading, to, session)) {
-    if (session.next <= log_.snapshot_last()) {
+    if (session.next <= log_.snapshot_last() || IsTooMuchToStage(leading, to, session)) {
       session.syncing() ? AskForSnapshot(to, session) : RestartSession(leading, to);
       return false;
     }
@@ -171,7 +173,11 @@ void Node::SendEntries(Leading& leading, ReplicaId to, Session& session) {
   const LogIndex end = entries.back().index;
   session.next = end.Next();
   session.window.Sent(end, bytes);
-  if (session.syncing()) return SendToFollower(leading, to, session, Diff{after, std::move(entries)});
+  if (session.syncing()) {
+    leading.staged_bytes[to] += bytes + entries.size() * kStagedEntryOverheadBytes;
+    SendToFollower(leading, to, session, Diff{after, std::move(entries)});
+    return;
+  }
   const bool active = session.stage == Stage::kActive;
   if (active) session.commit_told = std::min(hard_.commit, end);
   if (TakesProposals(to)) {

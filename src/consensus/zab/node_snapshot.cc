@@ -78,6 +78,12 @@ void Node::On(const SnapshotSent& event) {
   const auto found = leading->sessions.find(event.to);
   if (found == leading->sessions.end() || !found->second.shipment) return;
   Session& session = found->second;
+  const bool was_optional = IsTooMuchToStage(*leading, event.to, session) && session.next > log_.snapshot_last();
+  session.has_tried_snapshot = true;
+  if (!event.delivered && was_optional) {
+    session.shipment.reset();  // The follower's disk may have space for the entries, but not for a snapshot.
+    return;
+  }
   if (!event.delivered) {
     session.shipment->wait_ticks = options_.election_ticks;
     return;
@@ -85,6 +91,9 @@ void Node::On(const SnapshotSent& event) {
   const Zxid last{Epoch(event.meta.ballot.number), event.meta.last};
   session.shipment.reset();
   if (!log_.Matches(last.index, last.epoch)) return AskForSnapshot(event.to, session);  // older than the log's start
+  if (last.index < session.next) return;  // The DIFF is further already, and goes on.
+
+  leading->staged_bytes.erase(event.to);
   session.next = last.index.Next();
   SendToFollower(*leading, event.to, session, Snap{last});
   if (QUORATE_BUG(zab_hole_propagated) && session.next < log_.last()) session.next = session.next.Next();

@@ -10,6 +10,13 @@
 // last entry, and the newest epoch that both logs have gives the last entry that both have, since entries with one
 // zxid are the same with all before them. So TRUNC may go back over an epoch; ZooKeeper, which knows the last zxid
 // only, must send a snapshot then.
+//
+// The follower holds the DIFF in memory until NEWLEADER, so a long one could exceed its memory at every attempt. Two
+// rules bound it:
+//  - An established leader sends NEWLEADER early, once the stream covers its initial history. The follower then has a
+//    prefix of this epoch's history, like any slow follower, and gets the rest as proposals.
+//  - NEWLEADER cannot come before the end of the initial history. If that part is too long, a snapshot replaces it.
+//    If that snapshot fails, the DIFF goes on.
 #include <algorithm>
 #include <utility>
 
@@ -54,6 +61,8 @@ void Node::BeginSync(ReplicaId to, Session& session) {
     session.next = history.staged.index.Next();
     return;
   }
+
+  leading.staged_bytes.erase(to);
   const std::optional<Zxid> common = CommonPoint(history);
   if (!common) {
     QUORATE_PROBE(zab_snap_instead_of_diff);
@@ -69,6 +78,24 @@ void Node::BeginSync(ReplicaId to, Session& session) {
 void Node::HandleBody(Leading& leading, ReplicaId from, Session& session, const Received& received) {
   if (session.stage < Stage::kSyncing || received.upto >= session.next) return RestartSession(leading, from);
   session.window.AcknowledgedUpto(received.upto);
+}
+
+bool Node::MayEndSyncEarly(const Leading& leading, ReplicaId to, const Session& session) const {
+  if (!session.syncing() || !leading.established()) return false;
+
+  // NEWLEADER names the last entry that was sent, so the log must still know its epoch.
+  const bool covers_initial_history = session.next > leading.history_end;
+  return covers_initial_history && session.next > log_.snapshot_last() &&
+         leading.StagedBytesOf(to) >= options_.inflight_bytes_max;
+}
+
+bool Node::IsTooMuchToStage(const Leading& leading, ReplicaId to, const Session& session) const {
+  if (!session.syncing() || session.has_tried_snapshot) return false;
+  if (session.next > std::min(leading.history_end, delivery_.applied)) return false;  // A snapshot would not help.
+
+  // Without an established leader, the whole group may have to wait for the snapshot.
+  const std::uint64_t bytes_max = leading.established() ? options_.staged_bytes_max : 2 * options_.staged_bytes_max;
+  return leading.StagedBytesOf(to) >= bytes_max;
 }
 
 // Step l.2.1 of algorithm 2, its end.

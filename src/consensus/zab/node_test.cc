@@ -197,6 +197,18 @@ TEST_F(ZabNodeTest, FollowerStaysOnlyWhileItsLeaderLeadsOrIsAboutTo) {
   EXPECT_TRUE(stays(Phase::kActive, State::kLeading, 1, 2));
 }
 
+TEST_F(ZabNodeTest, RoundGoesOnIfTheChosenLeaderHasHeardABetterVote) {
+  Start();
+  one_->HearVote(2, VoteFor(2, 0, {}));
+  TicksUntilRoleChanges();
+  ASSERT_EQ(Stat("role"), "following");
+
+  one_->HearVote(2, VoteFor(3, 0, {}));
+  const Notification told = one_->Body<Notification>(3);
+  EXPECT_EQ(told.round, 1u);
+  EXPECT_EQ(told.vote.leader, ReplicaId(3));
+}
+
 // ---- Follower
 
 TEST_F(ZabNodeTest, RefusedConnectionToLeaderShortensTheTimeoutOnce) {
@@ -391,6 +403,8 @@ TEST_F(ZabNodeTest, FollowerQuiescesOnlyIfActiveAndIdle) {
 
 class ZabLeaderTest : public ZabNodeTest {
  protected:
+  static constexpr std::uint64_t kTwoEntries = 150;  // A limit that the second small entry of a DIFF exceeds.
+
   // Appends one entry, which replica 2 acknowledges.
   void CommitEntry() {
     one_->Propose("x");
@@ -407,6 +421,15 @@ class ZabLeaderTest : public ZabNodeTest {
     Congest({followers.begin() + 1, followers.end()});
     for (int i = 0; i < 3; ++i) CommitEntry();
     one_->Apply();
+  }
+  // Leads with three applied entries of an earlier epoch. Each entry has one byte, and fills a message.
+  void StartWithEarlierEpoch() {
+    options_.message_bytes_max = 1;
+    Start(DiskWithThreeEntries(3));
+    one_->Apply();
+    one_->Elect({2, 3});
+    Admit(2, OutlineOf({1, 1, 1}, 1));
+    From(2, AckLeader{});
   }
   void Congest(const std::vector<std::uint64_t>& peers) { one_->Step(Congestion{Ids(peers)}); }
   void TransferTo(std::uint64_t peer) { one_->Step(TransferLeadership{ReplicaId(peer)}); }
@@ -555,7 +578,7 @@ TEST_F(ZabLeaderTest, ResignationRejectsUnconfirmedReadsOfCurrentSessions) {
 }
 
 TEST_F(ZabLeaderTest, ColdEntriesAreLoadedOnceAndKeptUntilSent) {
-  options_.message_bytes_max = options_.inflight_bytes_max = 1;
+  options_.message_bytes_max = options_.inflight_messages_max = 1;
   options_.initial.learners = Ids({4});
   StartWithColdLog({2});
   Admit(4, OutlineOf({1, 1, 1}, 1));
@@ -634,6 +657,57 @@ TEST_F(ZabLeaderTest, FailedSnapshotIsRetriedAfterElectionTimeoutAndOutdatedOneI
   EXPECT_EQ(one_->send_snapshot.size(), 3u);
   for (const ReplicaId peer : Ids({2, 2, 3})) one_->Step(SnapshotSent{peer, Meta(3, 1), true});
   EXPECT_EQ(one_->All<Snap>().size(), 1u) << "only the requested snapshot is announced";
+}
+
+TEST_F(ZabLeaderTest, LongDiffEndsAfterTheInitialHistoryAndTheRestIsProposed) {
+  options_.inflight_bytes_max = 1;
+  StartWithEarlierEpoch();
+  one_->Propose("x");
+  Admit(3);
+  for (const std::uint64_t index : {1, 2}) {
+    EXPECT_FALSE(one_->Last<NewLeader>(3));
+    From(3, Received{LogIndex(index)});
+  }
+  EXPECT_EQ(one_->Body<NewLeader>(3).last, At(3, 1));
+
+  From(3, AckLeader{});
+  EXPECT_EQ(one_->Body<Propose>(3).after, At(3, 1));
+}
+
+TEST_F(ZabLeaderTest, LongDiffOfEarlierEpochsIsReplacedByASnapshotUnlessThatIsOlder) {
+  options_.staged_bytes_max = kTwoEntries;
+  for (const std::uint64_t snapshot_last : {1, 3}) {
+    StartWithEarlierEpoch();
+    Admit(3);
+    EXPECT_EQ(one_->To<Diff>(3).size(), 2u);
+
+    one_->Step(SnapshotSent{ReplicaId(3), Meta(snapshot_last, 1), true});
+    EXPECT_EQ(one_->Last<Snap>(3) != nullptr, snapshot_last == 3);
+    EXPECT_EQ(one_->Body<NewLeader>(3).last, At(3, 1));
+    EXPECT_EQ(one_->send_snapshot.size(), 1u);
+  }
+}
+
+TEST_F(ZabLeaderTest, LongDiffGoesOnIfItsSnapshotFails) {
+  options_.staged_bytes_max = kTwoEntries;
+  StartWithEarlierEpoch();
+  Admit(3);
+  ASSERT_EQ(one_->send_snapshot.size(), 1u);
+
+  one_->Step(SnapshotSent{ReplicaId(3), {}, false});
+  EXPECT_EQ(one_->Body<NewLeader>(3).last, At(3, 1));
+}
+
+TEST_F(ZabLeaderTest, ResumedSessionCountsWhatTheFollowerStillBuffers) {
+  options_.staged_bytes_max = kTwoEntries;
+  StartWithEarlierEpoch();
+  Admit(3);
+  AckEpoch resumed = EmptyHistory();
+  resumed.staged = At(2, 1);
+  Admit(3, resumed);
+
+  EXPECT_EQ(one_->To<Diff>(3).size(), 2u);
+  EXPECT_EQ(one_->send_snapshot.size(), 2u);
 }
 
 TEST_F(ZabLeaderTest, AnnouncedCommitIndexNeverExceedsWhatWasSent) {

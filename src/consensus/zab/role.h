@@ -75,6 +75,8 @@ struct Leading {
   PersistSeq own_ack;      // the one that makes the epoch and the history durable
   LogIndex history_end;    // of the initial history
   std::map<ReplicaId, Session> sessions;
+  // The size of the DIFF that each follower buffers. Like that buffer, it outlasts a session that is resumed.
+  std::map<ReplicaId, std::uint64_t> staged_bytes;
   Vote vote;  // by which it was elected
   std::uint64_t heartbeat_elapsed = 0;
   std::uint64_t quorum_elapsed = 0;
@@ -86,6 +88,10 @@ struct Leading {
   bool removed = false;     // a configuration without this voter is committed
   LeaderReads reads;
 
+  std::uint64_t StagedBytesOf(ReplicaId follower) const {
+    const auto found = staged_bytes.find(follower);
+    return found == staged_bytes.end() ? 0 : found->second;
+  }
   bool secured() const { return progress >= Progress::kSecured; }
   bool established() const { return progress == Progress::kEstablished; }
 };

@@ -80,6 +80,7 @@ struct Session {
   LogIndex commit_told;
   Window window;
   std::optional<Shipment> shipment;
+  bool has_tried_snapshot = false;
   ReadRound confirmed;
   bool heard = false;  // since the last check of the quorum
 

@@ -132,6 +132,10 @@ std::uint64_t Node::Fingerprint() const {
       h.Add(session.window.messages()).Add(session.window.bytes()).Add(session.heard ? 1 : 0);
       h.Add(session.shipment ? session.shipment->wait_ticks + 1 : 0);
       if (session.shipment && session.shipment->is_retry) h.Add(1);
+      // Smaller amounts decide nothing, and would only make equal states differ.
+      if (leading->StagedBytesOf(id) >= std::min(options_.inflight_bytes_max, options_.staged_bytes_max)) {
+        h.Add(leading->StagedBytesOf(id)).Add(session.has_tried_snapshot ? 1 : 0);
+      }
       h.Add(session.history.staged.epoch).Add(session.history.staged.index);
       for (const Run& run : session.history.runs) h.Add(run.generation).Add(run.last);
     }

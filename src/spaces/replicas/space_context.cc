@@ -31,6 +31,7 @@ SpaceManagerOptions OptionsForSpaces(host::HostOptions system_group_options) {
   group.on_removed = nullptr;
   group.sleep_after_ticks = kHeartbeatsUntilQuiesce * group.core.heartbeat_ticks;
   cap(group.core.inflight_bytes_max, kMiB);
+  cap(group.core.staged_bytes_max, 16 * kMiB);
   cap(group.core.log_cache_bytes, kMiB / 8);
   cap(group.apply_queue_bytes_max, 16 * kMiB);
   cap(group.unsynced_bytes_max, 32 * kMiB);
