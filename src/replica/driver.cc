@@ -47,6 +47,7 @@ void Driver::Pump() {
   listener_.BeforePump();
   Execute();  // what waited for its data, or for a snapshot
   ReportCongestion();
+  ReportPersisted();
   while (core_->HasReady()) Act(core_->TakeReady());
   listener_.AfterPump(env_.machine.applied());
 }
@@ -67,6 +68,7 @@ void Driver::Act(consensus::Ready ready) {
   if (ready.leadership) {
     if (!leads_) last_written_ = LogIndex();
     leads_ = ready.leadership->role == consensus::Role::kLeader;
+    follows_ = !leads_ && ready.leadership->leader.has_value();
     env_.machine.OnLeadership(*ready.leadership, env_.clock.MonotonicNs());
     listener_.OnLeadership(*ready.leadership);
   }
@@ -108,20 +110,31 @@ void Driver::Submit(consensus::WriteBatch batch) {
 }
 
 void Driver::OnPersisted(PersistSeq seq) {
-  CHECK(seq > persisted_) << "batch " << seq.value << " became durable after " << persisted_.value;
-  persisted_ = seq;
+  CHECK(seq > durable_) << "batch " << seq.value << " became durable after " << durable_.value;
+  durable_ = seq;
   while (!unsynced_.batches.empty() && unsynced_.batches.front().first <= seq) {
     unsynced_.bytes -= unsynced_.batches.front().second;
     unsynced_.batches.pop_front();
   }
+  ReportPersisted();
+}
+
+void Driver::ReportPersisted() {
+  if (persisted_ == durable_) return;
+
+  // A machine that lacks a snapshot does not empty its queue, and may need more entries before it can load one.
+  const bool delays_acks = follows_ && apply_.bytes() > queue_bytes_max_ && !installer_.wanted();
+  if (delays_acks) return;
+
+  persisted_ = durable_;
   for (auto& [peer, queue] : held_) {
     while (!queue.empty() && queue.front().after <= persisted_) {
       SendNow(queue.front());
       queue.pop_front();
     }
   }
-  Step(consensus::Persisted{seq});
-  installer_.Persisted(seq);
+  Step(consensus::Persisted{persisted_});
+  installer_.Persisted(persisted_);
 }
 
 void Driver::Send(std::vector<consensus::Outbound> outbound) {

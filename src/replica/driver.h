@@ -12,6 +12,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
@@ -79,6 +80,9 @@ class Driver {
 
   // Before the first pump, if there are snapshots at all. Outlives the pumps.
   void UseSnapshots(Snapshots* snapshots) { installer_.Begin(snapshots, log_start_); }
+  // While this member follows a leader and its apply queue is above `bytes`, the core is not told that writes are
+  // durable. To the leader that looks like a slow disk, so it stops sending once its window is full.
+  void DelayAcksAbove(std::uint64_t bytes) { queue_bytes_max_ = bytes; }
   void SnapshotArrived(const consensus::SnapshotMeta& meta) { installer_.Arrived(meta); }
   void Step(consensus::Event event);  // and pumps before the loop's next turn is over
   // REQUIRES that a pump is under way or scheduled, which acts on it.
@@ -106,6 +110,7 @@ class Driver {
   void Send(std::vector<consensus::Outbound> outbound);
   void SendNow(const consensus::Outbound& out);
   void OnPersisted(PersistSeq seq);
+  void ReportPersisted();
   void Take(std::vector<consensus::Entry> decided);
   void Execute();
   void TellApplied();
@@ -116,7 +121,9 @@ class Driver {
   std::unique_ptr<consensus::Core> core_;
   DriverListener& listener_;
   const LogIndex log_start_;
-  PersistSeq persisted_;
+  PersistSeq durable_;
+  PersistSeq persisted_;  // As reported to the core. It can lag behind `durable_`; see DelayAcksAbove.
+  std::uint64_t queue_bytes_max_ = UINT64_MAX;
   struct {
     std::deque<std::pair<PersistSeq, std::uint64_t>> batches;
     std::uint64_t bytes = 0;
@@ -125,6 +132,7 @@ class Driver {
   LogIndex last_written_;  // Since this member last became leader.
   LogEnd log_end_;
   bool leads_ = false;
+  bool follows_ = false;
   ApplyQueue apply_;
   Installer installer_;
   std::map<ReplicaId, Queue> held_;  // outbound that waits for its batch, per peer, in the core's order

@@ -84,6 +84,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
         applied_seen_(env.machine.applied()) {}
 
   Status Begin(const Beginning& start) {
+    if (driver_.core().traits().needs_fifo_links) driver_.DelayAcksAbove(options_.apply_queue_bytes_max);
     if (options_.make_snapshots) snapshots_ = options_.make_snapshots(*this, env_.machine);
     release_.Restart(start.log_start);
     for (const auto& [index, bytes] : start.applied) release_.Note(index, bytes);
@@ -313,8 +314,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   };
 
   void OnMessage(ReplicaId peer, LinkId link, CoreMessage message) {
-    // A member that executes more slowly than it hears would hold ever more; a protocol whose links may lose nothing
-    // has its own window for that.
+    // A member that executes more slowly than it hears would hold ever more; if the protocol's links may lose nothing,
+    // the driver delays its acknowledgements instead.
     if (IsQueueFull() && message.payload.size() > kSmallMessageBytes && !driver_.core().traits().needs_fifo_links) {
       return;
     }

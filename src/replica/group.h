@@ -76,7 +76,8 @@ struct GroupOptions {
   std::uint64_t request_timeout_ns = 7'000'000'000;  // etcd's 5 s plus two election timeouts
   std::uint64_t pending_bytes_max = 64 << 20;        // proposals of this member's clients that are not yet answered
   // Decided entries that are not executed yet. Over it this member refuses its clients' proposals and, as leader, what
-  // is forwarded to it; as follower it lets appends pass by, as if the network had lost them.
+  // is forwarded to it; as follower it lets appends pass by, as if the network had lost them. With
+  // Zab, a follower delays its acknowledgements instead.
   std::uint64_t apply_queue_bytes_max = 64 << 20;
   // Entries that the log has not made durable yet; over it the same. The log itself stops the process at 1 GiB.
   std::uint64_t unsynced_bytes_max = 256 << 20;

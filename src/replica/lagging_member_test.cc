@@ -80,6 +80,20 @@ TEST_P(LaggingMemberTest, LeaderThatStepsDownChoosesTheMostAdvancedVoter) {
   }
 }
 
+TEST_P(LaggingMemberTest, FollowerThatCannotApplyStopsTakingEntries) {
+  Begin(3);
+  Fill(1);
+  Member& stuck = Follower();
+  stuck.machine.cold.insert(Leader()->machine.applied().value + 1);
+
+  Fill(200, 32 << 10);  // This is more than the apply queue and the leader's window hold together.
+  RunFor(kSecond);
+  EXPECT_LT(stuck.group().status().last_index, Leader()->group().status().last_index);
+
+  stuck.machine.Warm();
+  ExpectAllEqual();
+}
+
 TEST_P(LaggingMemberTest, MemberSendsClientsAwayFromItsSnapshotUntilItHasCaughtUp) {
   Begin(3);
   Member& receiver = Follower();

@@ -5,10 +5,11 @@ import contextlib
 import functools
 import itertools
 import os
+import subprocess
 import time
 
 from harness.capacity import fill_file_system, memory_limit, small_file_system
-from harness.cluster import Cluster, CommandFailed, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, free_ports, run, wait_for
 from harness.consul import api as consul
 from harness.spaces import SpacesCluster, b64
 from harness.suite import named_case
@@ -195,11 +196,12 @@ def check_catching_up_on_more_log_than_memory(protocol, changes_leader):
             for _ in range(LIMIT_MIB // 16):
                 cluster.fill(16, leader.etcd)
             if changes_leader:
-                leader.kill()
-                leader.start()
-                wait_for("a new leader", leader.healthy)
+                successor = next(member for member in cluster.members if member not in (leader, behind))
+                command = [QUORATE, "move-leader", successor.name, "--endpoints", leader.etcd]
+                wait_for("a new leader", lambda: subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
 
             behind.start()
+            wait_for("the member to catch up", lambda: behind.metric("quorate_revision") == leader.metric("quorate_revision"))
             cluster.wait_equal_hashes()
 
 
