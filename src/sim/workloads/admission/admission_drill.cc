@@ -164,8 +164,8 @@ void AdmissionDrill::RunZooKeeperClients() {
   const std::uint64_t entries = cluster_.monitor().entries(), catch_up_end_ns = now() + kCatchUpMaxNs;
   if (!cluster_.RunUntil(now() + 10 * kSecond)) return;
 
-  // After the large writes, the member may need a snapshot. It rightly refuses sessions until it has loaded that.
-  while (member_.machine().applied().value < entries) {
+  // After the large writes, the member may need a snapshot. It rightly refuses sessions until it has caught up.
+  while (member_.machine().applied().value < entries || member_.group().stepped_aside()) {
     if (now() >= catch_up_end_ns) Report("a member does not catch up after the stalls");
     if (!cluster_.RunUntil(now() + kSecond)) return;
   }
