@@ -91,7 +91,7 @@ def first_request(command, variables, other, flags=""):
         return listener.requests[0] if listener.requests else errors.read()
 
 
-def check(commands, variables, is_honoured, refusal, flags=""):
+def check(commands, variables, is_honoured, refusal, flags="", commands_min=80):
     with Cluster(1) as other:
         output("tls", "init", "--dir", str(other.directory / "tls"), "n1=127.0.0.1")
         (other.directory / "steps.toml").write_text('[[put]]\nkey = "k"\nvalue = "v"\n')
@@ -100,7 +100,7 @@ def check(commands, variables, is_honoured, refusal, flags=""):
         results = {command: first_request(command, variables, other, flags) for command in commands}
     wrong = {command: result for command, result in results.items()
              if not (is_honoured(result) if isinstance(result, bytes) else re.search(refusal, result))}
-    assert len(results) > 60 and not wrong, {command: result[:80] for command, result in wrong.items()}
+    assert len(results) > commands_min and not wrong, {command: result[:80] for command, result in wrong.items()}
 
 
 def every_command_honours_or_refuses_the_selected_space():
@@ -117,7 +117,7 @@ def every_command_prefers_its_flags_to_the_variables():
     helps = {command: output(*command.split(), "--help") for command in client_commands() if not command.startswith(("dtx s", "dtx rec"))}
     commands = [command for command, text in helps.items() if "--endpoints" in text and "--space" in text]
     variables = {"QUORATE_ENDPOINTS": f"127.0.0.1:{free_ports(1)[0]}", "QUORATE_SPACE": SPACE}
-    check(commands, variables, lambda request: SPACE.encode() not in request, "^$", flags="--endpoints {at} --space default")
+    check(commands, variables, lambda request: SPACE.encode() not in request, "^$", flags="--endpoints {at} --space default", commands_min=60)
 
 
 if __name__ == "__main__":
