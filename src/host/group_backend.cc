@@ -264,10 +264,18 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
   raise.envelope.group = group_id_;
   raise.envelope.auth_revision = coord::ServerIdentity().auth_revision;
-  Submit({}, std::move(raise), [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
+  Done on_raised = [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
     raising_alarm_ = false;
     done();
-  });
+  };
+
+  if (machine_.feature_level() >= coord::kMembersLevel) {
+    // The alarm must not wait, because it has to precede a znode write that exceeds the quota.
+    Submit({}, std::move(raise), std::move(on_raised));
+  } else {
+    // A new group takes puts before its leader has raised the feature level, and apply would still refuse the alarm.
+    ProposeWhenSupported(0, std::move(raise), kLevelPollsMax, std::move(on_raised));
+  }
 }
 
 void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&& done) {

@@ -71,6 +71,31 @@ TEST(GroupBackendTest, ConcurrentPutsThatExceedTheQuotaSucceedAndRaiseTheAlarm) 
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
+TEST(GroupBackendTest, QuotaThatIsReachedBeforeTheFirstFeatureLevelRaisesTheAlarm) {
+  // Puts that are proposed together pass the quota check, and raise the alarm after they have been applied.
+  for (const bool together : {false, true}) {
+    TestMember member(coord::kFeatureLevelMin);
+    std::shared_ptr<std::string> last_result;
+    for (const char* key : {"a", "b", "c"}) {
+      last_result = member.ProposeAsync(TestMember::Put(key, 40'000));
+      if (!together) member.executor.RunFor(kSecond / 10);
+    }
+    member.executor.RunFor(kSecond / 10);
+
+    member.RaiseLevel(coord::kFeatureLevelMax);
+    member.executor.RunFor(kSecond);
+    EXPECT_EQ(*last_result, together ? "ok" : kNoSpace);
+    EXPECT_EQ(member.machine->alarms().size(), 1u) << together;
+  }
+}
+
+TEST(GroupBackendTest, QuotaRefusesPutsAtAFeatureLevelWithoutAlarms) {
+  TestMember member(coord::kFeatureLevelMin);
+  for (const char* key : {"a", "b"}) EXPECT_EQ(member.ProposeAndWait(TestMember::Put(key, 40'000)), "ok");
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("c", 40'000)), kNoSpace);
+  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("d", 1)), "ok");
+}
+
 TEST(GroupBackendTest, RemovingTheQuotaDuringAPutRaisesNoAlarm) {
   TestMember member;
   const std::shared_ptr<std::string> result = member.ProposeAsync(TestMember::Put("a", 10));
