@@ -129,6 +129,10 @@ void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Comman
     return;
   }
   if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
+  if (stopping_) {
+    executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
+    return;
+  }
   if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
 
   if (AwaitsLeaderToRaise(RequiredFeatureLevel(command))) {
@@ -264,12 +268,16 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   coord::Command raise{{}, coord::AlarmRequest{true, alarm}};
   raise.envelope.group = group_id_;
   raise.envelope.auth_revision = coord::ServerIdentity().auth_revision;
+
+  // A cluster stays at the first feature level until all its members have started. A client must not wait for that.
+  const bool has_alarms = machine_.feature_level() >= coord::kMembersLevel;
+  if (!has_alarms && !AwaitsLeaderToRaise(coord::kMembersLevel)) executor_.Post(std::exchange(done, [] {}));
+
   Done on_raised = [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
     raising_alarm_ = false;
     done();
   };
-
-  if (machine_.feature_level() >= coord::kMembersLevel) {
+  if (has_alarms) {
     // The alarm must not wait, because it has to precede a znode write that exceeds the quota.
     Submit({}, std::move(raise), std::move(on_raised));
   } else {
@@ -344,6 +352,7 @@ void GroupBackend::OnApplied() {
 }
 
 void GroupBackend::FailBlockedRequests() {
+  stopping_ = true;
   blocked_requests().Close();
 }
 

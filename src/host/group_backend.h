@@ -51,7 +51,7 @@ class GroupBackend final : public coord::MachineBackend {
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
   // OnApplied rechecks the requests that wait for a cross-space transaction. FailBlockedRequests fails them
-  // permanently.
+  // permanently, and also the requests that wait for a feature level.
   void OnApplied();
   void FailBlockedRequests();
 
@@ -126,6 +126,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::function<bool()> sinks_lag_;
   std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
   bool raising_alarm_ = false;
+  bool stopping_ = false;
   bool last_barrier_passed_ = true;
   LifetimeGuard lifetime_;
 };

@@ -89,10 +89,12 @@ TEST(GroupBackendTest, QuotaThatIsReachedBeforeTheFirstFeatureLevelRaisesTheAlar
   }
 }
 
-TEST(GroupBackendTest, QuotaRefusesPutsAtAFeatureLevelWithoutAlarms) {
+TEST(GroupBackendTest, QuotaRefusesPutsWithoutDelayAtAFeatureLevelWithoutAlarms) {
   TestMember member(coord::kFeatureLevelMin);
   for (const char* key : {"a", "b"}) EXPECT_EQ(member.ProposeAndWait(TestMember::Put(key, 40'000)), "ok");
-  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("c", 40'000)), kNoSpace);
+  const auto result = member.ProposeAsync(TestMember::Put("c", 40'000));
+  member.executor.RunDue();
+  EXPECT_EQ(*result, kNoSpace);
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("d", 1)), "ok");
 }
 
@@ -260,6 +262,14 @@ TEST(GroupBackendTest, RequestWaitsBrieflyForTheFeatureLevelItNeeds) {
   TestMember never_raised(coord::kFeatureLevelMin);
   EXPECT_EQ(never_raised.ProposeAndWait(TestMember::Put("k", 1)), "ok");
   EXPECT_EQ(never_raised.ProposeAndWait(add), "etcdserver: not capable");
+}
+
+TEST(GroupBackendTest, RequestThatWaitsForAFeatureLevelFailsWhenTheReplicaStops) {
+  TestMember member(coord::kFeatureLevelMin);
+  const auto result = member.ProposeAsync(coord::AddMember{ReplicaId(5), {"http://h5:2380"}, true});
+  member.backend.FailBlockedRequests();
+  member.executor.RunFor(kSecond / 10);
+  EXPECT_EQ(*result, coord::errors::NoLeader().message());
 }
 
 TEST(GroupBackendTest, WithoutAMemberTableMembersComeFromTheFlags) {
