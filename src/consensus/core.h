@@ -12,7 +12,8 @@
 //  2. An Outbound names the batch that must be durable before it is sent (`after`; 0 = send now). So a leader's appends
 //     overlap its own sync while votes, promises and acks wait. Per peer the host keeps the order in which the core
 //     emitted the messages when Traits::needs_fifo_links: a later message never overtakes an earlier one that is still
-//     held. One that names a link never crosses to the next: held while the link is replaced, it is dropped.
+//     held, unless it is marked `may_overtake`. One that names a link never crosses to the next: held while the link is
+//     replaced, it is dropped.
 //  3. `decided` is emitted once per life, in index order, without gaps, from the entry after the recovered applied
 //     index, and only what is durable here. The origin of an entry answers its client when it meets the entry in its
 //     own decided stream, whatever leader or ballot carried it.
@@ -187,6 +188,8 @@ struct Outbound {
   PersistSeq after;
   // The session it belongs to: dropped when that is not the peer's current link at the time it may be sent. 0 = any.
   LinkId link = LinkId{};
+  // Whether the message may be sent before earlier ones that still wait, even if the protocol needs FIFO links.
+  bool may_overtake = false;
 };
 
 enum class FailureReason : std::uint8_t {

@@ -68,7 +68,7 @@ void Driver::Act(consensus::Ready ready) {
   if (ready.leadership) {
     if (!leads_) last_written_ = LogIndex();
     leads_ = ready.leadership->role == consensus::Role::kLeader;
-    follows_ = !leads_ && ready.leadership->leader.has_value();
+    follows_ = !leads_ && ready.leadership->established;
     env_.machine.OnLeadership(*ready.leadership, env_.clock.MonotonicNs());
     listener_.OnLeadership(*ready.leadership);
   }
@@ -119,12 +119,13 @@ void Driver::OnPersisted(PersistSeq seq) {
   ReportPersisted();
 }
 
-void Driver::ReportPersisted() {
-  if (persisted_ == durable_) return;
+bool Driver::DelaysAcks() const {
+  // If a snapshot cannot be loaded without more entries, the queue empties only after they have arrived.
+  return follows_ && apply_.bytes() > queue_bytes_max_ && !installer_.AwaitsEntries();
+}
 
-  // A machine that lacks a snapshot does not empty its queue, and may need more entries before it can load one.
-  const bool delays_acks = follows_ && apply_.bytes() > queue_bytes_max_ && !installer_.wanted();
-  if (delays_acks) return;
+void Driver::ReportPersisted() {
+  if (persisted_ == durable_ || DelaysAcks()) return;
 
   persisted_ = durable_;
   for (auto& [peer, queue] : held_) {
@@ -142,7 +143,8 @@ void Driver::Send(std::vector<consensus::Outbound> outbound) {
   for (consensus::Outbound& out : outbound) {
     Queue& queue = held_[out.to];
     const bool durable = out.after <= persisted_ || QUORATE_BUG(replica_sends_before_durable);
-    if (durable && (queue.empty() || !fifo)) {
+    const bool overtakes = !fifo || (out.may_overtake && DelaysAcks());
+    if (durable && (queue.empty() || overtakes)) {
       SendNow(out);
       continue;
     }

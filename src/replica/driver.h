@@ -80,8 +80,8 @@ class Driver {
 
   // Before the first pump, if there are snapshots at all. Outlives the pumps.
   void UseSnapshots(Snapshots* snapshots) { installer_.Begin(snapshots, log_start_); }
-  // While this member follows a leader and its apply queue is above `bytes`, the core is not told that writes are
-  // durable. To the leader that looks like a slow disk, so it stops sending once its window is full.
+  // While this member follows an established leader and its apply queue is above `bytes`, the core is not told that
+  // writes are durable, so the leader stops sending once its window is full. Heartbeats are still answered.
   void DelayAcksAbove(std::uint64_t bytes) { queue_bytes_max_ = bytes; }
   void SnapshotArrived(const consensus::SnapshotMeta& meta) { installer_.Arrived(meta); }
   void Step(consensus::Event event);  // and pumps before the loop's next turn is over
@@ -110,6 +110,7 @@ class Driver {
   void Send(std::vector<consensus::Outbound> outbound);
   void SendNow(const consensus::Outbound& out);
   void OnPersisted(PersistSeq seq);
+  bool DelaysAcks() const;
   void ReportPersisted();
   void Take(std::vector<consensus::Entry> decided);
   void Execute();

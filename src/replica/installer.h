@@ -43,6 +43,8 @@ class Installer {
   bool installing() const { return queue_.blocked(); }
   LogIndex wanted() const { return wanted_; }  // the machine needs a snapshot that contains this entry; 0 = it does not
   bool has_source() const { return loading_ || candidate_.has_value(); }
+  // Returns whether a snapshot has arrived that cannot be loaded until more entries are decided.
+  bool AwaitsEntries() const { return wanted_ && candidate_ && candidate_->last > queue_.decided(); }
   std::uint64_t installed() const { return installed_; }
 
  private:

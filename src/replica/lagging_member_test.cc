@@ -94,6 +94,73 @@ TEST_P(LaggingMemberTest, FollowerThatCannotApplyStopsTakingEntries) {
   ExpectAllEqual();
 }
 
+TEST_P(LaggingMemberTest, LeaderStaysAndServesReadsWhileItsOnlyFollowerCannotApply) {
+  Begin(3);
+  Fill(1);
+  Follower().Crash();
+  Member& leader = *Leader();
+  Member& stuck = Follower();
+  const auto term = leader.group().status().leadership.ballot;
+  stuck.machine.cold.insert(leader.machine.applied().value + 1);
+
+  std::size_t answered = 0;
+  for (int i = 0; i < 20; ++i) {
+    leader.group().Propose(std::string(32 << 10, 'x'), UINT64_MAX, [&answered](const ProposeResult&) { ++answered; });
+    RunFor(kSecond / 2);
+  }
+  EXPECT_LT(answered, 20u);
+  EXPECT_TRUE(leader.leads());
+  EXPECT_EQ(leader.group().status().leadership.ballot, term);
+
+  std::optional<Fate> read;
+  leader.group().ReadBarrier(0, [&read](Fate fate) { read = fate; });
+  RunUntil([&read] { return read.has_value(); });
+  EXPECT_EQ(read, Fate::kApplied);
+
+  stuck.machine.Warm();
+  RunUntil([&answered] { return answered == 20; });
+}
+
+TEST_P(LaggingMemberTest, FollowerThatReplacesALostKeyspaceStopsTakingEntries) {
+  Begin(3);
+  Fill(60);
+  Flush();
+  Member& stuck = Follower();
+  RunUntil([&stuck] { return stuck.group().status().log_first > LogIndex(40); });
+  stuck.Crash();
+  stuck.machine.Lose();
+  ASSERT_TRUE(stuck.Start().ok());
+  stuck.snapshots().hold_loads = true;
+  RunUntil([&stuck] { return stuck.snapshots().held != nullptr; });
+
+  Fill(200, 32 << 10);
+  RunFor(kSecond);
+  EXPECT_LT(stuck.group().status().last_index, Leader()->group().status().last_index);
+
+  stuck.snapshots().hold_loads = false;
+  stuck.snapshots().held();
+  ExpectAllEqual();
+}
+
+TEST_P(LaggingMemberTest, FollowerWithoutAKeyspaceCatchesUpOnMoreEntriesThanItsApplyQueueHolds) {
+  Begin(3);
+  Fill(60);
+  Flush();
+  Member& behind = Follower();
+  RunUntil([&behind] { return behind.group().status().log_first > LogIndex(40); });
+  behind.Crash();
+  behind.machine.Lose();
+  ASSERT_TRUE(behind.Start().ok());
+  behind.snapshots().wanted = false;  // This delays the request for a snapshot.
+
+  Fill(200, 32 << 10);
+  ASSERT_EQ(behind.snapshots().loads, 0);
+  EXPECT_LT(behind.group().status().last_index, Leader()->group().status().last_index);
+
+  behind.snapshots().Want();
+  ExpectAllEqual();
+}
+
 TEST_P(LaggingMemberTest, MemberSendsClientsAwayFromItsSnapshotUntilItHasCaughtUp) {
   Begin(3);
   Member& receiver = Follower();

@@ -270,7 +270,10 @@ bool Node::MayQuiesce() const {
 void Node::Send(ReplicaId to, const Message& message, PersistSeq after) {
   const auto link = peers_.links.find(to);
   if (link == peers_.links.end()) return;
-  out_.outbound.push_back({to, EncodeMessage(message), after, link->second});
+
+  // Once a follower is synchronized, its PONG and its ACKs are independent of each other.
+  const bool may_overtake = std::holds_alternative<Pong>(message.body) && ActiveLeader();
+  out_.outbound.push_back({to, EncodeMessage(message), after, link->second, may_overtake});
 }
 
 void Node::Append(Entry entry) {
