@@ -52,8 +52,7 @@ func (r *Registration) SetValue(ctx context.Context, value []byte) error {
 	if !r.Registered() {
 		return nil
 	}
-	_, err := r.write(ctx, r.session.Load())
-	return err.orNil()
+	return r.update(ctx, r.session.Load()).orNil()
 }
 
 // Close removes the key. If no member answers within the client's timeout, the key ends with its TTL.
@@ -98,12 +97,24 @@ func (r *Registration) writeAndWatch(ctx context.Context, ready func()) *Error {
 
 func (r *Registration) write(ctx context.Context, s *session) (responseHeader, *Error) {
 	var response struct{ Header responseHeader }
-	put := r.client.newRequest(repeatable, "kv/put", object{"key": []byte(r.key), "value": *r.value.Load(), "lease": s.lease})
-	err := r.client.do(ctx, put, &response)
+	err := r.client.do(ctx, r.client.newRequest(repeatable, "kv/put", r.putRequest(s)), &response)
 	if err != nil && err.Code == CodeNotFound {
 		s.end()
 	}
 	return response.Header, err
+}
+
+// update writes the value only if the key still has this lease, because another process may have taken it meanwhile.
+func (r *Registration) update(ctx context.Context, s *session) *Error {
+	body := object{
+		"compare": []object{{"key": []byte(r.key), "target": "LEASE", "lease": s.lease}},
+		"success": []object{{"request_put": r.putRequest(s)}},
+	}
+	return r.client.do(ctx, r.client.newRequest(repeatable, "kv/txn", body), &struct{}{})
+}
+
+func (r *Registration) putRequest(s *session) object {
+	return object{"key": []byte(r.key), "value": *r.value.Load(), "lease": s.lease}
 }
 
 func (r *Registration) awaitFreeKey(w *Watcher, s *session) *Error {
@@ -121,7 +132,7 @@ func (r *Registration) awaitFreeKey(w *Watcher, s *session) *Error {
 		// A key with another lease stays, or two processes would overwrite each other forever.
 		r.ownsKey.Store(found.Kvs[0].Lease == s.lease)
 		if r.ownsKey.Load() && !bytes.Equal(found.Kvs[0].Value, *r.value.Load()) {
-			if _, err := r.write(w.ctx, s); err != nil {
+			if err := r.update(w.ctx, s); err != nil {
 				return err
 			}
 		}

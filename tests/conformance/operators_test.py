@@ -193,6 +193,26 @@ def a_registration_knows_whether_it_owns_its_key_and_can_change_its_value(librar
 
 
 @gateway_scenario
+def a_delayed_change_of_a_registration_leaves_the_key_to_its_new_owner(library):
+    network, prefix = library.proxy(), library.name + "/"
+    first, second = library.start(network.address), library.start()
+    first("join", prefix, "ann", "1", HOUR)
+
+    network.lose("request", "delayed")
+    first.send("set-value", "delayed")
+    network.wait()
+    network.silent = True  # A library may resend the change on a new connection.
+    second("join", prefix, "ann", "other", HOUR)
+    network.silent = False
+    network.cut()
+
+    first.answer()
+    assert library.value(prefix + "ann") == "other"
+    second("close")
+    wait_for("the key to be taken back", lambda: library.value(prefix + "ann") == "delayed")
+
+
+@gateway_scenario
 def gos_mutex_reports_both_the_loss_and_the_functions_error(library):
     if library.language == "go":
         assert library.start()("mutex-lost", library.name) == "true true"
@@ -250,6 +270,7 @@ def caches_and_watches_notice_another_history():
 if __name__ == "__main__":
     run([each_login_asks_for_the_current_password, a_leader_that_was_paused_beyond_its_ttl_takes_no_further_step,
          a_job_needs_permission_only_for_its_own_key, periods_follow_the_clusters_clock_and_a_claim_from_the_future_is_reported,
-         a_registration_knows_whether_it_owns_its_key_and_can_change_its_value, gos_mutex_reports_both_the_loss_and_the_functions_error,
+         a_registration_knows_whether_it_owns_its_key_and_can_change_its_value,
+         a_delayed_change_of_a_registration_leaves_the_key_to_its_new_owner, gos_mutex_reports_both_the_loss_and_the_functions_error,
          caches_and_watches_notice_another_history, the_end_of_a_run_is_recorded_and_only_an_interrupted_one_is_repeated],
         slow=[recipes_outlast_a_refusal_unless_it_comes_at_their_start])

@@ -35,7 +35,7 @@ class Registration(Recipe):
     async def _set_value(self, value: str) -> None:
         self._value = value
         if self._session and self.is_registered:
-            await self._write(self._session)
+            await self._update(self._session)
 
     def _is_working(self) -> bool:
         return self.is_registered
@@ -59,13 +59,19 @@ class Registration(Recipe):
             if not session.loss():  # Otherwise the key may as well last until the next lease takes it over.
                 self._core.tickets.start_release(session, "lease/revoke", {"ID": session.lease})
 
-    async def _write(self, session: Session, deadline: float | None = None) -> Json:
-        # Repeating this put is safe, because it fails once its lease has ended.
-        return await self._core.cluster.call("kv/put", {"key": encode(self._name), "value": self._value, "lease": session.lease}, deadline=deadline)
+    def _put_request(self, session: Session) -> Json:
+        return {"key": encode(self._name), "value": self._value, "lease": session.lease}
+
+    async def _update(self, session: Session, deadline: float | None = None) -> None:
+        """Writes the value only if the key still has this lease, because another process may have taken it meanwhile."""
+        body = {"compare": [{"key": encode(self._name), "target": "LEASE", "lease": session.lease}],
+                "success": [{"request_put": self._put_request(session)}]}
+        await self._core.cluster.call("kv/txn", body, deadline=deadline)
 
     async def _keep_key(self, session: Session) -> None:
         while True:
-            written = await self._write(session, math.inf)
+            # Repeating this put is safe, because it fails once its lease has ended.
+            written = await self._core.cluster.call("kv/put", self._put_request(session), deadline=math.inf)
             # The watch includes this put, which may have overtaken one with a newer value.
             changes = WatchStream(self._core.cluster, key_range(self._name, False), revision_of(written), written)
             with contextlib.closing(changes), contextlib.suppress(Compacted):
@@ -85,5 +91,5 @@ class Registration(Recipe):
         # A key with another lease stays, or two processes would overwrite each other endlessly.
         self._owns_key = int(item.get("lease", 0)) == session.lease
         if self._owns_key and item.get("value", "") != self._value:
-            await self._write(session, math.inf)
+            await self._update(session, math.inf)
         return "lease" not in item

@@ -33,7 +33,7 @@ public final class Registration extends Recipe {
   public void setValue(String newValue) {
     value = Objects.requireNonNull(newValue);
     if (isRegistered()) {
-      write(session, lifetime.within(cluster.timeout));
+      update(session, lifetime.within(cluster.timeout));
     }
   }
 
@@ -82,7 +82,7 @@ public final class Registration extends Recipe {
     // A key with another lease stays, or two processes would overwrite each other forever.
     ownsKey = Json.text(items.get(0), "lease").equals(String.valueOf(session.lease));
     if (ownsKey && !Arrays.equals(Json.item(items.get(0)).value(), Json.utf8(value))) {
-      write(session, session.lifetime);
+      update(session, session.lifetime);
     }
     return false;
   }
@@ -101,14 +101,25 @@ public final class Registration extends Recipe {
   }
 
   private JsonObject write(Session owner, Limit limit) {
-    JsonObject body = Json.add(Json.key(key), "value", Json.utf8(value), "lease", owner.lease);
     try {
-      return cluster.call("kv/put", body, Call.Kind.REPEATABLE, limit);
+      return cluster.call("kv/put", putRequest(owner), Call.Kind.REPEATABLE, limit);
     } catch (QuorateException e) {
       if (e.code() == Code.NOT_FOUND) {
         owner.lose(e.code(), e.getMessage());
       }
       throw e;
     }
+  }
+
+  /** Writes the value unless another process has taken the key meanwhile. */
+  private void update(Session owner, Limit limit) {
+    JsonObject body = Json.object(
+        "compare", Json.array(Json.add(Json.key(key), "target", "LEASE", "lease", owner.lease)),
+        "success", Json.array(Json.object("request_put", putRequest(owner))));
+    cluster.call("kv/txn", body, Call.Kind.REPEATABLE, limit);
+  }
+
+  private JsonObject putRequest(Session owner) {
+    return Json.add(Json.key(key), "value", Json.utf8(value), "lease", owner.lease);
   }
 }
