@@ -9,6 +9,7 @@ import concurrent.futures
 import contextlib
 import json
 import subprocess
+import time
 import urllib.parse
 import urllib.request
 
@@ -236,6 +237,7 @@ def json_is_indented_and_earlier_versions_are_compared():
 def deleted_key_shows_who_deleted_it_and_its_last_value():
     key = f"gone/{MARKUP}"
     revision = cluster.put("shop", key, MARKUP)["header"]["revision"]
+    time.sleep(0.002)  # A time cannot tell two changes in one millisecond apart.
     cluster.call("kv/deleterange", {"key": b64(key), "range_end": b64("gone0")}, "shop")
     page.open(f"#/data?space=shop&key={urllib.parse.quote(key)}")
     page.shows("This key does not exist.")

@@ -242,7 +242,7 @@ def run_page(page):
 
         def localize(text):
             text = re.sub(r"PID-OF-n(\d)", lambda match: str(cluster.members[int(match[1]) - 1].process.pid), text)
-            return re.sub(r"(?<=127\.0\.0\.1:)\d+", port, text)
+            return re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=localhost:))\d+", port, text)
 
         for at, member in enumerate(cluster.members):
             member.start(*localize(f"--listen-zookeeper 127.0.0.1:{2181 + 10 * at} --listen-consul 127.0.0.1:{8500 + 10 * at}").split())
