@@ -111,7 +111,7 @@ struct Congestion {
 struct Persisted {  // every batch up to and including `upto` is durable
   PersistSeq upto;
 };
-struct Applied {  // the state machine has executed everything up to and including `upto`
+struct Applied {  // Everything up to and including `upto` has been executed, or will be replaced by a snapshot.
   LogIndex upto;
 };
 // A command from a client of this cluster. Only sent to a core that leads (the host forwards to the leader by itself);

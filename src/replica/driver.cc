@@ -120,8 +120,7 @@ void Driver::OnPersisted(PersistSeq seq) {
 }
 
 bool Driver::DelaysAcks() const {
-  // If a snapshot cannot be loaded without more entries, the queue empties only after they have arrived.
-  return follows_ && apply_.bytes() > queue_bytes_max_ && !installer_.AwaitsEntries();
+  return follows_ && apply_.bytes() > queue_bytes_max_;
 }
 
 void Driver::ReportPersisted() {
@@ -176,6 +175,7 @@ void Driver::Take(std::vector<consensus::Entry> decided) {
   listener_.OnDecided(decided);
   apply_.Push(std::move(decided));
   installer_.Decided();
+  if (installer_.wanted()) TellApplied();
 }
 
 void Driver::Execute() {
@@ -195,7 +195,8 @@ void Driver::Execute() {
 }
 
 void Driver::TellApplied() {
-  const LogIndex applied = env_.machine.applied();
+  // The awaited snapshot replaces the entries up to wanted(), so the core need not keep them in memory.
+  const LogIndex applied = std::max(env_.machine.applied(), installer_.wanted());
   if (applied <= applied_told_) return;
   applied_told_ = applied;
   core_->Step(consensus::Applied{applied});

@@ -56,6 +56,11 @@ void Installer::Next() {
   } else if (wanted_ && candidate_ && candidate_->last <= queue_.decided()) {
     const consensus::SnapshotMeta meta = *std::exchange(candidate_, std::nullopt);
     Load(meta);
+  } else if (wanted_ && candidate_) {
+    // The snapshot waits for more entries, which a full queue would keep out. It contains all queued entries, so they
+    // can be dropped if no older snapshot is accepted afterwards.
+    wanted_ = std::max(wanted_, queue_.decided());
+    queue_.Block(wanted_);
   }
 }
 

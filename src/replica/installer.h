@@ -43,8 +43,6 @@ class Installer {
   bool installing() const { return queue_.blocked(); }
   LogIndex wanted() const { return wanted_; }  // the machine needs a snapshot that contains this entry; 0 = it does not
   bool has_source() const { return loading_ || candidate_.has_value(); }
-  // Returns whether a snapshot has arrived that cannot be loaded until more entries are decided.
-  bool AwaitsEntries() const { return wanted_ && candidate_ && candidate_->last > queue_.decided(); }
   std::uint64_t installed() const { return installed_; }
 
  private:
@@ -64,7 +62,7 @@ class Installer {
   Snapshots* snapshots_ = nullptr;
   PersistSeq persisted_;
   std::optional<Batch> batch_;                        // the newest that was not begun
-  LogIndex wanted_;                                   // the log begins after it, and the machine is below
+  LogIndex wanted_;                                   // The log or the queue begins after it; the machine is below.
   std::optional<consensus::SnapshotMeta> candidate_;  // for wanted_
   bool loading_ = false;
   std::uint64_t installed_ = 0;

@@ -83,6 +83,28 @@ TEST_F(InstallerTest, RequestedSnapshotMustReachTheLogAndBeDecided) {
   EXPECT_EQ(Installed(), Indexes{6});
 }
 
+TEST_F(InstallerTest, EntriesAreNotKeptWhileALaterSnapshotWaitsForThem) {
+  auto decide_next = [this] {
+    consensus::Entry entry;
+    entry.index = queue_.decided().Next();
+    queue_.Push({entry});
+    installer_.Decided();
+  };
+  installer_.Begin(&snapshots_, LogIndex(5));
+  decide_next();
+  EXPECT_EQ(queue_.entries(), 1u);
+
+  installer_.Arrived(AddFile(8));
+  decide_next();
+  EXPECT_EQ(queue_.entries(), 0u);
+
+  // Entry 7 is gone, so a snapshot that ends before it would leave a gap.
+  installer_.Arrived(AddFile(6));
+  EXPECT_EQ(Installed(), Indexes{});
+  decide_next();
+  EXPECT_EQ(Installed(), Indexes{8});
+}
+
 TEST_F(InstallerTest, BadFileIsRequestedAgainButOtherErrorsStopTheNode) {
   installer_.Begin(&snapshots_, LogIndex(5));
   for (const Status& error : {Status::DataLoss("damaged"), Status::NotFound("gone"), Status::Internal("engine")}) {

@@ -1,14 +1,30 @@
 // Tests a group in which one member is behind the others, or ahead of them, under each protocol.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/time_units.h"
 #include "replica/group_cluster_testing.h"
 
 namespace quorate::replica {
 namespace {
+
+// Returns the bytes of entries that the member's core keeps in memory. The apply queue shares these payloads.
+std::uint64_t CachedLogBytes(Member& member) {
+  struct Reader final : consensus::Inspector {
+    void Number(std::string_view name, std::uint64_t value) override {
+      if (name == "cached_bytes") bytes = value;
+    }
+    void Text(std::string_view, std::string_view) override {}
+    std::optional<std::uint64_t> bytes;
+  } reader;
+  member.group().core().Inspect(reader);
+  return reader.bytes.value();
+}
 
 class LaggingMemberTest : public GroupTest, public testing::WithParamInterface<consensus::Protocol> {
  protected:
@@ -153,11 +169,26 @@ TEST_P(LaggingMemberTest, FollowerWithoutAKeyspaceCatchesUpOnMoreEntriesThanItsA
   ASSERT_TRUE(behind.Start().ok());
   behind.snapshots().wanted = false;  // This delays the request for a snapshot.
 
-  Fill(200, 32 << 10);
+  Fill(500, 32 << 10);
   ASSERT_EQ(behind.snapshots().loads, 0);
   EXPECT_LT(behind.group().status().last_index, Leader()->group().status().last_index);
 
+  behind.snapshots().hold_loads = true;
   behind.snapshots().Want();
+  std::uint64_t most_queued_bytes = 0;
+  std::uint64_t most_cached_bytes = 0;
+  RunUntil([&] {
+    most_queued_bytes = std::max(most_queued_bytes, behind.group().status().apply_queue_bytes);
+    most_cached_bytes = std::max(most_cached_bytes, CachedLogBytes(behind));
+    return behind.snapshots().held != nullptr;
+  });
+
+  // The member has missed 16 MiB. Its queue's limit is 64 KiB, and the leader's send window is 4 MiB.
+  EXPECT_LT(most_queued_bytes, 256u << 10);
+  EXPECT_LT(most_cached_bytes, 5u << 20);
+
+  behind.snapshots().hold_loads = false;
+  behind.snapshots().held();
   ExpectAllEqual();
 }
 
