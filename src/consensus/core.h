@@ -188,7 +188,8 @@ struct Outbound {
   PersistSeq after;
   // The session it belongs to: dropped when that is not the peer's current link at the time it may be sent. 0 = any.
   LinkId link = LinkId{};
-  // Whether the message may be sent before earlier ones that still wait, even if the protocol needs FIFO links.
+  // Whether the message may be sent before earlier ones that still wait, even if the protocol needs FIFO links. The
+  // host does so only while it delays acks to slow the leader down.
   bool may_overtake = false;
 };
 

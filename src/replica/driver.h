@@ -82,6 +82,7 @@ class Driver {
   void UseSnapshots(Snapshots* snapshots) { installer_.Begin(snapshots, log_start_); }
   // While this member follows an established leader and its apply queue is above `bytes`, the core is not told that
   // writes are durable, so the leader stops sending once its window is full. Heartbeats are still answered.
+  // Synchronizing with a leader needs those acks, so each new session can add a few windows to the queue.
   void DelayAcksAbove(std::uint64_t bytes) { queue_bytes_max_ = bytes; }
   void SnapshotArrived(const consensus::SnapshotMeta& meta) { installer_.Arrived(meta); }
   void Step(consensus::Event event);  // and pumps before the loop's next turn is over

@@ -256,6 +256,29 @@ TEST_F(DriverTest, OnAFifoLinkNothingOvertakesAHeldMessage) {
   EXPECT_EQ(transport_.sent, (Sent{"2:first", "2:second"}));
 }
 
+TEST_F(DriverTest, MarkedMessageOvertakesOnlyWhileAcksAreDelayed) {
+  core_->traits_.needs_fifo_links = true;
+  driver_->DelayAcksAbove(0);
+  consensus::Outbound heartbeat = To2("heartbeat", 0);
+  heartbeat.may_overtake = true;
+  Ready following = Writing(1, {To2("first ack", 1), heartbeat});
+  following.leadership.emplace().established = true;
+  Emit(std::move(following));
+  log_.CompleteOne();
+  EXPECT_EQ(transport_.sent, (Sent{"2:first ack", "2:heartbeat"}));
+
+  transport_.sent.clear();
+  machine_.cold.insert(1);
+  Emit(Deciding(1, 1));
+  Emit(Writing(2, {To2("second ack", 2), heartbeat}));
+  log_.CompleteOne();
+  EXPECT_EQ(transport_.sent, Sent{"2:heartbeat"});
+
+  machine_.Warm();
+  executor_.Run();
+  EXPECT_EQ(transport_.sent, (Sent{"2:heartbeat", "2:second ack"}));
+}
+
 TEST_F(DriverTest, AHeldMessageOfOneLinkIsDroppedWhenTheLinkIsReplaced) {
   Emit(Writing(1, {To2("old session", 1, 7), To2("any session", 1)}));
   driver_->SetLink(ReplicaId(2), LinkId(8));

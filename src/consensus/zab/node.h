@@ -11,6 +11,7 @@
 //
 // Every message of phases 1 to 3 belongs to a session: it names its link (Outbound::link), the session's number and the
 // leader's epoch, and is ignored unless all three are current. Within a session order is FIFO, by the host's promise.
+// Only a PONG may overtake other messages, because it says nothing about the log.
 //
 // What a node says of its own log (ACK-E, ACK-LD, ACK) waits for the batch that makes it true; so does NEWEPOCH, for
 // the leader's own promise. Everything else leaves at once.
