@@ -24,6 +24,7 @@
 // Every Ready::send_snapshot is to be answered by SnapshotSent, unless the link goes down. SnapshotReceived is answered
 // by the Ready that is taken next: with an InstallSnapshot of that meta, or without one, which means that the log has
 // what the snapshot holds. After an install Applied{meta.last} comes from the host once the state machine holds it.
+// If the snapshot cannot be loaded, Applied may come earlier, while the host waits for another one.
 //
 // Invariants (checked by CheckInvariants; numbers as in paxos_invariants.cc):
 //  1. The promise never falls; what is known to be chosen never shrinks.

@@ -24,6 +24,7 @@
 // answered by the Ready that is taken next: with an InstallSnapshot of that meta, or without one, which means that the
 // log has what the snapshot holds and the file is not needed. After an install Applied{meta.last} comes from the host
 // once the state machine holds the snapshot; what is decided meanwhile is above it and has to wait, and so does MetaAt.
+// If the snapshot cannot be loaded, Applied may come earlier, while the host waits for another one.
 //
 // Quiesce is answered (may_quiesce) by a leader all of whose members hold, and know to be committed, all that it has,
 // and by a member that holds and has executed all that its leader has; while a change of members is under way by
