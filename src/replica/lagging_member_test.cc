@@ -33,6 +33,19 @@ class LaggingMemberTest : public GroupTest, public testing::WithParamInterface<c
   // The follower's link stays up, but it hears nothing from the leader.
   void Deafen(const Member& follower) { network_.deaf = {Leader()->id(), follower.id()}; }
 
+  // The follower has released the start of its log by then, so only a snapshot can restore its keyspace.
+  Member& RestartFollowerWithoutItsKeyspace() {
+    Fill(60);
+    Flush();
+    Member& follower = Follower();
+    RunUntil([&follower] { return follower.group().status().log_first > LogIndex(40); });
+
+    follower.Crash();
+    follower.machine.Lose();
+    EXPECT_TRUE(follower.Start().ok());
+    return follower;
+  }
+
   int SnapshotsSent() {
     int sent = 0;
     for (const auto& member : members_) sent += member->running() ? member->snapshots().sends : 0;
@@ -139,13 +152,7 @@ TEST_P(LaggingMemberTest, LeaderStaysAndServesReadsWhileItsOnlyFollowerCannotApp
 
 TEST_P(LaggingMemberTest, FollowerThatReplacesALostKeyspaceStopsTakingEntries) {
   Begin(3);
-  Fill(60);
-  Flush();
-  Member& stuck = Follower();
-  RunUntil([&stuck] { return stuck.group().status().log_first > LogIndex(40); });
-  stuck.Crash();
-  stuck.machine.Lose();
-  ASSERT_TRUE(stuck.Start().ok());
+  Member& stuck = RestartFollowerWithoutItsKeyspace();
   stuck.snapshots().hold_loads = true;
   RunUntil([&stuck] { return stuck.snapshots().held != nullptr; });
 
@@ -160,13 +167,7 @@ TEST_P(LaggingMemberTest, FollowerThatReplacesALostKeyspaceStopsTakingEntries) {
 
 TEST_P(LaggingMemberTest, FollowerWithoutAKeyspaceCatchesUpOnMoreEntriesThanItsApplyQueueHolds) {
   Begin(3);
-  Fill(60);
-  Flush();
-  Member& behind = Follower();
-  RunUntil([&behind] { return behind.group().status().log_first > LogIndex(40); });
-  behind.Crash();
-  behind.machine.Lose();
-  ASSERT_TRUE(behind.Start().ok());
+  Member& behind = RestartFollowerWithoutItsKeyspace();
   behind.snapshots().wanted = false;  // This delays the request for a snapshot.
 
   Fill(500, 32 << 10);
