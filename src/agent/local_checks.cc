@@ -19,17 +19,17 @@ constexpr std::size_t kSpreadChecksMax = 100;            // The first probe of a
 constexpr std::uint64_t kLocalTtlMaxNs = INT64_MAX / 2;  // Keeps an expiry within the range of the wall clock.
 constexpr char kTtlExpired[] = "TTL expired";
 
-}  // namespace
-
-bool IsUnknownCheckError(const std::string& message) {
-  return message.find("does not have associated TTL") != std::string::npos;
-}
-
 ServerRequest MakeCheckUpdate(const ServerLink& link, const std::string& check, const CheckResult& result,
                               const EntryToken& token) {
   frontend::consul::Output body;
   body.Object().Text("Status", result.status).Text("Output", result.output);
   return link.MakePut("agent/check/update/" + frontend::consul::EscapeUrl(check), body.Take(), token);
+}
+
+}  // namespace
+
+bool IsUnknownCheckError(const std::string& message) {
+  return message.find("does not have associated TTL") != std::string::npos;
 }
 
 LocalChecks::LocalChecks(net::Reactor& reactor, env::Executor& executor, std::vector<net::IpNetwork> networks,

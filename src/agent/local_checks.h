@@ -24,8 +24,6 @@ namespace quorate::cli::consul {
 
 using server::consul::CheckResult;
 
-ServerRequest MakeCheckUpdate(const ServerLink& link, const std::string& check, const CheckResult& result,
-                              const EntryToken& token = {});
 bool IsUnknownCheckError(const std::string& message);  // Takes the error text of a rejected check update.
 
 class LocalChecks {

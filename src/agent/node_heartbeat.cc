@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/local_checks.h"
 #include "agent/local_node.h"
 #include "base/log.h"
 #include "base/time_units.h"
@@ -11,7 +10,6 @@
 #include "frontend/consul/output.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
-#include "toolkit/json.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli::consul {
@@ -21,14 +19,14 @@ constexpr std::uint64_t kHeartbeatsPerTtl = 5;
 // Heartbeats also detect an unresponsive server for the proxied requests, so they stay frequent even with a long TTL.
 constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kSecond;
 
-void WriteNodeFields(frontend::consul::Output& out, const coord::consul::Node& node, const std::string& id) {
-  out.Object().Text("ID", id).Text("Node", node.name).Text("Address", node.address);
+void WriteNodeFields(frontend::consul::Output& out, const coord::consul::Node& node) {
+  out.Object().Text("ID", node.id).Text("Node", node.name).Text("Address", node.address);
   out.Map("TaggedAddresses", node.tagged_addresses).Map("NodeMeta", node.meta);
 }
 
-std::string NodeRegistration(const coord::consul::Node& node, const std::string& id) {
+std::string NodeRegistration(const coord::consul::Node& node) {
   frontend::consul::Output out;
-  WriteNodeFields(out, node, id);
+  WriteNodeFields(out, node);
   return out.Take();
 }
 
@@ -54,7 +52,7 @@ Result<std::string> NodeHeartbeat::Read(const std::string& path) {
   return std::move(reply->body);
 }
 
-Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_id) {
+Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node) {
   ASSIGN_OR_RETURN(const std::string node_json, Read("catalog/node/"));
   frontend::consul::Input catalog(node_json);
   if (catalog["Services"]["consul"])
@@ -83,7 +81,6 @@ Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_i
        {of_agent ? "" : existing.id, stored.node_id, existing.id, frontend::consul::NewUuid(random)}) {
     if (node->id.empty()) node->id = id;
   }
-  *replaces_id = !existing.id.empty() && coord::consul::Lower(existing.id) != coord::consul::Lower(node->id);
   stored.node = node->name;
   stored.node_id = node->id;
   return state_.SaveUnlessDiskIsFull();
@@ -91,10 +88,9 @@ Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node, bool* replaces_i
 
 Status NodeHeartbeat::Join() {
   coord::consul::Node node = options_.node;
-  bool replaces_id = false;
   RETURN_IF_ERROR(AddAddresses(options_.servers, &node));
-  RETURN_IF_ERROR(ChooseIdentity(&node, &replaces_id));
-  RETURN_IF_ERROR(Register(node, replaces_id));
+  RETURN_IF_ERROR(ChooseIdentity(&node));
+  RETURN_IF_ERROR(Register(node));
   state_.header.address = node.address;
   RETURN_IF_ERROR(state_.SaveUnlessDiskIsFull());
   LogInfo("registered as the node " + node.name + " at " + node.address);
@@ -105,19 +101,17 @@ Status NodeHeartbeat::Join() {
   return Status::Ok();
 }
 
-Status NodeHeartbeat::Register(const coord::consul::Node& node, bool replaces_id) {
+Status NodeHeartbeat::Register(const coord::consul::Node& node) {
   frontend::consul::Output body;
-  WriteNodeFields(body, node, node.id);
+  WriteNodeFields(body, node);
   body.Text("FormerAddress", state_.header.address).Number("TTL", options_.ttl_ns).Array("IgnoredSettings");
   for (const server::IgnoredSetting& setting : options_.ignored_settings) body.Text({}, setting.name);
   const auto reply = link_.Call(link_.AsAgent(link_.servers().MakePut("internal/agent/join", body.Take())));
   if (IsOutage(reply)) return StatusOfReply(reply);
-  uses_ttl_check_ = HasHttpStatus(reply, 404);
   name_is_taken_ = HasHttpStatus(reply, 409);
-  if (uses_ttl_check_) {
-    Status status = RegisterWithTtlCheck(node, replaces_id);
-    if (status.code() != StatusCode::kPermissionDenied) return status;
-    return {status.code(), status.message() + ". Until `quorate upgrade finish`, the agent's token needs node:write"};
+  if (HasHttpStatus(reply, 404)) {
+    return Status::FailedPrecondition(
+        "the servers do not accept this agent: upgrade them to version 0.9.0 or newer, and run quorate upgrade finish");
   }
   if (name_is_taken_) return Status::Unavailable(Printable(reply->body));
   RETURN_IF_ERROR(StatusOfReply(reply));
@@ -127,25 +121,11 @@ Status NodeHeartbeat::Register(const coord::consul::Node& node, bool replaces_id
   return Status::Ok();
 }
 
-Status NodeHeartbeat::RegisterWithTtlCheck(const coord::consul::Node& node, bool replaces_id) {
-  const auto put = [this](const char* path, std::string body) {
-    return StatusOfReply(link_.Call(link_.servers().MakePut(path, std::move(body))));
-  };
-  // The servers let a healthy node change its id only by way of an empty one.
-  if (replaces_id) RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, "")));
-  RETURN_IF_ERROR(put("catalog/register", NodeRegistration(node, node.id)));
-  JsonObject check;
-  check.Add("ID", coord::consul::kSerfHealth).Add("Name", "Serf Health Status").Add("Status", coord::consul::kPassing);
-  RETURN_IF_ERROR(put("agent/check/register", check.Add("TTL", std::to_string(options_.ttl_ns) + "ns").Line()));
-  return StatusOfReply(link_.Call(MakeTtlUpdate()));
-}
-
 bool NodeHeartbeat::Verify(const coord::consul::Node& in_catalog) {
-  if (NodeRegistration(in_catalog, in_catalog.id) == NodeRegistration(registered_, registered_.id)) return joined_;
-  // Older servers do not protect the name, so Join must first see whether another agent has taken it.
-  if (uses_ttl_check_ || in_catalog.name.empty()) {
+  if (NodeRegistration(in_catalog) == NodeRegistration(registered_)) return joined_;
+  if (in_catalog.name.empty()) {
     Stop();
-  } else if (const Status repaired = Register(registered_, /*replaces_id=*/false); !repaired.ok()) {
+  } else if (const Status repaired = Register(registered_); !repaired.ok()) {
     LogWarn("the node cannot be updated: " + repaired.message());
     if (in_catalog.id != registered_.id || in_catalog.address != registered_.address) Stop();
   }
@@ -158,13 +138,6 @@ void NodeHeartbeat::Stop() {
   link_.servers().Cancel(in_flight_);
 }
 
-ServerRequest NodeHeartbeat::MakeTtlUpdate() const {
-  ServerRequest request =
-      MakeCheckUpdate(link_, coord::consul::kSerfHealth, {coord::consul::kPassing, "Agent alive and reachable"});
-  request.timeout_ns = interval_ns_;
-  return request;
-}
-
 void NodeHeartbeat::ScheduleHeartbeat() {
   timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl, [this] { SendHeartbeat(); });
 }
@@ -172,13 +145,8 @@ void NodeHeartbeat::ScheduleHeartbeat() {
 void NodeHeartbeat::SendHeartbeat() {
   ServerRequest request = link_.AsAgent(link_.servers().MakePut("internal/agent/heartbeat", registered_.address));
   request.timeout_ns = interval_ns_;
-  in_flight_ = link_.servers().Send(std::move(request), [this](const Result<net::HttpReply>& reply) {
-    if (HasHttpStatus(reply, 404)) {
-      in_flight_ = link_.servers().Send(MakeTtlUpdate(), [this](const auto& renewed) { OnHeartbeatReply(renewed); });
-    } else {
-      OnHeartbeatReply(reply);
-    }
-  });
+  in_flight_ = link_.servers().Send(std::move(request),
+                                    [this](const Result<net::HttpReply>& reply) { OnHeartbeatReply(reply); });
 }
 
 void NodeHeartbeat::OnHeartbeatReply(const Result<net::HttpReply>& reply) {
@@ -192,7 +160,7 @@ void NodeHeartbeat::OnHeartbeatReply(const Result<net::HttpReply>& reply) {
     }
   }
   if (status.code() == StatusCode::kUnavailable) link_.SetOffline();
-  joined_ = !HasHttpStatus(reply, 409) && !IsUnknownCheckError(status.message());
+  joined_ = !HasHttpStatus(reply, 409);
   if (joined_) ScheduleHeartbeat();
 }
 

@@ -4,8 +4,7 @@
 // unhealthy and ends its sessions. A heartbeat never waits for other requests. It times out on an unresponsive server
 // early enough to try three more servers within the TTL.
 //
-// The agent identifies itself with its secret (frontend/consul/agent_identity.h). Until the servers' upgrade is
-// complete, they answer such requests with 404. The agent then registers and renews a TTL check with its token.
+// The agent identifies itself with its secret (frontend/consul/agent_identity.h).
 //
 // The node's id is the first of these that exists: the configured id, the id of an imported node, the stored id, the id
 // in the catalog, and a random id. A reinstalled host therefore keeps its id.
@@ -52,10 +51,8 @@ class NodeHeartbeat {
 
  private:
   Result<std::string> Read(const std::string& path);
-  Status ChooseIdentity(coord::consul::Node* node, bool* replaces_id);
-  Status Register(const coord::consul::Node& node, bool replaces_id);
-  Status RegisterWithTtlCheck(const coord::consul::Node& node, bool replaces_id);
-  ServerRequest MakeTtlUpdate() const;
+  Status ChooseIdentity(coord::consul::Node* node);
+  Status Register(const coord::consul::Node& node);
   void SendHeartbeat();
   void ScheduleHeartbeat();
   void OnHeartbeatReply(const Result<net::HttpReply>& reply);
@@ -65,8 +62,7 @@ class NodeHeartbeat {
   Options options_;
   const std::uint64_t interval_ns_;
   coord::consul::Node registered_;
-  bool joined_ = false, last_heartbeat_ok_ = true, may_write_node_ = true, uses_ttl_check_ = false,
-       name_is_taken_ = false;
+  bool joined_ = false, last_heartbeat_ok_ = true, may_write_node_ = true, name_is_taken_ = false;
   ServerPool::Id in_flight_ = 0;
   env::ScopedTimer timer_;
 };

@@ -14,7 +14,7 @@ from harness.consul.api import Connection
 from harness.consul.hosts import Hosts
 from harness.consul.servers import Quorate, run, same
 from harness.spaces import SpacesCluster
-from discovery import Agent, checks_of, make_token, quorate, register, token_file, wait_for_check
+from discovery import Agent, checks_of, make_token, register, wait_for_check
 
 KEY, OTHER_KEY = (base64.b64encode(bytes([byte]) * 32).decode() for byte in (1, 2))
 ROOT = "11111111-2222-3333-4444-555555555555"
@@ -194,28 +194,10 @@ def agents_of_a_space_are_monitored():
             same(wait_for("the failure", statuses), {"c": SILENT})
 
 
-def agent_keeps_its_session_while_the_cluster_is_upgraded():
-    with Quorate(acl="deny", flags=["--feature-level-max", "11"]) as servers:
-        server = servers.members[0]
-        token = make_token(server, "node", 'node "host" { policy = "write" }')
-        with Agent(servers, "--token-file", token_file(servers, token), "--ttl", "10s") as agent:
-            session = agent.session()
-            time.sleep(12)
-            server.kill()
-            servers.flags = []
-            wait_for("its start", server.start().healthy)
-            wait_for("the upgrade", lambda: quorate("upgrade", "finish", "--endpoints", server.etcd).returncode == 0)
-            wait_for("the agent to join again", lambda: agent.log_text().count("registered as") == 2)
-            revoke(server, token)
-            written = server.status()["commit_index"]
-            time.sleep(12)
-            same((server.get(f"session/info/{session}").good[0]["Node"], server.status()["commit_index"]), ("host", written))
-
-
 if __name__ == "__main__":
     run([agents_without_a_valid_token_join_and_own_their_nodes, agents_join_through_any_other_agent,
          agent_without_a_token_adopts_its_node_and_fails_the_checks_that_it_cannot_run],
         slow=[servers_found_a_cluster_through_a_client_and_by_join, host_outlives_its_token_and_each_server,
               name_is_protected_while_its_agent_lives_and_then_free, every_service_of_a_dead_or_stopped_server_fails,
               member_admits_an_agent_by_its_certificate_unless_it_requires_auth, leader_without_a_consul_port_fails_a_dead_agent,
-              agents_of_a_space_are_monitored, agent_keeps_its_session_while_the_cluster_is_upgraded])
+              agents_of_a_space_are_monitored])

@@ -304,24 +304,6 @@ def bootstrap_secret_and_builtin_policies_are_honoured():
 
 
 @quorate_only
-def new_records_are_refused_until_the_upgrade_is_complete():
-    with Quorate(acl="deny", flags=["--feature-level-max", "10"]) as servers:
-        member, signer = servers.members[0], Signer(servers.directory, "k")
-        service = {"TemplateName": "builtin/service", "TemplateVariables": {"name": "web"}}
-        same(member.put("acl/token", {"TemplatedPolicies": [service]}).good["ServiceIdentities"], [{"ServiceName": "web"}])
-        for answer in (member.put("acl/token", {"TemplatedPolicies": [{"TemplateName": "builtin/dns"}]}),
-                       member.put("acl/auth-method", method_body(JWTValidationPubKeys=[signer.pem]))):
-            assert answer.code == 501 and "quorate upgrade" in answer.text, answer
-        same([policy["Name"] for policy in member.get("acl/policies").good], ["global-management"])
-        member.kill()
-        servers.flags = []
-        wait_for("its start", member.start().healthy)
-        wait_for("the upgrade", lambda: quorate("upgrade", "finish", "--endpoints", member.etcd).returncode == 0)
-        add_method(member, JWTValidationPubKeys=[signer.pem])
-        wait_for("the policy", lambda: member.get(f"acl/policy/{READ_ONLY}").good)
-
-
-@quorate_only
 def login_records_survive_snapshots_and_backups():
     def state():
         return [[{name: value for name, value in one.items() if name != "Hash"} for one in member.get(f"acl/{path}").good]
@@ -437,7 +419,7 @@ if __name__ == "__main__":
          login_issues_a_token_with_the_bound_rights_until_logout, tokens_with_a_wrong_signature_time_issuer_or_audience_are_refused,
          claims_cannot_add_rules_or_select_other_names, invalid_methods_and_rules_are_refused,
          key_sets_are_cached_and_fetched_again_for_an_unknown_key, key_sets_are_fetched_over_tls_and_by_discovery_within_limits,
-         bootstrap_secret_and_builtin_policies_are_honoured, new_records_are_refused_until_the_upgrade_is_complete,
+         bootstrap_secret_and_builtin_policies_are_honoured,
          login_records_survive_snapshots_and_backups, logins_work_in_a_space_and_through_an_agent],
         slow=[every_member_accepts_a_token_right_after_its_login, hanging_fetches_time_out_and_do_not_break_a_stop,
               a_withdrawn_key_stops_working_without_an_unknown_key_being_seen, consuls_command_line_logs_in_and_out])

@@ -64,8 +64,7 @@ void Autopilot::Tick(host::GroupHost& host, const std::set<ReplicaId>& linked) {
 
 void Autopilot::Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, const server::JoinRequest& request) {
   const coord::ClusterView view = host.backend().cluster();
-  const std::uint32_t level = host.machine().feature_level();
-  if (view.leader != view.self || leaving() || level < coord::kMembersLevel || request.feature_level < level ||
+  if (view.leader != view.self || leaving() || request.feature_level < host.machine().feature_level() ||
       request.protocol != consensus::ProtocolName(config_.protocol) || request.name.empty())
     return;
   const ReplicaId id((random_.Next() >> 1) | 1);  // Some etcd clients print ids as signed numbers.

@@ -21,7 +21,7 @@ class LaggingMember {
   static constexpr char kId[] = "a0000000-0000-0000-0000-000000000001",
                         kSecret[] = "a0000000-0000-0000-0000-000000000002";
 
-  explicit LaggingMember(std::uint32_t level = kAclConditionLevel) : server_(level) {
+  LaggingMember() {
     Change({"PUT acl/policy",
             R"({"Name": "p", "Rules": "key_prefix \"\" {policy = \"write\"} event_prefix \"\" {policy = \"write\"} )"
             R"(session \"n1\" {policy = \"write\"} node \"n1\" {policy = \"write\"} )"
@@ -94,7 +94,6 @@ TEST(ConsulAclCondition, WriteTakesOneRoundTripAndNeverUsesOutdatedAcls) {
     EXPECT_EQ(LaggingMember().Run(write), "write, 200");
     EXPECT_EQ(LaggingMember().Run(write, LaggingMember::RevokeToken()), "refused, 403");
     EXPECT_EQ(LaggingMember().Run(write, {"PUT acl/token", "{}"}), "refused, write, 200");
-    EXPECT_EQ(LaggingMember(kAclConditionLevel - 1).Run(write), "barrier, write, 200");
     LaggingMember without_token;
     without_token.Change(LaggingMember::RevokeToken());
     EXPECT_EQ(without_token.Run(write, LaggingMember::CreateToken()), "barrier, write, 200");

@@ -23,8 +23,6 @@
 
 namespace quorate::frontend::consul {
 
-inline constexpr std::uint32_t kAgentIdentityLevel = 12;  // From this level on, every member has an AgentMonitor.
-
 // Returns a passing serfHealth check for the agent that has `secret`.
 // `ignored_settings` names the agent's settings that matter and have no effect, so that the doctor can report them.
 Check MakeMonitoredCheck(const Node& node, std::string_view secret, std::uint64_t timeout_ns,

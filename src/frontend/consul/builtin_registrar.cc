@@ -60,9 +60,7 @@ void BuiltinRegistrar::AddAcls(Operations* missing) const {
         Op(Verb::kAdd, Policy{kManagementPolicy, "global-management", "Builtin Policy that grants unlimited access",
                               FormatRules(ManagementRules())}));
   }
-  // An older member would allow changes to this policy, so it waits for the upgrade.
-  if (store.Find<Policy>(kReadOnlyPolicy) == nullptr && group_.feed.feature_level() >= kLoginLevel &&
-      store.Lookup<Policy>(By::kName, kReadOnlyPolicyName).empty()) {
+  if (store.Find<Policy>(kReadOnlyPolicy) == nullptr && store.Lookup<Policy>(By::kName, kReadOnlyPolicyName).empty()) {
     std::vector<Rule> rules = ManagementRules();
     for (Rule& rule : rules) rule.level = AccessLevel::kRead;
     missing->push_back(Op(Verb::kAdd, Policy{kReadOnlyPolicy, kReadOnlyPolicyName,

@@ -116,14 +116,13 @@ TEST_F(ConsulRegistrarTest, LocalNodeHasItsAddressesSortedMetadataAndPeerPort) {
   EXPECT_EQ(server.store().All<Service>().first()->port, 0);
 }
 
-TEST_F(ConsulRegistrarTest, BuiltinAclRecordsDependOnTheOptionsAndTheFeatureLevel) {
+TEST_F(ConsulRegistrarTest, BuiltinAclRecordsDependOnTheOptions) {
   const auto policies_tokens_notes = [](const TestApi& of) {
     return std::tuple(of.store().count<Policy>(), of.store().count<Token>(), of.store().count<Note>());
   };
   const TestApi disabled([](Options& options, ApiContext&) { options.acl.enabled = false; });
   const TestApi without_master([](Options& options, ApiContext&) { options.acl.master_token.clear(); });
-  EXPECT_EQ(policies_tokens_notes(TestApi(kLoginLevel)), std::tuple(2U, 2U, 1U));
-  EXPECT_EQ(policies_tokens_notes(TestApi(kLoginLevel - 1)), std::tuple(1U, 2U, 1U));
+  EXPECT_EQ(policies_tokens_notes(TestApi()), std::tuple(2U, 2U, 1U));
   EXPECT_EQ(policies_tokens_notes(without_master), std::tuple(2U, 1U, 0U));
   EXPECT_EQ(policies_tokens_notes(disabled), std::tuple(0U, 0U, 0U));
 }

@@ -7,7 +7,6 @@
 #include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/consul/acl_condition.h"
-#include "coord/consul/check_tags.h"
 #include "frontend/consul/agent_identity.h"
 #include "frontend/consul/description.h"
 #include "net/http/grpc_server.h"
@@ -19,8 +18,6 @@ constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
 constexpr std::uint64_t kJitterDivisor = 16;  // Waits last up to 1/16 longer than requested, which clients expect.
 constexpr std::size_t kSmallBodyBytesMax = 16 << 10;
 constexpr std::size_t kLoopBudget = 2 << 20;  // Allows a few milliseconds of rendering.
-// Members that do not support kLinkedTagsLevel need up to 32 times this much memory to apply such a command.
-constexpr std::uint64_t kCopiedTagBytesPerCommandMax = 4 << 20;
 
 Status ResponseTooLarge() {
   return Error("quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=");
@@ -172,7 +169,7 @@ Status Call::Dispatch() {
   if (!route_.Is(Route::kBlindWrite)) return RunAfterBarrier();
   if (!options().acl.enabled) return Run();
   const bool uses_node_secret = route_.Is(Route::kOwnNode) && !request.node_secret.empty();  // No condition covers it.
-  tentative_ = api.group().feed.feature_level() >= kAclConditionLevel && !uses_node_secret;
+  tentative_ = !uses_node_secret;
   return tentative_ ? Run() : RunAfterBarrier();
 }
 
@@ -323,18 +320,6 @@ Status Call::Propose(Operations operations, OutcomeHandler then) {
     if (!token.ok() || *token == 0 || *token > INT64_MAX)
       return BadRequest("quorate: ?fence= takes the token of a lock");
     fences.push_back(static_cast<Revision>(*token));
-  }
-  if (api.group().feed.feature_level() < kLinkedTagsLevel &&
-      CopiedTagBytes(store(), operations) > kCopiedTagBytesPerCommandMax) {
-    return Status::OutOfRange(
-        "quorate: until the cluster's upgrade is complete, the checks of one request copy at most 4 MiB of tags: see "
-        "`quorate upgrade`");
-  }
-  if (api.group().feed.feature_level() < kLoginLevel &&
-      std::ranges::any_of(operations, NeedsLoginLevel, &Operation::record)) {
-    return Unsupported(
-        "auth methods, binding rules and templated policies need the cluster's upgrade to be complete: see `quorate "
-        "upgrade`");
   }
   const int retries = operations.size() == 1 && operations[0].verb == Verb::kRenew ? 2 : 0;
   if (std::exchange(tentative_, false)) AppendAclCondition(store(), &operations);

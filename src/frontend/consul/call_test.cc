@@ -342,15 +342,6 @@ TEST_F(ConsulCallTest, OversizedCommandIsNotProposed) {
   EXPECT_EQ(current->Write({huge}, Call::RespondTrue).code(), StatusCode::kOutOfRange);
 }
 
-TEST_F(ConsulCallTest, RecordThatOlderMembersCannotDecodeIsRefusedUntilTheUpgrade) {
-  for (const std::uint32_t level : {kLoginLevel - 1, kLoginLevel}) {
-    TestApi member(level);
-    const auto call = std::make_shared<Call>(member.api, route, exchange);
-    EXPECT_EQ(call->Write({Op(Verb::kSet, Entry{"a"}), Op(Verb::kSet, AuthMethod{"m"})}, Call::RespondTrue).code(),
-              level == kLoginLevel ? StatusCode::kOk : StatusCode::kUnimplemented);
-  }
-}
-
 TEST_F(ConsulCallTest, JsonIsIndentedOnlyWithPretty) {
   const Route text = Get([](Call& call) { return call.SendJson("[1]", 429); }, Route::kLocal);
   EXPECT_EQ(Serve(text), "429 [1]");

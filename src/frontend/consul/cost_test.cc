@@ -456,7 +456,7 @@ TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
 TEST_F(ConsulCostTest, EntryBelowLinkedTagsLevelUsesMemoryProportionalToItsRows) {
   TestApi server(kLinkedTagsLevel - 1);
   const Strings tags(15'000);
-  Operations all{Op(Verb::kSet, Service{"n1", "fat", "fat", tags})};
+  Operations all{Op(Verb::kSet, Node{"n1"}), Op(Verb::kSet, Service{"n1", "fat", "fat", tags})};
   for (const std::string& id : Numbered(40, "c#"))
     all.push_back(Op(Verb::kRedefine, Check{.node = "n1", .id = id, .service_id = "fat"}));
   const Cost cost = MeasureCost([&] { EXPECT_TRUE(server.Apply(all).failures.empty()); });

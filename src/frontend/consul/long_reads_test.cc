@@ -186,21 +186,6 @@ TEST(ConsulTagsTest, ChecksOfAServiceWithLargeTagsShowItsCurrentTagsEverywhere) 
   }
 }
 
-TEST(ConsulTagsTest, LargeTagCopiesAreRefusedBelowLinkedTagsLevel) {
-  TestApi server(kLinkedTagsLevel - 1);
-  const std::string large(100'000, 'x');
-  EXPECT_EQ(TestApi(kLinkedTagsLevel).RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 50)).status,
-            200);
-  EXPECT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 2)).status, 200);
-  EXPECT_FALSE(HasLinkedTags(*server.store().Find<Check>(NodeScopedKey("n1", "c0"))));
-  const int proposals = server.member.group.proposals;
-  EXPECT_EQ(server.RoundTrip("PUT agent/service/register", RegistrationWithTag(large, 50)).status, 413);
-  const std::string checks =
-      Repeated(50, R"({"Check":{"Verb":"set","Check":{"Node":"n1","Name":"#","ServiceID":"fat"}}})");
-  EXPECT_EQ(server.RoundTrip("PUT txn", "[" + checks + "]").status, 413);
-  EXPECT_EQ(server.member.group.proposals, proposals);
-}
-
 TEST(ConsulTagsTest, OverlongLengthPrefixIsStoredInItsShortestForm) {
   PackedRecord packed = Pack(Service{.tags = {"tag"}});
   const std::string shortest = packed.bytes;

@@ -470,7 +470,6 @@ TEST(ZooKeeperServiceTest, LogExplainsWhyAConnectionClosedUnlessItsClientWasSile
   const std::string ping = RequestFrame(Op::kPing);
   // The columns are the handshake, the fate of later proposals, the later request, and the reason.
   const std::vector<std::tuple<std::string, Fate, std::string, std::string_view>> cases = {
-      {"", Fate::kNotCapable, ConnectFrame(), "quorate upgrade check"},
       {"", Fate::kTimedOut, ConnectFrame(), "its session could not be opened"},
       {ConnectFrame(), Fate::kTimedOut, ping, "could not be renewed in time"},
       {ConnectFrame(), Fate::kApplied, RequestFrame(Op::kAddWatch, "/", 0), "watches exceed the memory limit"},

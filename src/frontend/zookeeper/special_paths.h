@@ -1,4 +1,4 @@
-// The paths to which a sync has an extra meaning, for Quorate's tools. ZooKeeper and older builds only repeat them.
+// The paths to which a sync has an extra meaning, for Quorate's tools. ZooKeeper only repeats them.
 #pragma once
 
 #include <string_view>

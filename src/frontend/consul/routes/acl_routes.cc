@@ -204,19 +204,6 @@ Status ResolveLinks(const Store& store, Strings* links) {
   return {};
 }
 
-// Older members cannot store templated policies, but two templates have an identity with the same rights.
-void ReplaceTemplatesWithIdentities(const std::string& datacenter, Grants* grants) {
-  for (TemplatedPolicy& policy : std::exchange(grants->templated, {})) {
-    if (policy.template_name == kServiceTemplate) {
-      grants->services.push_back({policy.variables.name, policy.datacenters});
-    } else if (policy.template_name != kNodeTemplate) {
-      grants->templated.push_back(std::move(policy));
-    } else if (policy.datacenters.empty() || std::ranges::count(policy.datacenters, datacenter) != 0) {
-      grants->nodes.push_back({policy.variables.name, {datacenter}});
-    }
-  }
-}
-
 Status ResolveGrants(const Call& call, Grants* grants) {
   constexpr char kInvalid[] = " has an invalid name. Only alphanumeric characters, '-' and '_' are allowed";
   for (const AclIdentity& service : grants->services) {
@@ -227,8 +214,6 @@ Status ResolveGrants(const Call& call, Grants* grants) {
     if (node.datacenters[0].empty()) return Error("Node identity is missing the datacenter field");
   }
   for (const TemplatedPolicy& policy : grants->templated) RETURN_IF_ERROR(ValidateTemplatedPolicy(policy));
-  if (call.api.group().feed.feature_level() < kLoginLevel)
-    ReplaceTemplatesWithIdentities(call.options().datacenter, grants);
   return ResolveLinks<Policy>(call.store(), &grants->policies);
 }
 
@@ -368,7 +353,6 @@ Status PutToken(Call& call) {
   if (call.request.name.ends_with("/clone")) return CloneToken(call, token.description);
   if (call.request.name.empty() && !token.auth_method.empty())
     return Error("AuthMethod field is disallowed outside of Login");
-  if (call.api.group().feed.feature_level() < kLoginLevel) token.name.clear();  // Older members cannot store it.
   RETURN_IF_ERROR(call.request.name.empty() ? InitNewToken(call, ttl_ns, &token)
                                             : ValidateTokenUpdate(call, ttl_ns, &token));
   RETURN_IF_ERROR(ResolveGrants(call, &token.grants));

@@ -344,20 +344,10 @@ TEST(ConsulAclRoutesTest, AnyTokenCanBeDeletedExceptTheAnonymousOneAndThatOfTheR
   ExpectResponses(server, {{"DELETE acl/token/own", "", "200 true"}, {"GET acl/token/own", "", "403 ACL not found"}});
 }
 
-TEST(ConsulAclRoutesTest, BelowTheLoginLevelTemplatesBecomeIdentitiesAndTokensHaveNoName) {
-  const std::string body = R"({"Name":"n","TemplatedPolicies":[
-      {"TemplateName":"builtin/service","TemplateVariables":{"Name":"web"},"Datacenters":["x"]},
-      {"TemplateName":"builtin/node","TemplateVariables":{"Name":"all"}},
-      {"TemplateName":"builtin/node","TemplateVariables":{"Name":"here"},"Datacenters":["x","dc1"]},
-      {"TemplateName":"builtin/node","TemplateVariables":{"Name":"away"},"Datacenters":["x"]}]})";
-  TestApi older(kLoginLevel - 1), newer(kLoginLevel);
-  ExpectResponses(
-      older, {{"PUT acl/token", body,
-               R"(200 ..."Description":"","ServiceIdentities":[{"ServiceName":"web","Datacenters":["x"]}],)"
-               R"("NodeIdentities":[{"NodeName":"all","Datacenter":"dc1"},{"NodeName":"here","Datacenter":"dc1"}],)"
-               R"("Local":false,"CreateTime"...)"},
-              {"PUT acl/token", R"({"TemplatedPolicies":[{"TemplateName":"builtin/dns"}]})", "501 ..."}});
-  ExpectResponses(newer, {{"PUT acl/token", body, R"(200 ..."TemplatedPolicies"..."Local":false,"Name":"n"...)"}});
+TEST(ConsulAclRoutesTest, TokenKeepsItsNameAndTemplatedPolicies) {
+  TestApi server;
+  ExpectResponses(server, {{"PUT acl/token", R"({"Name":"n","TemplatedPolicies":[{"TemplateName":"builtin/dns"}]})",
+                            R"(200 ..."TemplatedPolicies"..."Local":false,"Name":"n"...)"}});
 }
 
 TEST(ConsulAclRoutesTest, ReplicationIsReportedAsDisabledToAnyCaller) {

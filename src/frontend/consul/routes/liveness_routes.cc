@@ -21,12 +21,6 @@ struct NodeClaim {
   bool is_holder = false;  // The agent has the node's secret.
 };
 
-// An agent treats this error like the response of an older member, and uses a TTL check instead.
-Status RequireAgentIdentityLevel(const Call& call) {
-  if (call.api.group().feed.feature_level() >= kAgentIdentityLevel) return {};
-  return Status::NotFound("quorate: the cluster's upgrade is not complete");
-}
-
 // An unknown or expired token only lacks the right.
 bool TokenMayWrite(Call& call, const Node& node) {
   const auto rights = call.api.acl_resolver().RightsOf(call.store(), call.request.token);
@@ -135,7 +129,6 @@ Operations OperationsOfClaim(const Call& call, const NodeClaim& claim) {
 Status JoinAgent(Call& call) {
   const Request& request = call.request;
   if (request.node_secret.empty()) return BadRequest("quorate: only an agent can join");
-  RETURN_IF_ERROR(RequireAgentIdentityLevel(call));
   Input in(request.body);
   NodeClaim claim{ParseNode(in.root()), in["FormerAddress"].Text(), in["TTL"].Duration()};
   for (const Value& name : in["IgnoredSettings"].Items()) {
@@ -170,7 +163,6 @@ Status JoinAgent(Call& call) {
 
 // The body of a heartbeat is the agent's address.
 Status AuthorizeHeartbeat(Call& call) {
-  RETURN_IF_ERROR(RequireAgentIdentityLevel(call));
   const Request& request = call.request;
   if (call.options().acl.required && !TokenMayWrite(call, Node{request.node})) return Denied();
   const Check* serf = call.store().Find<Check>(NodeScopedKey(request.node, kSerfHealth));

@@ -110,10 +110,5 @@ TEST(ConsulLivenessApiTest, HeartbeatFailsIfItDoesNotReachTheLeader) {
   EXPECT_EQ(JoiningAgent().Beat(server), 500);
 }
 
-TEST(ConsulLivenessApiTest, BeforeTheUpgradeMembersRespondAsOlderVersionsDo) {
-  TestApi server(AsConsulServer, kAgentIdentityLevel - 1);
-  EXPECT_EQ(JoiningAgent().Join(server), 404);
-}
-
 }  // namespace
 }  // namespace quorate::frontend::consul

@@ -7,11 +7,10 @@ namespace quorate::frontend::etcd {
 void CountContents(const Wiring& wiring, std::string_view message, const Reply& reply) {
   v1::CountRequest request;
   if (!ParseRequest(message, &request, reply)) return;
-  ReadThen<coord::StatusInfo>(
-      wiring.backend, coord::StatusQuery(), reply, [reply](const coord::StatusInfo& status, Revision) {
-        if (status.contents) return reply.Send(ToMessage(*status.contents));
-        reply.Fail({StatusCode::kUnimplemented, "quorate: the replica of this space runs an older version"});
-      });
+  ReadThen<coord::StatusInfo>(wiring.backend, coord::StatusQuery(), reply,
+                              [reply](const coord::StatusInfo& status, Revision) {
+                                reply.Send(ToMessage(status.contents.value_or(coord::Contents())));
+                              });
 }
 
 v1::Contents ToMessage(const coord::Contents& contents) {
