@@ -21,8 +21,7 @@ MembershipState ReadMembershipState(host::GroupHost& host, const std::set<Replic
   const consensus::Membership& membership = host.group().membership();
   MembershipState state;
   state.has_leader = static_cast<bool>(view.leader);
-  state.is_leader = view.leader == view.self && host.catch_up_state().caught_up() &&
-                    host.machine().feature_level() >= coord::kMembersLevel && !host.machine().members().empty();
+  state.is_leader = view.leader == view.self && host.catch_up_state().caught_up();
   state.in_joint_config = !membership.outgoing.empty();
   for (const server::Member& member : server::AddressesOf(host.backend().members()))
     state.members[member.id] = member.peer;

@@ -65,7 +65,7 @@ def guide_cpp_examples_run_with_the_installed_library():
         for space in ("eu", "us"):
             run_checked(QUORATE, "space", "create", space, "--endpoints", cluster.endpoints, "--timeout", "60")
             ready = [QUORATE, "locks", "run", "ready", "--space", space, "--endpoints", cluster.endpoints, "--", "true"]
-            wait_for("its feature level", lambda: subprocess.run(ready, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
+            wait_for("its first leader", lambda: subprocess.run(ready, capture_output=True, check=True, timeout=PATIENCE_SECONDS))
         assert run_checked(cross_space, cluster.endpoints) == code_blocks("text")[2]
 
 

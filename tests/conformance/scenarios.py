@@ -27,7 +27,7 @@ def create_spaces(cluster):
     for space in ("eu", "us"):
         cluster.create(space)
         for member in cluster.members:
-            wait_for("its feature level", lambda: cluster.call("locks/acquire", {"name": "ready", "mode": "SHARED", "ttl_ms": 1000}, space, member))
+            wait_for("its first leader", lambda: cluster.call("locks/acquire", {"name": "ready", "mode": "SHARED", "ttl_ms": 1000}, space, member))
 
 
 @functools.cache

@@ -55,7 +55,7 @@ class Bank(SpacesCluster):
         self.wait_for_transactions(*SPACES)
 
     def wait_for_transactions(self, *spaces):
-        """Waits until transactions over `spaces` work at every member. A new space serves before it has raised its feature level."""
+        """Waits until transactions over `spaces` work at every member."""
         for member in self.members:
             wait_for("transactions", lambda: self.call("dtx/run", {"parts": [part(name, put("ready", 1)) for name in spaces]}, at=member))
 

@@ -289,7 +289,7 @@ class Cluster:
             wait_for(f"{member.name} to be healthy", member.healthy)
 
     def wait_for_locks(self):
-        """A new cluster is healthy before it has raised its feature level, and each member hears of that in its own time."""
+        """Waits until each member has served a lock."""
         for member in self.members:
             command = [QUORATE, "locks", "run", "ready", "--endpoints", member.etcd, "--", "true"]
             wait_for(f"{member.name} to have locks", lambda: subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE_SECONDS))

@@ -73,7 +73,6 @@ class SitesCluster(SpacesCluster):
                 self.start(member)
         try:
             for name in self.late:
-                wait_for("the first feature level", lambda: any("raising the cluster" in m.log_text() for m in self.members if m.process))
                 self.put("default", "before", name)
                 self.start(self.node(name))
             self.wait_healthy()

@@ -29,11 +29,8 @@ def three_nodes(*flags, prepare=lambda cluster: None):
 
 
 def initialize_space(cluster, name):
-    """Waits until the space has the feature level that alarms, locks and users need, and writes its name to the key `whose`.
-
-    A new space accepts puts shortly before it reaches that level.
-    """
-    wait_for("its level", lambda: cluster.call("maintenance/alarm", {"action": "DEACTIVATE", "alarm": "NOSPACE"}, name))
+    """Waits until the space has a leader, and writes its name to the key `whose`."""
+    wait_for("its first leader", lambda: cluster.call("maintenance/alarm", {"action": "DEACTIVATE", "alarm": "NOSPACE"}, name))
     cluster.put(name, "whose", name)
 
 

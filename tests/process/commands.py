@@ -26,11 +26,8 @@ def member_field(members, field, *flags):
 
 
 def wait_healthy(members, *flags):
-    """Waits until all members are caught-up voters and the feature level allows membership changes. Returns the `upgrade check` report."""
-    def poll():
-        report = json.loads(quorate_ok("upgrade", "check", "--json", *flags, at=members))
-        return report["feature_level"] > 1 and report
-    return wait_for("all members to be healthy", poll)
+    """Waits until all members are caught-up voters. Returns the `upgrade check` report."""
+    return wait_for("all members to be healthy", lambda: json.loads(quorate_ok("upgrade", "check", "--json", *flags, at=members)))
 
 
 def wait_for_log(member, message):

@@ -253,31 +253,19 @@ def frozen_members_are_reported_down_and_their_return_is_logged():
         wait_healthy(n1.etcd)
 
 
-def a_founder_that_never_started_is_to_be_started_and_not_replaced():
+def a_founder_that_never_started_can_be_replaced_as_advised():
     with Cluster(3, start=False) as cluster:
-        n1, n2, n3 = cluster.members
+        n1, n2, _ = cluster.members
         n1.start()
         n2.start()
-        commands = wait_finding("warning", "member-down", "n3 is in --initial-cluster, but has never started", n1.etcd)
-        assert commands == ["quorate doctor --data-dir DIR"]
-
-        def replacement_is_refused():  # An attempt can also time out.
-            refused = quorate(n1.etcd, "member", "replace", "n3")
-            assert refused.returncode != 0, refused
-            return "not capable" in refused.stderr
-        wait_for("the refusal", replacement_is_refused)
-
-        n3.start()
-        wait_healthy(n1.etcd)
-        cluster.wait_for_locks()
-        n3.kill()
         wait_for("the advice, which needs a leader",
                  lambda: "quorate member replace n3" in wait_finding("warning", "member-down", "n3 does not answer", n1.etcd))
+        wait_for("the replacement", lambda: quorate(n1.etcd, "member", "replace", "n3").returncode == 0)
 
 
 if __name__ == "__main__":
     run([the_doctor_reports_quorum_loss_and_suggests_the_recover_command, a_full_disk_and_a_full_quota_are_told_apart,
          an_expired_certificate_is_reported_even_though_tls_fails, a_rolled_back_member_is_live_but_not_ready_until_it_rejoins,
          an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports,
-         a_huge_recovery_report_does_not_make_members_look_silent, a_founder_that_never_started_is_to_be_started_and_not_replaced],
+         a_huge_recovery_report_does_not_make_members_look_silent, a_founder_that_never_started_can_be_replaced_as_advised],
         slow=[the_doctor_reports_clock_skew_and_a_slow_or_hung_disk, frozen_members_are_reported_down_and_their_return_is_logged])

@@ -195,18 +195,6 @@ def a_restore_keeps_guards_blocks_held_locks_and_issues_higher_tokens():
                 assert int(now["ticket"]) > int(after["ticket"])
 
 
-def lock_requests_below_their_feature_level_are_refused_and_not_logged():
-    with Cluster(1, flags=["--feature-level-max", "5"]) as cluster:
-        member = cluster.members[0]
-        assert "not capable" in refusal(member.etcd, "locks/acquire", name="never-logged", ttl_ms=1000)
-        assert "not capable" in refusal(member.etcd, "kv/put", {"quorate-fence": "never-logged=3"}, key=b64("k"))
-        call(member.etcd, "kv/put", key=b64("is-logged"))
-        member.kill()
-        log = b"".join(file.read_bytes() for file in (member.data_dir / "wal").iterdir() if file.is_file())
-        assert b"is-logged" in log and b"never-logged" not in log
-
-
 if __name__ == "__main__":
     run([an_expired_holder_is_fenced_on_every_write_path, closing_a_connection_removes_its_lock_waiter_or_holder,
-         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_blocks_held_locks_and_issues_higher_tokens,
-         lock_requests_below_their_feature_level_are_refused_and_not_logged])
+         no_write_is_lost_while_holders_stop_leaders_die_and_members_change, a_restore_keeps_guards_blocks_held_locks_and_issues_higher_tokens])

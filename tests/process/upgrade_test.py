@@ -8,8 +8,8 @@ import subprocess
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, run, wait_for
 from commands import enable_auth, quorate, quorate_ok, wait_for_log, wait_healthy
 
-WITHOUT_LOCKS = 5
-OLD = ("--feature-level-max", str(WITHOUT_LOCKS))
+FLOOR = 12
+OLD = ("--feature-level-max", str(FLOOR))
 NEWEST = int(re.search(r"feature levels: \d+ to (\d+)", quorate_ok("version"))[1])
 
 
@@ -47,18 +47,16 @@ def a_downgrade_stays_possible_until_the_upgrade_is_finished():
         assert status == 0 and sorted(m.name for m in visited) == ["n1", "n2", "n3"], errors
         wait_for("the day to begin", lambda: "way_back_until" in wait_healthy(members))
         wait_for_log(members[0], "quorate upgrade finish")
-        wait_for("advice", lambda: "quorate upgrade finish" in quorate("locks", "run", "l", "--endpoints", cluster.endpoints, "--", "true").stderr)
         restart(members[1], *OLD)
         report = wait_healthy(members)
-        assert (report["feature_level"], report["next"]) == (WITHOUT_LOCKS, "n2"), report
+        assert (report["feature_level"], report["next"]) == (FLOOR, "n2"), report
         wait_for("a refusal", lambda: "n2 runs an older build" in quorate("upgrade", "finish", at=members).stderr)
         restart(members[1])
         root = enable_auth(members)
         assert quorate("upgrade", "finish", at=members).returncode == 1
-        assert wait_healthy(members, *root)["feature_level"] == WITHOUT_LOCKS
+        assert wait_healthy(members, *root)["feature_level"] == FLOOR
         assert json.loads(quorate_ok("upgrade", "finish", "--json", *root, at=members))["feature_level"] == NEWEST
         assert "way_back_until" not in wait_healthy(members, *root)
-        wait_for("a lock", lambda: quorate("locks", "run", "l", "--endpoints", cluster.endpoints, *root, "--", "true").returncode == 0)
 
 
 def a_rolling_upgrade_stops_at_an_unhealthy_member():

@@ -7,7 +7,7 @@ import subprocess
 import time
 import urllib.request
 
-from harness.cluster import QUORATE, Cluster, CommandFailed, run, wait_for
+from harness.cluster import QUORATE, CommandFailed, run, wait_for
 from harness.spaces import SpacesCluster, b64
 
 
@@ -149,19 +149,6 @@ def a_refused_drain_does_not_change_the_zone():
         assert (node.get("zone", ""), node["state"]) == ("", "up"), node
 
 
-def a_mixed_cluster_refuses_spaces_until_all_members_support_them():
-    with SpacesCluster(3, start=False) as cluster:
-        old = cluster.members[2]
-        for member in cluster.members:
-            member.start(*(("--feature-level-max", "7") if member is old else ()))
-        Cluster.wait_healthy(cluster)
-        refused(cluster, "does not know spaces yet", "space", "create", "a")
-        old.kill(signal.SIGTERM)
-        old.start()
-        cluster.wait_healthy()
-        cluster.create("a")
-
-
 def a_lock_waits_for_the_slow_first_election_of_a_new_space():
     with SpacesCluster(5, flags=("--election-timeout", "2s")) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
         leader = cluster.leader()
@@ -172,7 +159,7 @@ def a_lock_waits_for_the_slow_first_election_of_a_new_space():
         cluster.quorate("space", "create", "shop", "--on", ",".join(member.name for member in (leader, *paused)), at=leader)
 
         lock = pool.submit(cluster.call, "locks/acquire", {"name": "first", "ttl_ms": 60_000}, "shop", leader)
-        time.sleep(3)  # A command waits two seconds for a feature level.
+        time.sleep(3)  # The space cannot elect its first leader meanwhile.
         for member in paused:
             member.process.send_signal(signal.SIGCONT)
         error = lock.exception()
@@ -183,5 +170,4 @@ def a_lock_waits_for_the_slow_first_election_of_a_new_space():
 run([quiesced_spaces_of_each_protocol_fail_over_catch_up_and_survive_restarts, a_lease_expires_while_its_space_is_quiesced,
      a_space_recreated_under_a_deleted_name_has_a_new_id_and_no_data, without_its_quorum_a_space_is_deleted_by_force_only,
      a_space_serves_while_the_cluster_has_no_majority, invalid_space_commands_are_refused_with_an_explanation,
-     a_refused_drain_does_not_change_the_zone, a_mixed_cluster_refuses_spaces_until_all_members_support_them,
-     a_lock_waits_for_the_slow_first_election_of_a_new_space])
+     a_refused_drain_does_not_change_the_zone, a_lock_waits_for_the_slow_first_election_of_a_new_space])

@@ -56,13 +56,6 @@ def each_space_compacts_by_its_own_setting():
             assert refused.returncode != 0 and message in refused.stderr, refused
 
 
-def overrides_are_refused_until_the_upgrade_is_finished():
-    with SpacesCluster(1, flags=["--feature-level-max", "10"]) as cluster:
-        cluster.create("old")
-        for words in (["update", "old"], ["create", "new"]):
-            assert "upgrade finish" in cluster.quorate("space", *words, "--auto-compaction-retention", "1h", check=False).stderr
-
-
 class TenantCluster(SpacesCluster):
     """Two nodes with TLS. The space `k8s` has its own CA, and its only replica on n2. Clients connect to n1 unless a test says otherwise."""
 
@@ -258,5 +251,5 @@ def a_spaces_ca_is_required_replaced_and_restored():
 
 
 if __name__ == "__main__":
-    run([each_space_compacts_by_its_own_setting, overrides_are_refused_until_the_upgrade_is_finished,
+    run([each_space_compacts_by_its_own_setting,
          with_require_auth_a_certificate_of_the_spaces_ca_counts_only_there, a_spaces_ca_is_required_replaced_and_restored])

@@ -264,8 +264,8 @@ def a_plain_snapshot_waits_for_the_transactions_that_hold_keys():
     wait_for("a try without a stall", try_once)
 
 
-def a_transaction_waiting_in_a_space_locks_no_keys_in_default(*flags, holds_default=False):
-    with Bank(1, flags=flags) as bank, concurrent.futures.ThreadPoolExecutor(1) as pool:
+def a_transaction_waiting_in_a_space_locks_no_keys_in_default():
+    with Bank(1) as bank, concurrent.futures.ThreadPoolExecutor(1) as pool:
         bank.create("eu")
         bank.wait_for_transactions("eu", "default")
         retries = bank.members[0].metric("quorate_transactions_retries_total")
@@ -275,13 +275,9 @@ def a_transaction_waiting_in_a_space_locks_no_keys_in_default(*flags, holds_defa
 
         def default_is_held():
             return any(one["space"] == "default" for one in bank.call("dtx/held")["parts"])
-        wait_for("it to wait", lambda: all(default_is_held() == holds_default for _ in range(100)))
+        wait_for("it to wait", lambda: not any(default_is_held() for _ in range(100)))
         assert bank.retry("dtx/decide", {"id": name, "success": [put("both", "decided")]})["outcome"] == "COMMIT"
         assert waiting.result()["succeeded"] and bank.read("both", ["default", "eu"]) == ["run"] * 2
-
-
-def below_feature_level_11_a_transaction_locks_default_first():
-    a_transaction_waiting_in_a_space_locks_no_keys_in_default("--feature-level-max", "10", holds_default=True)
 
 
 def a_part_without_rights_is_refused_before_anything_is_logged():
@@ -527,6 +523,6 @@ if __name__ == "__main__":
          a_certificate_authorizes_transaction_parts_only_in_the_space_it_names, a_delayed_read_that_sees_a_write_also_sees_earlier_transactions,
          a_backup_lets_a_transaction_with_databases_reach_its_later_spaces, a_plain_snapshot_waits_for_the_transactions_that_hold_keys,
          a_backup_waiting_for_an_old_transaction_names_it_and_blocks_no_others, a_backup_reopens_its_gate_if_a_new_transaction_keeps_its_locks,
-         a_transaction_waiting_in_a_space_locks_no_keys_in_default, below_feature_level_11_a_transaction_locks_default_first,
+         a_transaction_waiting_in_a_space_locks_no_keys_in_default,
          a_part_without_rights_is_refused_before_anything_is_logged, a_part_that_visits_the_same_keys_too_often_is_refused,
          a_full_outcome_quota_still_allows_retries_and_plain_writes, waiting_transactions_reserve_response_memory_without_starving_others])

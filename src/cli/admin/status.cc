@@ -36,7 +36,7 @@ struct Report {
   std::string build;                                     // its version of Quorate; empty for an etcd
   std::vector<std::pair<std::string, double>> reactors;  // and the share of the last second that each was busy
   std::vector<server::health::HealthReport> vitals;  // Its own first, then those of its peers. Empty if it gives none.
-  std::optional<v1::Contents> contents;              // Unset for etcd, and for an older version of Quorate.
+  std::optional<v1::Contents> contents;              // Unset for etcd.
 };
 
 struct ContentColumn {

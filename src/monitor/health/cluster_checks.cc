@@ -210,11 +210,7 @@ void CheckVersions(const ClusterHealth& cluster, Findings* out) {
   for (const MemberStatus& peer : best.members) {
     const HealthReport* report = cluster.FindReport(peer.id);
     raise_pending = raise_pending && report != nullptr && report->feature_level_max > best.feature_level;
-    if (report != nullptr) {
-      names_by_version[report->version].push_back(report->name);
-    } else if (peer.reachable && best.mixed_versions_seconds > 0) {
-      names_by_version["an older version"].push_back(cluster.NameOf(peer.id));
-    }
+    if (report != nullptr) names_by_version[report->version].push_back(report->name);
   }
   if (names_by_version.size() > 1) {
     const std::int64_t seconds = MaxOverMembers(cluster, &HealthReport::mixed_versions_seconds);

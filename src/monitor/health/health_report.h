@@ -69,7 +69,7 @@ struct MemoryConsumer {
   std::int64_t bytes = 0;
 };
 
-// See spaces/health/capacity_monitor.h. An older version reports zeros.
+// See spaces/health/capacity_monitor.h.
 struct Memory {
   std::int64_t limit_bytes = 0;
   std::int64_t threshold_bytes = 0;  // At this use, the member has no memory left for more data.
@@ -80,7 +80,7 @@ struct Memory {
   bool IsNearlyFull() const { return is_full || (threshold_bytes > 0 && used_bytes >= threshold_bytes / 10 * 9); }
 };
 
-// Whether a member is degraded (spaces/health/disk_state.h). An older version reports nothing.
+// Whether a member is degraded (spaces/health/disk_state.h).
 struct Degradation {
   std::string reason;          // A short name, such as "disk-full". Empty if the member is healthy.
   std::string description;     // Completes the sentence "It is degraded because".

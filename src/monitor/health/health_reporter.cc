@@ -124,8 +124,8 @@ void HealthReporter::SampleMetrics(std::uint64_t now_ns) {
   std::int64_t committed = status.commit.value;
   bool mixed = false;
   for (const auto& [peer, state] : exchange_.peers()) {
-    mixed = mixed || (state.linked && (!state.report || state.report->version != Version()));
     if (!state.report) continue;
+    mixed = mixed || state.report->version != Version();
     committed = std::max(committed, state.report->commit);
     // Adopting the peers' value lets it survive a rolling restart. Ignore a time in the future, which comes from a fast
     // clock and would hide later backups.

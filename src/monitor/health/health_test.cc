@@ -195,7 +195,6 @@ TEST_F(DiagnosisTest, MixedVersionsAreANoteForADayAndThenAWarning) {
   reports[2].version = "1.1";
   EXPECT_EQ(FindingHeadings(), "note versions");
   EXPECT_TRUE(Diagnose(ClusterHealth(reports)).at(0).message.ends_with("n2; 1.1 on n3"));
-  reports.pop_back();  // Its version is too old to send reports.
   reports[0].mixed_versions_seconds = kSecondsPerDay + 1;
   EXPECT_EQ(FindingHeadings(), "warning versions");
 }
@@ -262,9 +261,8 @@ TEST_F(ReportExchangeTest, BroadcastsOnlyToPeersThatReportedAndForwardsOtherFram
   EXPECT_EQ(forwarded, "up frame frame down");
 }
 
-TEST_F(ReportExchangeTest, LargeMemberListIsRepeatedRarelyUnlessItChangesOrAPeerIsOlder) {
+TEST_F(ReportExchangeTest, LargeMemberListIsRepeatedRarelyUnlessItChanges) {
   HealthReport report = HealthyMembers(16)[0];
-  report.feature_level_max = 12;
   ReportExchange exchange(report.id, *this, *this, *this, [&report] { return report; });
   exchange.OnLinkUp(report.id, LinkId(1), Incarnation(1));
   const auto lists_in = [&](int broadcasts) {
@@ -281,8 +279,6 @@ TEST_F(ReportExchangeTest, LargeMemberListIsRepeatedRarelyUnlessItChangesOrAPeer
   EXPECT_EQ(lists_in(6), "L---L-");
   report.members[1].reachable = false;
   EXPECT_EQ(lists_in(2), "L-");
-  report.feature_level_max = 11;
-  EXPECT_EQ(lists_in(4), "-LLL");
 }
 
 TEST_F(ReportExchangeTest, RoundTripLeavesOutTheTimeForWhichThePeerHeldTheReport) {

@@ -82,8 +82,7 @@ void CheckDiskSpace(const HealthReport& member, Findings* out) {
                            member.disk_full ? ", and it refuses writes: " : ": ", free_space),
                     {free_up_space}};
     if (disk.free_bytes > needed_bytes) finding.message += ", so its user's quota or the inodes are used up";
-    // A member leads in spite of a full disk if it or its peers run an older version, or if too few of them are
-    // healthy.
+    // A member leads in spite of a full disk if too few of its peers are healthy.
     if (member.leader && member.leader == member.id && member.VoterCount() > 2) {
       finding.fixes.push_back(
           {"It still leads, so writes fail. If a majority of the members is up and has free space, stop this one with "

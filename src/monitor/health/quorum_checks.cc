@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "coord/cluster/types.h"
 #include "monitor/health/diagnosis.h"
 
 namespace quorate::server::health {
@@ -51,22 +50,6 @@ Remedy BrokenLinkRemedy(const ClusterHealth& cluster) {
   return {"Repair the network between their peer ports, in both directions: check routes, firewalls and DNS"};
 }
 
-// A new cluster cannot change its members until it knows the version of each, so it cannot replace or remove this one.
-Finding AbsentFounderFinding(const std::string& name, const MemberStatus& peer) {
-  Finding finding{Severity::kWarning,
-                  Check::kMemberDown,
-                  name,
-                  Concat(name, " is in --initial-cluster, but has never started", FormatUrlAndProblem(peer),
-                         "; until it has, locks, spaces and changes of members fail with \"not capable\""),
-                  {{"Start it at that address, with the same --initial-cluster and --cluster-token as the others. If "
-                    "it does not start, run this on its machine",
-                    "quorate doctor --data-dir DIR"},
-                   {"If it is not wanted, save a backup, and restore it with an --initial-cluster that leaves it out "
-                    "(docs/guide/backups.md)"}}};
-  if (IsConfigurationProblem(peer.problem)) finding.fixes = {ConfigurationRemedy()};
-  return finding;
-}
-
 Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& peer) {
   const std::string name = cluster.NameOf(peer.id);
   const bool has_leader = static_cast<bool>(cluster.best_report().leader);
@@ -98,10 +81,6 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
   }
 
   const bool is_tls_failure = IsTlsProblem(peer.problem) || HasExpiredPeerCertificate(cluster.best_report());
-  const bool has_fixed_members = cluster.best_report().feature_level == coord::kFeatureLevelMin;
-  const bool was_never_seen = peer.client_url.empty() && peer.silent_ms < 0;
-  if (has_leader && has_fixed_members && was_never_seen && !is_tls_failure) return AbsentFounderFinding(name, peer);
-
   Finding finding{Severity::kWarning, Check::kMemberDown, name, Concat(name, " does not answer the others"), {}};
   if (peer.silent_ms >= 0) finding.message += Concat(", last seen ", FormatSeconds(peer.silent_ms / 1000), " ago");
   finding.message += FormatUrlAndProblem(peer);

@@ -11,7 +11,6 @@ namespace {
 constexpr std::string_view kReportFramePrefix("\1\0", 2);
 constexpr std::size_t kReportBytesMax = 64 << 10;
 constexpr std::size_t kRoundTripSamples = 5;
-constexpr std::int64_t kOptionalMemberListLevel = 12;  // Builds that know this level accept a report without the list.
 constexpr std::size_t kMembersPerReport = 4;
 
 Bytes EncodeReportFrame(const HealthReport& report) {
@@ -58,10 +57,7 @@ bool ReportExchange::IsMemberListDue(std::vector<MemberStatus> members) {
 void ReportExchange::Broadcast() {
   if (peers_.empty()) return;
   HealthReport report = LocalReport();
-  const bool has_older_peer = std::ranges::any_of(peers_, [](const auto& peer) {
-    return peer.second.report && peer.second.report->feature_level_max < kOptionalMemberListLevel;
-  });
-  if (!IsMemberListDue(report.members) && !has_older_peer) report.members.clear();
+  if (!IsMemberListDue(report.members)) report.members.clear();
   const Bytes frame = EncodeReportFrame(report);
   for (const auto& [peer, state] : peers_) {
     if (state.report) transport_.Send(peer, frame);

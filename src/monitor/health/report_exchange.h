@@ -11,8 +11,7 @@
 //
 // Invariants:
 // 1. All other frames and all link events reach the group unchanged.
-// 2. A peer gets one report when its link comes up, and more only after it has sent a report itself. Older versions
-//    drop these frames and count each one.
+// 2. A peer gets one report when its link comes up, and more only after it has sent a report itself.
 // 3. A peer's report is discarded when its link goes down.
 #pragma once
 

@@ -109,9 +109,8 @@ Console::Console(Dependencies deps) : deps_(std::move(deps)) {
     DataRequest request;
     const Bytes message{std::string(encoded)};
     spaces::forwarding::WireCodec wire(message);
-    if (!wire.Get(&request.route, &request.body, &request.peer, &request.root))
+    if (!wire.Get(&request.route, &request.body, &request.peer, &request.root, &request.user))
       return done(Status::InvalidArgument("a forwarded console request is malformed"));
-    wire(request.user);  // An older node does not send it.
     ServeData(group, request, std::move(done));
   });
 }
@@ -194,14 +193,12 @@ void Console::Identify(const SharedCall& call) {
   }
   const bool is_administrator = auth.required && !frontend::etcd::NeedsEnabledUsers(auth, call->context.who);
   const auto privilege = is_administrator ? coord::Privilege::kAdmin : coord::Privilege::kStrictAdmin;
-  call->backend->Admit(
-      call->context, privilege, lifetime_.Guard([this, call, is_administrator](const coord::AuthResult& result) {
-        call->accounting->request.caller = result.user;
-        call->request.user = result.user;
-        // A replica of an older version admits anyone to a space without users, even with kStrictAdmin.
-        call->request.root = result.status.ok() && (is_administrator || call->backend->cluster().auth_enabled);
-        Authorize(call);
-      }));
+  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call](const coord::AuthResult& result) {
+    call->accounting->request.caller = result.user;
+    call->request.user = result.user;
+    call->request.root = result.status.ok();
+    Authorize(call);
+  }));
 }
 
 void Console::Authorize(const SharedCall& call) {

@@ -219,8 +219,7 @@ Result<std::shared_ptr<const etcd_file::HistoryDigest>> StateExchange::FetchDige
     request.PutVarint(encoded.size());
     const Result<std::string> page = AskPeer(peer, tls_.get(), std::move(request).Take());
     if (page.status().code() == StatusCode::kUnimplemented) {
-      LogWarn("the keys of " + peer.ToString() +
-              " cannot be compared, because it runs an older version or has just switched");
+      LogWarn("the keys of " + peer.ToString() + " cannot be compared, because it has just switched");
       return {nullptr};
     }
     RETURN_IF_ERROR(page.status());

@@ -36,7 +36,7 @@ class StateExchange : private env::TransportListener {
     std::optional<SwitchState> state;
     bool runs_etcd = false;
     bool is_in_trial = false;
-    std::shared_ptr<const etcd_file::HistoryDigest> digest;  // Null if the peer is converted, or of an older version.
+    std::shared_ptr<const etcd_file::HistoryDigest> digest;  // Null if the peer is converted.
     std::string refusal;  // Set if the peer has said that this member can never join it.
   };
 

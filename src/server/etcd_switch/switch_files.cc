@@ -38,7 +38,7 @@ constexpr std::string_view kBlockerText =
     "This member was switched from etcd to Quorate, and this file makes etcd refuse to start.\n"
     "The files in member/ lack every write since the switch. Before you delete this file, read\n"
     "\"Back to etcd\" in docs/guide/from-etcd.md.\n";
-// Every build that can take part in a switch supports this feature level, so the cluster need not wait for latecomers.
+// All members of a switch must write the same state, whatever their builds. The first leader then raises this level.
 constexpr std::uint32_t kSwitchLevel = 11;
 
 bool IsRowOf(const replica::SnapshotRow& row, store::Table table) {
@@ -100,8 +100,7 @@ Result<etcd_file::HistoryDigest> Convert(const etcd_file::EtcdDirectory& etcd, R
   }
   if (config.members.empty()) return std::move(replayed.digest);
   SourceState& state = replayed.state;
-  const auto level =
-      std::max<std::uint32_t>(state.header.feature_level, std::min(kSwitchLevel, config.feature_level_max));
+  const auto level = std::max<std::uint32_t>(state.header.feature_level, kSwitchLevel);
   state.header.feature_level = level;
   state.adjust_row = std::bind_front(AdjustRow, level, 2 * config.election_ns);
   if (options.keeps_identity) {

@@ -201,9 +201,9 @@ void ConnectionRelay::Poll() {
   while (!pending_calls_.empty() && pending_calls_.begin()->second.sent_ns + kCallTimeoutNs < context.now_ns()) {
     pending_calls_.extract(pending_calls_.begin())
         .mapped()
-        .done(Status::Unavailable("quorate: the space's replica did not respond, or runs an older version"));
+        .done(Status::Unavailable("quorate: the space's replica did not respond"));
   }
-  if (context.table().all().empty()) return;  // Without spaces, a peer may run a build that lacks this channel.
+  if (context.table().all().empty()) return;  // Only spaces have URLs to announce.
   for (const auto& [node_tag, peer] : context.router.peers()) {
     if (!peer.link || !announced_to_.insert(peer.node).second) continue;
     mux_.Send(peer.node, coord::kSystemGroup,

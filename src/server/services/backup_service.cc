@@ -217,13 +217,9 @@ class BackupServiceImpl final : public BackupService {
     return request.SerializeAsString();
   }
 
-  // Below kSpacesLevel, a peer may run a build without this protocol, so only this node is returned.
   spaces::Nodes ReachableNodes() const {
     spaces::Nodes nodes = manager_.repairer().nodes();
-    const bool peers_support_spaces = space_context_.system_group.machine().feature_level() >= coord::kSpacesLevel;
-    std::erase_if(nodes, [&](const spaces::NodeInfo& node) {
-      return !node.reachable || (!peers_support_spaces && node.id != space_context_.self);
-    });
+    std::erase_if(nodes, [](const spaces::NodeInfo& node) { return !node.reachable; });
     return nodes;
   }
 

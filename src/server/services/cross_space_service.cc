@@ -93,8 +93,7 @@ class CrossSpaceService::Impl {
 
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
-    call->transaction.default_last =
-        manager_.context().system_group.machine().feature_level() >= coord::cross_space::kDefaultLastLevel;
+    call->transaction.default_last = true;
     call->parts.Swap(request.mutable_parts());
     ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), ReplyCallback(call)); });
   }

@@ -7,7 +7,6 @@
 
 #include "base/log.h"
 #include "coord/space/types.h"
-#include "env/posix/posix_clock.h"
 #include "node/config/secrets.h"
 #include "node/membership/join.h"
 #include "node/membership/loss_report.h"
@@ -43,21 +42,12 @@ std::vector<HostPort> PeersToAsk(const ServeConfig& config, const ReplacementHoo
 }
 
 // Returns true if `peer` says that the member is replaced.
-bool ReportTo(const HostPort& peer, const ServeConfig& config, env::TlsContext* tls, const LossReport& report,
-              bool grace_is_over) {
+bool ReportTo(const HostPort& peer, const ServeConfig& config, env::TlsContext* tls, const LossReport& report) {
   const Result<std::string> answer = AskPeer(peer, tls, EncodeLossReport(report));
   if (!answer.ok()) return false;
   const std::optional<Standing> standing = DecodeStanding(*answer);
   if (standing == Standing::kReplaced) return true;
   if (standing == Standing::kReplacing) return false;
-
-  // An older build does not know the report, and replaces a member at once when it is asked.
-  if (!standing && grace_is_over) {
-    const JoinRequest self{config.name, config.advertise_peer, std::string(consensus::ProtocolName(config.protocol)),
-                           coord::kFeatureLevelMax};
-    const Result<std::string> asked = AskPeer(peer, tls, EncodeClaim({self, config.token, {}, {}}));
-    if (!asked.ok()) return false;
-  }
 
   // An operator may also have added this node at a new address, or to a cluster that was restored from a backup.
   const Result<std::vector<JoinAnswer>> places = AskEachOnce(config, {peer});
@@ -82,13 +72,11 @@ Result<bool> AwaitReplacement(const ServeConfig& config, env::Disk& disk, const 
            " s if they have a majority and its address is unchanged; otherwise run quorate doctor. If this is a copy "
            "of a member that runs elsewhere, stop this process");
 
-  const env::PosixClock clock;
-  const std::uint64_t grace_end_ns = clock.MonotonicNs() + kReplacementGraceNs;
   while (hooks.keep_waiting()) {
     // A node that cannot listen at the member's address must not replace that member.
     if (CanListen(config.listen_peer)) {
       for (const HostPort& peer : PeersToAsk(config, hooks)) {
-        if (ReportTo(peer, config, tls.get(), report, clock.MonotonicNs() >= grace_end_ns)) return true;
+        if (ReportTo(peer, config, tls.get(), report)) return true;
       }
     }
     std::this_thread::sleep_for(kReportInterval);

@@ -25,7 +25,7 @@ void SiteSeeder::Tick() {
   manager_.admin().SetPolicy(change, lifetime_.Guard([this](const Status& status) { OnProposed(status); }));
 }
 
-// The zone goes first and alone, because a role needs a higher feature level.
+// The zone goes first and alone, so that a role that is refused does not hold it back.
 bool SiteSeeder::AddEntry(const spaces::Nodes& nodes, coord::PlacementPolicy* policy) const {
   if (!config_.zone.empty() && std::ranges::count(policy->zones, config_.name, &coord::NodeZone::node) == 0) {
     policy->SetZone(config_.name, config_.zone);
@@ -40,7 +40,7 @@ bool SiteSeeder::AddEntry(const spaces::Nodes& nodes, coord::PlacementPolicy* po
 }
 
 void SiteSeeder::OnProposed(const Status& status) {
-  constexpr int kFailuresBeforeWarning = 20;  // A new cluster refuses until it has raised its feature level.
+  constexpr int kFailuresBeforeWarning = 20;  // An election may fail the first attempts.
   constexpr std::uint64_t kRetryNs = 250 * kMillisecond, kSlowRetryNs = 5 * kSecond;
   next_attempt_ns_ = 0;
   if (status.ok()) return;

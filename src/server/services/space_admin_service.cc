@@ -213,11 +213,10 @@ void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn&
 
 void SpaceAdminService::DescribeDefault(bool serializable, const ReplyFn& reply) {
   ReplyFromReports(coord::kSystemGroup, serializable, reply, [this](const spaces::Reports& reports) {
-    const ReplicaId leader = manager_.context().system_group.backend().cluster().leader;
     coord::Space settings = *NewSpace({});
     settings.leader_zones = table().policy().leader_zones;
     v1::SpaceResponse response;
-    *response.mutable_space() = MakeDefaultSpaceInfo(settings, manager_.repairer().nodes(), leader, reports);
+    *response.mutable_space() = MakeDefaultSpaceInfo(settings, manager_.repairer().nodes(), reports);
     return response.SerializeAsString();
   });
 }

@@ -85,10 +85,6 @@ std::vector<health::Remedy> QuotaRemedies(const v1::SpaceInfo& space) {
                            .consul_bytes = bytes(space.contents().consul_bytes())};
   usage.history_bytes = bytes(space.size_bytes()) - usage.key_bytes - usage.znode_bytes - usage.consul_bytes;
   std::vector<health::Remedy> fixes = health::FreeQuotaRemedies(usage);
-  if (!space.has_contents()) {  // An older version does not report what fills the quota.
-    fixes = {{"Compact it, delete data, or raise its quota",
-              "quorate space update --quota SIZE " + ShellQuote(usage.space)}};
-  }
   if (space.alarmed()) fixes.push_back(health::DisarmRemedy(usage));
   return fixes;
 }

@@ -163,8 +163,7 @@ v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& node
   return info;
 }
 
-v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& nodes, ReplicaId leader,
-                                   spaces::Reports reports) {
+v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& nodes, const spaces::Reports& reports) {
   space.group = coord::kSystemGroup;
   space.name = coord::kDefaultSpace;
   for (const spaces::NodeInfo& node : nodes)
@@ -173,17 +172,6 @@ v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& node
   std::ranges::sort(space.readers);
   space.replica_count = space.desired.size();
   space.voters = space.desired;
-  // An older node sends no report of the system group. Its role follows from what this node knows.
-  const spaces::ReplicaReport* best_report = spaces::MostAuthoritativeReport(reports, space.group);
-  spaces::ReplicaReport assumed = best_report != nullptr ? *best_report : spaces::ReplicaReport();
-  assumed.is_serving = true;
-  assumed.applied = {};
-  for (const spaces::NodeInfo& node : nodes) {
-    assumed.replica = MemberIdOf(node.id);
-    assumed.is_leader = assumed.replica == leader;
-    if (node.reachable && FindReplicaReport(reports, space.group, assumed.replica) == nullptr)
-      reports[space.group].push_back(assumed);
-  }
   v1::SpaceInfo info = MakeSpaceInfo(space, nodes, reports);
   if (info.state() == "moving") info.set_state("serving");  // A draining node keeps its replica of `default`.
   return info;

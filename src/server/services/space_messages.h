@@ -15,8 +15,7 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space);
 
 v1::SpaceInfo MakeSpaceInfo(const coord::Space& space, const spaces::Nodes& nodes, const spaces::Reports& reports);
 // Describes `default`, which has no row in the space table. `space` supplies only the settings.
-v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& nodes, ReplicaId leader,
-                                   spaces::Reports reports);
+v1::SpaceInfo MakeDefaultSpaceInfo(coord::Space space, const spaces::Nodes& nodes, const spaces::Reports& reports);
 v1::ListSpacesResponse MakeSpaceList(const coord::SpaceTable& table, const spaces::Nodes& nodes,
                                      const spaces::Reports& reports);
 std::string NameOfNode(const spaces::Nodes& nodes, coord::NodeTag node);

@@ -21,17 +21,23 @@ TEST(SpaceMessagesTest, InfoReportsTheConfiguredPortsOfEachProtocol) {
   EXPECT_EQ(info.settings().listen_dns(), request.listen_dns());
 }
 
-TEST(SpaceMessagesTest, DefaultIsServingEvenIfItsLeaderIsTooOldToReport) {
+TEST(SpaceMessagesTest, DefaultIsServingOnlyWhileAllNodesReport) {
   spaces::Nodes nodes{{NodeId(1), "n1", ""}, {NodeId(2), "n2", ""}, {NodeId(3), "n3", ""}};
   spaces::Reports reports;
-  reports[coord::kSystemGroup].push_back(
-      {.group = coord::kSystemGroup, .replica = ReplicaId(1), .is_serving = true, .contents = {{.znodes = 7}}});
-  const v1::SpaceInfo info = MakeDefaultSpaceInfo({}, nodes, ReplicaId(2), reports);
+  for (const spaces::NodeInfo& node : nodes) {
+    reports[coord::kSystemGroup].push_back({.group = coord::kSystemGroup,
+                                            .replica = MemberIdOf(node.id),
+                                            .is_leader = node.name == "n2",
+                                            .is_serving = true,
+                                            .contents = {{.znodes = 7}}});
+  }
+  const v1::SpaceInfo info = MakeDefaultSpaceInfo({}, nodes, reports);
   EXPECT_EQ(info.state(), "serving");
   EXPECT_EQ(info.leader(), "n2");
   EXPECT_EQ(info.contents().znodes(), 7u);
   nodes[2].reachable = false;
-  const v1::SpaceInfo degraded = MakeDefaultSpaceInfo({}, nodes, ReplicaId(2), reports);
+  reports[coord::kSystemGroup].pop_back();
+  const v1::SpaceInfo degraded = MakeDefaultSpaceInfo({}, nodes, reports);
   EXPECT_EQ(degraded.state(), "degraded");
   EXPECT_EQ(degraded.copies(2).role(), "unreachable");
 }

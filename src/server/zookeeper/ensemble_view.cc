@@ -129,9 +129,7 @@ void EnsembleView::Tick() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   if (context_.backend.cluster().leader != context_.config.self) last_non_leader_ns_ = now_ns;
   coord::Machine& machine = context_.host.machine();
-  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().caught_up() ||
-      machine.feature_level() < coord::kZnodesLevel)
-    return;
+  if (now_ns < next_poll_ns_ || !context_.host.catch_up_state().caught_up()) return;
   if (machine.znodes().tree().importing()) {
     rewrite_after_ns_ = 0;  // Replace the old ensemble's addresses right after the import.
     return;

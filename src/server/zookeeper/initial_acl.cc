@@ -25,7 +25,7 @@ void InitialAcl::Attempt() {
   coord::Machine& machine = context_.host.machine();
   const std::optional<coord::Znode> root = machine.znodes().tree().Find("/");
   if (root && root->aversion != 0) return;
-  if (!context_.host.catch_up_state().caught_up() || machine.feature_level() < coord::kZnodesLevel) return RetryLater();
+  if (!context_.host.catch_up_state().caught_up()) return RetryLater();
   const SessionId session(context_.random.Next() >> 8 | 1);
   // No client may resume the session, so its password is random.
   const std::string password = Hex(context_.random.Next()) + Hex(context_.random.Next());

@@ -78,8 +78,8 @@ class EnsembleDetector {
   bool AnyHasData() const { return OtherClusterHasData(ClusterId(), reports_); }
   void MustJoin() { config_.join = peers_; }
 
-  // Returns true if AskToJoin() can take over. Members without a zoo.cfg and older builds give no report, so only this
-  // question reveals their cluster. The member table may have any of this server's addresses.
+  // Returns true if AskToJoin() can take over. Members without a zoo.cfg give no report, so only this question reveals
+  // their cluster. The member table may have any of this server's addresses.
   Result<bool> AskForMembership() {
     std::vector<HostPort> own = addresses_.OwnAddresses();
     const bool knows_address = !own.empty();

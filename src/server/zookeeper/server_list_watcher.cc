@@ -166,7 +166,7 @@ void ServerListWatcher::UpdatePlanner() {
   state.has_leader = leader.has_value();
   state.leads = leader == self;
   state.has_client_data = HasClientData(machine);
-  state.caught_up = deps_.host.catch_up_state().caught_up() && machine.feature_level() >= coord::kMembersLevel;
+  state.caught_up = deps_.host.catch_up_state().caught_up();
   const std::set<ReplicaId> linked = deps_.linked();
   for (const coord::MemberInfo& member : deps_.host.backend().members()) {
     const std::vector<Member> addresses = AddressesOf({member});

@@ -97,7 +97,7 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
           {{"Wait for it to start. A member that is joining needs the other members to have a leader"}});
     case ProbeResult::Kind::kUnknownServer:
       return make_finding(" answers, but gives no health report: ",
-                          {UseOwnPortRemedy(), {"For etcd or an older version of Quorate, run", "quorate status"}});
+                          {UseOwnPortRemedy(), {"For etcd, run", "quorate status"}});
     default:
       if (IsClosedByServer(probe.error)) return make_finding(" does not answer HTTP: ", {UseOwnPortRemedy()});
       return make_finding(" does not answer: ",
@@ -107,8 +107,8 @@ Finding UnreachableFinding(const ProbeResult& probe, Severity severity) {
   }
 }
 
-// A member that fails TLS, or whose version is too old to send a health report, is running even if its peers consider
-// it down. The majority may then still exist, so `quorate recover` must not be recommended.
+// A member that fails TLS, or that answers without a health report, is running even if its peers consider it down. The
+// majority may then still exist, so `quorate recover` must not be recommended.
 void RemoveRecoverAdvice(Findings* findings) {
   for (Finding& finding : *findings) {
     std::erase_if(finding.fixes, [](const Remedy& remedy) { return remedy.command.starts_with("quorate recover"); });
@@ -135,8 +135,6 @@ void DiagnoseProbe(const ProbeResult& probe, const ClusterHealth& view, Findings
       std::find_if(members.begin(), members.end(), [&](const auto& entry) { return entry.client_url == probe.url; });
   const bool down = member != members.end() && !view.IsUp(member->id);
   if (down && probe.kind == ProbeResult::Kind::kNoResponse) return;  // Already reported as a down member.
-  if (member != members.end() && !down && probe.kind == ProbeResult::Kind::kUnknownServer)
-    return;  // Already reported as running an older version.
   // If users are enabled, the reports have no URLs, so a server whose TLS fails may be any of the down members.
   const bool may_be_down = member == members.end() && probe.kind == ProbeResult::Kind::kTlsError;
   if (may_be_down || (down && probe.kind != ProbeResult::Kind::kStarting)) RemoveRecoverAdvice(out);

@@ -23,9 +23,7 @@ std::string SpacesPath(const char* method) {
 
 Status ExplainUnimplemented(const Status& status) {
   if (status.code() != StatusCode::kUnimplemented) return status;
-  return Status::FailedPrecondition(
-      "this member does not support spaces, or this is not its client port: spaces require Quorate 0.5 or later on all "
-      "members");
+  return Status::FailedPrecondition("this server does not support spaces, or this is not its client port");
 }
 
 // Returns an error message, or an empty string. A private key in the same file does not leave this machine.
@@ -55,7 +53,7 @@ Status SpacesClient::CallTraffic(const std::string& method, const google::protob
   Status status = client_.Invoke("/quorate.v1.Traffic/" + method, request, response,
                                  method == "SetLimit" ? Effect::kWrite : Effect::kRead);
   if (status.code() != StatusCode::kUnimplemented) return status;
-  return Status::FailedPrecondition("this member runs Quorate 0.7.3 or older, or this is not its client port");
+  return Status::FailedPrecondition("this server is not Quorate, or this is not its client port");
 }
 
 Result<v1::SpaceInfo> SpacesClient::Describe(const std::string& name) {

@@ -17,7 +17,7 @@ class SpacesClient {
   SpacesClient(client::EtcdClient& client, bool json) : client_(client), json_(json) {}
 
   // Read and Write call the named method of the service. If the server does not implement it, the error says that
-  // spaces need a newer version or a client port.
+  // spaces need a client port of Quorate.
   Status Read(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   Status Write(const char* method, const google::protobuf::Message& request, google::protobuf::Message* response);
   // Calls a method of quorate.v1.Traffic.

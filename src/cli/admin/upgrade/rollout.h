@@ -21,11 +21,11 @@ struct Rollout {
     bool is_leader = false;
     bool is_voter = false;
     bool needed_by_spaces = false;
-    std::uint32_t max_feature_level = 0;  // The highest supported level. Zero if the build does not report it.
-    std::uint64_t incarnation = 0;        // Zero if the build does not report it.
+    std::uint32_t max_feature_level = 0;  // The highest supported level. Zero if the member did not answer.
+    std::uint64_t incarnation = 0;        // Zero if the member did not answer.
   };
   std::vector<Member> members;                  // In upgrade order: by name, with the leader last.
-  std::uint32_t feature_level = 0;              // The cluster's level. Zero if no member reports it.
+  std::uint32_t feature_level = 0;              // The cluster's level. Zero if no member answered.
   std::optional<double> level_rise_in_seconds;  // Time until the earliest automatic level rise.
 
   const Member* FirstUnhealthy() const;      // Null if all members are healthy.

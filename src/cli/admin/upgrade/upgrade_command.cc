@@ -79,7 +79,7 @@ std::string NextStepText(const Rollout& rollout) {
 }
 
 std::string RollbackText(const Rollout& rollout) {
-  if (rollout.feature_level == 0) return "Rollback: possible until a day after the last member was upgraded.";
+  if (rollout.feature_level == 0) return "Rollback: unknown, because no member answers.";
   const std::string builds =
       "Rollback: possible to builds that support feature level " + std::to_string(rollout.feature_level);
   if (rollout.level_rise_in_seconds)

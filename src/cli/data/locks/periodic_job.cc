@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/quantities.h"
-#include "env/posix/posix_clock.h"
 #include "quorate/locks.pb.h"
 
 namespace quorate::cli {
@@ -29,9 +28,7 @@ quorate::Reply<std::int64_t> PeriodicJob::ReadClusterTimeMs() {
   v1::CheckResponse response;
   const Status status = clock_.Invoke(client::path::kLocksCheck, request, &response, client::EtcdClient::Effect::kRead);
   if (!status.ok()) return quorate::Error{static_cast<quorate::ErrorCode>(status.code()), status.message()};
-
-  // Members up to version 0.8.0 do not tell their time.
-  return response.now_ms() != 0 ? response.now_ms() : static_cast<std::int64_t>(env::WallMs());
+  return response.now_ms();
 }
 
 quorate::Reply<PeriodicJob::Period> PeriodicJob::ReadCurrentPeriod() {

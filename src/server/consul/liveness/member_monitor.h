@@ -8,7 +8,7 @@
 // adds a critical check to each instance on the peer's node that has the node's address or none. With
 // end_sessions_of_dead_members, the same command ends the sessions that depend on the node's serfHealth check. That
 // check becomes critical too, unless it would fail an instance with another address. The leader undoes the checks when
-// it hears the peer again. So does the peer itself, in case the leader runs an older version.
+// it hears the peer again. So does the peer itself, in case the leader does not serve Consul's API.
 //
 // A member that runs as `consul agent -server` owns its node, so all instances there fail, whatever their addresses.
 //
@@ -20,7 +20,6 @@
 //    blame its peers, and an outage of the whole cluster does not count.
 //  - Followers count too, so a new leader does not start from zero. It may have been the only member that could not
 //    hear a peer, so it fails nothing until it has led and heard a majority for two thirds of member_timeout.
-//  - An older version writes no note, and gets the long timeout. A rolling upgrade fails nothing.
 //  - If the whole cluster is stopped, the last members have no quorum and cannot delete their notes. So if any note was
 //    missing at the start, a peer gets the long timeout until it has been heard once.
 //  - Only contact with a peer clears its checks. They survive leader changes and restarts.
