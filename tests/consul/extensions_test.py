@@ -108,6 +108,26 @@ def check_update_through_a_lagging_node_is_not_dropped():
 
 
 @quorate_only
+def body_that_names_another_tenant_or_a_peer_is_refused():
+    node = {"Node": "db", "Address": "127.0.0.1"}
+    requests = [("PUT", "catalog/register", lambda fields: node | fields),
+                ("PUT", "catalog/register", lambda fields: node | {"Service": {"Service": "web"} | fields}),
+                ("PUT", "catalog/deregister", lambda fields: {"Node": "db"} | fields),
+                ("PUT", "txn", lambda fields: [{"KV": {"Verb": "set", "Key": "k"} | fields}]),
+                ("PUT", "session/create", lambda fields: fields),
+                ("POST", "query", lambda fields: {"Name": "q", "Service": {"Service": "web"} | fields}),
+                ("PUT", "acl/policy", lambda fields: {"Name": "p"} | fields),
+                ("PUT", "acl/token", lambda fields: fields)]
+    with datacenter(acl="deny") as servers:
+        member = servers.members[0]
+        for method, path, body in requests:
+            for field in ("Namespace", "Partition", "Peer", "PeerName", "SamenessGroup"):
+                answer = member.call(method, path, body({field: "other"}))
+                assert answer.code == 400 and field in answer.text, (path, field, answer)
+            member.call(method, path, body({"Namespace": "default", "Partition": "default", "Peer": ""})).good
+
+
+@quorate_only
 def fields_of_newer_consul_clients_are_accepted_or_rejected():
     with datacenter(acl="deny") as servers:
         member = servers.members[0]
@@ -170,4 +190,5 @@ if __name__ == "__main__":
     run([every_write_to_a_guarded_consul_key_needs_the_fencing_token, put_returns_its_modify_index_on_request,
          large_transaction_is_atomic_and_listings_are_paginated, unchanged_check_update_is_logged_before_the_response,
          check_update_through_a_lagging_node_is_not_dropped, fields_of_newer_consul_clients_are_accepted_or_rejected,
+         body_that_names_another_tenant_or_a_peer_is_refused,
          connect_native_service_registers_and_proxies_are_refused, blocking_event_list_returns_on_the_next_matching_event, near_sorts_by_coordinates])

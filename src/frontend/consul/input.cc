@@ -116,30 +116,36 @@ bool Value::IsEmpty() const {
 }
 
 // The recursion enters only fields that a parser has read, so the parser bounds its depth.
-void Value::AddUnreadFields(const std::string& path, Strings* paths) const {
+void Value::AddUnreadValues(const std::string& path, std::vector<std::pair<std::string, Value>>* values) const {
   if (kind() < json::Kind::kArray) return;
   const json::Document& document = input_->document_;
   for (const std::uint32_t at : Children()) {
     if (input_->read_raw_[at + (kind() == json::Kind::kObject ? 1 : 0)]) continue;
     if (kind() == json::Kind::kArray) {
       const Value item(input_, &document.nodes[at], name_);
-      if (item.kind() == json::Kind::kObject) item.AddUnreadFields(path, paths);
+      if (item.kind() == json::Kind::kObject) item.AddUnreadValues(path, values);
       continue;
     }
     const Value field(input_, &document.nodes[at + 1], name_);
     const std::string field_path = path + json::Unescape(document.TextOf(document.nodes[at]));
     if (input_->accessed_[at]) {
-      field.AddUnreadFields(field_path + ".", paths);
+      field.AddUnreadValues(field_path + ".", values);
     } else if (!field.IsEmpty()) {
-      paths->push_back(field_path);
+      values->emplace_back(field_path, field);
     }
   }
 }
 
 Strings Value::UnreadFields() const {
   Strings paths;
-  AddUnreadFields("", &paths);
+  for (auto& [path, value] : UnreadValues()) paths.push_back(std::move(path));
   return paths;
+}
+
+std::vector<std::pair<std::string, Value>> Value::UnreadValues() const {
+  std::vector<std::pair<std::string, Value>> values;
+  AddUnreadValues("", &values);
+  return values;
 }
 
 std::string_view Value::ReadRaw() const {

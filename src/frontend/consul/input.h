@@ -50,6 +50,7 @@ class Value {
   // Returns the paths of the non-empty fields that have not been read, at any depth, such as "Proxy.Upstreams". A path
   // omits array positions, and appears once for each occurrence.
   Strings UnreadFields() const;
+  std::vector<std::pair<std::string, Value>> UnreadValues() const;  // The same paths, each with its value.
   // Returns the value's JSON text, and counts all its fields as read.
   std::string_view ReadRaw() const;
   // Records `reason` as the Input's error, unless it already has one.
@@ -62,7 +63,7 @@ class Value {
   void FailTypeMismatch(const char* type) const;
   std::vector<std::uint32_t> Children() const;
   bool IsEmpty() const;
-  void AddUnreadFields(const std::string& path, Strings* paths) const;
+  void AddUnreadValues(const std::string& path, std::vector<std::pair<std::string, Value>>* values) const;
   template <class Type>
   Type Numeric(const char* type) const;
 
