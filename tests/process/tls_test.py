@@ -245,6 +245,25 @@ def revoked_certificates_are_refused():
         assert refused(member, tls.show()).returncode != 0, "the changed list was not taken"
 
 
+def revoked_certificates_are_refused_on_zookeepers_port():
+    tls = Tls()
+    other, other_key = tls.ca.issue("other")
+    store = tls.ca.folder / "store.pem"
+    store.write_text(tls.server_key.read_text() + tls.server.read_text())
+    port, = free_ports(1)
+    settings = f"secureClientPort={port},secureClientPortAddress=127.0.0.1,ssl.keyStore.location={store},ssl.trustStore.location={tls.ca.file}"
+
+    def list_root(certificate, key):
+        return command(QUORATE, "znode", "ls", "/", "--servers", f"127.0.0.1:{port}", "--timeout", "2s",
+                       "--cacert", tls.ca.file, "--cert", certificate, "--key", key)
+
+    with lone([*tls.serve(mutual=True), "--client-crl-file", str(tls.ca.revoke(other)), "--zookeeper", settings]) as cluster:
+        member = cluster.members[0].start()
+        wait_for("a valid client", lambda: list_root(tls.client, tls.client_key).returncode == 0)
+        assert list_root(other, other_key).returncode != 0
+        wait_for("the reason", lambda: "certificate revoked" in member.log_text())
+
+
 def certificate_and_ca_are_replaced_while_serving():
     tls = Tls()
     with lone(tls.serve(mutual=True)) as cluster:
@@ -435,6 +454,7 @@ if __name__ == "__main__":
          an_address_with_http_beside_one_with_https_is_in_the_clear, our_commands_speak_tls,
          import_and_check_speak_tls_for_a_user, the_name_in_a_certificate_is_the_user,
          who_is_not_known_is_refused_with_a_logged_reason, revoked_certificates_are_refused,
+         revoked_certificates_are_refused_on_zookeepers_port,
          certificate_and_ca_are_replaced_while_serving, an_idle_connection_costs_little_and_one_that_never_shakes_hands_is_closed,
          members_speak_mutual_tls_and_outlive_their_leader, a_member_of_a_foreign_ca_and_one_without_tls_are_refused,
          certificates_are_made_where_none_are_given, a_member_of_another_name_is_refused, a_newcomer_joins_over_tls, what_does_not_make_sense_is_refused_at_the_start])

@@ -267,6 +267,9 @@ Status SetZooKeeper(const ServeFlags& flags, zookeeper::Properties properties, S
     if (!address.ok()) return FlagError("listen-zookeeper", address.status().message());
     listen.push_back(*address);
   }
+  constexpr std::string_view kRevocationList = "ssl.revocationList.location";
+  if (!flags.client_crl_file.empty() && !properties.all().contains(kRevocationList))
+    properties.Set(kRevocationList, flags.client_crl_file, "--client-crl-file");
   Result<zookeeper::Settings> settings = zookeeper::ReadSettings(std::move(listen), std::move(properties));
   if (!settings.ok()) return settings.status();
   config->ignored_settings = settings->ensemble.ignored_settings;

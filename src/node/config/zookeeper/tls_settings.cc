@@ -88,7 +88,8 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
   properties.Take("client.certReload");         // Certificates are always reloaded.
   if (properties.Take("ssl.authProvider").value_or("x509") != "x509")
     properties.Refuse("ssl.authProvider", "only x509 is supported");
-  const TlsOptions tls = ReadTlsOptions(properties, "ssl.");
+  TlsOptions tls = ReadTlsOptions(properties, "ssl.");
+  tls.revoked_file = properties.Take("ssl.revocationList.location").value_or("");
   if (port == 0 && !auth->port_unification) return;
   auth->tls = OpenStores(properties, port != 0 ? "secureClientPort" : "client.portUnification", "ssl.", tls,
                          tls.asks != TlsOptions::Asks::kNever);
