@@ -253,6 +253,15 @@ def frozen_members_are_reported_down_and_their_return_is_logged():
         wait_healthy(n1.etcd)
 
 
+def the_doctor_does_not_call_a_cluster_healthy_if_it_may_not_check_the_spaces():
+    with Cluster(1, flags=["--bcrypt-cost", "4"]) as cluster:
+        at = cluster.endpoints
+        for command in ("space create shop", "user add root:secret", "auth enable"):
+            retry_command(at, *command.split())
+        assert wait_finding("warning", "spaces", "the spaces were not checked", at) == ["quorate doctor --user root"]
+        wait_for("a check as root", lambda: "not checked" not in quorate(at, "doctor", "--user", "root:secret").stdout)
+
+
 def a_founder_that_never_started_can_be_replaced_as_advised():
     with Cluster(3, start=False) as cluster:
         n1, n2, _ = cluster.members
@@ -267,5 +276,6 @@ if __name__ == "__main__":
     run([the_doctor_reports_quorum_loss_and_suggests_the_recover_command, a_full_disk_and_a_full_quota_are_told_apart,
          an_expired_certificate_is_reported_even_though_tls_fails, a_rolled_back_member_is_live_but_not_ready_until_it_rejoins,
          an_even_network_split_is_not_reported_as_lost_members, backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports,
-         a_huge_recovery_report_does_not_make_members_look_silent, a_founder_that_never_started_can_be_replaced_as_advised],
+         a_huge_recovery_report_does_not_make_members_look_silent, a_founder_that_never_started_can_be_replaced_as_advised,
+         the_doctor_does_not_call_a_cluster_healthy_if_it_may_not_check_the_spaces],
         slow=[the_doctor_reports_clock_skew_and_a_slow_or_hung_disk, frozen_members_are_reported_down_and_their_return_is_logged])

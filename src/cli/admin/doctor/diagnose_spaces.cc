@@ -56,7 +56,8 @@ Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connec
   if (only_default && std::ranges::none_of(report.members, has_zone)) return health::Findings();
   Result<v1::ListSpacesResponse> list = FetchSpaceList(connection);
   if (!list.ok()) {
-    return health::Findings{{health::Severity::kNote,
+    // A space may be down, so the verdict must not say that the cluster is healthy.
+    return health::Findings{{only_default ? health::Severity::kNote : health::Severity::kWarning,
                              health::Check::kSpaces,
                              "",
                              "the spaces were not checked: " + list.status().message(),
