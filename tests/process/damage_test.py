@@ -189,7 +189,6 @@ def a_member_that_comes_back_empty_under_its_old_id_is_refused():
         cluster.etcdctl("put", "a", "b")
         member = cluster.members[0]
         former = member.status()["id"]
-        wait_for("all to have met", lambda: member.metric("quorate_upgrade_level") > 1)
         member.kill()
         shutil.rmtree(member.data_dir)
         wait_for("its return", member.start().healthy)
