@@ -1,9 +1,5 @@
 #include "coord/consul/check_tags.h"
 
-#include <algorithm>
-#include <map>
-#include <optional>
-
 #include "coord/consul/store.h"
 
 namespace quorate::coord::consul {
@@ -34,23 +30,6 @@ const PackedStrings& TagsOf(const Check& check, const Service* service) {
   static const PackedStrings none;
   if (!HasLinkedTags(check)) return check.service_tags;
   return service == nullptr ? none : service->tags;
-}
-
-std::uint64_t CopiedTagBytes(const Store& store, const Operations& operations) {
-  std::map<std::string, std::size_t> max_tag_bytes;  // The largest tag size that the operations write, by service key.
-  std::uint64_t bytes = 0;
-  for (const auto& [verb, record] : operations) {
-    if (verb > Verb::kAdd && verb != Verb::kRedefine) continue;
-    if (const std::optional<Service> service = Unpack<Service>(record)) {
-      std::size_t& largest = max_tag_bytes[KeyOf(*service)];
-      largest = std::max(largest, service->tags.bytes());
-    } else if (const std::optional<Check> check = Unpack<Check>(record)) {
-      const std::string key = NodeScopedKey(check->node, check->service_id);
-      const Service* stored = store.Find<Service>(key);
-      bytes += std::max(max_tag_bytes[key], stored == nullptr ? 0 : stored->tags.bytes());
-    }
-  }
-  return bytes;
 }
 
 }  // namespace quorate::coord::consul

@@ -24,7 +24,4 @@ const Service* LinkedService(const Store& store, const Check& check);
 // Returns the tags to show. `service` is the check's service. It may be null if the tags are not linked.
 const PackedStrings& TagsOf(const Check& check, const Service* service);
 
-// Returns how many bytes of tags `operations` would copy into checks below kLinkedTagsLevel.
-std::uint64_t CopiedTagBytes(const Store& store, const Operations& operations);
-
 }  // namespace quorate::coord::consul
