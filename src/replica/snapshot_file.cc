@@ -13,6 +13,7 @@ namespace quorate::replica {
 namespace {
 
 constexpr std::string_view kMagic = "QSNP";
+constexpr std::uint32_t kVersionWithoutHistory = 1;
 constexpr std::string_view kChunkMagic = "Qs";
 constexpr std::uint8_t kChunkVersion = 1;
 enum ChunkType : std::uint8_t { kRows = 1, kEnd = 2 };
@@ -69,9 +70,10 @@ std::string EncodeSnapshotHeader(const SnapshotHeader& header) {
   fields.PutVarint(header.feature_level);
   fields.Put64(header.state_hash);
   fields.PutSigned(header.created_wall_ns);
+  if (header.history != 0) fields.Put64(header.history);
   Writer w;
   w.PutRaw(kMagic);
-  w.Put32(kSnapshotFormatVersion);
+  w.Put32(header.history != 0 ? kSnapshotFormatVersion : kVersionWithoutHistory);
   w.Put32(static_cast<std::uint32_t>(kPreambleBytes + fields.size() + 4));
   w.PutRaw(fields.str());
   w.Put32(Crc32c(w.str()));
@@ -204,7 +206,7 @@ Result<bool> SnapshotReader::ParseHeader() {
   if (input.size() < length) return false;
   Reader checksum(input.substr(length - 4, 4));
   if (checksum.Get32() != Crc32c(input.substr(0, length - 4))) return Damaged(0, "wrong checksum of the header");
-  if (version != kSnapshotFormatVersion) return Newer(version);
+  if (version != kSnapshotFormatVersion && version != kVersionWithoutHistory) return Newer(version);
   Reader r(input.substr(kPreambleBytes, length - kPreambleBytes - 4));
   SnapshotHeader header;
   header.cluster = r.GetId<ClusterId>();
@@ -214,6 +216,7 @@ Result<bool> SnapshotReader::ParseHeader() {
   header.feature_level = r.GetVarint();
   header.state_hash = r.Get64();
   header.created_wall_ns = r.GetSigned();
+  if (version != kVersionWithoutHistory) header.history = r.Get64();
   if (!r.Done()) return Damaged(0, "the header does not decode");
   if (expected_.cluster && header.cluster != *expected_.cluster) {
     return Status::FailedPrecondition("the snapshot is of the cluster " + Hex(header.cluster.value, 16) + ", not of " +

@@ -26,7 +26,7 @@
 
 namespace quorate::replica {
 
-inline constexpr std::uint32_t kSnapshotFormatVersion = 1;
+inline constexpr std::uint32_t kSnapshotFormatVersion = 2;  // A header without a history id is written as version 1.
 inline constexpr std::size_t kSnapshotChunkBytes = 256 << 10;  // a chunk is larger only when a single row is
 inline constexpr std::size_t kSnapshotDigestBytes = 32;
 // The length of a file is the digest's and a multiple of this, as of etcd's snapshots.
@@ -42,6 +42,7 @@ struct SnapshotHeader {
   std::uint64_t feature_level = 0;
   std::uint64_t state_hash = 0;
   std::int64_t created_wall_ns = 0;  // for people
+  std::uint64_t history = 0;         // The id of the group's history (coord/cluster/history.h). Zero below level 13.
   friend bool operator==(const SnapshotHeader&, const SnapshotHeader&) = default;
 };
 
