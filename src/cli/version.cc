@@ -18,7 +18,7 @@ std::string VersionText() {
   std::string text = "quorate speaks as etcd version: " + frontend::etcd::Options().server_version +
                      "\nAPI version: 3.5\nquorate version: " + std::string(Version());
   text += "\ncommit: " + (Commit().empty() ? "unknown" : std::string(Commit()));
-  return text + "\nfeature levels: " + std::to_string(coord::kFeatureLevelMin) + " to " +
+  return text + "\nfeature levels: " + std::to_string(coord::kFeatureLevelFloor) + " to " +
          std::to_string(coord::kFeatureLevelMax);
 }
 

@@ -22,7 +22,7 @@ TEST(Version, OutputStartsWithEtcdctlLinesThenQuorateVersion) {
   const std::string text = testing::internal::GetCapturedStdout();
   EXPECT_TRUE(text.starts_with("quorate speaks as etcd version: 3.5.30\nAPI version: 3.5\nquorate version: ")) << text;
   EXPECT_NE(text.find("\nquorate version: " + std::string(quorate::Version()) + "\ncommit: "), std::string::npos);
-  EXPECT_NE(text.find("\nfeature levels: 1 to "), std::string::npos);
+  EXPECT_NE(text.find("\nfeature levels: 12 to "), std::string::npos);
   try {
     app.parse("--version");
     FAIL();

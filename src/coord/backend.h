@@ -39,6 +39,7 @@ constexpr std::uint64_t TighterBound(std::uint64_t a_ns, std::uint64_t b_ns) {
 // The group as this member saw it a moment ago: for headers and for showing. Whoever has to be sure asks the group.
 struct ClusterView {
   ClusterId cluster;
+  std::uint64_t history = 0;  // See coord/cluster/history.h.
   ReplicaId self;
   ReplicaId leader;        // 0 = none known
   std::uint64_t term = 0;  // the ballot's number

@@ -10,14 +10,13 @@ namespace {
 
 constexpr ReplicaId kGoldenMember(0x0102030405060708);
 
-TEST(CoordBytes, CommandWithLeaderStampMatchesGoldenBytes) {
+TEST(CoordBytes, CommandOfVersionTwoIsStillRead) {
   Command command{{}, MachineHarness::MakePut("key", "value", 5)};
   command.envelope.trace_id = 300;
   std::string encoded = EncodeCommand(command);
   StampCommand(encoded, 11, -12, {300, ReplicaId(2)});
   const std::string_view golden =
       "020b00000000000000f4ffffffffffffff2c01000000000000020000000000000001000000000000ac020100036b65790576616c75650a";
-  EXPECT_EQ(HexBytes(encoded), golden);
   const Result<Command> decoded = DecodeCommand(Bytes(Unhex(golden)));
   ASSERT_TRUE(decoded.ok());
   EXPECT_EQ(decoded->envelope.leader, (consensus::Ballot{300, ReplicaId(2)}));

@@ -1,4 +1,4 @@
-// The command encoding, format versions 1 to 3:
+// The command encoding. Version 3 is written. Versions 1 and 2 are read from old logs, and from peers of version 0.9.0:
 //
 //   1: version (1 byte) | cluster time (8, fixed) | wall time (8, fixed) | rest of the envelope | kind (1 byte) | body
 //   2: as 1, with the ballot of the leader that wrote the clocks right behind them (number and owner, 8 and 8, fixed).
@@ -105,25 +105,6 @@ class Encoder {
   explicit Encoder(std::size_t reserve) : out_(reserve) {}
 
   void Head(const Envelope& envelope) {
-    const bool leader = envelope.leader != consensus::Ballot();
-    out_.Put8(leader ? kFormatVersionOfLeader : kFormatVersion);
-    out_.Put64(envelope.cluster_time_ns);
-    out_.Put64(static_cast<std::uint64_t>(envelope.wall_time_ns));
-    if (leader) {
-      out_.Put64(envelope.leader.number);
-      out_.Put64(envelope.leader.owner.value);
-    }
-    out_.PutId(envelope.group);
-    out_.PutId(envelope.session);
-    out_.PutVarint(envelope.sequence);
-    const bool carries_origin = envelope.origin && envelope.idempotency_id.empty();
-    out_.PutBytes(carries_origin ? std::string(kOriginMark) + EncodeOrigin(*envelope.origin) : envelope.idempotency_id);
-    out_.PutBytes(envelope.principal);
-    out_.PutVarint(envelope.auth_revision);
-    PutFences(envelope.fences, &out_);
-    out_.PutVarint(envelope.trace_id);
-  }
-  void HeadOfFields(const Envelope& envelope) {
     out_.Put8(kFormatVersionOfFields);
     out_.Put64(envelope.cluster_time_ns);
     out_.Put64(static_cast<std::uint64_t>(envelope.wall_time_ns));
@@ -313,14 +294,10 @@ std::size_t SizeHint(const CommandBody& body) {
 
 }  // namespace
 
-[[gnu::flatten]] std::string EncodeCommand(const Command& command, std::uint32_t level) {
+[[gnu::flatten]] std::string EncodeCommand(const Command& command) {
   constexpr std::size_t kOriginBytes = 64;
   Encoder encoder(SizeHint(command.body) + (command.envelope.origin ? kOriginBytes : 0));
-  if (level >= kFieldsLevel) {
-    encoder.HeadOfFields(command.envelope);
-  } else {
-    encoder.Head(command.envelope);
-  }
+  encoder.Head(command.envelope);
   encoder.Body(command.body);
   return std::move(encoder).Take();
 }

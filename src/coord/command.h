@@ -59,7 +59,7 @@ struct Envelope {
   std::uint64_t auth_revision = 0;
   std::vector<Fence> fences;
   std::uint64_t trace_id = 0;
-  std::optional<Force> force;  // not encoded below kFieldsLevel
+  std::optional<Force> force;
   std::optional<Origin> origin;
   std::vector<NewerField> newer_fields;
   friend bool operator==(const Envelope&, const Envelope&) = default;
@@ -78,12 +78,10 @@ struct Command {
   CommandBody body;
 };
 
-inline constexpr std::uint32_t kFieldsLevel = 5;  // commands have extensible fields
-// As every member reads it that knows this feature level.
-std::string EncodeCommand(const Command& command, std::uint32_t level = kFeatureLevelMin);
+std::string EncodeCommand(const Command& command);
 // Values share `encoded`'s memory. UNIMPLEMENTED: of a newer build; DATA_LOSS: damaged.
 Result<Command> DecodeCommand(const Bytes& encoded);
-// Of an encoded put, without decoding the rest. Empty for all else, and for the formats below kFieldsLevel.
+// Of an encoded put, without decoding the rest. Empty for all else, and for the formats 1 and 2.
 std::string_view KeyOfPut(std::string_view encoded);
 // Returns Envelope::wall_time_ns of an encoded command, without decoding the rest. Returns 0 if it is too short.
 std::int64_t WallTimeOf(std::string_view encoded);

@@ -95,10 +95,8 @@ std::vector<std::pair<CommandBody, std::string>> GoldenZnodeBodies() {
 }
 
 // A change here is a change of the format on disk: it needs a new version, and decoding of this one must stay.
-TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
-  const std::string plain =
-      "0100000000000000000000000000000000"
-      "0100000000000000";
+TEST(CommandFormatTest, GoldenBytesOfEveryKind) {
+  const std::string plain = "03" + std::string(64, '0') + "00";
   std::set<std::size_t> kinds;
   const auto encode = [&kinds](CommandBody body) {
     kinds.insert(body.index());
@@ -114,6 +112,8 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
   EXPECT_EQ(encode(ExpireRequest{{1, 2}}), plain + "08020204");
   EXPECT_EQ(encode(PublishMember{ReplicaId(2), "n2", {"p"}, {"c", "d"}}), plain + "0a02026e320101700201630164");
   EXPECT_EQ(encode(RaiseFeatureLevel{2, {{ReplicaId(2), "n2", {"p", "q"}}}}), plain + "0b020102026e320201700171");
+  EXPECT_EQ(encode(BeginHistory{{13, {{ReplicaId(2), "n2", {"p"}}}}, 300, 100}),
+            plain + "230d0102026e32010170ac02c801");
   EXPECT_EQ(encode(AddMember{ReplicaId(3), {"p"}, true}), plain + "0c0301017001");
   EXPECT_EQ(encode(RemoveMember{ReplicaId(300)}), plain + "0dac02");
   EXPECT_EQ(encode(UpdateMember{ReplicaId(3), {"p"}}), plain + "0e03010170");
@@ -179,12 +179,18 @@ TEST(CommandFormatTest, GoldenBytesOfVersionOne) {
                 "0165"
                 "00");
   EXPECT_EQ(kinds.size(), std::variant_size_v<CommandBody>) << "of every kind";
-  EXPECT_EQ(HexBytes(EncodeCommand({FullEnvelope(), AdvanceTime{}})),
-            "010807060504030201feffffffffffffff03ac0204026964"
-            "04726f6f74"
-            "050101"
-            "046c6f636b"
-            "120609");
+}
+
+// FullEnvelope() and AdvanceTime, as old logs have them.
+std::string CommandOfVersionOne() {
+  return Unhex("010807060504030201feffffffffffffff03ac020402696404726f6f74050101046c6f636b120609");
+}
+
+TEST(CommandFormatTest, VersionOneIsStillRead) {
+  const Result<Command> decoded = DecodeCommand(Text(CommandOfVersionOne()));
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(decoded->envelope, FullEnvelope());
+  EXPECT_TRUE(std::holds_alternative<AdvanceTime>(decoded->body));
 }
 
 // Clocks and leader, then the fields, then a zero, kind and body.
@@ -194,52 +200,50 @@ TEST(CommandFormatTest, GoldenBytesOfVersionThree) {
   plain.cluster_time_ns = 0x0102030405060708;
   plain.wall_time_ns = -2;
   plain.leader = {300, ReplicaId(2)};
-  EXPECT_EQ(HexBytes(EncodeCommand({plain, MakePut("key", "value", 5)}, kFieldsLevel)),
-            clocks + "000100036b65790576616c75650a");
+  EXPECT_EQ(HexBytes(EncodeCommand({plain, MakePut("key", "value", 5)})), clocks + "000100036b65790576616c75650a");
   Envelope forced = plain;
   forced.force = Force{"w", "y"};
-  const Bytes with_force(EncodeCommand({forced, AdvanceTime{}}, kFieldsLevel));
+  const Bytes with_force(EncodeCommand({forced, AdvanceTime{}}));
   EXPECT_EQ(HexBytes(with_force.view()), clocks + "0f04017701790009");
   EXPECT_EQ(DecodeCommand(with_force)->envelope, forced);
   Envelope full = FullEnvelope();
   full.leader = plain.leader;
-  EXPECT_EQ(HexBytes(EncodeCommand({full, AdvanceTime{}}, kFieldsLevel)), clocks +
-                                                                              "010103"
-                                                                              "0302ac02"
-                                                                              "050104"
-                                                                              "07026964"
-                                                                              "0904726f6f74"
-                                                                              "0b0105"
-                                                                              "0d080101046c6f636b12"
-                                                                              "0e0106"
-                                                                              "0009");
+  EXPECT_EQ(HexBytes(EncodeCommand({full, AdvanceTime{}})), clocks +
+                                                                "010103"
+                                                                "0302ac02"
+                                                                "050104"
+                                                                "07026964"
+                                                                "0904726f6f74"
+                                                                "0b0105"
+                                                                "0d080101046c6f636b12"
+                                                                "0e0106"
+                                                                "0009");
 }
 
 TEST(CommandFormatTest, ANewerBuildsFieldsAreKeptOrPassedOverAsTheirIdSays) {
   Command command{FullEnvelope(), AdvanceTime{}};
-  const std::string known = EncodeCommand(command, kFieldsLevel);
+  const std::string known = EncodeCommand(command);
   const std::string before_end = known.substr(0, known.size() - 2);
   const auto with = [&](std::string_view fields) { return Text(before_end + Unhex(fields) + Unhex("0009")); };
   const Result<Command> odd = DecodeCommand(with("71026869"));
   ASSERT_TRUE(odd.ok());
-  EXPECT_EQ(EncodeCommand(*odd, kFieldsLevel), with("71026869").view());
+  EXPECT_EQ(EncodeCommand(*odd), with("71026869").view());
   const Result<Command> mixed = DecodeCommand(with("72026869710100"));
   EXPECT_EQ(mixed.status().code(), StatusCode::kDataLoss) << "ids rise";
   const Result<Command> even = DecodeCommand(with("72026869ad020100"));
   ASSERT_TRUE(even.ok());
-  EXPECT_EQ(EncodeCommand(*even, kFieldsLevel), with("ad020100").view());
+  EXPECT_EQ(EncodeCommand(*even), with("ad020100").view());
 }
 
 TEST(CommandFormatTest, OriginIsAnOddFieldWhoseContentNeverFailsACommand) {
   Command command{{}, AdvanceTime{}};
-  const std::string clocks = EncodeCommand(command, kFieldsLevel).substr(0, 33);
+  const std::string clocks = EncodeCommand(command).substr(0, 33);
   command.envelope.origin = Origin{"ann", "h:1"};
   const std::string golden = clocks + Unhex("110803616e6e03683a310009");
-  EXPECT_EQ(EncodeCommand(command, kFieldsLevel), golden);
+  EXPECT_EQ(EncodeCommand(command), golden);
   EXPECT_EQ(DecodeCommand(Text(golden))->envelope, command.envelope);
   const std::string first_format =
       Unhex("01") + std::string(16, '\0') + Unhex("0100000cff726f6d03616e6e03683a310000000009");
-  EXPECT_EQ(EncodeCommand(command), first_format);
   EXPECT_EQ(DecodeCommand(Text(first_format))->envelope, command.envelope);
   for (const char* field : {"1100", "1101ff", "1103000001", "100100"})
     EXPECT_TRUE(DecodeCommand(Text(clocks + Unhex(field) + Unhex("0009"))).ok()) << field;
@@ -247,15 +251,15 @@ TEST(CommandFormatTest, OriginIsAnOddFieldWhoseContentNeverFailsACommand) {
 
 TEST(CommandFormatTest, ReasonFollowsTheAddressOfTheOrigin) {
   Command command{{}, AdvanceTime{}};
-  const std::string clocks = EncodeCommand(command, kFieldsLevel).substr(0, 33);
+  const std::string clocks = EncodeCommand(command).substr(0, 33);
   command.envelope.origin = Origin{"ann", "h:1", "undo"};
   const std::string golden = clocks + Unhex("110d03616e6e03683a3104756e646f0009");
-  EXPECT_EQ(EncodeCommand(command, kFieldsLevel), golden);
+  EXPECT_EQ(EncodeCommand(command), golden);
   EXPECT_EQ(DecodeCommand(Text(golden))->envelope, command.envelope);
 }
 
 TEST(CommandFormatTest, AFieldThatIsNotWhatItsIdSaysIsRefused) {
-  const std::string clocks = EncodeCommand({{}, AdvanceTime{}}, kFieldsLevel).substr(0, 33);
+  const std::string clocks = EncodeCommand({{}, AdvanceTime{}}).substr(0, 33);
   for (const char* fields : {"0300", "03020101", "0302ff", "020100", "0d0105", "0e0106030101", "03010103010109"}) {
     EXPECT_EQ(DecodeCommand(Text(clocks + Unhex(fields) + Unhex("0009"))).status().code(), StatusCode::kDataLoss)
         << fields;
@@ -264,28 +268,20 @@ TEST(CommandFormatTest, AFieldThatIsNotWhatItsIdSaysIsRefused) {
 }
 
 TEST(CommandFormatTest, ACommandWithFieldsIsStampedInPlace) {
-  std::string stamped = EncodeCommand({FullEnvelope(), FullTxn()}, kFieldsLevel);
+  std::string stamped = EncodeCommand({FullEnvelope(), FullTxn()});
   Envelope expected = FullEnvelope();
   for (const consensus::Ballot leader : {consensus::Ballot{7, ReplicaId(3)}, consensus::Ballot()}) {
     StampCommand(stamped, 11, -12, leader);
     expected.cluster_time_ns = 11;
     expected.wall_time_ns = -12;
     expected.leader = leader;
-    EXPECT_EQ(stamped, EncodeCommand({expected, FullTxn()}, kFieldsLevel));
+    EXPECT_EQ(stamped, EncodeCommand({expected, FullTxn()}));
   }
 }
 
-TEST(CommandFormatTest, StampingOverwritesOnlyTheTwoClocks) {
-  std::string stamped = EncodeCommand({FullEnvelope(), FullTxn()});
-  StampCommand(stamped, 11, -12);
-  Envelope expected = FullEnvelope();
-  expected.cluster_time_ns = 11;
-  expected.wall_time_ns = -12;
-  EXPECT_EQ(stamped, EncodeCommand({expected, FullTxn()}));
-}
-
-TEST(CommandFormatTest, AStampMayHoldItsLeaderAndAnotherOneTakesItsPlace) {
-  std::string stamped = EncodeCommand({FullEnvelope(), FullTxn()});
+// A follower of version 0.9.0 forwards such commands until it has applied the first raise of the feature level.
+TEST(CommandFormatTest, VersionOneGetsAndLosesTheLeaderOfItsStamp) {
+  std::string stamped = CommandOfVersionOne();
   const std::string plain = stamped;
   Envelope expected = FullEnvelope();
   for (const consensus::Ballot leader : {consensus::Ballot{7, ReplicaId(3)}, consensus::Ballot{8, ReplicaId(1)}}) {
@@ -293,7 +289,6 @@ TEST(CommandFormatTest, AStampMayHoldItsLeaderAndAnotherOneTakesItsPlace) {
     expected.cluster_time_ns = 11;
     expected.wall_time_ns = -12;
     expected.leader = leader;
-    EXPECT_EQ(stamped, EncodeCommand({expected, FullTxn()}));
     EXPECT_EQ(DecodeCommand(Bytes(stamped))->envelope, expected);
   }
   StampCommand(stamped, FullEnvelope().cluster_time_ns, FullEnvelope().wall_time_ns);
@@ -322,8 +317,7 @@ TEST(CommandFormatTest, UnknownVersionsAndKindsAreToldApartFromDamage) {
 }
 
 TEST(CommandFormatTest, EveryPrefixIsRefused) {
-  for (const std::uint32_t level : {kFeatureLevelMin, kFieldsLevel}) {
-    const std::string encoded = EncodeCommand({FullEnvelope(), FullTxn()}, level);
+  for (const std::string& encoded : {CommandOfVersionOne(), EncodeCommand({FullEnvelope(), FullTxn()})}) {
     ASSERT_TRUE(DecodeCommand(Text(encoded)).ok());
     for (std::size_t length = 0; length < encoded.size(); ++length) {
       EXPECT_FALSE(DecodeCommand(Text(encoded.substr(0, length))).ok()) << length;
@@ -511,22 +505,21 @@ Envelope AnyEnvelope() {
 TEST(CommandFormatTest, AnyCommandSurvivesARoundTrip) {
   EXPECT_TRUE(rc::check([] {
     const Command command{AnyEnvelope(), AnyBody()};
-    const std::uint32_t level = Any<bool>() ? kFieldsLevel : kFeatureLevelMin;
-    const std::string encoded = EncodeCommand(command, level);
+    const std::string encoded = EncodeCommand(command);
     const Bytes bytes = Text(encoded);
     const Result<Command> decoded = DecodeCommand(bytes);
     RC_ASSERT(decoded.ok());
     RC_ASSERT(decoded->envelope == command.envelope);
     RC_ASSERT(decoded->body.index() == command.body.index());
-    RC_ASSERT(EncodeCommand(*decoded, level) == encoded);
-    const auto* put = level == kFieldsLevel ? std::get_if<PutRequest>(&command.body) : nullptr;
+    RC_ASSERT(EncodeCommand(*decoded) == encoded);
+    const auto* put = std::get_if<PutRequest>(&command.body);
     RC_ASSERT(std::string(KeyOfPut(encoded)) == (put == nullptr ? "" : put->key));
   }));
 }
 
 TEST(CommandFormatTest, GarbageNeverCrashesTheDecoder) {
   EXPECT_TRUE(rc::check([] {
-    std::string encoded = EncodeCommand({AnyEnvelope(), AnyBody()}, Any<bool>() ? kFieldsLevel : kFeatureLevelMin);
+    std::string encoded = Any<bool>() ? EncodeCommand({AnyEnvelope(), AnyBody()}) : CommandOfVersionOne();
     for (int i = *rc::gen::inRange(1, 4); i > 0; --i) {
       encoded[*rc::gen::inRange<std::size_t>(0, encoded.size())] = Any<char>();
     }

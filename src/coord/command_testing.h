@@ -76,7 +76,7 @@ inline ReplicaId Member() {
   return ReplicaId(*rc::gen::inRange<std::uint64_t>(1, 5));
 }
 inline CommandBody ClusterBody() {
-  switch (*rc::gen::inRange(0, 7)) {
+  switch (*rc::gen::inRange(0, 8)) {
     case 0:
       return RaiseFeatureLevel{*rc::gen::inRange<std::uint32_t>(2, kFeatureLevelMax + 1), {{Member(), Key(), {Key()}}}};
     case 1:
@@ -89,6 +89,8 @@ inline CommandBody ClusterBody() {
       return PromoteMember{Member()};
     case 5:
       return ReplaceMember{Member(), Member(), {Key()}};
+    case 6:
+      return BeginHistory{{kHistoryLevel, {{Member(), Key(), {Key()}}}}, *rc::gen::inRange<std::uint64_t>(0, 3), 100};
     default:
       return AlarmRequest{*rc::gen::inRange(0, 3) == 0, {Member(), AlarmType::kNoSpace}};
   }

@@ -122,6 +122,7 @@ class GroupMachine final : public Machine {
   std::uint64_t member_changes() const override { return changes_before_ + state_->members.changes(); }
   std::vector<Alarm> alarms() const override { return state_->alarms.All(); }
   std::uint32_t feature_level() const override { return state_->level.now(); }
+  const History& history() const override { return state_->history; }
   const Auth& auth() const override { return state_->auth; }
   const Access& access() const override { return state_->access; }
   const cross_space::Participant& participant() const override { return *state_->participant; }
@@ -336,7 +337,8 @@ const Result<Command>& GroupMachine::CommandOf(const consensus::Entry& entry) {
 Result<Command> GroupMachine::Understand(const Bytes& encoded) const {
   Result<Command> command = DecodeCommand(encoded);
   if (!command.ok()) return command;
-  const auto* raise = std::get_if<RaiseFeatureLevel>(&command->body);
+  const auto* begin = std::get_if<BeginHistory>(&command->body);
+  const auto* raise = begin != nullptr ? &begin->raise : std::get_if<RaiseFeatureLevel>(&command->body);
   if (raise == nullptr) return command;
   if (Status known = FeatureLevel::CheckKnown(raise->level, options_.feature_level_max); !known.ok()) command = known;
   return command;
@@ -367,7 +369,8 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
       wall_ns = command->envelope.wall_time_ns;
       if (!participant().idle()) NoteObstacle(entry, outcome.get());
       znodes_.Publish(command->envelope, *outcome);
-      if (std::holds_alternative<ChangeConsul>(command->body)) consul_.NotifyListeners();
+      if (std::holds_alternative<ChangeConsul>(command->body) || std::holds_alternative<BeginHistory>(command->body))
+        consul_.NotifyListeners();
     } else {
       outcome->status = command.status();  // damaged before it came into the log: no member executes it
       CHECK(outcome->status.code() != StatusCode::kUnimplemented)

@@ -36,6 +36,7 @@
 
 namespace quorate::coord {
 
+class History;
 namespace cross_space {
 class Participant;
 }
@@ -145,6 +146,7 @@ class Machine : public replica::StateMachine {
   virtual std::vector<Alarm> alarms() const = 0;
   virtual std::uint32_t feature_level() const = 0;
   // Of the present state: not to be kept.
+  virtual const History& history() const = 0;
   virtual const Auth& auth() const = 0;
   virtual const Access& access() const = 0;
   virtual const SpaceTable& spaces() const = 0;

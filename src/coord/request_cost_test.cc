@@ -45,7 +45,7 @@ struct CostMachine : MachineHarness {
     command.envelope.cluster_time_ns = time_ns;
     command.envelope.principal = user;
     command.envelope.auth_revision = machine().auth().revision();
-    CommandOutcome outcome = ApplyEncoded(Bytes(EncodeCommand(command, kFeatureLevelMax)));
+    CommandOutcome outcome = ApplyEncoded(Bytes(EncodeCommand(command)));
     EXPECT_EQ(outcome.status.message(), "");
     return outcome;
   }

@@ -36,6 +36,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       members(tables),
       alarms(tables),
       level(tables),
+      history(tables),
       spaces(tables),
       locks(tables, *timeline, sessions, options.locks),
       guards(tables, options.locks),

@@ -12,6 +12,7 @@
 #include "coord/auth/auth.h"
 #include "coord/cluster/alarms.h"
 #include "coord/cluster/feature_level.h"
+#include "coord/cluster/history.h"
 #include "coord/cluster/members.h"
 #include "coord/kv/kv_executor.h"
 #include "coord/lock/fencing.h"
@@ -46,6 +47,7 @@ struct State {
   Members members;
   Alarms alarms;
   FeatureLevel level;
+  History history;
   SpaceTable spaces;
   Locks locks;
   Guards guards;

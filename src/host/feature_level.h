@@ -1,6 +1,6 @@
 // FeatureLevelRaiser runs on the leader of the system group and raises the cluster's feature level once every member
-// supports a higher one. It also fills an empty member table with the initial members. Each member reports the level
-// that its build supports in the peer handshake.
+// supports a higher one. Each member reports the level that its build supports in the peer handshake. The first level
+// of a cluster comes from GroupInitializer.
 //
 // After a raise, members can no longer be downgraded to the previous build. So a cluster with data first waits for
 // HostOptions::feature_level_delay_ns, unless an operator raises the level sooner. Every member runs this timer,
@@ -12,7 +12,6 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <vector>
 
 #include "base/lifetime_guard.h"
 #include "host/group_backend.h"
@@ -40,13 +39,11 @@ class FeatureLevelRaiser {
   bool HasDelayElapsed(std::uint32_t level);
 
   const ReplicaId self_;
-  const std::vector<coord::InitialMember> initial_members_;
   const std::uint32_t max_level_;
   const std::uint64_t delay_ns_;
   GroupBackend& backend_;
   const env::Clock& clock_;
   const std::function<MemberSupport()> get_support_;
-  bool starting_ = false;            // The cluster is new or restored, and has yet to reach its members' common level.
   std::uint32_t pending_level_ = 0;  // The level whose delay is running. Zero means none.
   std::uint64_t due_ns_ = 0;
   bool raising_ = false;

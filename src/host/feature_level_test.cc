@@ -1,4 +1,4 @@
-// Tests that the feature level rises immediately in a new cluster, and only after the delay in a cluster with data.
+// Tests that the feature level rises immediately in an empty cluster, and only after the delay in a cluster with data.
 #include "host/feature_level.h"
 
 #include <gtest/gtest.h>
@@ -57,30 +57,8 @@ TEST(FeatureLevelRaiserTest, LevelIsNotRaisedWhileAMemberIsUnreachableOrOlder) {
   EXPECT_EQ(cluster.LevelAfter(0), kNewest);
 }
 
-TEST(FeatureLevelRaiserTest, NewEmptyOrRestoredClusterRaisesLevelWithoutDelay) {
-  EXPECT_EQ(UpgradedCluster(coord::kFeatureLevelMin).LevelAfter(0), kNewest);
+TEST(FeatureLevelRaiserTest, EmptyClusterRaisesLevelWithoutDelay) {
   EXPECT_EQ(UpgradedCluster(kNewest - 1, /*has_data=*/false).LevelAfter(0), kNewest);
-  UpgradedCluster restored(coord::kFeatureLevelMin);
-  restored.member.group.ApplyCommand(coord::EncodeCommand({{}, coord::RaiseFeatureLevel{kNewest - 1, {}}}));
-  restored.support.level = 0;  // Its last member has not started yet.
-  EXPECT_EQ(restored.LevelAfter(0), kNewest - 1);
-  restored.support.level = kNewest;
-  EXPECT_EQ(restored.LevelAfter(0), kNewest);
-}
-
-TEST(FeatureLevelRaiserTest, NewClusterNeedsNoDelayWhenItsLastMemberStartsLate) {
-  for (const std::uint32_t first_build : {kNewest, kNewest - 1}) {
-    UpgradedCluster cluster(coord::kFeatureLevelMin);
-    cluster.support.level = kNewest - 1;  // The missing member is assumed to support the ports that are open.
-    cluster.raiser.Tick();
-    cluster.member.executor.RunDue();
-    cluster.support.level = 0;
-    EXPECT_EQ(cluster.LevelAfter(0), kNewest - 1);
-    cluster.support.level = first_build;
-    EXPECT_EQ(cluster.LevelAfter(0), first_build);
-    cluster.support.level = kNewest;  // If it started with an older build, this is an upgrade, which does wait.
-    EXPECT_EQ(cluster.LevelAfter(0), first_build);
-  }
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "base/probe.h"
 #include "base/time_units.h"
 #include "consensus/quorum.h"
+#include "coord/cluster/history.h"
 #include "coord/consul/bulk_change.h"
 #include "coord/errors.h"
 #include "coord/space/space_table.h"
@@ -46,14 +47,14 @@ Status FromFate(replica::Fate fate) {
 }
 
 constexpr std::uint64_t kRemovalPollIntervalNs = 20 * kMillisecond;
-constexpr std::uint64_t kLevelPollIntervalNs = 20 * kMillisecond;
-constexpr int kLevelPollsMax = 100;    // 2 s, below etcdctl's timeout of 5 s.
-constexpr int kRemovalPollsMax = 200;  // 4 s, below the same timeout.
+constexpr int kRemovalPollsMax = 200;                      // 4 s, below etcdctl's timeout of 5 s.
+constexpr std::uint64_t kMemberTableWaitNs = 2 * kSecond;  // Below the same timeout.
 
-std::uint32_t RequiredFeatureLevel(const coord::Command& command) {
-  const bool fenced = !command.envelope.fences.empty() || command.envelope.force;
-  return std::max(coord::RulesOf(command.body).level, fenced ? coord::kLocksLevel : coord::kFeatureLevelMin);
-}
+static_assert(std::ranges::all_of(coord::AllKinds::kRules,
+                                  [](const coord::KindRules& rules) {
+                                    return rules.level <= coord::kFeatureLevelFloor;
+                                  }),
+              "An older member halts at a newer command, so ProposeNow must refuse that command below its level.");
 
 ReplicaId LeavingMember(const coord::CommandBody& body) {
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) return remove->id;
@@ -70,7 +71,8 @@ bool IsPartOfLoad(const coord::CommandBody& body) {
 }  // namespace
 
 GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
-                           members::CatchUpState& catch_up_state, env::Executor& executor, const env::Clock& clock,
+                           GroupInitializer& initializer, members::CatchUpState& catch_up_state,
+                           env::Executor& executor, const env::Clock& clock,
                            std::function<std::vector<std::string>()> problems, QuorumGuards& guards,
                            SnapshotDownloads& downloads)
     : startup_members_(options.startup_members),
@@ -81,6 +83,7 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       group_id_(options.group.group),
       group_(group),
       machine_(machine),
+      initializer_(initializer),
       catch_up_state_(catch_up_state),
       executor_(executor),
       clock_(clock),
@@ -102,66 +105,46 @@ void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::Reque
   command.envelope.principal = identity.principal;
   command.envelope.auth_revision = identity.auth_revision;
   command.envelope.trace_id = context.trace_id;
-  ProposeWhenSupported(context.deadline_ns, std::move(command), kLevelPollsMax, std::move(done));
+  ProposeWhenReady(context.deadline_ns, std::move(command), std::move(done));
 }
 
-bool GroupBackend::SupportsLevel(std::uint32_t level) const {
-  if (level == coord::kFeatureLevelMin) return true;  // The fast path for ordinary writes.
-  return machine_.feature_level() >= level && (level != coord::kMembersLevel || catch_up_state_.caught_up());
+std::uint64_t GroupBackend::DeadlineOrDefault(std::uint64_t deadline_ns) const {
+  return deadline_ns != 0 ? deadline_ns : clock_.MonotonicNs() + request_timeout_ns_;
 }
 
-// Only a leader raises the level. A space exists only in a cluster that has reached kSpacesLevel, so the first leader
-// of a space is certain to raise it.
-bool GroupBackend::AwaitsLeaderToRaise(std::uint32_t level) const {
-  if (machine_.feature_level() >= level) return false;
-  const bool is_new_space = group_id_ != coord::kSystemGroup && machine_.feature_level() < coord::kSpacesLevel;
-  return is_new_space || !group_.leadership().established;
-}
-
-// A new cluster starts at the lowest feature level, and raises it once all initial members have connected. A command
-// that needs a higher level waits up to 2 s for that. A membership change also waits until this member has caught up.
-//
-// The time of a slow election does not count. If the deadline passes in it, the client gets an error that it may retry.
-void GroupBackend::ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left,
-                                        Done&& done) {
+void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
   if (group_.stepped_aside()) {
     executor_.Post([done = std::move(done)] { done(coord::errors::SteppedAside()); });
     return;
   }
-  if (SupportsLevel(RequiredFeatureLevel(command))) return ProposeNow(deadline_ns, std::move(command), std::move(done));
-  if (stopping_) {
-    executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
+
+  if (!initializer_.initialized()) {
+    deadline_ns = DeadlineOrDefault(deadline_ns);
+    initializer_.WhenInitialized(deadline_ns, [this, deadline_ns, command = std::move(command),
+                                               done = std::move(done)](const Status& status) mutable {
+      if (status.ok()) {
+        ProposeWhenReady(deadline_ns, std::move(command), std::move(done));
+      } else {
+        done(status);
+      }
+    });
     return;
   }
-  if (polls_left == 0) return ProposeIfSupported(deadline_ns, std::move(command), std::move(done));
 
-  if (AwaitsLeaderToRaise(RequiredFeatureLevel(command))) {
-    const std::uint64_t now_ns = clock_.MonotonicNs();
-    if (deadline_ns == 0 || deadline_ns > now_ns + request_timeout_ns_) deadline_ns = now_ns + request_timeout_ns_;
-    if (now_ns >= deadline_ns) {
-      executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
-      return;
-    }
-  } else {
-    --polls_left;
-  }
-  executor_.After(kLevelPollIntervalNs, lifetime_.Guard([this, deadline_ns, command = std::move(command), polls_left,
-                                                         done = std::move(done)]() mutable {
-    ProposeWhenSupported(deadline_ns, std::move(command), polls_left, std::move(done));
-  }));
-}
-
-// Every released build can read commands up to kAuthLevel, so apply may refuse those. A newer command must stay out of
-// the log, because an older member would halt at it or ignore its fence. This member may merely be behind, so it checks
-// the level again after a read barrier.
-void GroupBackend::ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
-  if (RequiredFeatureLevel(command) <= coord::kAuthLevel)
-    return ProposeNow(deadline_ns, std::move(command), std::move(done));
-  group_.ReadBarrier(deadline_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
-                                   alive = lifetime_.token()](replica::Fate fate) mutable {
-    if (alive.expired() || fate != replica::Fate::kApplied) return done(coord::errors::NoLeader());
-    if (!SupportsLevel(RequiredFeatureLevel(command))) return done(coord::errors::NotCapable());
+  if (!coord::NeedsMembers(command.body) || catch_up_state_.caught_up()) {
     ProposeNow(deadline_ns, std::move(command), std::move(done));
+    return;
+  }
+  // The quorum guards need a current member table. If the barrier fails, they still explain best what is wrong.
+  const std::uint64_t wait_until_ns =
+      std::min(DeadlineOrDefault(deadline_ns), clock_.MonotonicNs() + kMemberTableWaitNs);
+  group_.ReadBarrier(wait_until_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
+                                     alive = lifetime_.token()](replica::Fate) mutable {
+    if (alive.expired() || initializer_.stopped()) {
+      done(coord::errors::NoLeader());
+    } else {
+      ProposeNow(deadline_ns, std::move(command), std::move(done));
+    }
   });
 }
 
@@ -269,25 +252,15 @@ void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   raise.envelope.group = group_id_;
   raise.envelope.auth_revision = coord::ServerIdentity().auth_revision;
 
-  // A cluster stays at the first feature level until all its members have started. A client must not wait for that.
-  const bool has_alarms = machine_.feature_level() >= coord::kMembersLevel;
-  if (!has_alarms && !AwaitsLeaderToRaise(coord::kMembersLevel)) executor_.Post(std::exchange(done, [] {}));
-
-  Done on_raised = [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
+  // The alarm must not wait, because it has to precede a znode write that exceeds the quota.
+  Submit({}, std::move(raise), [this, done = std::move(done)](const Result<coord::CommandOutcome>&) {
     raising_alarm_ = false;
     done();
-  };
-  if (has_alarms) {
-    // The alarm must not wait, because it has to precede a znode write that exceeds the quota.
-    Submit({}, std::move(raise), std::move(on_raised));
-  } else {
-    // A new group takes puts before its leader has raised the feature level, and apply would still refuse the alarm.
-    ProposeWhenSupported(0, std::move(raise), kLevelPollsMax, std::move(on_raised));
-  }
+  });
 }
 
 void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&& done) {
-  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), options.deadline_ns,
+  group_.Propose(coord::EncodeCommand(command), options.deadline_ns,
                  [this, options, kind = command.body.index(), done = std::move(done)](replica::ProposeResult&& result) {
                    if (result.fate != replica::Fate::kApplied) {
                      done(FromFate(result.fate));
@@ -352,7 +325,7 @@ void GroupBackend::OnApplied() {
 }
 
 void GroupBackend::FailBlockedRequests() {
-  stopping_ = true;
+  initializer_.Stop();
   blocked_requests().Close();
 }
 
@@ -374,6 +347,22 @@ void GroupBackend::Read(const coord::RequestContext& context, coord::Query&& que
 }
 
 void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::function<void(Status)> done) {
+  if (!initializer_.initialized() && !group_.stepped_aside()) {
+    if (context.max_staleness_ns != 0 && group_.IsCutOff()) {
+      executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
+      return;
+    }
+    coord::RequestContext bounded = context;
+    bounded.deadline_ns = DeadlineOrDefault(context.deadline_ns);
+    initializer_.WhenInitialized(bounded.deadline_ns, [this, bounded, done = std::move(done)](const Status& status) {
+      if (status.ok()) {
+        ReadBarrier(bounded, done);
+      } else {
+        done(status);
+      }
+    });
+    return;
+  }
   if (context.max_staleness_ns != 0) {
     if (freshness_.AdmitRead(context.max_staleness_ns)) return executor_.Post([done = std::move(done)] { done({}); });
     if (group_.IsCutOff()) {  // The client wants a quick answer, and should try another node.
@@ -397,10 +386,17 @@ void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::functi
   });
 }
 
+std::vector<std::string> GroupBackend::problems() const {
+  std::vector<std::string> all = problems_();
+  if (!initializer_.problem().ok()) all.push_back(initializer_.problem().message());
+  return all;
+}
+
 coord::ClusterView GroupBackend::cluster() const {
   const consensus::Leadership& leadership = group_.leadership();
   coord::ClusterView view;
   view.cluster = cluster_;
+  view.history = machine_.history().id();
   view.self = self_.id;
   view.stepped_aside = group_.stepped_aside();
   if (view.stepped_aside) {
@@ -436,8 +432,7 @@ std::vector<coord::MemberInfo> GroupBackend::members() const {
 // Until the member has caught up once, the member list from its startup is newer than its member table.
 std::vector<coord::MemberInfo> GroupBackend::KnownMembers() const {
   std::vector<coord::MemberInfo> table = machine_.members();
-  if (catch_up_state_.caught_up_once() && machine_.feature_level() >= coord::kMembersLevel && !table.empty())
-    return table;
+  if (catch_up_state_.caught_up_once() && !table.empty()) return table;
   std::vector<coord::MemberInfo> out;
   for (coord::MemberInfo info : startup_members_) {
     for (const coord::MemberInfo& published : table) {

@@ -1,6 +1,7 @@
 // GroupBackend implements coord::Backend on the local replica of a group. It proposes clients' commands to the group's
 // log, and translates each replica::Fate into an etcd error. Before it proposes a command, it makes the checks that
-// apply cannot make: the quota, the growth and quorum guards, and whether all members support its feature level.
+// apply cannot make: the quota, and the growth and quorum guards. Proposals and read barriers wait until the group is
+// initialized.
 //
 // Runs on the main thread for the system group, and on the space's strand for any other group.
 #pragma once
@@ -18,6 +19,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "env/pacer.h"
+#include "host/group_initializer.h"
 #include "host/growth_guard.h"
 #include "host/membership/catch_up_state.h"
 #include "host/options.h"
@@ -33,8 +35,9 @@ class BlockedRequests;
 class GroupBackend final : public coord::MachineBackend {
  public:
   GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
-               members::CatchUpState& catch_up_state, env::Executor& executor, const env::Clock& clock,
-               std::function<std::vector<std::string>()> problems, QuorumGuards& guards, SnapshotDownloads& downloads);
+               GroupInitializer& initializer, members::CatchUpState& catch_up_state, env::Executor& executor,
+               const env::Clock& clock, std::function<std::vector<std::string>()> problems, QuorumGuards& guards,
+               SnapshotDownloads& downloads);
   // Sets the callback that schedules the delivery of pending watch events.
   void SetWatchPump(std::function<void()> pump) { pump_watches_ = std::move(pump); }
   // Sets the check for watch sinks that forward events to other threads. A delivery that takes several steps pauses
@@ -51,7 +54,7 @@ class GroupBackend final : public coord::MachineBackend {
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
 
   // OnApplied rechecks the requests that wait for a cross-space transaction. FailBlockedRequests fails them
-  // permanently, and also the requests that wait for a feature level.
+  // permanently, and also the requests that wait for the group's initialization.
   void OnApplied();
   void FailBlockedRequests();
 
@@ -63,7 +66,7 @@ class GroupBackend final : public coord::MachineBackend {
   coord::Machine& machine() override { return machine_; }
   coord::ClusterView cluster() const override;
   std::vector<coord::MemberInfo> members() const override;
-  std::vector<std::string> problems() const override { return problems_(); }
+  std::vector<std::string> problems() const override;
   void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override;
   Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
     return downloads_.Open(format, /*is_current=*/last_barrier_passed_ && group_.leadership().established);
@@ -86,10 +89,8 @@ class GroupBackend final : public coord::MachineBackend {
 
   std::vector<coord::MemberInfo> KnownMembers() const;  // As published to the cluster.
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  bool SupportsLevel(std::uint32_t level) const;
-  bool AwaitsLeaderToRaise(std::uint32_t level) const;
-  void ProposeIfSupported(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  void ProposeWhenSupported(std::uint64_t deadline_ns, coord::Command&& command, int polls_left, Done&& done);
+  void ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
+  std::uint64_t DeadlineOrDefault(std::uint64_t deadline_ns) const;
   void RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void SubmitIfRetry(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void Submit(SubmitOptions options, coord::Command&& command, Done&& done);
@@ -108,6 +109,7 @@ class GroupBackend final : public coord::MachineBackend {
   const GroupId group_id_;
   replica::Group& group_;
   coord::Machine& machine_;
+  GroupInitializer& initializer_;
   members::CatchUpState& catch_up_state_;
   env::Executor& executor_;
   const env::Clock& clock_;
@@ -126,7 +128,6 @@ class GroupBackend final : public coord::MachineBackend {
   std::function<bool()> sinks_lag_;
   std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
   bool raising_alarm_ = false;
-  bool stopping_ = false;
   bool last_barrier_passed_ = true;
   LifetimeGuard lifetime_;
 };

@@ -71,33 +71,6 @@ TEST(GroupBackendTest, ConcurrentPutsThatExceedTheQuotaSucceedAndRaiseTheAlarm) 
   EXPECT_EQ(member.machine->alarms().size(), 1u);
 }
 
-TEST(GroupBackendTest, QuotaThatIsReachedBeforeTheFirstFeatureLevelRaisesTheAlarm) {
-  // Puts that are proposed together pass the quota check, and raise the alarm after they have been applied.
-  for (const bool together : {false, true}) {
-    TestMember member(coord::kFeatureLevelMin);
-    std::shared_ptr<std::string> last_result;
-    for (const char* key : {"a", "b", "c"}) {
-      last_result = member.ProposeAsync(TestMember::Put(key, 40'000));
-      if (!together) member.executor.RunFor(kSecond / 10);
-    }
-    member.executor.RunFor(kSecond / 10);
-
-    member.RaiseLevel(coord::kFeatureLevelMax);
-    member.executor.RunFor(kSecond);
-    EXPECT_EQ(*last_result, together ? "ok" : kNoSpace);
-    EXPECT_EQ(member.machine->alarms().size(), 1u) << together;
-  }
-}
-
-TEST(GroupBackendTest, QuotaRefusesPutsWithoutDelayAtAFeatureLevelWithoutAlarms) {
-  TestMember member(coord::kFeatureLevelMin);
-  for (const char* key : {"a", "b"}) EXPECT_EQ(member.ProposeAndWait(TestMember::Put(key, 40'000)), "ok");
-  const auto result = member.ProposeAsync(TestMember::Put("c", 40'000));
-  member.executor.RunDue();
-  EXPECT_EQ(*result, kNoSpace);
-  EXPECT_EQ(member.ProposeAndWait(TestMember::Put("d", 1)), "ok");
-}
-
 TEST(GroupBackendTest, RemovingTheQuotaDuringAPutRaisesNoAlarm) {
   TestMember member;
   const std::shared_ptr<std::string> result = member.ProposeAsync(TestMember::Put("a", 10));
@@ -247,29 +220,6 @@ TEST(GroupBackendTest, RemovalCompletesOnceTheMemberIsNoLongerAVoter) {
   EXPECT_EQ(*slow_result, "not answered");
   slow.executor.RunFor(2 * kSecond);
   EXPECT_EQ(*slow_result, "ok") << "before the client gives up";
-}
-
-TEST(GroupBackendTest, RequestWaitsBrieflyForTheFeatureLevelItNeeds) {
-  const coord::AddMember add{ReplicaId(5), {"http://h5:2380"}, true};
-  TestMember raised_soon(coord::kFeatureLevelMin);
-  const auto result = raised_soon.ProposeAsync(add);
-  raised_soon.executor.RunFor(kSecond);
-  EXPECT_EQ(*result, "not answered");
-  raised_soon.RaiseLevel(coord::kFeatureLevelMax);
-  raised_soon.executor.RunFor(kSecond / 10);
-  EXPECT_EQ(*result, "ok");
-
-  TestMember never_raised(coord::kFeatureLevelMin);
-  EXPECT_EQ(never_raised.ProposeAndWait(TestMember::Put("k", 1)), "ok");
-  EXPECT_EQ(never_raised.ProposeAndWait(add), "etcdserver: not capable");
-}
-
-TEST(GroupBackendTest, RequestThatWaitsForAFeatureLevelFailsWhenTheReplicaStops) {
-  TestMember member(coord::kFeatureLevelMin);
-  const auto result = member.ProposeAsync(coord::AddMember{ReplicaId(5), {"http://h5:2380"}, true});
-  member.backend.FailBlockedRequests();
-  member.executor.RunFor(kSecond / 10);
-  EXPECT_EQ(*result, coord::errors::NoLeader().message());
 }
 
 TEST(GroupBackendTest, WithoutAMemberTableMembersComeFromTheFlags) {

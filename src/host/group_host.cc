@@ -7,10 +7,12 @@
 
 #include "base/log.h"
 #include "coord/cluster/feature_level.h"
+#include "coord/cluster/history.h"
 #include "coord/space/types.h"
 #include "host/auto_compaction.h"
 #include "host/feature_level.h"
 #include "host/group_backend.h"
+#include "host/group_initializer.h"
 #include "host/hand_over.h"
 #include "host/housekeeping.h"
 #include "host/membership/group_control.h"
@@ -41,12 +43,14 @@ class GroupHostImpl final : public GroupHost {
                                                    node_.clock, wrapped_machine_ ? *wrapped_machine_ : *machine_));
     control_.emplace(*group_);
     catch_up_state_.emplace(*group_, hooks_.on_caught_up);
+    initializer_.emplace(options_, hooks_, *group_, *machine_, node_.executor, node_.clock,
+                         [this] { catch_up_state_->Poll(); });
     quorum_guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
     replica::SnapshotMaker backup_maker = MakeSnapshotMaker();
     if (options_.parent_cluster) backup_maker.cluster = options_.parent_cluster;
     downloads_.emplace(std::move(backup_maker), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
-    backend_.emplace(options_, *group_, *machine_, *catch_up_state_, node_.executor, node_.clock, hooks_.problems,
-                     *quorum_guards_, *downloads_);
+    backend_.emplace(options_, *group_, *machine_, *initializer_, *catch_up_state_, node_.executor, node_.clock,
+                     hooks_.problems, *quorum_guards_, *downloads_);
     reconfiguration_.emplace(self(), *control_);
     level_raiser_.emplace(options_, *backend_, node_.clock, [this] { return CommonFeatureLevel(); });
     if (options_.feature_level_delay_ns != 0)
@@ -64,6 +68,7 @@ class GroupHostImpl final : public GroupHost {
   coord::Machine& machine() override { return *machine_; }
   replica::Group& group() override { return *group_; }
   members::CatchUpState& catch_up_state() override { return *catch_up_state_; }
+  bool initialized() const override { return initializer_->initialized(); }
   const FeatureLevelRaiser& feature_level() const override { return *level_raiser_; }
 
   void SetAutoCompaction(CompactionPolicy policy) override {
@@ -94,7 +99,8 @@ class GroupHostImpl final : public GroupHost {
             node_.log.incarnation(),
             [this] { return machine_->feature_level(); },
             [](std::uint64_t level) { return coord::FeatureLevel::CheckKnown(level, coord::kFeatureLevelMax); },
-            &node_.disk};
+            &node_.disk,
+            [this] { return machine_->history().id(); }};
   }
 
   replica::GroupOptions MakeGroupOptions() {
@@ -109,22 +115,33 @@ class GroupHostImpl final : public GroupHost {
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };
     options.may_sleep = [this] {
       const bool caught_up_or_leaderless = catch_up_state_->caught_up() || !group_->leadership().leader;
-      return caught_up_or_leaderless && (!options_.group.may_sleep || options_.group.may_sleep());
+      return caught_up_or_leaderless && !initializer_->has_waiting_requests() &&
+             (!options_.group.may_sleep || options_.group.may_sleep());
     };
     options.on_wake = [this] {
       if (housekeeping_) housekeeping_->OnWake();
     };
     options.on_applied = [this] {
       housekeeping_->OnApplied();
+      initializer_->Poll();
+      FlushNewHistoryId();
       backend_->OnApplied();
       hooks_.on_applied();
     };
     return options;
   }
 
+  // After a restart, the peer handshake needs the id before any leader has confirmed the log.
+  void FlushNewHistoryId() {
+    if (options_.is_space_group()) return;
+    const std::uint64_t id = machine_->history().id();
+    if (std::exchange(history_id_, id) != id) machine_->FlushAll([](const Status&) {});
+  }
+
   void Tick() {
+    initializer_->Poll();
     if (!backend_->asleep()) {
-      catch_up_state_->Poll();
+      if (initializer_->initialized()) catch_up_state_->Poll();
       hooks_.periodic_tasks();
     }
     auto_compaction_->Tick(node_.clock.MonotonicNs(), machine_->revision(), machine_->compact_revision(),
@@ -132,9 +149,7 @@ class GroupHostImpl final : public GroupHost {
     if (options_.is_space_group() || !catch_up_state_->caught_up()) return;
     // The remaining tasks act on the member table, so they run only while the table is current.
     level_raiser_->Tick();
-    if (options_.follows_member_table && machine_->feature_level() >= coord::kMembersLevel) {
-      reconfiguration_->Tick(machine_->members());
-    }
+    if (options_.follows_member_table) reconfiguration_->Tick(machine_->members());
   }
 
   // Covers all members that take part in consensus, including those that are leaving.
@@ -167,9 +182,11 @@ class GroupHostImpl final : public GroupHost {
   const HostHooks hooks_;
   const std::unique_ptr<coord::Machine> machine_;
   const std::unique_ptr<replica::StateMachine> wrapped_machine_;  // If null, the group uses machine_ directly.
+  std::uint64_t history_id_ = machine_->history().id();
   std::unique_ptr<replica::Group> group_;
   std::optional<members::GroupControl> control_;
   std::optional<members::CatchUpState> catch_up_state_;
+  std::optional<GroupInitializer> initializer_;
   std::optional<QuorumGuards> quorum_guards_;
   std::optional<SnapshotDownloads> downloads_;
   std::optional<GroupBackend> backend_;

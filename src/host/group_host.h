@@ -34,6 +34,7 @@ class GroupHost {
   virtual coord::Machine& machine() = 0;
   virtual replica::Group& group() = 0;
   virtual members::CatchUpState& catch_up_state() = 0;
+  virtual bool initialized() const = 0;  // See host/group_initializer.h.
   virtual const FeatureLevelRaiser& feature_level() const = 0;
   virtual void SetAutoCompaction(CompactionPolicy policy) = 0;  // Replaces HostOptions::auto_compaction.
 

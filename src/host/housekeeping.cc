@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/quorum.h"
 #include "coord/znode/tree.h"
 
 namespace quorate::host {
@@ -23,7 +22,6 @@ constexpr std::uint64_t kCommitLatencyMaxNs = 500 * kMillisecond;
 Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, const members::CatchUpState& present,
                            env::Executor& executor, const env::Clock& clock, std::function<void()> chores)
     : published_(options.self),
-      joined_(!IsVoter(options.group.core.initial, options.self.id)),
       of_a_space_(options.is_space_group()),
       phase_ns_(options.group.phase_ns),
       election_ns_(options.group.core.election_ticks * options.group.tick_ns),
@@ -163,13 +161,8 @@ void Housekeeping::Publish() {
   const std::vector<coord::MemberInfo> known = backend_.machine().members();
   const auto self = std::find_if(known.begin(), known.end(),
                                  [this](const coord::MemberInfo& member) { return member.id == published_.id; });
-  const bool configured = backend_.machine().feature_level() >= coord::kMembersLevel;
-  // A newcomer speaks only once it has been taught that it is a member: others take it for started then.
-  if (self == known.end() && (configured || joined_)) return;
-  if (self != known.end() && self->name == published_.name && self->client_urls == published_.client_urls &&
-      (configured || self->peer_urls == published_.peer_urls)) {
-    return;
-  }
+  if (self == known.end()) return;  // This member was removed.
+  if (self->name == published_.name && self->client_urls == published_.client_urls) return;
   publishing_ = true;
   backend_.Propose({}, coord::Command{{}, published_},
                    [this, alive = std::weak_ptr<const bool>(alive_)](const Result<coord::CommandOutcome>&) {

@@ -46,7 +46,6 @@ class Housekeeping {
   void PumpWatches();
 
   const coord::PublishMember published_;  // what the cluster should know of this member
-  const bool joined_;                     // it is not one of the first members
   const bool of_a_space_;
   const std::uint64_t phase_ns_;
   const std::uint64_t election_ns_;

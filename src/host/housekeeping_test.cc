@@ -116,16 +116,14 @@ TEST(HousekeepingTest, PendingPublishIsNotProposedAgain) {
 }
 
 TEST(HousekeepingTest, PublishDoesNotOverwriteUpdatedPeerUrls) {
-  for (const std::uint32_t level : {coord::kMembersLevel, coord::kFeatureLevelMax}) {
-    TestMember member(level);
-    const HousekeepingFixture fixture(member);
-    member.AdvanceTime(kSecond);
-    member.group.ApplyCommand(coord::EncodeCommand({{}, coord::UpdateMember{kSelf, {"http://elsewhere:2380"}}}, level));
-    const LogIndex applied_before = member.machine->applied();
-    member.AdvanceTime(kSecond);
-    EXPECT_EQ(member.machine->applied(), applied_before) << "it contradicts, again and again";
-    EXPECT_EQ(member.machine->members().front().peer_urls, std::vector<std::string>{"http://elsewhere:2380"});
-  }
+  TestMember member;
+  const HousekeepingFixture fixture(member);
+  member.AdvanceTime(kSecond);
+  member.group.ApplyCommand(coord::EncodeCommand({{}, coord::UpdateMember{kSelf, {"http://elsewhere:2380"}}}));
+  const LogIndex applied_before = member.machine->applied();
+  member.AdvanceTime(kSecond);
+  EXPECT_EQ(member.machine->applied(), applied_before) << "it contradicts, again and again";
+  EXPECT_EQ(member.machine->members().front().peer_urls, std::vector<std::string>{"http://elsewhere:2380"});
 }
 
 TEST(HousekeepingTest, NewMemberDoesNotPublishUntilItIsInTheTable) {

@@ -36,6 +36,17 @@ std::int64_t NewSessionId(coord::TicketId ticket, std::set<std::int64_t>* used) 
 
 }  // namespace
 
+Result<LockPlaceholders> LockPlaceholders::Of(OfflineMachine& state) {
+  LockPlaceholders placeholders;
+  const Status walked = state.Walk([&placeholders](const std::vector<SnapshotRow>& rows) {
+    placeholders.Read(rows);
+    const bool has_read_enough = !rows.empty() && rows.back().table > static_cast<std::uint8_t>(Table::kTime);
+    return has_read_enough ? Status(StatusCode::kCancelled, "the remaining rows are not needed") : Status();
+  });
+  if (walked.code() != StatusCode::kCancelled) RETURN_IF_ERROR(walked);
+  return placeholders;
+}
+
 void LockPlaceholders::Read(const std::vector<SnapshotRow>& rows) {
   for (const SnapshotRow& row : rows) ReadRow(row);
 }

@@ -21,12 +21,15 @@
 
 #include "base/ids.h"
 #include "coord/lock/types.h"
+#include "host/offline_machine.h"
 #include "replica/state_machine.h"
 
 namespace quorate::host {
 
 class LockPlaceholders {
  public:
+  static Result<LockPlaceholders> Of(OfflineMachine& state);  // Reads the holders of `state`. Blocks.
+
   // Reads the next rows of the old state, which must come in their order. Tables after Table::kTime are not needed.
   void Read(const std::vector<replica::SnapshotRow>& rows);
   std::size_t holder_count() const { return holders_.size(); }

@@ -88,8 +88,9 @@ inline HostOptions ThreeMemberOptions() {
 
 struct TestMember {
   explicit TestMember(std::uint32_t level = coord::kFeatureLevelMax) {
-    if (level > coord::kFeatureLevelMin) RaiseLevel(level);
-    catch_up_state.Poll();
+    if (level == coord::kFeatureLevelMin) return;  // The group has applied nothing.
+    RaiseLevel(level);
+    initializer.Poll();
     executor.RunDue();
   }
   void RaiseLevel(std::uint32_t level) {
@@ -97,7 +98,9 @@ struct TestMember {
     for (const std::uint64_t id : {1, 2, 3}) {
       raise.members.push_back({ReplicaId(id), "n" + std::to_string(id), {"http://h" + std::to_string(id) + ":2380"}});
     }
-    group.ApplyCommand(coord::EncodeCommand({{}, raise}));
+    coord::Command command{{}, raise};
+    if (level >= coord::kHistoryLevel) command.body = coord::BeginHistory{raise, /*id=*/1, /*revision=*/0};
+    group.ApplyCommand(coord::EncodeCommand(command));
   }
   // The returned string is "not answered" until the proposal completes. Then it is "ok" or the error message.
   std::shared_ptr<std::string> ProposeAsync(coord::CommandBody body,
@@ -146,11 +149,14 @@ struct TestMember {
   members::CatchUpState catch_up_state{group, [] {}};
   std::set<ReplicaId> linked = {ReplicaId(2), ReplicaId(3)};
   std::set<ReplicaId> caught_up;
+  std::uint32_t peer_level = coord::kFeatureLevelMax;
+  HostOptions options = ThreeMemberOptions();
   HostHooks hooks = MakeHooks();
+  GroupInitializer initializer{options, hooks, group, *machine, executor, clock, [this] { catch_up_state.Poll(); }};
   QuorumGuards guards{kSelf, group, *machine, hooks, [this] { return caught_up; }};
   SnapshotDownloads downloads{{}, group, *machine, executor, clock, hooks.open_etcd_file};
-  GroupBackend backend{ThreeMemberOptions(), group,  *machine, catch_up_state, executor, clock,
-                       hooks.problems,       guards, downloads};
+  GroupBackend backend{options,  group, *machine,       initializer, catch_up_state,
+                       executor, clock, hooks.problems, guards,      downloads};
 
  private:
   class EmptyDownload final : public coord::SnapshotDownload {
@@ -165,6 +171,7 @@ struct TestMember {
   HostHooks MakeHooks() {
     HostHooks result;
     result.linked_members = [this] { return linked; };
+    result.max_feature_level = [this](ReplicaId) { return peer_level; };
     result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> slot) {
       return std::make_unique<EmptyDownload>(std::move(slot));
     };

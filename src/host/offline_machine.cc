@@ -46,7 +46,7 @@ Result<coord::CommandOutcome> OfflineMachine::Execute(coord::Command command) {
   constexpr consensus::Ballot kAfterAllLeaders{UINT64_MAX, {}};  // The command must not count as late.
   command.envelope.group = group_;
   command.envelope.auth_revision = coord::ServerIdentity().auth_revision;
-  std::string encoded = coord::EncodeCommand(command, machine_->feature_level());
+  std::string encoded = coord::EncodeCommand(command);
   coord::StampCommand(encoded, 0, command.envelope.wall_time_ns, kAfterAllLeaders);
   ASSIGN_OR_RETURN(
       const std::unique_ptr<replica::Outcome> applied,

@@ -45,7 +45,8 @@ struct HostOptions {
   members::MemberList startup_members;  // All members, including this one, as read from the data directory.
   // If set, the group's membership follows the member table. Otherwise the owner calls Group::ChangeMembers.
   bool follows_member_table = true;
-  std::int64_t quota_bytes = 0;                               // Limits the keyspace. Zero means no limit.
+  bool has_converted_data = false;  // The state was converted from etcd's, and the group has applied nothing since.
+  std::int64_t quota_bytes = 0;     // Limits the keyspace. Zero means no limit.
   std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // The cluster is not raised above this level.
   std::uint64_t feature_level_delay_ns = 0;  // How long a cluster with data waits before it raises its level.
   CompactionPolicy auto_compaction;
@@ -60,7 +61,7 @@ struct HostOptions {
   // If set, returns the observer that writes a replica's changes to the node's journal.
   std::function<std::shared_ptr<coord::ChangeObserver>(GroupId, const std::string& space)> observe_changes;
 
-  // A space's group has no member table and does not choose its own feature level (spaces/replicas/reconciler.h).
+  // A space's group has no member table and follows the cluster's level (spaces/replicas/reconciler.h).
   bool is_space_group() const { return group.group != GroupId(1); }
 };
 
@@ -93,6 +94,8 @@ struct HostHooks {
   std::function<std::set<ReplicaId>()> linked_members;  // The members that are reachable now.
   // Returns the highest feature level that a member's build supports, or zero if that is unknown.
   std::function<std::uint32_t(ReplicaId)> max_feature_level;
+  // For a space, returns the level of the system group, or zero if that group is not initialized yet.
+  std::function<std::uint32_t()> cluster_level;
   // Called before a membership change is proposed. An error refuses the change.
   std::function<Status()> before_add_member = [] { return Status::Ok(); };
   std::function<Status(ReplicaId)> before_remove_member = [](ReplicaId) { return Status::Ok(); };

@@ -43,13 +43,10 @@ QuorumGuards::QuorumGuards(ReplicaId self, const replica::Group& group, const co
 
 Status QuorumGuards::Check(const coord::CommandBody& body) const {
   const auto* raise = std::get_if<coord::RaiseFeatureLevel>(&body);
-  if (raise != nullptr && raise->members.empty() && validate_raise_) return validate_raise_(raise->level);
-  if (!coord::NeedsMembers(body)) return Status::Ok();                       // The fast path for ordinary writes.
-  if (machine_.feature_level() < coord::kMembersLevel) return Status::Ok();  // Apply refuses the command.
+  if (raise != nullptr && validate_raise_) return validate_raise_(raise->level);
+  if (!coord::NeedsMembers(body)) return Status::Ok();  // The fast path for ordinary writes.
   const std::vector<coord::MemberInfo> members = machine_.members();
   if (const auto* add = std::get_if<coord::AddMember>(&body)) {
-    // Right after a recovery the list is still empty, and the new member would become the only one.
-    if (members.empty()) return coord::errors::NotEnoughStarted();
     if (!add->learner && !coord::EnoughStarted(members, 1, 0, ReplicaId())) return coord::errors::NotEnoughStarted();
     return CanAdd(members, ReplicaId());
   }

@@ -7,6 +7,7 @@
 
 #include "base/bug.h"
 #include "base/codec.h"
+#include "coord/cluster/history.h"
 #include "coord/consul/restore.h"
 #include "coord/lock/rows.h"
 #include "coord/time/cluster_time.h"
@@ -121,7 +122,8 @@ std::vector<SnapshotRow> RestoreRows::Pass(std::vector<SnapshotRow> rows) {
         IsInTable(row, Table::kSpace) || (compacted_ && meta && row.key == store::kCompactRevisionKey);
     // The recorded leader belongs to the old cluster.
     const bool leader = IsInTable(row, Table::kTime) && row.key == coord::ClusterTime::kLeaderKey;
-    if (replaced || leader || IsLockGrantRow(row) || IsInTable(row, Table::kMembership) ||
+    const bool history = meta && (row.key == coord::History::kIdKey || row.key == coord::History::kMarkKey);
+    if (replaced || leader || history || IsLockGrantRow(row) || IsInTable(row, Table::kMembership) ||
         IsInTable(row, Table::kAlarm) || IsInTable(row, Table::kToken) || IsInTable(row, Table::kIntent)) {
       hash_change_ -= HashOf(row);
       continue;

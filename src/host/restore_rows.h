@@ -8,6 +8,7 @@
 // The caller adds placeholders for the holders (lock_placeholders.h).
 // The table of spaces is the one that is given: the old one is about groups that are not there any more. For
 // the same reason, the outcomes of transactions lose their lists of participants.
+// The history id goes, because a new history begins.
 // Called by backup/restore/restore.cc and by the simulator. Plain values.
 #pragma once
 
@@ -28,7 +29,8 @@ std::uint64_t HashOfRows(const std::vector<replica::SnapshotRow>& rows);
 class RestoreRows {
  public:
   // `revision` of the new cluster. `compacted`: whether it counts as compacted up to there.
-  // `added` are rows of Table::kSession and later small tables, in any order. No row that is kept may have their keys.
+  // `added` are rows of small tables that follow the compact revision, in any order. No row that is kept may have their
+  // keys.
   // `adjust` may change the value of a small table's row.
   RestoreRows(Revision revision, bool compacted, std::vector<replica::SnapshotRow> added = {},
               std::function<void(replica::SnapshotRow*)> adjust = nullptr);

@@ -6,6 +6,7 @@
 
 #include "base/bug.h"
 #include "base/codec.h"
+#include "base/quantities.h"
 #include "store/state_hash.h"
 #include "store/timeline.h"
 
@@ -44,9 +45,18 @@ Revision RevisionFromClock(std::int64_t now_ns) {
   return kShortRule.RevisionAt(now_ns);
 }
 
-bool ClockOrdersRecoveries(std::int64_t now_ns) {
-  const Revision revision = RevisionFromClock(now_ns);
-  return revision > 0 && revision < kShortRule.revision_max;
+Status CheckClockForBump(Revision revision, std::int64_t written_ns, std::int64_t now_ns) {
+  constexpr std::int64_t kSkewMaxNs = 60'000'000'000;  // The minimum bump covers many times as much.
+  const Revision from_clock = RevisionFromClock(now_ns);
+  const bool is_in_range = revision >= kLongRevisionMin || (from_clock > 0 && from_clock < kShortRule.revision_max);
+  const bool is_behind = written_ns > kSkewMaxNs && written_ns - kSkewMaxNs > now_ns;
+  if (is_in_range && !is_behind) return Status::Ok();
+
+  return Status::FailedPrecondition(
+      "this machine's clock shows " + FormatTime(now_ns) + ", which is " +
+      (is_behind ? "before the data's time, " + FormatTime(written_ns) : "not between 2026 and May 2057") +
+      ". The new revision comes from the clock, so fencing tokens could repeat. Correct the clock, or restore or "
+      "recover with a --bump-revision that exceeds every revision that clients have seen");
 }
 
 Revision LongRevisionFromClock(std::int64_t now_ns) {

@@ -30,8 +30,9 @@ Revision BumpFromClock(Revision revision, std::int64_t written_ns, std::int64_t 
 // Returns the number of 10 microsecond steps since the start of 2026. The number is 0 before then, and stops in May
 // 2057, which leaves 10^12 revisions below kLongRevisionMin.
 Revision RevisionFromClock(std::int64_t now_ns);
-// Returns false if `now_ns` lies outside those years. Two recoveries can then get the same revisions.
-bool ClockOrdersRecoveries(std::int64_t now_ns);
+// Returns an error if BumpFromClock could repeat revisions with these arguments, because the clock is behind the last
+// write, or outside those years.
+Status CheckClockForBump(Revision revision, std::int64_t written_ns, std::int64_t now_ns);
 // Returns the number of microseconds since 1970.
 Revision LongRevisionFromClock(std::int64_t now_ns);
 

@@ -28,7 +28,7 @@ TEST(RevisionBumpTest, RevisionsKeepFourteenDigitsAndKeepRisingThrough2056) {
     EXPECT_GT(Raised(7, 0, now_ns), revision);
     revision = Raised(revision, now_ns - kOneSecondNs, now_ns);
     EXPECT_LT(revision, kFifteenDigits);
-    EXPECT_TRUE(ClockOrdersRecoveries(now_ns));
+    EXPECT_TRUE(CheckClockForBump(revision, now_ns - kOneSecondNs, now_ns).ok());
   }
 }
 
@@ -40,9 +40,16 @@ TEST(RevisionBumpTest, LongRevisionGoesOnToTheMicrosecondsSince1970) {
   EXPECT_EQ(Raised(kFifteenDigits, kTodayNs, kTodayNs), kTodayNs / 1'000);
 }
 
+TEST(RevisionBumpTest, ClockThatIsBehindTheDataIsAnErrorUnlessTheSkewIsSmall) {
+  for (const Revision revision : {Revision{7}, kFifteenDigits}) {
+    EXPECT_TRUE(CheckClockForBump(revision, kTodayNs + kOneSecondNs, kTodayNs).ok());
+    EXPECT_FALSE(CheckClockForBump(revision, kTodayNs + 3'600 * kOneSecondNs, kTodayNs).ok());
+  }
+}
+
 TEST(RevisionBumpTest, WrongClockStillAddsTheMinimumAndKeepsTheRevisionExact) {
   for (const std::int64_t now_ns : {INT64_MIN, std::int64_t{1}, kTodayNs - 2 * kYearNs, INT64_MAX}) {
-    EXPECT_FALSE(ClockOrdersRecoveries(now_ns));
+    EXPECT_FALSE(CheckClockForBump(7, /*written_ns=*/0, now_ns).ok());
     EXPECT_GE(BumpFromClock(7, kTodayNs, now_ns), 100'000'000);
     EXPECT_LT(Raised(7, kTodayNs, now_ns), kFifteenDigits);
     EXPECT_LT(Raised(kFifteenDigits, kTodayNs, now_ns), Revision{1} << 53);

@@ -128,7 +128,7 @@ void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
                                   });
   }
   command.envelope.auth_revision = coord::kServerAuthRevision;
-  std::string encoded = coord::EncodeCommand(command, host.machine().feature_level());
+  std::string encoded = coord::EncodeCommand(command);
   host.group().Propose(std::move(encoded), 0, [set_outcome](const replica::ProposeResult& result) {
     const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
     set_outcome(outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered"));

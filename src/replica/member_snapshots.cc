@@ -230,6 +230,7 @@ Result<std::shared_ptr<SnapshotStream>> OpenSnapshotStream(const SnapshotMaker& 
   header.meta.id = MakeSnapshotId(maker.cluster, maker.self, maker.incarnation, number);
   header.revision = source->revision();
   header.feature_level = maker.feature_level ? maker.feature_level() : 0;
+  header.history = maker.history ? maker.history() : 0;
   header.state_hash = source->state_hash();
   header.created_wall_ns = wall_ns;
   return std::make_shared<SnapshotStream>(std::move(header), std::move(source), executor, maker.disk);

@@ -29,7 +29,8 @@ struct SnapshotMaker {
   std::function<std::uint64_t()> feature_level;  // may be empty
   // Of a snapshot that arrives. UNIMPLEMENTED: this build cannot install it, and which one can. May be empty.
   std::function<Status(std::uint64_t)> check_feature_level = nullptr;
-  env::Disk* disk = nullptr;  // If set, snapshots are hashed on its compute thread.
+  env::Disk* disk = nullptr;                         // If set, snapshots are hashed on its compute thread.
+  std::function<std::uint64_t()> history = nullptr;  // Returns the id of the group's history. May be empty.
 };
 
 struct MemberSnapshotsOptions {

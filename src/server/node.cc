@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/version.h"
+#include "coord/cluster/history.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
@@ -44,7 +45,6 @@
 #include "node/process/memory_limit.h"
 #include "node/process/service_manager.h"
 #include "replica/snapshot_directory.h"
-#include "server/consul/port.h"
 #include "server/etcd_switch/etcd_peer_monitor.h"
 #include "server/etcd_switch/etcd_switch.h"
 #include "server/history/journal_thread.h"
@@ -331,6 +331,8 @@ class Node {
     options.position = [this] { return log_->position(); };
     options.on_set_back = [this] { OnSetBack(); };
     options.feature_level = config_.feature_level_max;
+    static_assert(env::kPeerFeatureLevelMin == coord::kFeatureLevelFloor);
+    options.history = [this] { return host_ ? machine().history().id() : 0; };
     Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config_.peer_tls);
     if (!tls.ok()) return tls.status();
     options.tls = *tls;
@@ -450,15 +452,11 @@ class Node {
     return linked;
   }
 
-  // What its handshake said. A new ensemble serves as soon as a majority is there, so one that has yet to come must
-  // know znodes.
+  // Returns what the member's handshake said, or zero if there was none.
   std::uint32_t LevelOf(ReplicaId member) const {
     const std::map<ReplicaId, env::TcpPeerState> peers = transport_->peers();
     const auto peer = peers.find(member);
-    const std::uint32_t said = peer == peers.end() ? 0 : peer->second.feature_level;
-    const bool founding = machine().feature_level() == coord::kFeatureLevelMin && !directory_->peers().contains(member);
-    if (said == 0 && founding && consul::Port::IsEnabled(config_)) return coord::kConsulLevel;
-    return said == 0 && founding && config_.zookeeper ? coord::kZnodesLevel : said;
+    return peer == peers.end() ? 0 : peer->second.feature_level;
   }
 
   Status OpenKeyspace() {
@@ -533,7 +531,10 @@ class Node {
     RETURN_IF_ERROR(replica::PrepareSnapshotDirectory(*disk_));
     keyspace_.emplace(*disk_);
     RETURN_IF_ERROR(keyspace_->Open([this] { return OpenKeyspace(); }));
+    const auto switched_at = SwitchedAt(config_.token);
+    awaits_converted_data_ = switched_at && opened_->applied().value <= switched_at->second;
     host::HostOptions options;
+    options.has_converted_data = awaits_converted_data_;
     options.cluster = config_.cluster;
     options.group = GroupOptions();
     options.self = {config_.self, config_.name, {PeerUrl(config_, config_.advertise_peer)}, config_.advertise_etcd};
@@ -566,8 +567,6 @@ class Node {
     FollowMembers();
     old_site_.emplace(config_, spaces_->manager(), executor_, reactor_, peer_tls_, [this] { OnSuperseded(); });
     if (config_.uses_etcd_flags) etcd_layout_.emplace(*disk_, host_->backend());
-    const auto switched_at = SwitchedAt(config_.token);
-    awaits_converted_data_ = switched_at && machine().applied().value <= switched_at->second;
     if (awaits_converted_data_) LogInfo(kAwaitsConvertedData);
     RETURN_IF_ERROR(
         serving_.Open({*host_, *spaces_, *old_site_, *transport_, *set_back_, services, [this] { return Linked(); },

@@ -57,6 +57,7 @@ struct TestWorld final : env::Clock, env::Random {
   std::uint64_t Next() override { return generator(); }
 
   std::uint64_t now_ns = kSecond;
+  std::uint64_t founders = kNodes;  // The first so many nodes are entered into the member table.
   std::mt19937_64 generator{1};
   env::ManualExecutor executor, worker;
   std::map<Link, std::deque<Bytes>> links;  // The links that are up, with their frames in flight.
@@ -89,6 +90,7 @@ struct TestNode final : env::Transport {
       options.group.core.initial.voters.push_back(member);
       if (member == id) options.self = {id, name, options.startup_members.back().peer_urls, {}};
     }
+    options.startup_members.resize(world.founders);
     const host::NodeServices services{*log, *this, disk, world.executor, world};
     system = *host::GroupHost::Start(options, services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, *engine));
     SpaceManagerOptions space_options = OptionsForSpaces(options);

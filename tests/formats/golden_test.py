@@ -9,21 +9,22 @@ import shutil
 import signal
 import struct
 import subprocess
-import tempfile
+import time
 import urllib.error
 
 from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
 from harness.consul.api import Connection
 from harness.crashes import expect_exit
 from harness.formats import spaces, znodes
-from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call, case,
-                                        feature_level, read_state, rows, text)
+from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_META, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call,
+                                        case, feature_level, newest_level, read_state, rows, text)
 from harness.sites import consul
 
 HERE = pathlib.Path(__file__).resolve().parent
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
 WHOLE = ("f5b6471-raft", "f5b6471-paxos", "f5b6471-zab", "level-5-paxos", "level-6-zab", "level-7-raft", "level-10-raft",
-         "level-11-raft", "level-12-raft")
+         "level-11-raft", "level-12-raft", "level-13-raft")
+LEVEL_FLOOR = 12
 
 
 def check(cluster, expected):
@@ -83,9 +84,12 @@ def golden_snapshot(name):
 
 def expect_rows(found, expected, token):
     """What this build makes of the older one's log is what that one made of it, byte by byte. But time goes on, and who saves a snapshot with a
-    password makes a token."""
+    password makes a token. Older data also rises to the floor."""
+    assert feature_level(found) == max(feature_level(expected), LEVEL_FLOOR)
+
     def lasting(state):
         state = znodes.without_deadlines(state)
+        del state[TABLE_META, b"feature_level"]
         theirs = (TABLE_TOKEN, struct.pack(">Q", int(token.split(".")[1])))
         return {row: value for row, value in state.items() if row == theirs or row[0] not in (TABLE_LOCAL, TABLE_TIME, TABLE_TOKEN)}
 
@@ -94,9 +98,11 @@ def expect_rows(found, expected, token):
     assert not differing, [(row, found.get(row), expected.get(row)) for row in differing]
 
 
-def newest_level():
-    """That this build knows."""
-    return int(re.search(r"feature levels: \d+ to (\d+)", subprocess.run([QUORATE, "version"], capture_output=True, text=True).stdout)[1])
+def held_flags(expected):
+    """Returns the flags that keep the directory at its feature level, or at the lowest level at which this build serves."""
+    *others, level = expected["flags"]
+    assert others[-1] == "--feature-level-max"
+    return [*others, str(max(int(level), LEVEL_FLOOR))]
 
 
 def put(member, token):
@@ -107,7 +113,7 @@ def everything_of_an_earlier_build_is_opened(name):
     """One half of it stands in that build's keyspace, the other only in its log: this build executes that anew."""
     expected = json.loads((HERE / f"{name}.json").read_text())
     token, opened_at = expected["token"], []
-    with Cluster(1, protocol=expected["protocol"], start=False, flags=expected["flags"]) as cluster:
+    with Cluster(1, protocol=expected["protocol"], start=False, flags=held_flags(expected)) as cluster:
         member = cluster.members[0]
         subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / f"{name}.tar.xz")], check=True)
         for how in (signal.SIGKILL, signal.SIGTERM, signal.SIGKILL):
@@ -137,7 +143,7 @@ def a_damaged_table_file_of_an_earlier_build_is_never_served_in_part(name):
     expected = json.loads((HERE / f"{name}.json").read_text())
     archive, token, refusals = HERE / f"{name}.tar.xz", expected["token"], 0
     for table in re.findall(r"\S+\.sst", subprocess.check_output(["tar", "-tJf", archive], text=True)):
-        with Cluster(1, protocol=expected["protocol"], start=False, flags=expected["flags"]) as cluster:
+        with Cluster(1, protocol=expected["protocol"], start=False, flags=held_flags(expected)) as cluster:
             member = cluster.members[0]
             subprocess.run(["tar", "-C", cluster.directory, "-xJf", archive], check=True)
             data = bytearray((cluster.directory / table).read_bytes())
@@ -173,15 +179,17 @@ def a_snapshot_of_an_earlier_build_is_restored(name):
         expect_equal(read_state(member, token), expected, but=("header", "hash", "members", "alarms"))  # a restore begins another cluster
 
 
-def a_restored_member_has_the_cluster_id_of_version_0_8_0_unless_a_lock_is_held():
-    """The ids are those that 0.8.0 gives. It restores held locks as free, so its state would differ from this build's."""
-    for name, earlier_id, has_holders in (("level-5-paxos", "4c789e36b4187360", False), ("level-12-raft", "2d7dd18a02900f61", True)):
-        with tempfile.TemporaryDirectory() as folder:
-            snapshot = pathlib.Path(folder, "golden.snap")
-            snapshot.write_bytes(golden_snapshot(name))
-            done = subprocess.run([QUORATE, "snapshot", "restore", snapshot, "--name", "n1", "--data-dir", f"{folder}/n1", "--json",
-                                   "--initial-cluster", "n1=127.0.0.1:2380,n2=127.0.0.2:2380"], check=True, capture_output=True)
-            assert (json.loads(done.stdout)["cluster_id"] != earlier_id) == has_holders, name
+def a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock():
+    """The directory was restored from level-12-raft.snap, and holds the mark that asks its first leader for a new revision."""
+    expected = json.loads((HERE / "level-12-raft.json").read_text())
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "restored-1.tar.xz")], check=True)
+        start_of_2026_ns, ns_per_revision = 1_767_225_600 * 10**9, 10_000
+        clock_revision = (time.time_ns() - start_of_2026_ns) // ns_per_revision
+        member = cluster.members[0].start()
+        state = read_state(member, wait_for("an answer", lambda: authenticate(member)))
+        expect_equal(state, expected, but=("header", "hash", "members", "alarms"))
+        assert int(state["header"]["revision"]) >= clock_revision
 
 
 def znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot():
@@ -335,7 +343,7 @@ if __name__ == "__main__":
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
          both_versions_of_the_consul_snapshot_file_are_restored,
-         a_restored_member_has_the_cluster_id_of_version_0_8_0_unless_a_lock_is_held,
+         a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])

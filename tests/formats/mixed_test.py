@@ -12,7 +12,6 @@ import subprocess
 import time
 import types
 
-from harness import degraded
 from harness.catch_up import FLAGS, leave_behind
 from harness.cluster import QUORATE, Cluster, CommandFailed, run, wait_for
 from harness.consul.hosts import Hosts
@@ -22,14 +21,8 @@ from harness.formats.etcd_state import TABLE_LOCAL, TABLE_TIME, case, feature_le
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 LOAD_SECONDS = 4
-# A cluster can also go back to these, when the new members stay at their feature level.
-RELEASED = {"f5b6471814a7": 4, "ff2c0551b812": 6, "07ebce31dc83": 7, "973b9f5ef2c3": 10, "0a7b97f3fd00": 10, "d7c7aa1cf3c8": 10,
-            "992493277829": 10, "640942358ff7": 11, "b3bdb1815877": 11, "4f43e3dcb584": 11, "7def72c573f5": 11, "85c2a0e96c5d": 12,
-            "3a8e5584f2de": 12}
-LAST_WITHOUT_DEGRADED_STATE = "7def72c573f5"
-LOCKS_LEVEL, ZNODES_LEVEL, CONSUL_AND_SPACES_LEVEL = 6, 7, 10  # The level of the first release that has each.
+LEVEL = 12  # The feature level of the builds in PREVIOUS. A cluster can go back to them while it stays there.
 TABLE_CONSUL, TABLE_LOCK = 4, 7
-FIRST_LEVEL_OF_TABLE = {TABLE_LOCK: LOCKS_LEVEL, znodes.TABLE_ZNODE: ZNODES_LEVEL, TABLE_CONSUL: CONSUL_AND_SPACES_LEVEL}
 
 
 def previous():
@@ -135,7 +128,7 @@ def everything_is_understood(cluster, life):
 def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
     """Each member changes its build while it is so far behind that it needs a snapshot, which a leader of the other build may send."""
     old = binary_of(commit)
-    flags = {old: [], QUORATE: ["--feature-level-max", str(RELEASED[commit])]}
+    flags = {old: [], QUORATE: ["--feature-level-max", str(LEVEL)]}
     with Cluster(3, protocol=protocol, start=False, flags=FLAGS) as cluster:
         for member in cluster.members:
             member.binary = old
@@ -157,25 +150,20 @@ def a_cluster_is_taken_over_in_any_order_and_back(commit, protocol):
         load(cluster)
 
 
-def writers_of(member, level):
-    """Returns one function for each kind of state that the feature level has, and gives the member the ports that they write to."""
+def writers_of(member):
+    """Returns one function for each kind of state, and gives the member the ports that they write to."""
     settings = types.SimpleNamespace(flags=[])
-    writers = [lambda label: fill_locks(requests(member), label)]
-    if level >= ZNODES_LEVEL:
-        zookeeper = znodes.open_port(settings)
-        writers.append(lambda label: znodes.fill(zookeeper, label))
-    if level >= CONSUL_AND_SPACES_LEVEL:
-        consul = consul_rows.open_port(settings)
-        writers += [lambda label: consul_rows.fill(consul, label), lambda label: spaces.fill(member, label)]
+    zookeeper, consul = znodes.open_port(settings), consul_rows.open_port(settings)
     member.own_flags = settings.flags
-    return writers
+    return [lambda label: fill_locks(requests(member), label), lambda label: znodes.fill(zookeeper, label),
+            lambda label: consul_rows.fill(consul, label), lambda label: spaces.fill(member, label)]
 
 
 def replicated_rows(member, space):
     """Returns the rows of the member's own replica. The cluster time is left out, because it advances between two snapshots."""
     snapshot = member.cluster.directory / "rows.snap"
     snapshot.unlink(missing_ok=True)
-    done = subprocess.run([QUORATE, "snapshot", "save", snapshot, "--endpoints", member.etcd, *(["--space", space] if space else [])],
+    done = subprocess.run([QUORATE, "snapshot", "save", snapshot, "--endpoints", member.etcd, "--space", space or "default"],
                           capture_output=True, text=True)
     if done.returncode != 0:
         raise CommandFailed(f"snapshot save from {member.name}: {done.stderr.strip()}")
@@ -218,45 +206,62 @@ def transfer_leadership(cluster, member):
 
 def both_builds_store_the_same_locks_znodes_consul_state_and_spaces(commit, protocol):
     """Each build takes requests while each build leads `default`. HashKV covers only etcd's keys, so the test compares snapshots."""
-    level = RELEASED[commit]
     with Cluster(3, protocol=protocol, start=False) as cluster:
         old, new, third = cluster.members
         old.binary = third.binary = binary_of(commit)
-        writers = {member: writers_of(member, level) for member in cluster.members}
+        writers = {member: writers_of(member) for member in cluster.members}
         for member in cluster.members:
             member.start()
-        # Before 0.5.1, a snapshot between a member's first two flushes can lose the flushed rows. A clean stop after a write flushes.
-        for member in (old, third) * 2:
-            cluster.wait_for_locks()
-            restart(cluster, member, signal.SIGTERM)
         for member in cluster.members:
-            wait_for(f"feature level {level} on {member.name}", lambda: feature_level(replicated_rows(member, None)) == level)
+            wait_for(f"feature level {LEVEL} on {member.name}", lambda: feature_level(replicated_rows(member, None)) == LEVEL)
         for leader in (old, new):
             transfer_leadership(cluster, leader)
             for member in (old, new):
                 for write in writers[member]:
                     write(f"{leader.name}-{member.name}")
             compared = {table for table, _ in wait_equal_rows(old, new, None)}
-            assert compared >= {table for table, first in FIRST_LEVEL_OF_TABLE.items() if first <= level}, compared
-            if level >= CONSUL_AND_SPACES_LEVEL:
-                wait_for("all replicas to serve", lambda: all_replicas_serve(new))
-                for space in spaces.listed(new):
-                    wait_equal_rows(old, new, space)
+            assert compared >= {TABLE_LOCK, znodes.TABLE_ZNODE, TABLE_CONSUL}, compared
+            wait_for("all replicas to serve", lambda: all_replicas_serve(new))
+            for space in spaces.listed(new):
+                wait_equal_rows(old, new, space)
 
 
-def an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it(commit, protocol):
-    cluster = degraded.FaultyCluster(protocol=protocol)
-    victim, old, _ = cluster.members
-    old.binary = binary_of(commit)
-    with cluster:
-        cluster.make_leader(old)
-        degraded.hang_syncs(victim)
-        cluster.write_until("the fault to be severe", lambda: victim.metric("quorate_disk_sync_waiting_seconds") > 3, old)
-        degraded.check_abandoned_sessions_expire(cluster, old)
-        assert victim.metric("quorate_degraded") and not victim.metric("quorate_stepped_aside")
-        victim.faults.heal()
-        cluster.wait_equal_hashes()
-        assert old.metric("quorate_peer_messages_dropped_total") == 0
+def a_cluster_that_is_stuck_at_the_first_level_is_upgraded_and_can_go_back(commit, protocol):
+    """The third founder never starts, so the old build never raises the level."""
+    with Cluster(3, protocol=protocol, start=False) as cluster:
+        first, second = running = cluster.members[:2]
+
+        def restart_as(member, binary):
+            member.kill(signal.SIGTERM)
+            member.binary = binary
+            member.start()
+            for each in running:
+                wait_for("the key", lambda: cluster.etcdctl("get", "k", "--print-value-only", endpoints=each.etcd).stdout == "v\n")
+
+        for member in running:
+            member.binary = binary_of(commit)
+            member.start()
+        wait_for("a write", lambda: cluster.etcdctl("put", "k", "v", endpoints=first.etcd))
+        assert first.metric("quorate_upgrade_level") == 1
+
+        restart_as(first, QUORATE)
+        cluster.etcdctl("role", "add", "reader", endpoints=first.etcd)
+        restart_as(second, QUORATE)
+        assert [member.metric("quorate_upgrade_level") for member in running] == [LEVEL, LEVEL]
+        for member in running:
+            restart_as(member, binary_of(commit))
+
+
+def an_old_member_that_is_held_below_the_floor_is_refused_with_advice(commit, protocol):
+    with Cluster(3, protocol=protocol, start=False) as cluster:
+        new, *old = cluster.members
+        for member in old:
+            member.binary = binary_of(commit)
+            member.start("--feature-level-max", str(LEVEL - 1))
+        wait_for("a write", lambda: cluster.etcdctl("put", "k", "v", endpoints=old[0].etcd))
+        new.start()
+        wait_for("the advice", lambda: "Upgrade all members to version 0.9.0 first" in new.log_text())
+        assert new.metric("quorate_upgrade_level") == 1, "it has applied nothing"
 
 
 def consul_agents_keep_their_sessions_while_the_servers_are_upgraded(commit, _protocol):
@@ -283,7 +288,6 @@ def consul_agents_keep_their_sessions_while_the_servers_are_upgraded(commit, _pr
             servers[0].start().wait_for_servers(*servers)
         wait_for("the upgrade", lambda: subprocess.run([new.binary, "upgrade", "finish", "--data-dir", servers[0].data_dir]).returncode == 0)
         check_sessions()
-        assert new.log_text().count("registered as") == 2
         old.kill()
         old.binary = new.binary
         old.start()
@@ -312,19 +316,11 @@ def released_server_flags_metrics_routes_and_json_names_stay(commit, _protocol):
     assert not missing, missing
 
 
-def tests_for(commit):
-    yield from (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member)
-    if commit in RELEASED:
-        yield a_cluster_is_taken_over_in_any_order_and_back
-    if RELEASED.get(commit, 0) >= LOCKS_LEVEL:
-        yield both_builds_store_the_same_locks_znodes_consul_state_and_spaces
-    if commit == list(RELEASED)[-1]:
-        yield released_server_flags_metrics_routes_and_json_names_stay
-    if commit == LAST_WITHOUT_DEGRADED_STATE:
-        yield an_old_member_keeps_working_beside_a_degraded_one_and_is_no_evidence_for_it
-        yield consul_agents_keep_their_sessions_while_the_servers_are_upgraded
-
-
 if __name__ == "__main__":
+    tests = (one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded, a_cluster_is_upgraded_member_by_member,
+             a_cluster_is_taken_over_in_any_order_and_back, both_builds_store_the_same_locks_znodes_consul_state_and_spaces,
+             a_cluster_that_is_stuck_at_the_first_level_is_upgraded_and_can_go_back,
+             an_old_member_that_is_held_below_the_floor_is_refused_with_advice,
+             consul_agents_keep_their_sessions_while_the_servers_are_upgraded, released_server_flags_metrics_routes_and_json_names_stay)
     # The first case of a commit also builds that commit.
-    run([case(test, commit, protocol) for commit, protocol in previous() for test in tests_for(commit)], seconds_max=3600)
+    run([case(test, commit, protocol) for commit, protocol in previous() for test in tests], seconds_max=3600)

@@ -41,7 +41,10 @@ std::vector<std::string> Seeds() {
   envelope.principal = "root";
   envelope.fences = {{1, "lock", 9}};
   seeds.push_back(coord::EncodeCommand({envelope, txn}));
-  seeds.push_back(coord::EncodeCommand({envelope, txn}, coord::kFieldsLevel));
+  // AdvanceTime in the formats 1 and 2, which only old logs have.
+  const std::string old_envelope_and_kind("\1\0\0\0\0\0\0\0\x09", 9);
+  seeds.push_back('\1' + std::string(16, '\0') + old_envelope_and_kind);
+  seeds.push_back('\2' + std::string(32, '\1') + old_envelope_and_kind);
   return seeds;
 }
 

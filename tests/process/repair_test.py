@@ -206,7 +206,7 @@ def after_recovery_from_one_survivor_the_others_must_join_as_new_members():
 
 
 def a_recovery_has_short_revisions_unless_a_member_has_long_ones():
-    with Cluster(3) as cluster:
+    with Cluster(3, flags=("--feature-level-max", "12")) as cluster:
         write_key(cluster)
         n1, n2, n3 = cluster.members
         for member in cluster.members:

@@ -65,7 +65,7 @@ def a_second_promotion_repeats_no_token_and_notices_the_first():
             warning = f"the standby {other.name} cannot be reached"
             wait_for("the warning", lambda: warning in cluster.quorate("standby", "status", at=standby).stdout)
             warnings = promote(cluster, standby).stderr
-            assert warning in warnings and re.search(r"0\.8\.0.* --bump-revision \d{16}", warnings), warnings
+            assert warning in warnings and "0.8.0" not in warnings, warnings
             for space in spaces:
                 cluster.put(space, "ready", "v", standby)
             tokens = {"consul": lock_index(standby)} | {space: acquire(cluster, space, standby) for space in spaces}

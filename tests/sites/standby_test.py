@@ -68,6 +68,9 @@ def a_promoted_standby_takes_over_and_fences_the_old_site():
 
         for space in spaces:
             assert [cluster.get(space, key, standby) for key in ("kept", "lost", "leased")] == ["v", None, None]
+            placeholder, = cluster.call("locks/list", {"name": "l"}, space, standby)["locks"][0]["holders"]
+            assert int(placeholder["ttl_ms"]) == 600_000, "the holder may trust its lock for that long"
+            cluster.call("locks/break", {"name": "l", "who": "operator", "why": "the holder has stopped"}, space, standby)
             assert acquire(cluster, space, standby) > lost_tokens[space]
         with wait_for("ZooKeeper", lambda: zk.Connection(standby.zookeeper)) as fresh:
             assert sorted(fresh.ok(zk.get_children("/"))) == ["kept", "zookeeper"]

@@ -33,7 +33,6 @@ def restored(*arguments):
     with SpacesCluster(1, start=False) as cluster:
         member = cluster.members[0]
         done = offline("snapshot", "restore", *arguments, "--name", member.name, "--data-dir", member.data_dir, "--json")
-        assert "a second restore needs a larger --bump-revision" in done.stderr, done
         member.start()
         cluster.wait_healthy()
         yield cluster, json.loads(done.stdout)

@@ -98,7 +98,7 @@ def a_restored_space_blocks_held_locks_and_has_short_revisions_unless_tokens_wou
         warnings = cluster.quorate("space", "restore", name, file, *flags).stderr
         return int(cluster.put(name, "k", "v")["header"]["revision"]), warnings
 
-    with SpacesCluster(1) as cluster:
+    with SpacesCluster(1, flags=("--feature-level-max", "12")) as cluster:
         file, member = cluster.directory / "a.snap", cluster.members[0]
         cluster.create("a")
         wait_for("the lock", lambda: cluster.call("locks/acquire", {"name": "l", "ttl_ms": 3_600_000}, "a"))

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "backup/restore/progress.h"
 #include "base/time_units.h"
+#include "coord/cluster/history.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/keyspace.h"
 #include "replica/snapshot_directory.h"
@@ -67,6 +68,7 @@ void RebuiltSpace::UpdatePosition() {
   header.revision = machine.revision();
   header.state_hash = machine.StateHash();
   header.feature_level = machine.feature_level();
+  header.history = machine.history().id();
   header.created_wall_ns = std::max(header.created_wall_ns, report.last_wall_ns);
   report.last_index = header.meta.last;
   report.revision = header.revision;

@@ -166,7 +166,8 @@ std::string PromotionText(const v1::PromotionReport& report) {
   for (const std::string& line : report.replicas()) text += "  " + line + "\n";
   if (!report.joining_nodes().empty())
     text += "Standbys that join it as voters: " + ListOf(report.joining_nodes()) + "\n";
-  text += "Leases and sessions ended: " + std::to_string(report.sessions_ended()) + ". All locks are free.\n";
+  text += "Leases and sessions ended: " + std::to_string(report.sessions_ended()) +
+          ". Locks that were held stay blocked for one TTL.\n";
   text += report.transactions().empty() ? "Every transaction across spaces is whole, or absent from all spaces.\n"
                                         : "These transactions may have been acknowledged, and are not whole:\n";
   for (const auto& transaction : report.transactions()) text += TransactionLine(transaction);

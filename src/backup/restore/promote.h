@@ -2,7 +2,7 @@
 // guarantee after a crash, and with these differences:
 //  - A space that the node lacks counts as a loss, because a standby should have every space.
 //  - The decision of a SQL transaction is applied only if it is known to be committed (ReplayLimit::commit).
-//  - All sessions are ended (spaces/standby/promotion.h).
+//  - All sessions are ended (spaces/standby/promotion.h). Their locks get placeholders, as in a restore.
 //  - The old members' addresses are recorded, so that the new cluster fences them (node/membership/old_site.h).
 //  - The other standbys of the node's zone are entered as voters that have yet to start. When one of them meets the new
 //    cluster, it sets its data aside and joins.

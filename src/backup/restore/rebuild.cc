@@ -133,6 +133,7 @@ Status Rebuild::Finish(RebuiltSpace space, Revision bump, SourceState* state) {
     space.state = std::move(raised);
   }
   if (promoted_ns_) {
+    ASSIGN_OR_RETURN(state->ended_holders, host::LockPlaceholders::Of(*space.state));
     RETURN_IF_ERROR(transactions_.Prepare(*space.state, *promoted_ns_));
   } else if (commits) {
     RETURN_IF_ERROR(transactions_.FinishTransactions(*space.state));

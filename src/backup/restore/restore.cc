@@ -29,6 +29,7 @@
 #include "coord/consul/restore.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/os_random.h"
+#include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "host/lock_placeholders.h"
 #include "host/restore_rows.h"
@@ -121,42 +122,18 @@ class FileRows {
   std::string digest_;  // Set once it is verified. Later walks rely on the checksums and on the state hash.
 };
 
-Result<bool> HasLockHolders(const SourceState& state) {
-  host::LockPlaceholders placeholders;
-  RETURN_IF_ERROR(IgnoreEndWalk(state.WalkWithProgress("Reading", [&](const std::vector<SnapshotRow>& rows) {
-    placeholders.Read(rows);
-    const bool is_past_locks = !rows.empty() && rows.back().table > static_cast<std::uint8_t>(store::Table::kLock);
-    return is_past_locks ? EndWalk() : Status();
-  })));
-  return placeholders.holder_count() != 0;
-}
-
-// Reads the spaces that are placed on other members too, because all members must come to the same result.
-Result<bool> AnySpaceHasLockHolders(const SourceState& old) {
-  Result<bool> found = HasLockHolders(old);
-  for (const SourceSpace& space : old.spaces) {
-    if (!found.ok() || *found) break;
-    ASSIGN_OR_RETURN(const SourceState state, space.open());
-    found = HasLockHolders(state);
-  }
-  return found;
-}
-
 // The same for all members that restore the same: a part of the new token, so that ids of members and cluster are new.
-Result<std::string> NewToken(const RestoreOptions& options, const SourceState& old, Revision bump) {
+std::string NewToken(const RestoreOptions& options, const SourceState& old, Revision bump) {
   Writer w;
   w.PutBytes("quorate restore");
+  w.PutVarint(coord::kFeatureLevelMax);  // Another version may write other rows.
   w.PutId(old.header.cluster);
   w.PutId(old.header.meta.last);
   w.Put64(old.header.state_hash);
   w.PutVarint(static_cast<std::uint64_t>(bump));
-  if (!old.spaces.empty()) w.PutSigned(old.header.created_wall_ns);  // two backups may differ in those alone
+  // Two backups may differ in their other spaces alone, or in the time that the mark records.
+  if (!old.spaces.empty() || old.mark) w.PutSigned(old.header.created_wall_ns);
   if (old.spaces_hash != 0) w.Put64(old.spaces_hash);
-  // Builds up to 0.8.0 restore held locks as free. Their members must not join ours, whose state differs.
-  if (options.config.members.size() > 1) {
-    ASSIGN_OR_RETURN(const bool has_holders, AnySpaceHasLockHolders(old));
-    if (has_holders) w.PutBytes("lock placeholders");
-  }
   Sha256 sha;
   sha.Add(w.str());
   return RestoredToken(options.config.token, HexBytes(sha.Digest()).substr(0, 16));
@@ -172,8 +149,13 @@ Result<host::RestoreRows> PrepareRows(const SourceState& old, Revision bump, con
                                       SnapshotHeader* header) {
   RETURN_IF_ERROR(CheckBump(old.header.revision, bump));
   header->revision += bump;
+  header->history = 0;
   std::vector<SnapshotRow> added = old.member_rows;
   added.insert(added.end(), spaces.begin(), spaces.end());
+  if (old.mark) {
+    added.push_back({static_cast<std::uint8_t>(store::Table::kMeta), std::string(coord::History::kMarkKey),
+                     Bytes(coord::History::EncodeMark(*old.mark))});
+  }
   host::RestoreRows counting(header->revision, bump != 0, added, old.adjust_row);
   host::LockPlaceholders placeholders;
   RETURN_IF_ERROR(IgnoreEndWalk(old.WalkWithProgress("Preparing", [&](std::vector<SnapshotRow> some) {
@@ -188,6 +170,7 @@ Result<host::RestoreRows> PrepareRows(const SourceState& old, Revision bump, con
         std::to_string(kDefaultBump));
   }
 
+  if (old.ended_holders) placeholders = *old.ended_holders;
   const std::vector<SnapshotRow> placeholder_rows = placeholders.MakeRows(header->revision, old.start_delay_ns);
   added.insert(added.end(), placeholder_rows.begin(), placeholder_rows.end());
   header->state_hash += counting.hash_change() + host::HashOfRows(placeholder_rows);
@@ -232,7 +215,7 @@ Status WriteFile(env::PosixDisk& disk, const SnapshotHeader& header, const Sourc
   if (!rows.ok()) return rows.status();
   report->rows += *rows;
   report->bytes += at;
-  report->lock_holders += contents.locks;
+  report->lock_holders += old.ended_holders ? old.ended_holders->holder_count() : contents.locks;
   return (*file)->Sync();
 }
 
@@ -298,7 +281,7 @@ Status Fill(const std::string& part, SourceState old, const RestoreOptions& opti
   WarnAboutBump(options, old);
   ASSIGN_OR_RETURN(const Revision bump, PrepareBump(options, &old));
   if (!options.keeps_identity) {
-    ASSIGN_OR_RETURN(config.token, NewToken(options, old, bump));
+    config.token = NewToken(options, old, bump);
     for (Member& member : config.members) member.id = MakeReplicaId(member.name, member.peer, config.token);
     std::ranges::sort(config.members, {}, &Member::id);
     SetIdentities(&config);
@@ -331,7 +314,7 @@ Status Fill(const std::string& part, SourceState old, const RestoreOptions& opti
   report->cluster = header.cluster;
   report->member = config.self;
   report->last = header.meta.last;
-  report->feature_level = header.feature_level;
+  report->raises_at_start = old.mark.has_value();
   report->old_revision = old.header.revision;
   report->revision = header.revision + bump;
   return Status::Ok();
@@ -391,51 +374,60 @@ Revision HighestKnownRevision(const RestoreOptions& options, const SourceState& 
   return std::max({state.header.revision, replaced_revision, of_member});
 }
 
+// Returns true if the revision is raised, and the new one comes from a clock.
+bool TakesBumpFromClock(const RestoreOptions& options, const SourceState& state, Revision replaced_revision) {
+  const bool keeps_revision = state.is_complete && replaced_revision == 0;
+  return !options.bump && !keeps_revision && (options.now_ns != 0 || options.raises_at_start);
+}
+
+std::int64_t TimeOfRestore(const RestoreOptions& options) {
+  return options.now_ns != 0 ? options.now_ns : env::PosixClock().WallNs();
+}
+
 }  // namespace
 
-std::vector<std::string> DefaultBumpWarnings(std::uint64_t feature_level, Revision revision, std::int64_t now_ns) {
+std::optional<std::string> DefaultBumpWarning(std::uint64_t feature_level, Revision revision, std::int64_t now_ns) {
   constexpr std::uint64_t kLastLevelWithLongBumps = 12;  // That of version 0.8.0.
-  std::vector<std::string> warnings;
-  if (revision >= host::kLongRevisionMin) return warnings;
-
-  if (!host::ClockOrdersRecoveries(now_ns)) {
-    warnings.emplace_back(
-        "this machine's clock is not between 2026 and May 2057, so the revision cannot be taken from it. Correct the "
-        "clock, or use a --bump-revision that exceeds every revision that clients have seen");
-  }
-  if (feature_level <= kLastLevelWithLongBumps) {
-    warnings.push_back(
-        "if version 0.8.0 has recovered, promoted or restored this data before, clients have seen revisions of 16 "
-        "digits. Only in that case, fencing tokens fall unless you use --bump-revision " +
-        std::to_string(host::LongRevisionFromClock(now_ns)));
-  }
-  return warnings;
+  if (revision >= host::kLongRevisionMin || feature_level > kLastLevelWithLongBumps) return std::nullopt;
+  return "if version 0.8.0 has recovered, promoted or restored this data before, clients have seen revisions of 16 "
+         "digits. Only in that case, fencing tokens fall unless you use --bump-revision " +
+         std::to_string(host::LongRevisionFromClock(now_ns));
 }
 
 void WarnAboutBump(const RestoreOptions& options, const SourceState& state, Revision replaced_revision) {
-  const bool keeps_revision = state.is_complete && replaced_revision == 0;
-  if (options.bump || options.now_ns == 0 || keeps_revision) return;
+  if (!TakesBumpFromClock(options, state, replaced_revision)) return;
   const Revision highest = HighestKnownRevision(options, state, replaced_revision);
-  for (const std::string& warning : DefaultBumpWarnings(state.header.feature_level, highest, options.now_ns)) {
-    if (options.progress) {
-      options.progress("warning: " + warning);
-    } else {
-      LogWarn(warning);
-    }
+  const std::optional<std::string> warning =
+      DefaultBumpWarning(state.header.feature_level, highest, TimeOfRestore(options));
+  if (!warning) return;
+
+  if (options.progress) {
+    options.progress("warning: " + *warning);
+  } else {
+    LogWarn(*warning);
   }
 }
 
 Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision) {
   const Revision highest = HighestKnownRevision(options, *state, replaced_revision);
   RETURN_IF_ERROR(CheckBump(highest, 0));
-  Revision bump =
-      options.now_ns == 0 ? kDefaultBump : host::BumpFromClock(highest, state->header.created_wall_ns, options.now_ns);
+  const std::int64_t written_ns = state->header.created_wall_ns;
+  const bool is_from_clock = TakesBumpFromClock(options, *state, replaced_revision);
+  Revision bump = kDefaultBump;
+  if (is_from_clock) {
+    RETURN_IF_ERROR(host::CheckClockForBump(highest, written_ns, TimeOfRestore(options)));
+    bump = host::BumpFromClock(highest, written_ns, options.raises_at_start ? written_ns : options.now_ns);
+  }
   bump += highest - state->header.revision;
   bump = options.bump.value_or(state->is_complete && replaced_revision == 0 ? 0 : bump);
   RETURN_IF_ERROR(CheckBump(state->header.revision, bump));
+
   if (state->finish) RETURN_IF_ERROR(std::exchange(state->finish, nullptr)(bump, state));
-  // Members that restore separately may run different builds, so their rows must stay as older builds write them.
-  if (options.now_ns == 0 || bump == 0) return bump;
+  if (is_from_clock && options.raises_at_start) state->mark = {state->header.revision + bump, highest, written_ns};
+
+  // The lock indexes rise where the revision is final. Etcd's tools and the switch from etcd leave them alone.
+  const bool raises_lock_indexes = options.now_ns != 0 || (options.raises_at_start && !state->mark);
+  if (!raises_lock_indexes || bump == 0) return bump;
   state->adjust_row = [adjust = state->adjust_row, revision = state->header.revision + bump](SnapshotRow* row) {
     if (adjust) adjust(row);
     if (row->table == static_cast<std::uint8_t>(store::Table::kConsul))
@@ -510,6 +502,7 @@ Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part,
   old.header.revision = state.machine().revision();
   old.header.state_hash = state.machine().StateHash();
   old.header.feature_level = state.machine().feature_level();
+  old.header.history = state.machine().history().id();
   old.walk = [replayed](const Visit& visit) { return replayed->second->Walk(visit); };
   return old;
 }

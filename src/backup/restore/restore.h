@@ -33,11 +33,15 @@ struct RestoreOptions {
   std::optional<Revision> to_revision;
   std::optional<std::int64_t> to_wall_ns;
   // By how much the revision is raised; 0: revisions go on as they were. Nothing: that, when no client can have seen
-  // what is missing (all that an etcd's members have was there to read), else kDefaultBump.
+  // what is missing (all that an etcd's members have was there to read), else as the next two fields say, else
+  // kDefaultBump.
   std::optional<Revision> bump;
   // The time, if one process builds the state for all members. The default bump then comes from it
   // (host/revision_bump.h). Members that restore separately must get the same state, so they leave it 0.
   std::int64_t now_ns = 0;
+  // For members that restore separately. The default bump then reaches only the time of the source, and the first
+  // leader takes the revision from its clock (coord/cluster/history.h).
+  bool raises_at_start = false;
   // The highest revision of a member that could be asked. If it has 15 digits or more, the default bump exceeds it.
   Revision member_revision = 0;
   bool accept_loss = false;                          // See rebuild_report.h.
@@ -53,7 +57,7 @@ struct RestoreReport {
   LogIndex last;  // of the old cluster's log
   Revision old_revision = 0;
   Revision revision = 0;
-  std::uint64_t feature_level = 0;
+  bool raises_at_start = false;  // The first leader will raise `revision` further.
   std::uint64_t rows = 0;
   std::uint64_t bytes = 0;                   // of the state
   std::vector<std::string> spaces;           // that the new cluster has
@@ -66,8 +70,8 @@ struct RestoreReport {
 // was asked for is not there; the message says what is. DATA_LOSS and others: about the file.
 Result<RestoreReport> Restore(const RestoreOptions& options);
 
-// Returns the warnings that an operator needs if a state gets the default bump at the time `now_ns`. `revision` is the
-// highest that the state, or anything that it replaces, is known to have reached.
-std::vector<std::string> DefaultBumpWarnings(std::uint64_t feature_level, Revision revision, std::int64_t now_ns);
+// Returns the warning that an operator needs if a state gets the default bump at the time `now_ns`, if there is one.
+// `revision` is the highest that the state, or anything that it replaces, is known to have reached.
+std::optional<std::string> DefaultBumpWarning(std::uint64_t feature_level, Revision revision, std::int64_t now_ns);
 
 }  // namespace quorate::server

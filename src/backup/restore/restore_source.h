@@ -4,11 +4,14 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "backup/restore/replay_machine.h"
 #include "backup/restore/restore.h"
 #include "backup/restore/space_file.h"
 #include "base/result.h"
+#include "coord/cluster/history.h"
+#include "host/lock_placeholders.h"
 #include "replica/snapshot_file.h"
 
 namespace quorate::server {
@@ -32,6 +35,9 @@ struct SourceState {
   std::uint64_t row_bytes = 0;                            // The size of all keys and values, or 0 if it is unknown.
   std::uint64_t spaces_hash = 0;     // Tells apart sources that have the same header and other states of their spaces.
   std::uint64_t start_delay_ns = 0;  // How long the restored state's clock may run before clients are served.
+  std::optional<coord::RestoreMark> mark;  // Set by PrepareBump if the first leader is to raise the revision.
+  // The lock holders whose sessions `finish` has ended. If it is empty, the holders are read from the rows.
+  std::optional<host::LockPlaceholders> ended_holders;
   // If set, makes the last changes, which must know the bump. It updates `header` and `walk`, without adding the bump.
   std::function<Status(Revision bump, SourceState*)> finish;
   // If set, `walk` reads this machine, and RestoreFrom takes its keyspace instead of writing a snapshot file.
@@ -53,7 +59,7 @@ Result<SourceState> FromPart(const std::string& path, const SpaceFilePart& part,
 // Chooses the bump as `options` say, gets `state` ready for WriteRestored, and returns the bump. The default bump also
 // covers the revisions up to `replaced_revision`.
 Result<Revision> PrepareBump(const RestoreOptions& options, SourceState* state, Revision replaced_revision = 0);
-// Reports the DefaultBumpWarnings() of a bump from the clock to `options.progress`, or else to the log.
+// Reports the DefaultBumpWarning() of a bump from the clock to `options.progress`, or else to the log.
 void WarnAboutBump(const RestoreOptions& options, const SourceState& state, Revision replaced_revision = 0);
 // Transforms the rows of `old` as restore_rows.h describes, and passes the resulting snapshot file to `write` in
 // pieces. `header` must hold the old revision and hash, which this function adjusts. Returns the number of rows.

@@ -55,6 +55,7 @@ class CommandDescriber {
     AddMemberChange("create", member.id, member.peer_urls);
   }
   void operator()(const RaiseFeatureLevel& raise) { Add("feature-level", "raise", std::to_string(raise.level)); }
+  void operator()(const BeginHistory& begin) { (*this)(begin.raise); }
   void operator()(const AlarmRequest& request) {
     for (const Alarm& alarm : std::get<AlarmResponse>(response_).alarms)
       Add("alarm", request.activate ? "raise" : "disarm", alarm.type == AlarmType::kNoSpace ? "NOSPACE" : "CORRUPT");

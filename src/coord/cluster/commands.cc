@@ -1,8 +1,24 @@
 #include "coord/cluster/commands.h"
 
+#include "coord/consul/indexes.h"
+#include "coord/errors.h"
 #include "coord/execution.h"
 
 namespace quorate::coord {
+namespace {
+
+// Does to a running state what a restore does to the rows of a snapshot (host/restore_rows.h).
+void SkipToRevision(Revision at_least, const Execution& run) {
+  const Revision revision = run.state.timeline->AllocateRevisionAtLeast(at_least);
+  run.keys().Compact(revision);
+  run.state.locks.RaiseTokenBound(revision);
+  consul::RaiseIndexes(*run.state.consul, static_cast<consul::Index>(revision));
+
+  // A resumed watch may be waiting for one of the skipped revisions. This tells it that they are compacted.
+  run.watches.Rebase(*run.state.timeline);
+}
+
+}  // namespace
 
 Result<PublishMemberResponse> Execute(const PublishMember& member, const Execution& run) {
   return run.state.members.Publish(member, run.state.level.now());
@@ -15,6 +31,18 @@ Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const 
   if (enables_members || (level.now() >= kMembersLevel && run.state.members.empty()))
     run.state.members.Enter(raise.members);
   return RaiseFeatureLevelResponse{level.now()};
+}
+
+Result<RaiseFeatureLevelResponse> Execute(const BeginHistory& begin, const Execution& run) {
+  constexpr Revision kRevisionMax = Revision{7} << 60;  // Above every restored revision, and far from an overflow.
+  if (begin.raise.level < kHistoryLevel || begin.id == 0 || begin.revision > kRevisionMax) return errors::NotCapable();
+
+  History& history = run.state.history;
+  if (history.id() == 0) {
+    if (history.PendingRestore(run.state.timeline->revision())) SkipToRevision(begin.revision, run);
+    history.Begin(begin.id);
+  }
+  return Execute(begin.raise, run);
 }
 
 Result<MembersResponse> Execute(const AddMember& add, const Execution& run) {

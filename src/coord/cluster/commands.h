@@ -1,4 +1,4 @@
-// Declares the rules, encoding and execution of the commands for members, the feature level and alarms
+// Declares the rules, encoding and execution of the commands for members, the feature level, the history and alarms
 // (coord/command_families.h).
 #pragma once
 
@@ -22,7 +22,9 @@ using ClusterKinds = Kinds<
          KindRules{.number = 15, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
     Kind<ReplaceMember, MembersResponse,
          KindRules{.number = 16, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
-    Kind<AlarmRequest, AlarmResponse, KindRules{.number = 17, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>>;
+    Kind<AlarmRequest, AlarmResponse, KindRules{.number = 17, .auth_rule = AuthRule::kAdmin, .level = kMembersLevel}>,
+    // It raises the level itself, so it is admitted at any level. A build that lacks kHistoryLevel halts at it.
+    Kind<BeginHistory, RaiseFeatureLevelResponse, KindRules{.number = 35, .auth_rule = AuthRule::kInternal}>>;
 
 template <>
 inline constexpr auto kFields<PublishMember> =
@@ -32,6 +34,9 @@ inline constexpr auto kFields<InitialMember> =
     std::tuple(&InitialMember::id, &InitialMember::name, &InitialMember::peer_urls);
 template <>
 inline constexpr auto kFields<RaiseFeatureLevel> = std::tuple(&RaiseFeatureLevel::level, &RaiseFeatureLevel::members);
+template <>
+inline constexpr auto kFields<BeginHistory> =
+    std::tuple(&BeginHistory::raise, &BeginHistory::id, &BeginHistory::revision);
 template <>
 inline constexpr auto kFields<AddMember> = std::tuple(&AddMember::id, &AddMember::peer_urls, &AddMember::learner);
 template <>
@@ -50,6 +55,7 @@ inline constexpr auto kFields<AlarmRequest> = std::tuple(&AlarmRequest::activate
 
 Result<PublishMemberResponse> Execute(const PublishMember& member, const Execution& run);
 Result<RaiseFeatureLevelResponse> Execute(const RaiseFeatureLevel& raise, const Execution& run);
+Result<RaiseFeatureLevelResponse> Execute(const BeginHistory& begin, const Execution& run);
 Result<MembersResponse> Execute(const AddMember& add, const Execution& run);
 Result<MembersResponse> Execute(const RemoveMember& remove, const Execution& run);
 Result<MembersResponse> Execute(const UpdateMember& update, const Execution& run);

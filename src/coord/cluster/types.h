@@ -28,8 +28,12 @@ namespace quorate::coord {
 //  10: Consul's keys, sessions and catalogue (coord/consul/)
 //  11: sites, and the other rules that docs/dev/disk-format.md lists
 //  12: rate limits (coord/space/types.h), and the other rules that the same page lists
-inline constexpr std::uint32_t kFeatureLevelMin = 1;
-inline constexpr std::uint32_t kFeatureLevelMax = 12;
+//  13: history ids (coord/cluster/history.h)
+inline constexpr std::uint32_t kFeatureLevelMin = 1;  // The level of an empty state. Apply knows all levels.
+// No group serves below this level (host/group_initializer.h), and every peer supports it.
+inline constexpr std::uint32_t kFeatureLevelFloor = 12;
+inline constexpr std::uint32_t kFeatureLevelMax = 13;
+inline constexpr std::uint32_t kHistoryLevel = 13;
 inline constexpr std::uint32_t kSpacesLevel = 8;
 inline constexpr std::uint32_t kTransactionsLevel = 9;
 inline constexpr std::uint32_t kConsulLevel = 10;
@@ -57,6 +61,13 @@ struct RaiseFeatureLevel {
 };
 struct RaiseFeatureLevelResponse {
   std::uint32_t level = 0;  // as it is now
+};
+// Applies `raise`, which must reach kHistoryLevel, and gives the group a history id unless it has one.
+struct BeginHistory {
+  RaiseFeatureLevel raise;
+  std::uint64_t id = 0;
+  // If a restore has asked for it, the group continues at this revision or above, and earlier ones count as compacted.
+  Revision revision = 0;
 };
 
 // A member that is not a learner takes part in votes as soon as it has caught up; until then it is taught like one.

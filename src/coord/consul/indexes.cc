@@ -1,6 +1,8 @@
 #include "coord/consul/indexes.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
 #include "base/bug.h"
 
@@ -130,6 +132,23 @@ void MarkChanged(Store& store, const Strings& topics, Index index) {
     AddTombstoneRange(store, {oldest.topic, oldest.topic, oldest.index});
     store.Erase<Tombstone>(oldest.topic);
   }
+}
+
+void RaiseIndexes(Store& store, Index index) {
+  if (store.record_count() == 0) return;
+
+  std::vector<const Entry*> entries;  // A replaced record stays readable until the commit.
+  entries.reserve(store.count<Entry>());
+  for (const Entry& entry : store.All<Entry>()) entries.push_back(&entry);
+  for (const Entry* old_entry : entries) {
+    Entry entry = *old_entry;
+    entry.modify_index = index;
+    entry.lock_index = std::max<std::uint64_t>(entry.lock_index, index);
+    store.Put(std::move(entry));
+  }
+
+  store.Put(TopicMark{"", index});
+  store.Commit({""});  // The empty topic says that anything may have changed.
 }
 
 }  // namespace quorate::coord::consul

@@ -45,5 +45,7 @@ Index IndexOfCatalog(const Store& store);  // Rises when any node, service, chec
 
 // Records that the command at `index` changed `topics`, which must be sorted.
 void MarkChanged(Store& store, const Strings& topics, Index index);
+// Raises all indexes and lock indexes to `index`, as a restore does (restore.h), and commits that.
+void RaiseIndexes(Store& store, Index index);
 
 }  // namespace quorate::coord::consul

@@ -250,6 +250,12 @@ void Locks::EvictFreeLocks() {
   }
 }
 
+void Locks::RaiseTokenBound(Revision token) {
+  if (max_evicted_token_ == 0) return;  // A restore sets the bound of every state that has had a lock.
+  max_evicted_token_row_.Put({}, &max_evicted_token_, token);
+  max_evicted_token_ = token;
+}
+
 // ---- Reads
 
 bool Locks::IsCallUsed(std::int64_t session, std::uint64_t call) const {

@@ -60,6 +60,8 @@ class Locks {
   // Ends a bounded number of waiters whose deadline has passed, and returns their number.
   std::size_t ExpireWaits(std::uint64_t now_ns);
   void OnSessionEnded(std::int64_t session);
+  // Records that an earlier history may have handed out the tokens up to `token`, if this state has ever had a lock.
+  void RaiseTokenBound(Revision token);
   void MarkCallUsed(std::int64_t session, std::uint64_t call);
   // Grants waiters of the locks that lost a ticket. Returns a notice for each ticket that was granted or ended.
   std::vector<LockNotice> GrantPending(std::uint64_t now_ns);

@@ -30,7 +30,7 @@ class LockFixture : public testing::Test {
     envelope.cluster_time_ns = m_.time_ns;
     envelope.principal = user_;
     envelope.auth_revision = m_->auth().revision();
-    CommandOutcome outcome = m_.ApplyEncoded(Bytes(EncodeCommand({envelope, std::move(body)}, kLocksLevel)));
+    CommandOutcome outcome = m_.ApplyEncoded(Bytes(EncodeCommand({envelope, std::move(body)})));
     m_->locks().Pump();
     return outcome;
   }

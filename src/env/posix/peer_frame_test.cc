@@ -80,14 +80,14 @@ PeerHello Example() {
   hello.attempt = 300;
   hello.protocol = "raft";
   hello.directory = 70;
-  hello.feature_level = 2;
+  hello.feature_level = 12;
   return hello;
 }
 
 TEST(PeerHandshakeTest, TheBytesOfAHelloAreFixed) {
   EXPECT_EQ(
       EncodePeerHello(Example()),
-      std::string("\x01\x01\x08\x07\x06\x05\x04\x03\x02\x01\x02\x01\x07\xac\x02\x04raft\x46\0\0\0\0\0\0\0\x02", 29));
+      std::string("\x01\x01\x08\x07\x06\x05\x04\x03\x02\x01\x02\x01\x07\xac\x02\x04raft\x46\0\0\0\0\0\0\0\x0c", 29));
 }
 
 TEST(PeerHandshakeTest, AHelloRoundTripsAndLaterFieldsAreIgnored) {
@@ -102,6 +102,7 @@ TEST(PeerHandshakeTest, AHelloRoundTripsAndLaterFieldsAreIgnored) {
   hello.start = 400;
   hello.starts = {{Incarnation(4), 200}, {Incarnation(9), 300}};
   EXPECT_EQ(DecodePeerHello(EncodePeerHello(hello)), hello);
+  hello.history = 500;
   EXPECT_EQ(DecodePeerHello(EncodePeerHello(hello) + "more"), hello);
 }
 
@@ -125,6 +126,11 @@ TEST(PeerHandshakeTest, EveryMismatchHasItsReason) {
   EXPECT_EQ(check([](PeerHello& h) { h.version_max = 9; }), std::nullopt);
   EXPECT_EQ(check([](PeerHello& h) { h.version_min = h.version_max = 2; }), PeerRejection::kNoCommonVersion);
   EXPECT_EQ(check([](PeerHello& h) { h.cluster = ClusterId(1); }), PeerRejection::kWrongCluster);
+  EXPECT_EQ(check([](PeerHello& h) { h.feature_level = 11; }), PeerRejection::kLevelTooLow);
+  EXPECT_EQ(check([](PeerHello& h) { h.history = 5; }), std::nullopt) << "this node does not know its history yet";
+  mine.history = 5;
+  EXPECT_EQ(check([](PeerHello& h) { h.history = 5; }), std::nullopt);
+  EXPECT_EQ(check([](PeerHello& h) { h.history = 6; }), PeerRejection::kOtherHistory);
   EXPECT_EQ(check([](PeerHello& h) { h.receiver = ReplicaId(3); }), PeerRejection::kWrongReceiver);
   EXPECT_EQ(check([](PeerHello& h) { h.sender = ReplicaId(4); }), PeerRejection::kUnknownSender);
   EXPECT_EQ(check([](PeerHello& h) { h.sender = ReplicaId(5); }), PeerRejection::kRemoved);

@@ -53,6 +53,10 @@ std::string_view PeerRejectionName(PeerRejection reason) {
       return "set_back";
     case PeerRejection::kSuperseded:
       return "superseded";
+    case PeerRejection::kOtherHistory:
+      return "other_history";
+    case PeerRejection::kLevelTooLow:
+      return "level_too_low";
   }
   return "unknown";
 }
@@ -73,6 +77,7 @@ std::string EncodePeerHello(const PeerHello& hello) {
     w.PutVarint(*hello.found);
     w.Put64(hello.start);
     PutStartHistory(hello.starts, &w);
+    if (hello.history != 0) w.Put64(hello.history);
   }
   return std::move(w).Take();
 }
@@ -89,12 +94,13 @@ std::optional<PeerHello> DecodePeerHello(std::string_view input) {
   hello.attempt = r.GetVarint();
   hello.protocol = std::string(r.GetBytes());
   hello.directory = r.Get64();
-  if (r.ok() && !r.AtEnd()) hello.feature_level = static_cast<std::uint32_t>(r.GetVarint());
+  hello.feature_level = r.AtEnd() ? 1 : static_cast<std::uint32_t>(r.GetVarint());  // The first builds do not say.
   if (r.ok() && !r.AtEnd()) {
     hello.found = r.GetVarint();
     hello.start = r.Get64();
     hello.starts = GetStartHistory(&r);
   }
+  if (r.ok() && !r.AtEnd()) hello.history = r.Get64();
   if (!r.ok() || hello.version_min > hello.version_max || hello.protocol.size() > kProtocolNameMax) return std::nullopt;
   return hello;
 }
@@ -123,6 +129,9 @@ std::optional<PeerRejection> CheckPeerHello(const PeerHello& mine, const PeerHel
     return PeerRejection::kNoCommonVersion;
   }
   if (theirs.cluster != mine.cluster) return PeerRejection::kWrongCluster;
+  if (theirs.feature_level < kPeerFeatureLevelMin) return PeerRejection::kLevelTooLow;
+  // This precedes the checks that make the peer set its data aside, because that data is not ours to condemn.
+  if (theirs.history != 0 && mine.history != 0 && theirs.history != mine.history) return PeerRejection::kOtherHistory;
   if (theirs.receiver != mine.sender) return PeerRejection::kWrongReceiver;
   const std::optional<SeenPeer> seen = seen_of(theirs.sender);
   if (!seen || theirs.sender == mine.sender) return PeerRejection::kUnknownSender;
@@ -201,6 +210,14 @@ std::string ExplainPeerRejection(PeerRejection reason, const PeerHello& mine, co
       return sender +
              " belongs to the cluster that this one was recovered from: it sets its data aside, and joins after "
              "quorate member add";
+    case PeerRejection::kOtherHistory:
+      return sender + " has the history " + Hex(theirs.history, 16) + ", and this node has " + Hex(mine.history, 16) +
+             ". The cluster was founded or restored twice with the same settings. Stop the nodes of the history "
+             "that you do not want, and move their data directories away";
+    case PeerRejection::kLevelTooLow:
+      return sender + " supports only feature level " + std::to_string(theirs.feature_level) +
+             ", and this node needs " + std::to_string(kPeerFeatureLevelMin) +
+             ". Upgrade all members to version 0.9.0 first, and do not give them a lower --feature-level-max";
   }
   return "unknown reason";
 }

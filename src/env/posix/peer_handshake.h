@@ -20,6 +20,7 @@ namespace quorate::env {
 inline constexpr std::size_t kPeerHelloBytesMax = 1024;
 inline constexpr std::uint8_t kPeerVersionMin = 1;  // of message frames
 inline constexpr std::uint8_t kPeerVersionMax = 1;
+inline constexpr std::uint32_t kPeerFeatureLevelMin = 12;  // Equals coord::kFeatureLevelFloor.
 
 struct PeerHello {
   std::uint8_t version_min = kPeerVersionMin;
@@ -33,12 +34,13 @@ struct PeerHello {
   // Chosen at random when the sender's data directory was made; 0 = unknown. Another one under the same id is a member
   // that has forgotten what it promised.
   std::uint64_t directory = 0;
-  std::uint32_t feature_level = 1;  // the highest that the sender's build knows; builds that do not say know 1
+  std::uint32_t feature_level = kPeerFeatureLevelMin;  // the highest that the sender's build knows
   // The last write in the sender's log when it started (incarnation_tracker.h). Builds that say so take kPosition
   // frames.
   std::optional<std::uint64_t> found;
-  std::uint64_t start = 0;  // random for each start; with `found`
-  StartHistory starts;      // with `found`
+  std::uint64_t start = 0;    // random for each start; with `found`
+  StartHistory starts;        // with `found`
+  std::uint64_t history = 0;  // The id of the cluster's history, with `found`. Zero if the sender does not know it.
   friend bool operator==(const PeerHello&, const PeerHello&) = default;
 };
 
@@ -60,8 +62,10 @@ enum class PeerRejection : std::uint8_t {
   kTls = 15,              // the TLS handshake failed: certificates, mostly
   kSetBack = 16,          // It has less in its log than it had told, or it is a copy of a member that is running.
   kSuperseded = 17,       // its cluster was given up for this node's, by `quorate recover`
+  kOtherHistory = 18,     // It belongs to another founding or restore of a cluster that has the same id.
+  kLevelTooLow = 19,      // Its build or its --feature-level-max is below kPeerFeatureLevelMin.
 };
-inline constexpr std::size_t kPeerRejections = 18;  // array size by reason
+inline constexpr std::size_t kPeerRejections = 20;  // array size by reason
 
 std::string_view PeerRejectionName(PeerRejection reason);
 

@@ -524,6 +524,7 @@ PeerHello TcpTransport::Impl::MyHello(const Peer* to) const {
   hello.found = options_.found;
   hello.start = options_.found ? start_ : 0;
   hello.starts = options_.starts;
+  hello.history = options_.history ? options_.history() : 0;
   return hello;
 }
 
@@ -760,8 +761,7 @@ std::optional<PeerRejection> TcpTransport::Impl::CheckHello(const Peer* dialled,
     peer->second.link->told = 0;  // The link may be to a machine that was reverted. A message makes such a link fail.
     TellPosition(*peer->second.link);
   }
-  // Older builds do not know the reason. They stop for this one.
-  return theirs.found ? PeerRejection::kSetBack : PeerRejection::kOtherDirectory;
+  return PeerRejection::kSetBack;
 }
 
 // A fresh copy of a member's directory looks like a restart. Only the member's own address can tell them apart.

@@ -78,7 +78,8 @@ struct TcpTransportOptions {
   std::function<void()> on_set_back;        // a peer says that this node has forgotten what it promised: stop
   std::uint64_t position_interval_ns = 200'000'000;  // when a peer that is sent nothing else is told `position`
 
-  std::uint32_t feature_level = 1;  // the highest that this build knows
+  std::uint32_t feature_level = kPeerFeatureLevelMin;  // the highest that this build knows
+  std::function<std::uint64_t()> history;              // See PeerHello. May be empty.
   // Answers kJoin frames; may be empty: they are refused then.
   // `authenticated`: the caller has shown a certificate with which it could be a member.
   std::function<std::string(std::string_view request, bool authenticated)> on_join;

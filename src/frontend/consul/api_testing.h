@@ -106,9 +106,9 @@ class TestApi {
 
   requests::Client* client = nullptr;  // If set, RoundTrip makes its requests.
   host::TestMember member;
-  host::GroupBackend backend{WithoutQuota(),        member.group,    *member.machine,
-                             member.catch_up_state, member.executor, member.clock,
-                             member.hooks.problems, member.guards,   member.downloads};
+  host::GroupBackend backend{WithoutQuota(),        member.group,    *member.machine, member.initializer,
+                             member.catch_up_state, member.executor, member.clock,    member.hooks.problems,
+                             member.guards,         member.downloads};
   SteppingClock clock;
   CountingRandom random;
   std::deque<std::function<void()>> background;

@@ -148,7 +148,7 @@ TEST(ZooKeeperCostTest, ManyWritesUnderManyGuardsAreLinear) {
   EXPECT_TRUE(CostGrowsLinearly(40, [](std::size_t n) {
     LoadedPort port;
     const auto apply = [&port](coord::CommandBody body) {
-      return port.group.ApplyCommand(coord::EncodeCommand({{}, std::move(body)}, coord::kFeatureLevelMax));
+      return port.group.ApplyCommand(coord::EncodeCommand({{}, std::move(body)}));
     };
     apply(coord::LeaseGrantRequest{1, 10});
     std::vector<Revision> tokens;

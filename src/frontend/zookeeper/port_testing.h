@@ -22,9 +22,7 @@ struct TestPort : host::TestMember, private env::Random {
                 {backend, machine->znodes(), executor, clock, *this, std::move(requests), &accounting.gate}) {}
   std::uint64_t Next() override { return ++random_counter << 9; }
   // Applies a command at once, as if another member had proposed it.
-  void Apply(coord::CommandBody body) {
-    group.ApplyCommand(coord::EncodeCommand({{}, std::move(body)}, coord::kFeatureLevelMax));
-  }
+  void Apply(coord::CommandBody body) { group.ApplyCommand(coord::EncodeCommand({{}, std::move(body)})); }
   coord::ZnodeStat StatOf(std::string_view path) const {
     const coord::ZnodeTree& tree = machine->znodes().tree();
     return tree.StatOf(path, tree.Find(path).value_or(coord::Znode()));

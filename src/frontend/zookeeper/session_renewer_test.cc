@@ -81,8 +81,8 @@ TEST_F(SessionRenewerTest, ProposalNamesItsSessionsAndHasTheirEarliestDeadlineBu
     std::vector<SessionId> sessions;
     std::uint64_t deadline_ns = 0;
   } recorder;
-  host::GroupBackend recorded(host::ThreeMemberOptions(), recorder, *machine, catch_up_state, executor, clock,
-                              hooks.problems, guards, downloads);
+  host::GroupBackend recorded(host::ThreeMemberOptions(), recorder, *machine, initializer, catch_up_state, executor,
+                              clock, hooks.problems, guards, downloads);
   renewer.emplace(recorded, executor, clock, nullptr);
   for (const auto& [deadline_ms, expected_ms] : {std::pair(700U, 700U), std::pair(5U, 20U)}) {
     Add(1, 0, 900);

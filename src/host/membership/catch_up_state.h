@@ -32,7 +32,7 @@ class CatchUpState {
   // True once any read barrier has passed in this incarnation. The tables are then newer than the startup member list.
   bool caught_up_once() const { return caught_up_once_; }
 
-  void Poll();                                            // Call about every 100 ms.
+  void Poll();  // Call about every 100 ms, once the group is initialized (host/group_initializer.h).
   void OnReadBarrierPassed() { caught_up_once_ = true; }  // For barriers that other code requested.
 
  private:

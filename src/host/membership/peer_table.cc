@@ -7,23 +7,17 @@
 #include "base/time_units.h"
 
 namespace quorate::members {
-namespace {
 
-constexpr std::uint32_t kTableLevel = 2;  // The first feature level that has a member table.
-
-}  // namespace
-
-PeerTable::PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group,
+PeerTable::PeerTable(ReplicaId self, const MemberList& startup_members, const replica::Group& group,
                      const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor,
                      Sinks sinks)
     : self_(self),
-      startup_members_(std::move(startup_members)),
       group_(group),
       machine_(machine),
       catch_up_state_(catch_up_state),
       executor_(executor),
       sinks_(std::move(sinks)) {
-  for (const coord::MemberInfo& member : startup_members_) known_[member.id] = member;
+  for (const coord::MemberInfo& member : startup_members) known_[member.id] = member;
 }
 
 bool PeerTable::NeedsSync() const {
@@ -43,8 +37,7 @@ void PeerTable::OnApplied() {
 void PeerTable::Sync() {
   synced_changes_ = machine_.member_changes();
   synced_membership_ = group_.membership();
-  MemberList table = machine_.feature_level() < kTableLevel ? startup_members_ : machine_.members();
-  if (table.empty()) table = startup_members_;
+  const MemberList table = machine_.members();
   std::map<ReplicaId, coord::MemberInfo> peers;
   for (const coord::MemberInfo& member : table) {
     known_[member.id] = member;

@@ -32,8 +32,8 @@ class PeerTable {
   };
   // `startup_members` is the list from the data directory, including this member. It applies while there is no member
   // table.
-  PeerTable(ReplicaId self, MemberList startup_members, const replica::Group& group, const coord::Machine& machine,
-            const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
+  PeerTable(ReplicaId self, const MemberList& startup_members, const replica::Group& group,
+            const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
 
   void OnApplied();  // Also call this when the member has caught up.
 
@@ -42,7 +42,6 @@ class PeerTable {
   void Sync();
 
   const ReplicaId self_;
-  const MemberList startup_members_;
   const replica::Group& group_;
   const coord::Machine& machine_;
   const CatchUpState& catch_up_state_;

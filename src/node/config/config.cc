@@ -494,6 +494,12 @@ Status SetFeatureLevel(const ServeFlags& flags, ServeConfig* config) {
   const Result<int> level =
       ParseNumber("feature-level-max", flags.feature_level_max, coord::kFeatureLevelMin, INT32_MAX);
   if (!level.ok()) return level.status();
+  if (*level < static_cast<int>(coord::kFeatureLevelFloor)) {
+    return FlagError(
+        "feature-level-max",
+        "this version needs feature level " + std::to_string(coord::kFeatureLevelFloor) +
+            " or higher. Upgrade all members to version 0.9.0 first, and then remove or raise this setting");
+  }
   config->feature_level_max = std::min(config->feature_level_max, static_cast<std::uint32_t>(*level));
   return Status::Ok();
 }
@@ -767,6 +773,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   config.data_dir = flags.data_dir;
   config.wal_dir = flags.wal_dir;
   config.token = flags.cluster_token;
+  config.flag_token = flags.cluster_token;
   config.databases = flags.databases;
   const Result<consensus::Protocol> protocol = consensus::ParseProtocol(flags.protocol);
   if (!protocol.ok()) return FlagError("protocol", protocol.status().message());

@@ -211,6 +211,7 @@ struct ServeConfig {
   std::string data_dir;
   consensus::Protocol protocol = consensus::Protocol::kRaft;
   std::string token;
+  std::string flag_token;       // From --cluster-token, even if the data directory differs.
   std::vector<Member> members;  // Sorted by id. First the initial cluster, later the member table.
   ReplicaId self;               // The id of this member.
   ClusterId cluster;            // Zero until a joining node has learned the id.

@@ -72,8 +72,8 @@ const std::vector<FlagSpec>& MemberFlags() {
        "refuse to add a member unless the reachable voters are a majority of the larger cluster; removals are always "
        "checked"},
       {"feature-level-max", &Flags::feature_level_max, Kind::kNumber, Group::kCluster, "NUMBER", "", "",
-       "maximum feature level of the cluster, to keep downgrades possible; defaults to the highest level that all "
-       "members support"},
+       "maximum feature level of the cluster, to keep downgrades possible; at least 12, and by default the highest "
+       "level that all members support"},
   };
   return flags;
 }

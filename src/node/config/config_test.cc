@@ -392,8 +392,11 @@ TEST(FlagSpecTest, WhatHoldsWithoutAFlagMayBeSaidToo) {
 TEST(FlagSpecTest, TheFeatureLevelIsHeldBackOnRequest) {
   ServeFlags flags;
   EXPECT_EQ(Validate(flags)->feature_level_max, coord::kFeatureLevelMax);
-  flags.feature_level_max = "4";
-  EXPECT_EQ(Validate(flags)->feature_level_max, 4u);
+  flags.feature_level_max = "12";
+  EXPECT_EQ(Validate(flags)->feature_level_max, 12u);
+  flags.feature_level_max = "11";
+  EXPECT_TRUE(
+      Validate(flags).status().message().starts_with("--feature-level-max: this version needs feature level 12"));
   flags.feature_level_max = "1000";
   EXPECT_EQ(Validate(flags)->feature_level_max, coord::kFeatureLevelMax) << "a later build's";
   flags.feature_level_max = "0";

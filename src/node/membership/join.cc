@@ -186,21 +186,34 @@ class Newcomer {
         tls_(tls),
         wait_until_added_(std::move(wait_until_added)),
         who_{config->name, config->advertise_peer, std::string(consensus::ProtocolName(config->protocol)),
-             coord::kFeatureLevelMax} {}
+             config->feature_level_max} {}
 
   Status FoundOrJoin() {
     std::vector<HostPort> others;
     for (const Member& member : config_.members) {
       if (member.id != config_.self) others.push_back(member.peer);
     }
-    for (const HostPort& member : others) {
-      if (Ask(member, {who_, config_.token, config_.cluster, config_.self}) != Standing::kBegun) continue;
-      LogWarn("the data directory " + config_.data_dir + " is empty, and the cluster has begun already: member " +
-              config_.name + " asks to join it under a new id");
-      config_.join = others;
-      return Join(/*waits_to_be_added=*/true);
+    for (int round = 0;; ++round) {
+      std::optional<HostPort> foreign;
+      for (const HostPort& member : others) {
+        const Standing standing = Ask(member, {who_, config_.token, config_.cluster, config_.self});
+        if (standing == Standing::kOtherCluster) foreign = member;
+        if (standing != Standing::kBegun) continue;
+        LogWarn("the data directory " + config_.data_dir + " is empty, and the cluster has begun already: member " +
+                config_.name + " asks to join it under a new id");
+        config_.join = others;
+        return Join(/*waits_to_be_added=*/true);
+      }
+      if (!foreign) return Status::Ok();
+
+      if (round % kRoundsBetweenWords == 0) {
+        LogWarn("member " + config_.name + " has no data, and founds no cluster while " + foreign->ToString() +
+                " has the data of another one. To join that cluster, use its --cluster-token, and add this node with "
+                "quorate member add if it is no member. To found a new cluster, stop that node or correct "
+                "--initial-cluster");
+      }
+      std::this_thread::sleep_for(kPause);
     }
-    return Status::Ok();
   }
 
   Status Join(bool waits_to_be_added) {
@@ -307,7 +320,8 @@ JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
   }
   if (request.feature_level < host.feature_level) {
     answer.refusal = "the cluster is at feature level " + std::to_string(host.feature_level) + ", this build knows " +
-                     std::to_string(request.feature_level) + ": use the build that the others run, or a newer one";
+                     std::to_string(request.feature_level) +
+                     ": use the build that the others run, or a newer one, and no lower --feature-level-max";
     return answer;
   }
   for (const coord::MemberInfo& member : host.members) {
@@ -369,7 +383,7 @@ Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std
   if (!tls.ok()) return tls.status();
   const std::string request =
       EncodeJoinRequest({config.name, config.advertise_peer, std::string(consensus::ProtocolName(config.protocol)),
-                         coord::kFeatureLevelMax});
+                         config.feature_level_max});
   std::vector<JoinAnswer> answers;
   for (const HostPort& member : members) {
     Result<JoinAnswer> answer = Question(member, tls->get()).Ask(request, DecodeJoinAnswer);

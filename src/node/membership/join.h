@@ -49,10 +49,11 @@ struct Claim {
   ReplicaId founder;
 };
 enum class Standing : std::uint8_t {
-  kNone = 0,       // nothing is known against the founder, or nothing is done about the place
-  kBegun = 1,      // the cluster is there already: join it
-  kReplacing = 2,  // the place is being made free: ask to join again
-  kReplaced = 3,   // Only for a LossReport (loss_report.h): the cluster no longer counts on that member.
+  kNone = 0,          // nothing is known against the founder, or nothing is done about the place
+  kBegun = 1,         // the cluster is there already: join it
+  kReplacing = 2,     // the place is being made free: ask to join again
+  kReplaced = 3,      // Only for a LossReport (loss_report.h): the cluster no longer counts on that member.
+  kOtherCluster = 4,  // The asked node has the data of a cluster that does not know the founder.
 };
 std::string EncodeClaim(const Claim& claim);
 std::optional<Claim> DecodeClaim(std::string_view input);
@@ -80,7 +81,8 @@ std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members);
 // (node/directory/data_archive.h). INVALID_ARGUMENT: the flags named nobody to ask, or no address of this member.
 //
 // Without config->join it is one of several first members. It asks the others once, and stays that unless one says that
-// the cluster has begun: then it joins, and waits if it has yet to be added.
+// the cluster has begun: then it joins, and waits if it has yet to be added. While one of them has the data of
+// another cluster, it keeps asking, because a second cluster would answer in that one's place.
 //
 // If the members do not know this node, `wait_until_added` is called, if set. It may change config->advertise_peer.
 Status AskToJoin(ServeConfig* config, const std::function<Status()>& wait_until_added = {});

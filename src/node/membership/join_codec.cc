@@ -103,7 +103,8 @@ std::string EncodeStanding(Standing standing) {
 }
 
 std::optional<Standing> DecodeStanding(std::string_view input) {
-  for (const Standing standing : {Standing::kNone, Standing::kBegun, Standing::kReplacing, Standing::kReplaced}) {
+  for (const Standing standing :
+       {Standing::kNone, Standing::kBegun, Standing::kReplacing, Standing::kReplaced, Standing::kOtherCluster}) {
     if (input == EncodeStanding(standing)) return standing;
   }
   return std::nullopt;

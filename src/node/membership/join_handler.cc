@@ -22,8 +22,12 @@ JoinHandler::JoinHandler(const ServeConfig& config, host::GroupHost& host, Membe
 
 std::string JoinHandler::HandleRequest(std::string_view encoded) {
   if (const std::optional<Claim> claim = DecodeClaim(encoded)) {
-    if (!TokenDerivesFrom(config_.token, claim->token)) return EncodeStanding(Standing::kNone);
-    return EncodeStanding(claim->founder ? HandleFounderClaim(*claim) : ReplaceLostMember(claim->who));
+    // A restore that was not given the cluster's token stores the default. The nodes still start with the usual one.
+    const bool stores_default_token = OriginOf(config_.token) == ServeFlags().cluster_token;
+    const bool has_token =
+        TokenDerivesFrom(config_.token, claim->token) || (stores_default_token && claim->token == config_.flag_token);
+    if (claim->founder) return EncodeStanding(has_token ? HandleFounderClaim(*claim) : StandingOfStranger());
+    return EncodeStanding(has_token ? ReplaceLostMember(claim->who) : Standing::kNone);
   }
   if (const std::optional<LossReport> report = DecodeLossReport(encoded))
     return EncodeStanding(HandleLossReport(*report));
@@ -65,15 +69,23 @@ Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
   // The sender computed a different cluster id. Either addresses changed after the bootstrap, or the cluster was
   // restored.
   const bool is_member = any_member([&](const auto& member) { return HasPeerAddress(member, claim.who.peer); });
-  return is_member && cluster.feature_level >= coord::kMembersLevel ? Standing::kBegun : Standing::kNone;
+  return is_member && HasData() ? Standing::kBegun : StandingOfStranger();
+}
+
+// A founder that has never been part of a majority has no data. Its flags may be the wrong ones, so it stops nobody.
+bool JoinHandler::HasData() const {
+  return host_.machine().applied() || host_.group().status().last_index;
+}
+
+Standing JoinHandler::StandingOfStranger() const {
+  return HasData() ? Standing::kOtherCluster : Standing::kNone;
 }
 
 Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
   const JoinHost cluster = MakeJoinHost(request);
   const bool compatible =
       !request.name.empty() && request.protocol == cluster.protocol && request.feature_level >= cluster.feature_level;
-  if (!compatible || !host_.catch_up_state().caught_up() || cluster.feature_level < coord::kMembersLevel)
-    return Standing::kNone;
+  if (!compatible || !host_.catch_up_state().caught_up()) return Standing::kNone;
   for (const coord::MemberInfo& member : cluster.members) {
     if (member.name != request.name || !HasPeerAddress(member, request.peer)) continue;
     if (member.id == config_.self || peers_.is_linked(member.id)) break;

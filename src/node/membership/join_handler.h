@@ -34,6 +34,8 @@ class JoinHandler {
  private:
   JoinHost MakeJoinHost(const JoinRequest& request) const;
   Standing HandleFounderClaim(const Claim& claim) const;
+  bool HasData() const;
+  Standing StandingOfStranger() const;
   Standing ReplaceLostMember(const JoinRequest& request);
   Standing HandleLossReport(const LossReport& report);
 

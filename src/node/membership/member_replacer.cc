@@ -77,7 +77,7 @@ void MemberReplacer::Tick(std::uint64_t now_ns, const std::set<ReplicaId>& linke
     return;
   }
   next_warning_ns_ = 0;
-  if (machine_.feature_level() < coord::kMembersLevel) return;
+  if (machine_.feature_level() < coord::kFeatureLevelFloor) return;  // The group is not initialized yet.
   for (const coord::MemberInfo& member : members) {
     if (IsDue(member.id)) Replace(member, "was set back");
   }
@@ -88,7 +88,7 @@ void MemberReplacer::Replace(const coord::MemberInfo& old, const std::string& re
   const ReplicaId id((random_.Next() & kIdMask) | 1);
   coord::Command command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}};
   command.envelope.auth_revision = coord::ServerIdentity().auth_revision;  // Acts as root if auth is enabled.
-  group_.Propose(coord::EncodeCommand(command, machine_.feature_level()), 0,
+  group_.Propose(coord::EncodeCommand(command), 0,
                  lifetime_.Guard([this, description = old.name + " " + reason](const replica::ProposeResult& result) {
                    proposing_ = false;
                    const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());

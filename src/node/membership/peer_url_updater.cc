@@ -19,9 +19,7 @@ std::map<ReplicaId, HostPort> AlternatePeerAddresses(const ServeConfig& config) 
 }
 
 void PeerUrlUpdater::Tick() {
-  if (done_ || proposing_ || !host_.catch_up_state().caught_up() ||
-      host_.machine().feature_level() < coord::kMembersLevel)
-    return;
+  if (done_ || proposing_ || !host_.catch_up_state().caught_up()) return;
   const std::vector<coord::MemberInfo> members = host_.machine().members();
   if (std::none_of(members.begin(), members.end(), [this](const auto& info) { return info.id == config_.self; }))
     return;

@@ -93,7 +93,6 @@ class CrossSpaceService::Impl {
 
   void Run(v1::RunRequest& request, const Call& call) {
     call->transaction = {request.id(), {}, request.revisions(), request.classic(), DeadlineOf(*call)};
-    call->transaction.default_last = true;
     call->parts.Swap(request.mutable_parts());
     ParseParts(call, [this, call] { transactions_.Run(std::move(call->transaction), ReplyCallback(call)); });
   }

@@ -206,7 +206,7 @@ void ServerListWatcher::ProposeNextChange() {
   // The backend would refuse while a voter is down. This learner needs no spare voter, because it
   // votes only once it has caught up.
   command.envelope.auth_revision = coord::kServerAuthRevision;
-  deps_.host.group().Propose(coord::EncodeCommand(command, deps_.host.machine().feature_level()), 0,
+  deps_.host.group().Propose(coord::EncodeCommand(command), 0,
                              lifetime_.Guard([done](const replica::ProposeResult& result) {
                                const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
                                if (outcome == nullptr) return done(Status::Unavailable("no majority has answered"));

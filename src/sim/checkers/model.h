@@ -75,6 +75,7 @@ class Model {
   coord::CommandOutcome Run(const coord::AdvanceTime&);
   coord::CommandOutcome Run(const coord::PublishMember&);
   coord::CommandOutcome Run(const coord::RaiseFeatureLevel& raise);
+  coord::CommandOutcome Run(const coord::BeginHistory& begin) { return Run(begin.raise); }
   // Who belongs to the cluster is no part of the keyspace: nothing that a client of it could tell apart.
   coord::CommandOutcome Run(const coord::AddMember&);
   coord::CommandOutcome Run(const coord::RemoveMember&);

@@ -25,7 +25,7 @@ const char* UnsupportedCommandError(const coord::CommandBody& body) {
           body)) {
     return "quorate: members are not changed through a space: the fleet places its copies (quorate space update)";
   }
-  if (!IsOneOf<coord::RaiseFeatureLevel>(body)) return nullptr;
+  if (!IsOneOf<coord::RaiseFeatureLevel, coord::BeginHistory>(body)) return nullptr;
   return "quorate: a space's feature level follows the cluster's: finish the upgrade through the space default";
 }
 

@@ -67,8 +67,15 @@ static void Serialize(WireCodec& wire, coord::TokenCredential& token) {
 void Serialize(WireCodec& wire, coord::RequestContext& context) {
   wire(context.who, context.trace_id);
 }
+// Version 0.9.0 reads the flags as a boolean. It never sees the second flag, which needs kHistoryLevel.
 void Serialize(WireCodec& wire, coord::ClusterView& view) {
-  wire(view.leader, view.term, view.commit, view.applied, view.revision, view.auth_enabled, view.answer_bytes_max);
+  constexpr std::uint32_t kAuthEnabled = 1;
+  constexpr std::uint32_t kHasHistory = 2;
+  std::uint32_t flags = (view.auth_enabled ? kAuthEnabled : 0) | (view.history != 0 ? kHasHistory : 0);
+  wire(view.leader, view.term, view.commit, view.applied, view.revision, flags, view.answer_bytes_max);
+  wire.Require(flags <= (kAuthEnabled | kHasHistory));
+  if (wire.decoding()) view.auth_enabled = (flags & kAuthEnabled) != 0;
+  if ((flags & kHasHistory) != 0) wire(view.history);
 }
 
 // ---- keys
@@ -109,7 +116,7 @@ static void Serialize(WireCodec& wire, coord::TxnResponse& txn) {
 // ---- commands and their outcomes
 
 void Serialize(WireCodec& wire, coord::Command& command) {
-  if (!wire.decoding()) return wire.out()->PutBytes(coord::EncodeCommand(command, coord::kFieldsLevel));
+  if (!wire.decoding()) return wire.out()->PutBytes(coord::EncodeCommand(command));
   Result<coord::Command> decoded = coord::DecodeCommand(wire.in()->GetShared());
   wire.Require(decoded.ok());
   if (decoded.ok()) command = *std::move(decoded);
@@ -172,7 +179,7 @@ static constexpr auto ResponseSerializers(coord::Kinds<Each...>) {
   return std::array{&SerializeAs<typename Each::Response, coord::ResponseBody>...};
 }
 
-// The times end a message, where an older node ignores them. Times too short for the log are left out.
+// The times end a message. Times too short for the log are left out.
 static void Serialize(WireCodec& wire, WorkTimes& times) {
   constexpr std::uint64_t kReportedMinNs = 100'000;
   const bool present = wire.decoding() ? !wire.in()->AtEnd() : times.apply_ns + times.disk_ns >= kReportedMinNs;
@@ -223,9 +230,7 @@ static void Serialize(WireCodec& wire, coord::Contents& contents) {
   wire.decoding() ? coord::DecodeFields(wire.in(), &contents) : coord::EncodeFields(contents, wire.out());
 }
 static void Serialize(WireCodec& wire, coord::StatusInfo& status) {
-  wire(status.size_bytes, status.alarms, status.problems, status.quota_bytes);
-  // An older node ends its message here, and ignores what follows.
-  if (!wire.decoding() || !wire.in()->AtEnd()) wire(status.contents);
+  wire(status.size_bytes, status.alarms, status.problems, status.quota_bytes, status.contents);
 }
 static void Serialize(WireCodec& wire, coord::AuthState& auth) {
   wire(auth.enabled, auth.revision);

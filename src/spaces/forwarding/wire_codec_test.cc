@@ -139,17 +139,6 @@ TEST(WireCodecTest, ValuesAreAcceptedUpToTheirLimits) {
   EXPECT_FALSE(accepts(txn, "00" + nested + "0101030101030000"));
 }
 
-TEST(WireCodecTest, StatusIsExchangedWithNodesThatKnowNoContents) {
-  const coord::Answer answer{3, coord::StatusInfo{9, {}, {}, 5, coord::Contents{1, 2, 3, 4, 5, 6, 7, 8}}};
-  const std::string old_hex = "06090000010a";
-  EXPECT_EQ(HexBytes(Encode(answer)), old_hex + "010102030405060708");
-  const Bytes old_message(Unhex(old_hex));
-  coord::Answer decoded{0, coord::StatusInfo()};
-  ASSERT_TRUE(WireCodec(old_message).Get(&decoded));
-  EXPECT_EQ(std::get<coord::StatusInfo>(decoded.body).quota_bytes, 5);
-  EXPECT_FALSE(std::get<coord::StatusInfo>(decoded.body).contents);
-}
-
 TEST(WireCodecTest, ReasonsKeepTheirNumbers) {
   EXPECT_EQ(static_cast<int>(coord::Reason::kTimedOut), 47);
   EXPECT_EQ(static_cast<int>(coord::Reason::kFenced), 64);

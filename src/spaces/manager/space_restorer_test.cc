@@ -257,16 +257,16 @@ TEST_F(SpaceRestorerTest, ReplacementTakesTheNameEvenIfTheOldSpaceIsGoneByThen) 
 class RestoreIntoOlderClusterTest : public SpaceRestorerTest {
  protected:
   RestoreIntoOlderClusterTest()
-      : SpaceRestorerTest([](SpaceManagerOptions& options) { options.host.feature_level_max = 10; }) {}
+      : SpaceRestorerTest([](SpaceManagerOptions& options) { options.host.feature_level_max = 12; }) {}
 };
 
 TEST_F(RestoreIntoOlderClusterTest, SnapshotOfAHigherFeatureLevelIsRefused) {
   const Reply<Status> raised;
-  ProposeAsServer(replica(1, a_)->host().backend(), coord::RaiseFeatureLevel{11, {}}, raised);
+  ProposeAsServer(replica(1, a_)->host().backend(), coord::RaiseFeatureLevel{13, {}}, raised);
   ASSERT_EQ(TextOf(Wait(raised)), "ok");
   Download(1, a_);
   EXPECT_EQ(TextOf(RestoreOnNode5()),
-            "quorate: the snapshot is of feature level 11, and this cluster of 10: upgrade it first");
+            "quorate: the snapshot is of feature level 13, and this cluster of 12: upgrade it first");
 }
 
 }  // namespace

@@ -65,12 +65,13 @@ class PlacementFixture : public ClusterTest {
     EXPECT_EQ(TextOf(Wait(reply)), "ok");
     return last_group_;
   }
-  // Replaces the cluster with a new one whose feature level does not rise, and in which n5 has no links yet.
-  void StartOverAtTheFirstFeatureLevel() {
+  // Replaces the cluster with a new one in which n5 is not in the member table, and has no links yet.
+  void StartOverWithoutN5() {
     nodes_.clear();
     world_ = TestWorld();
+    world_.founders = 4;
     for (std::uint64_t n = 1; n <= TestWorld::kNodes; ++n) {
-      nodes_.emplace_back(world_, ReplicaId(n), nullptr).peer_feature_level = 0;
+      nodes_.emplace_back(world_, ReplicaId(n), nullptr);
       for (std::uint64_t peer = 1; peer < n && n != 5; ++peer) Connect(n, peer);
     }
     RunFor(kSecond);

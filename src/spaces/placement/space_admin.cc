@@ -11,7 +11,6 @@ namespace {
 
 constexpr std::size_t kPortsMax = 8;
 constexpr std::size_t kDefaultReplicas = 3;
-constexpr std::uint64_t kFeatureLevelRetryNs = 200 * kMillisecond;
 
 Status ValidateSettings(const coord::Space& space) {
   if (space.replica_count == 0 || space.replica_count > coord::kReplicasMax) {
@@ -66,19 +65,14 @@ void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done
               alive = lifetime_.token()](const Status& barrier_status) {
     if (alive.expired()) return;
     if (!barrier_status.ok()) return done(barrier_status);
-    if (context_.system_group.machine().feature_level() >= coord::kSpacesLevel) {
-      return attempt([done, retry, attempts](const Status& status) {
-        coord::ReasonOf(status) == coord::Reason::kFleetChanged&& attempts > 1 ? retry() : done(status);
-      });
-    }
-    if (attempts > 1) {  // A new cluster raises its feature level shortly after it starts.
-      context_.node.executor.After(kFeatureLevelRetryNs, retry);
-      return;
-    }
-    done(coord::errors::Make(
-        coord::Reason::kNotCapable, StatusCode::kFailedPrecondition,
-        "quorate: this cluster does not know spaces yet: every member must have started and run 0.5 or later, and "
-        "the upgrade be finished (quorate upgrade finish)"));
+    attempt([done, retry, attempts](const Status& status) {
+      const bool table_has_changed = coord::ReasonOf(status) == coord::Reason::kFleetChanged;
+      if (table_has_changed && attempts > 1) {
+        retry();
+      } else {
+        done(status);
+      }
+    });
   };
   context_.system_group.backend().ReadBarrier({}, std::move(run));
 }

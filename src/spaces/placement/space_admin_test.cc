@@ -188,15 +188,6 @@ TEST_F(SpaceAdminTest, DestroyedAdminDropsItsCommands) {
   EXPECT_FALSE(reply.ready());
 }
 
-TEST_F(SpaceAdminTest, CommandWaitsAboutTwoSecondsForTheFeatureLevelOfSpaces) {
-  StartOverAtTheFirstFeatureLevel();
-  const std::uint64_t start_ns = world_.now_ns;
-  EXPECT_EQ(coord::ReasonOf(Call(admin(), &SpaceAdmin::Delete, "a", false)), coord::Reason::kNotCapable);
-  EXPECT_EQ((world_.now_ns - start_ns) / (100 * kMillisecond), 18U);
-  node(1).peer_feature_level = coord::kSpacesLevel;
-  EXPECT_EQ(Call(admin(), &SpaceAdmin::Delete, "a", false), coord::errors::NoSuchSpace("a"));
-}
-
 TEST_F(SpaceAdminTest, DefaultReplicaCountIgnoresNodesThatCannotHoldAVoter) {
   const auto replicas = [this](std::vector<std::string> nodes) {
     const Result<coord::Space> space = admin().NewRow(SpaceOn("b", std::move(nodes)));

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/time_units.h"
+#include "coord/cluster/history.h"
 #include "coord/space/rows.h"
 #include "spaces/replicas/replica_testing.h"
 
@@ -249,35 +250,22 @@ class UnfinishedUpgradeTest : public LocalReplicaTest {
  protected:
   UnfinishedUpgradeTest()
       : LocalReplicaTest(
-            [](SpaceManagerOptions& options) { options.host.feature_level_max = coord::kSitesLevel - 1; }) {}
+            [](SpaceManagerOptions& options) { options.host.feature_level_max = coord::kFeatureLevelFloor; }) {}
   void FinishUpgrade() {
-    node(1).peer_feature_level = coord::kSitesLevel;
-    ASSERT_TRUE(Soon([this] { return node(1).system->machine().feature_level() == coord::kSitesLevel; }));
+    node(1).peer_feature_level = coord::kFeatureLevelMax;
+    ASSERT_TRUE(Soon([this] { return node(1).system->machine().feature_level() == coord::kFeatureLevelMax; }));
   }
 };
 
 TEST_F(UnfinishedUpgradeTest, QuiescedSpaceFollowsTheFeatureLevelOfTheCluster) {
   ASSERT_TRUE(Soon([this] { return replica(1, a_)->stats().quiesced; }));
-  EXPECT_EQ(machine(1, a_).feature_level(), coord::kSitesLevel - 1);
+  EXPECT_EQ(machine(1, a_).feature_level(), coord::kFeatureLevelFloor);
   FinishUpgrade();
   EXPECT_FALSE(replica(1, a_)->IsSteady());
   RunMs(300);
-  EXPECT_EQ(machine(1, a_).feature_level(), coord::kSitesLevel);
+  EXPECT_EQ(machine(1, a_).feature_level(), coord::kFeatureLevelMax);
+  EXPECT_NE(machine(1, a_).history().id(), 0U);
   EXPECT_TRUE(replica(1, a_)->IsSteady());
-}
-
-TEST_F(UnfinishedUpgradeTest, RowsWithNewSettingsAreRefusedUntilTheUpgradeIsFinished) {
-  coord::Space space = *row(a_);
-  coord::PlacementPolicy policy = context(1).table().policy();
-  space.leader_zones = policy.leader_zones = {"east"};
-  EXPECT_TRUE(TextOf(PutRow(space)).starts_with("quorate: a space can have its own compaction setting"));
-  EXPECT_TRUE(TextOf(PutRow(policy)).starts_with("quorate: roles and leader zones can be set only when"));
-  FinishUpgrade();
-  EXPECT_EQ(TextOf(PutRow(space)), "ok");
-  EXPECT_EQ(TextOf(PutRow(policy)), "ok");
-  EXPECT_FALSE(PutRow(space).ok()) << "the row has changed since it was read";
-  policy.rate_limits = {{.space = "a", .requests_per_second = 1}};
-  EXPECT_TRUE(TextOf(PutRow(policy)).starts_with("quorate: rate limits can be set only when"));
 }
 
 }  // namespace

@@ -44,6 +44,9 @@ Status Replica::Start(Hooks hooks) {
   on_activity_ = std::move(hooks.on_activity);
   host::HostHooks host_hooks;
   host_hooks.linked_members = [this] { return links_.LinkedReplicas(); };
+  host_hooks.cluster_level = [&system_group = context_.system_group] {
+    return system_group.initialized() ? system_group.machine().feature_level() : 0;
+  };
   host_hooks.on_applied = [this, on_applied = std::move(hooks.on_applied)] {
     applied_at_ns_ = context_.now_ns();
     MarkActive();

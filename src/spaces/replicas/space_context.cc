@@ -63,11 +63,6 @@ NodeId SpaceContext::NodeOf(coord::NodeTag tag) const {
 }
 
 void SpaceContext::Put(coord::Space space, Done done, const OptionalOrigin& origin) const {
-  if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(space))) {
-    return done(Status::FailedPrecondition(
-        "quorate: a space can have its own compaction setting, CA or leader zones only when every member is upgraded, "
-        "and the upgrade is finished (quorate upgrade finish)"));
-  }
   LogDecision("space " + space.name + " (group " + std::to_string(space.group.value) + ") has the voters " +
               ReplicaIdsText(space.voters) + ", and should have " + ReplicaIdsText(space.desired));
   ++space.version;
@@ -79,12 +74,6 @@ void SpaceContext::Erase(const coord::Space& space, Done done, const OptionalOri
 }
 
 void SpaceContext::Put(coord::PlacementPolicy policy, Done done, const OptionalOrigin& origin) const {
-  if (system_group.machine().feature_level() < coord::FeatureLevelOfRow(coord::EncodeRow(policy))) {
-    const std::string settings = policy.rate_limits.empty() ? "roles and leader zones" : "rate limits";
-    return done(Status::FailedPrecondition(
-        "quorate: " + settings +
-        " can be set only when every member is upgraded, and the upgrade is finished (quorate upgrade finish)"));
-  }
   ++policy.version;
   ProposeAsServer(system_group.backend(), coord::PutPolicy{coord::EncodeRow(policy)}, std::move(done), origin);
 }

@@ -18,11 +18,7 @@ namespace {
 class StandbyMonitorTest : public PlacementFixture {
  protected:
   StandbyMonitorTest() {
-    StartOverAtTheFirstFeatureLevel();
-    coord::RaiseFeatureLevel raise{coord::kFeatureLevelMax, {}};
-    for (const std::string name : {"n1", "n2", "n3", "n4"})
-      raise.members.push_back({ReplicaId(name[1] - '0'), name, {std::string("http://").append(name).append(":2380")}});
-    ApplyToSystemGroup(raise);
+    StartOverWithoutN5();
     ApplyToSystemGroup(coord::AddMember{ReplicaId(5), {"http://n5:2380"}, true});
     ApplyToSystemGroup(coord::PublishMember{ReplicaId(5), "n5", {"http://n5:2380"}, {}});
     EditPolicy([](auto& policy) { policy.SetRole("n5", coord::NodeRole::kStandby); });

@@ -201,8 +201,6 @@ void CloseGate(TransactionContext& context, std::vector<GroupId> groups, BackupG
       context.now_ns() + kFullDiskWaitNs, std::move(done)});
   context.ReadBarrier(coord::kSystemGroup, 0, [&context, request](const Status& status) {
     if (!status.ok()) return request->done(status);
-    if (context.space_context.system_group.machine().feature_level() < coord::kTransactionsLevel)
-      return request->done(BackupGate());
     WaitThenClose(context, request);
   });
 }

@@ -92,10 +92,9 @@ TEST_F(CoordinatorTest, RefusedBranchOrPermanentErrorAbortsWithoutRetry) {
 TEST_F(CoordinatorTest, ConflictIsRetriedOneSpaceAtATimeWithWaiting) {
   EXPECT_EQ(Transact(write_, {{"prepare3", {held_, ok_}}, {"barrier3", {ok_}}}),
             "prepare2 prepare3 abort2 prepare2(wait) prepare3(wait) reply success2 success3: success 0 0");
-  txn::Transaction with_default = On({1, 2});
+  const txn::Transaction with_default = On({1, 2});
   EXPECT_EQ(Transact(with_default, {{"prepare1", {held_, no_}}}),
-            "prepare1 prepare2 abort2 prepare1(wait) prepare2(wait)(failed) reply failure1 failure2: failure 0 0");
-  with_default.default_last = true;
+            "prepare1 prepare2 abort2 prepare2(wait) prepare1(wait) reply failure1 failure2: failure 0 0");
   EXPECT_EQ(
       Transact(Limited(with_default, 250), {{"prepare2", {held_}}}),
       "prepare1 prepare2 abort1 prepare2(wait) +20 prepare2(wait) +20 prepare2(wait) reply: quorate: held (space 2)");
@@ -223,7 +222,6 @@ TEST_F(CoordinatorTest, DeadlineIsAtMostAMinuteAwayAndLeavesTimeForTheReply) {
 
 TEST_F(CoordinatorTest, PrecheckRefusesOnlyAfterABarrierAndSkipsSpacesWithoutAuth) {
   EXPECT_EQ(Check(On({1}), {}), ": ok");
-  EXPECT_EQ(Check(On({1, 2, 3}), {{"precheck3", {coord::errors::MalformedPartMessage()}}}), "precheck2 precheck3: ok");
   EXPECT_EQ(Check(On({2}), {{"precheck2", {denied_, ok_}}, {"barrier2", {ok_}}}), "precheck2 barrier2 precheck2: ok");
   EXPECT_EQ(Check(On({2}), {{"precheck2", {denied_}}, {"barrier2", {down_, ok_}}}),
             "precheck2 barrier2 +20 barrier2 precheck2: denied (space 2)");

@@ -89,7 +89,7 @@ PendingTransactionPtr PendingTransaction::Create(TransactionContext& context, Ou
                         : transaction.classic && pending->has_writes ? CommitMode::kClassic
                                                                      : CommitMode::kByVotes;
   pending->first_part_index =
-      FirstParticipantIndex(pending->terms, transaction.default_last && !QUORATE_BUG(cross_space_default_first));
+      FirstParticipantIndex(pending->terms, /*default_last=*/!QUORATE_BUG(cross_space_default_first));
   return pending;
 }
 

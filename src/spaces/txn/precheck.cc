@@ -25,8 +25,7 @@ using PartPrecheckPtr = std::shared_ptr<const PartPrecheck>;
 void SendPrecheck(TransactionContext& context, const PartPrecheckPtr& part, bool after_barrier, const Done& done) {
   const auto on_answer = [&context, part, after_barrier, done](const Result<coord::Answer>& answer) {
     const Status status = answer.status();
-    if (status.ok() || status == coord::errors::MalformedPartMessage())
-      return done({});  // An older build has no precheck, and authorizes the part when it applies it.
+    if (status.ok()) return done({});
     if (!IsUnreachable(status))
       return after_barrier ? done(WithSpaceName(status, part->space)) : SendPrecheck(context, part, true, done);
     if (context.now_ns() + kPrecheckRetryNs >= part->request_context.deadline_ns) {

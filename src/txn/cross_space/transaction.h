@@ -35,7 +35,6 @@ struct Transaction {
   bool classic = false;             // Textbook two-phase commit: two rounds, and blocks while the coordinator is down.
   std::uint64_t deadline_ns = 0;    // On the monotonic clock. 0 means 7 s from now.
   std::uint64_t read_bytes = 0;     // The estimated size of the responses.
-  bool default_last = false;        // Prepare `default` last. Set from coord::cross_space::kDefaultLastLevel on.
   std::optional<coord::Origin> origin = {};
 };
 

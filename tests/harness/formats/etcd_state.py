@@ -4,11 +4,13 @@ Used by tools/make_golden and the format tests.
 """
 import base64
 import json
+import re
 import struct
+import subprocess
 import urllib.request
 from typing import Any, Callable
 
-from harness.cluster import free_ports
+from harness.cluster import QUORATE, free_ports
 from harness.suite import named_case
 
 PASSWORD = "secret"
@@ -173,6 +175,12 @@ def rows(snapshot):
 def feature_level(state: dict[tuple[int, bytes], bytes]) -> int:
     """Returns the feature level that is stored in `state`, a result of rows()."""
     return int.from_bytes(state[TABLE_META, b"feature_level"][1:], "little")
+
+
+def newest_level() -> int:
+    """Returns the highest feature level that this build supports."""
+    version = subprocess.run([QUORATE, "version"], capture_output=True, text=True).stdout
+    return int(re.findall(r"feature levels: \d+ to (\d+)", version)[0])
 
 
 def case(test, *arguments):

@@ -21,8 +21,6 @@
 #include "cli/common/start_command.h"
 #include "cli/common/time_argument.h"
 #include "env/posix/os_random.h"
-#include "env/posix/posix_clock.h"
-#include "host/revision_bump.h"
 #include "node/config/config.h"
 #include "toolkit/connection.h"
 #include "toolkit/json.h"
@@ -82,28 +80,12 @@ std::vector<std::string> StartCommands(const server::ServeConfig& config) {
   return commands;
 }
 
-// Members restore separately, so the default bump is a constant. The operator can pass one number from the clock to
-// all.
-void WarnAboutDefaultBump(const server::RestoreReport& report) {
-  const std::int64_t now_ns = env::PosixClock().WallNs();
-  const bool is_long = report.old_revision >= host::kLongRevisionMin;
-  const Revision from_clock = is_long ? host::LongRevisionFromClock(now_ns) : host::RevisionFromClock(now_ns);
-  std::fprintf(stderr,
-               "warning: if this data was restored, recovered or promoted before, a second restore needs a larger "
-               "--bump-revision, which lifts each space above its last revision there. Otherwise fencing tokens "
-               "repeat. Use the same number for every member, such as %lld.\n",
-               static_cast<long long>(std::max(from_clock, 2 * server::kDefaultBump)));
-  for (const std::string& warning : server::DefaultBumpWarnings(report.feature_level, report.old_revision, now_ns))
-    std::fprintf(stderr, "warning: %s\n", warning.c_str());
-}
-
 void PrintReport(const server::RestoreReport& report, const RestoreArguments& arguments,
                  const server::RestoreOptions& options) {
   const std::vector<std::string> commands = StartCommands(options.config);
   const Result<server::BackupIdentity> backup = server::ReadBackupIdentity(options.file);
   if (!arguments.json) PrintBackupIdentity(backup);
   PrintRebuildReport(report.rebuild, stderr);
-  if (!arguments.bump && options.now_ns == 0 && report.revision != report.old_revision) WarnAboutDefaultBump(report);
   if (!report.spaces_left_out.empty()) {
     std::fprintf(stderr,
                  "warning: the old cluster had spaces that are NOT restored: %s\n  quorate space restore brings each "
@@ -124,6 +106,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
   if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::AbbreviateNames(report.spaces).c_str());
+  if (report.raises_at_start) std::puts("The first leader raises the revision again, by its clock.");
   if (report.lock_holders != 0)
     std::puts("Locks that were held stay blocked for one TTL after the start. `quorate locks break` frees one sooner.");
   std::puts(commands.size() == 1 ? "Start it, with your other settings:"
@@ -179,6 +162,7 @@ int RunRestore(const RestoreArguments& arguments) {
   options.latest_of_cluster = arguments.cluster;
   options.to_revision = arguments.to_revision;
   options.bump = arguments.bump;
+  options.raises_at_start = true;
   options.accept_loss = arguments.accept_loss;
   options.progress = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
   if (!arguments.to_time.empty()) {
@@ -191,7 +175,6 @@ int RunRestore(const RestoreArguments& arguments) {
     if (!config.ok()) return FailRestore(config.status());
     options.config = *std::move(config);
   }
-  if (arguments.cluster && options.config.members.size() == 1) options.now_ns = env::PosixClock().WallNs();
   server::ProgressDisplay progress;
   const bool from_stdin = options.file == kStandardStream;
   if (from_stdin) {
@@ -253,7 +236,7 @@ void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   restore
       ->add_option(
           "--bump-revision", arguments->bump,
-          "amount to add to the revision; 0 = unchanged (default: one billion, or 0 for etcd data directories)")
+          "amount to add to the revision; 0 = unchanged (default: from the clock, or 0 for etcd data directories)")
       ->check(CLI::Range(Revision{0}, Revision{1} << 62));
   restore
       ->add_option("--etcd-wal-dir", arguments->etcd_wal_dirs,

@@ -106,7 +106,7 @@ Result<v1::StandbyStatus> AwaitPromotion(const std::string& node, SpacesClient& 
   }
 }
 
-// The node logs the same warnings, but only when it is too late to choose another bump.
+// The node logs the same warning, but only when it is too late to choose another bump.
 void WarnAboutDefaultBump(const v1::StandbyStatus& standby, SpacesClient& client) {
   constexpr std::string_view kLevelGauge = "\nquorate_upgrade_level ";
   const std::string metrics = HttpGet(client.client().current(), "/metrics").value_or("");
@@ -114,8 +114,8 @@ void WarnAboutDefaultBump(const v1::StandbyStatus& standby, SpacesClient& client
   const std::uint64_t level =  // An unknown level counts as an old one.
       at == std::string::npos ? 0 : ParseLeadingInteger<std::uint64_t>(metrics.substr(at + kLevelGauge.size()));
   const Revision revision = standby.replicas().empty() ? 0 : standby.replicas(0).revision();
-  for (const std::string& warning : server::DefaultBumpWarnings(level, revision, env::PosixClock().WallNs()))
-    std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  if (const auto warning = server::DefaultBumpWarning(level, revision, env::PosixClock().WallNs()))
+    std::fprintf(stderr, "warning: %s\n", warning->c_str());
 }
 
 Status PromoteStandby(v1::PromoteStandbyRequest request, SpacesClient& client) {

@@ -156,7 +156,7 @@ class FakeBackend final : public coord::MachineBackend {
     if (!refuse_with.ok()) return Answer([done = std::move(done), status = refuse_with] { done(status); });
     command.envelope.principal = who.principal;
     command.envelope.auth_revision = who.auth_revision;
-    std::string encoded = coord::EncodeCommand(command, machine_->feature_level());
+    std::string encoded = coord::EncodeCommand(command);
     machine_->Stamp(encoded, executor_.now_ns(), 0);
     consensus::Entry entry;
     entry.index = machine_->applied().Next();

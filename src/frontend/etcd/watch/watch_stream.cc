@@ -107,6 +107,7 @@ void WatchStream::Create(etcdserverpb::WatchCreateRequest* request) {
   Watch watch;
   watch.progress_notify = request->progress_notify();
   watch.fragment = request->fragment();
+  watch.report_history = request->report_history();
   coord::WatchRequest coord_request = RequestFromWire(request);
   if (call_->request() != nullptr) call_->request()->SetKey(coord_request.key);
   ++asked_;
@@ -152,6 +153,7 @@ void WatchStream::OnCreated(std::int64_t id, const Result<Revision>& began) {
   etcdserverpb::WatchResponse response;
   FillResponse(id, *began, &response);
   response.set_created(true);
+  if (watches_.at(id).report_history) response.set_history_id(wiring_.backend.cluster().history);
   Send(response);
   if (watches_.at(id).progress_notify && progress_timer_ == 0) ArmProgressTimer();
 }

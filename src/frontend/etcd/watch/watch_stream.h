@@ -56,6 +56,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
     bool progress_notify = false;
     bool idle = true;  // nothing was sent for it since the last look
     bool fragment = false;
+    bool report_history = false;
   };
 
   bool Serve(std::string_view message);  // false: not yet

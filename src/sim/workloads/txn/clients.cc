@@ -198,7 +198,7 @@ class Clients::Impl {
     node.executor().Post([=, &node] { node.spaces().transactions().Prepare(record, {{}, {in_space}}, count); });
     if (!await(2)) return false;
     node.executor().Post([=, &node] {
-      node.spaces().transactions().Run({.id = {}, .parts = {in_default, in_space}, .default_last = true}, count);
+      node.spaces().transactions().Run({.id = {}, .parts = {in_default, in_space}}, count);
     });
     if (!RunFor(kSecond / 4)) return false;
     write_ledger(txn::DecideCall({}, {.id = record.id, .requested = txn::Outcome::kCommit}).next_request(), write);

@@ -42,7 +42,6 @@ std::string TransactionDriver::NewId() {
 void TransactionDriver::Run(txn::Transaction transaction, const AnswerCallback& on_answer) {
   transaction.classic = classic_;
   transaction.wait_for_revisions = random.Chance(200);
-  transaction.default_last = !random.Chance(default_first_permille_);
   AtAnyNode([this, transaction = std::move(transaction), on_answer](Member& member) mutable {
     transaction.deadline_ns =
         member.Within(random.Chance(100) ? random.Between(1, 30) * kMillisecond : 5 * kSecond).deadline_ns;

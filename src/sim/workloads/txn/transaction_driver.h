@@ -46,8 +46,6 @@ class TransactionDriver {
 
  private:
   const bool classic_;
-  // In some runs, nodes also acquire `default` first, as they do while the cluster's feature level rises.
-  const std::uint64_t default_first_permille_ = random.Chance(300) ? 500 : 0;
   std::uint64_t last_id_ = 0;
   std::uint64_t wall_ms_ = 0;  // The wall clock of the most recently chosen node.
 };
