@@ -149,6 +149,41 @@ def neither_an_etcd_peer_nor_another_cluster_makes_bitnami_delete_data():
         assert etcd.poll() is None and not any(text in host.log() for text in MAKE_BITNAMI_DELETE_THE_DATA)
 
 
+def conventions_of_bitnamis_image_are_refused_by_name_unless_its_scripts_run():
+    with Host(QUORATE) as host:
+        root, (client, peer) = host.folder / "bitnami", free_ports(2)
+        volume, data = root / "etcd", root / "etcd/data"
+        common = {"BITNAMI_VOLUME_DIR": str(root), "ETCD_LISTEN_PEER_URLS": f"http://127.0.0.1:{peer}",
+                  "ETCD_LISTEN_CLIENT_URLS": f"http://127.0.0.1:{client}", "ETCD_ADVERTISE_CLIENT_URLS": f"http://127.0.0.1:{client}"}
+        on_volume = {"ETCD_DATA_DIR": str(data), "ALLOW_NONE_AUTHENTICATION": "yes"}
+
+        def assert_refused(name, **variables):
+            (host.folder / "log").write_text("")
+            assert host.start("etcd", **common, **variables).wait(timeout=PATIENCE_SECONDS) == 1
+            assert name in host.log() and "s3cret" not in host.log(), host.log()
+            assert not any(text in host.log() for text in MAKE_BITNAMI_DELETE_THE_DATA)
+            assert not list(host.folder.rglob("cluster"))
+
+        assert_refused(f"ETCD_DATA_DIR={data}", ALLOW_NONE_AUTHENTICATION="yes")
+        for name, value in (("ETCD_ROOT_PASSWORD", "s3cret"), ("ETCD_ROOT_PASSWORD_FILE", "secret"), ("ETCD_START_FROM_SNAPSHOT", "yes"),
+                            ("ETCD_DISASTER_RECOVERY", "True"), ("ETCD_CFG_CLIENT_CERT_AUTH", "true"), ("ETCD_INITIAL_CLUSTER_FILE", "members")):
+            assert_refused(name, **on_volume, **{name: value})
+        volume.mkdir(parents=True)
+        assert_refused(f"ETCD_DATA_DIR={data}")
+        assert_refused(f"ETCD_DATA_DIR={data}", ETCD_DATA_DIR="elsewhere")
+        data.mkdir()
+        assert_refused(f"ETCD_DATA_DIR={data}", ETCD_DATA_DIR=str(volume))
+
+        for variables in ({"ETCD_ROOT_PASSWORD": "", "ETCD_START_FROM_SNAPSHOT": "no"},
+                          {"ETCD_ROOT_PASSWORD": "s3cret", "QUORATE_ACCEPT_IGNORED": "ETCD_ROOT_PASSWORD"},
+                          {"ETCD_ROOT_PASSWORD": "s3cret", "ETCD_VOLUME_DIR": str(volume)}):  # Bitnami's scripts export the last one.
+            process = host.start(f"etcd {FAST}", **common, **on_volume, **variables)
+            wait_for("a write", lambda: etcdctl(client, "put", "k", "v"))
+            process.kill()
+            process.wait()
+        assert (data / "cluster").exists()
+
+
 def reported_version_satisfies_kubeadm_and_can_be_chosen():
     with Host(QUORATE) as host:
         members = Members(host, 1)
@@ -270,6 +305,7 @@ if __name__ == "__main__":
     run([rke2_cluster_survives_restarts_without_initial_settings, rke2_finds_its_bootstrap_data_with_an_etcd_on_a_copy_of_the_directory,
          bitnami_sees_a_link_after_a_restart_and_a_removal_only_after_member_remove,
          neither_an_etcd_peer_nor_another_cluster_makes_bitnami_delete_data, reported_version_satisfies_kubeadm_and_can_be_chosen,
+         conventions_of_bitnamis_image_are_refused_by_name_unless_its_scripts_run,
          peers_with_separate_server_and_client_certificates_form_and_join_a_cluster,
          learners_are_added_up_to_the_limit_while_one_of_five_members_is_down,
          without_the_strict_check_a_member_is_added_while_one_of_three_is_down,

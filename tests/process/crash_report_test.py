@@ -40,8 +40,9 @@ def a_json_log_file_gets_the_report_as_json():
         cluster.wait_healthy()
         crash(member)
 
-        fatal = [line["msg"] for line in map(json.loads, whole_report(log).splitlines()) if line["level"] == "fatal"]
-        assert "crashed: SIGSEGV" in fatal[0]
+        report = [line["msg"] for line in map(json.loads, whole_report(log).splitlines()) if line["level"] == "panic"]
+        assert "crashed: SIGSEGV" in report[0]
+        assert '"level":"fatal"' not in log.read_text(), "the start script of Bitnami's image would delete the data"
         assert "crashed: SIGSEGV" in whole_report(member.log)
 
 

@@ -91,7 +91,8 @@ void WriteReportLine(LogDescriptor output, std::initializer_list<std::string_vie
     length =
         std::snprintf(line.data(), line.size(), "SYSLOG_IDENTIFIER=quorate\nPRIORITY=2\nMESSAGE=%s\n", text.data());
   } else if (output.format == LogDescriptor::kJson) {
-    length = std::snprintf(line.data(), line.size(), "{\"level\":\"fatal\",\"ts\":\"%s\",\"msg\":\"%s\"}\n",
+    // Not the level "fatal", on which the start script of Bitnami's image deletes the member's data.
+    length = std::snprintf(line.data(), line.size(), "{\"level\":\"panic\",\"ts\":\"%s\",\"msg\":\"%s\"}\n",
                            ReportTime().data(), text.data());
   } else {
     length = std::snprintf(line.data(), line.size(), "%s F %s\n", ReportTime().data(), text.data());

@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <filesystem>
 #include <span>
-#include <system_error>
 #include <utility>
 
 #include "base/check.h"
@@ -139,8 +137,7 @@ Result<server::ServeConfig> BuildServeConfig(const EtcdSettings& settings) {
   }
   for (const auto& [name, value] : settings.quorate_flags) SetServeFlag(name, value, &flags);
   flags.name = settings.Get("name");
-  flags.data_dir = settings.Get("data-dir");
-  if (flags.data_dir.empty()) flags.data_dir = flags.name + ".etcd";
+  flags.data_dir = settings.DataDir();
   flags.cluster_token = settings.Get("initial-cluster-token");
   return server::Validate(flags);
 }
@@ -194,11 +191,7 @@ LogRotation ReadLogRotation(const EtcdSettings& settings) {
 }  // namespace
 
 Result<EtcdMember> ConfigureEtcdMember(EtcdSettings settings) {
-  const std::string data_dir = settings.Get("data-dir");
-  const std::filesystem::path directory(data_dir.empty() ? settings.Get("name") + ".etcd" : data_dir);
-  std::error_code ignored;
-  const bool used = std::filesystem::exists(directory / "cluster", ignored) ||
-                    std::filesystem::exists(directory / "member/snap/db", ignored);
+  const bool used = settings.HasData();
   RETURN_IF_ERROR(CheckUnsupportedOptions(used, &settings));
   RETURN_IF_ERROR(ValidateRaftTimeouts(settings));
   ClampToLimits(&settings);

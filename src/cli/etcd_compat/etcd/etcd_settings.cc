@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <filesystem>
 #include <optional>
+#include <system_error>
 #include <utility>
 
+#include "cli/etcd_compat/etcd/bitnami.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
 #include "toolkit/fields.h"
 
@@ -109,13 +112,20 @@ Result<EtcdSettings> MergeEtcdEnvironment(const EtcdArguments& arguments, const 
   return settings;
 }
 
-// Returns an empty string if the variable is unset or empty.
-std::string FindEnvValue(const std::vector<std::string>& environment, const std::string& variable) {
-  std::string value;
+std::map<std::string, std::string> NonEmptyVariables(const std::vector<std::string>& environment) {
+  std::map<std::string, std::string> variables;
   for (const std::string& line : environment) {
-    if (line.starts_with(variable + "=")) value = line.substr(variable.size() + 1);
+    const std::size_t equals = line.find('=');
+    if (equals != std::string::npos && equals + 1 < line.size())
+      variables[line.substr(0, equals)] = line.substr(equals + 1);
   }
-  return value;
+  return variables;
+}
+
+// Returns an empty string if the variable is unset or empty.
+std::string FindEnvValue(const std::map<std::string, std::string>& variables, const std::string& name) {
+  const auto found = variables.find(name);
+  return found == variables.end() ? "" : found->second;
 }
 
 }  // namespace
@@ -123,6 +133,18 @@ std::string FindEnvValue(const std::vector<std::string>& environment, const std:
 std::string EtcdSettings::Get(std::string_view name) const {
   const auto found = etcd_flags.find(name);
   return found != etcd_flags.end() ? found->second : std::string(FindEtcdOption(name)->default_value);
+}
+
+std::string EtcdSettings::DataDir() const {
+  const std::string data_dir = Get("data-dir");
+  return data_dir.empty() ? Get("name") + ".etcd" : data_dir;
+}
+
+bool EtcdSettings::HasData() const {
+  const std::filesystem::path directory = DataDir();
+  std::error_code ignored;
+  return std::filesystem::exists(directory / "cluster", ignored) ||
+         std::filesystem::exists(directory / "member/snap/db", ignored);
 }
 
 Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args) {
@@ -140,9 +162,10 @@ Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args) {
 }
 
 Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const std::vector<std::string>& environment) {
+  const std::map<std::string, std::string> variables = NonEmptyVariables(environment);
   const auto flag = arguments.flags.find("config-file");
   std::string file = flag == arguments.flags.end() ? "" : flag->second;
-  if (file.empty()) file = FindEnvValue(environment, EtcdEnvVariableName("config-file"));
+  if (file.empty()) file = FindEnvValue(variables, EtcdEnvVariableName("config-file"));
   Result<EtcdSettings> settings =
       file.empty() ? MergeEtcdEnvironment(arguments, environment) : ReadEtcdConfigFile(file);
   if (!settings.ok()) return settings;
@@ -156,11 +179,12 @@ Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const st
     settings->origins[name] = settings->from_file ? file : typed ? "--" + name : EtcdEnvVariableName(name);
   }
   for (const std::string_view name : kQuorateOnlyFlags) {
-    const std::string value = FindEnvValue(environment, EtcdEnvVariableName(name, "QUORATE_"));
+    const std::string value = FindEnvValue(variables, EtcdEnvVariableName(name, "QUORATE_"));
     if (value.empty()) continue;
     settings->quorate_flags[std::string(name)] = value;
     settings->origins[std::string(name)] = EtcdEnvVariableName(name, "QUORATE_");
   }
+  RETURN_IF_ERROR(RefuseBitnamiConventions(variables, *settings));
   return settings;
 }
 

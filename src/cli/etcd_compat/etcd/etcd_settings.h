@@ -25,6 +25,8 @@ struct EtcdSettings {
   bool Has(std::string_view name) const { return etcd_flags.find(name) != etcd_flags.end(); }
   // Returns the value that was given, or else etcd's default. REQUIRES: `name` is an etcd flag.
   std::string Get(std::string_view name) const;
+  std::string DataDir() const;
+  bool HasData() const;  // Returns true if the data directory holds a member of Quorate or of etcd. Blocks.
 };
 
 struct EtcdArguments {
@@ -37,7 +39,8 @@ struct EtcdArguments {
 // Parses the arguments after the program name like Go's flag package. Returns INVALID_ARGUMENT with Go's message.
 Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args);
 
-// Each entry of `environment` is "NAME=VALUE". Returns INVALID_ARGUMENT, with etcd's message where it has one.
+// Each entry of `environment` is "NAME=VALUE". Returns INVALID_ARGUMENT, with etcd's message where it has one,
+// or the refusal of bitnami.h.
 Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const std::vector<std::string>& environment);
 
 // Reads etcd's YAML configuration file. Its keys are flag names, except that the TLS flags are nested under
