@@ -9,6 +9,7 @@
 #include "base/quantities.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "node/directory/foreign_data.h"
 #include "node/directory/sealed_file.h"
 
 namespace quorate::cli::kubernetes {
@@ -27,6 +28,7 @@ Status Volume::Open(const std::string& root) {
                                       " holds the data of `quorate serve` or of etcd: give the pod an empty volume, "
                                       "and import the data from a backup with `quorate kubernetes restore`");
   }
+  if (!disk_->Exists(kMember)) RETURN_IF_ERROR(server::RefuseForeignData(root));
   return disk_->Lock("lock");
 }
 

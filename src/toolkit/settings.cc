@@ -14,6 +14,7 @@
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/settings.h"
+#include "node/directory/foreign_data.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
 
@@ -166,6 +167,7 @@ Result<std::string> CheckAndDescribeMember(const server::ServeConfig& config) {
   const bool is_etcds = !has_data && HasNonEmptyEntry(config.data_dir, "member");
   if (is_etcds && !config.uses_etcd_flags)
     return Status::FailedPrecondition(server::etcd_file::MigrationAdvice(config));
+  RETURN_IF_ERROR(server::RefuseForeignData(config.data_dir, config.zookeeper.get()));
   if (!has_data && !config.join) RETURN_IF_ERROR(server::CheckSelf(config));
   RETURN_IF_ERROR(server::CheckSecrets(config));
   if (is_etcds) {

@@ -23,6 +23,7 @@
 #include "env/posix/posix_clock.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
+#include "node/directory/foreign_data.h"
 #include "node/directory/lineage.h"
 #include "node/process/lock_out.h"
 #include "node/process/service_manager.h"
@@ -283,9 +284,10 @@ class ConsulServer {
 
   // Consul's own data stays in place until an import or a restore has raised the indexes, and Consul has stopped.
   void LockOutConsul(const coord::consul::Store& store) {
-    const std::string folder = config_.data_dir + "/" + kConsulRaftFolder;
+    const std::string folder = config_.data_dir + "/" + server::kConsulRaftFolder;
     const bool is_imported = store.Find<coord::consul::TopicMark>("") != nullptr;
-    if (HasConsulData(context_.disk, kConsulRaftFolder) && (!is_imported || server::IsBeingWritten(folder))) return;
+    const bool has_data = server::HasConsulData(context_.disk, server::kConsulRaftFolder);
+    if (has_data && (!is_imported || server::IsBeingWritten(folder))) return;
 
     consul_locked_out_ = true;
     Status locked = server::LockOut(folder, "Consul");
@@ -342,10 +344,6 @@ class ConsulServer {
 };
 
 }  // namespace
-
-bool HasConsulData(const env::Disk& disk, const std::string& folder) {
-  return disk.Exists(folder + "/raft.db") || disk.Exists(folder + "/wal");
-}
 
 Status RunConsulServer(const ConsulConfig& config, const AgentSecurity& security, env::Disk& disk,
                        DiscoveryFile& file) {

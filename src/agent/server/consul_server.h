@@ -14,7 +14,4 @@ namespace quorate::cli::consul {
 // in `config` must be complete, except for the servers' addresses.
 Status RunConsulServer(const ConsulConfig& config, const AgentSecurity& security, env::Disk& disk, DiscoveryFile& file);
 
-inline constexpr char kConsulRaftFolder[] = "raft";  // Where a Consul server keeps its data.
-bool HasConsulData(const env::Disk& disk, const std::string& folder);
-
 }  // namespace quorate::cli::consul

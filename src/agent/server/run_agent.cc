@@ -19,7 +19,7 @@
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "frontend/consul/text_util.h"
-#include "node/directory/data_archive.h"
+#include "node/directory/foreign_data.h"
 #include "node/process/init_process.h"
 #include "node/process/lock_out.h"
 
@@ -52,19 +52,11 @@ Status UseTemporaryDirectory(ConsulConfig* config, RemovedAtExit* directory) {
 }
 
 Status CheckDataDirectory(const ConsulConfig& config, env::Disk& disk) {
-  // A server that has left its cluster has an archive, and never founds another.
-  const bool was_member = disk.Exists("cluster") || server::HasArchive(disk);
-  const bool has_consul_data = HasConsulData(disk, kConsulRaftFolder) ||
-                               HasConsulData(disk, kConsulRaftFolder + std::string(server::kLockedOutSuffix));
-  if (config.server && !was_member && has_consul_data) {
-    return Status::FailedPrecondition(
-        config.data_dir +
-        " holds the data of a Consul server, which Quorate cannot read. Start Consul again, and copy "
-        "its data with `quorate import consul` to servers that have other data directories "
-        "(docs/guide/from-consul.md)");
+  if (config.server) RETURN_IF_ERROR(server::RefuseForeignData(config.data_dir));
+  if (config.server && server::HasConsulData(disk, server::kConsulRaftFolder)) {
+    const std::string folder = config.data_dir + "/" + server::kConsulRaftFolder;
+    RETURN_IF_ERROR(server::RefuseAfterWayBack(config.data_dir, folder, "Consul"));
   }
-  if (config.server && HasConsulData(disk, kConsulRaftFolder))
-    RETURN_IF_ERROR(server::RefuseAfterWayBack(config.data_dir, config.data_dir + "/" + kConsulRaftFolder, "Consul"));
   if (config.server && disk.Exists("raft/peers.json"))
     LogError("raft/peers.json has no effect. If a majority is lost, run `quorate recover --data-dir " +
              config.data_dir + "`");
