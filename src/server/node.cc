@@ -30,6 +30,7 @@
 #include "node/config/zookeeper/settings.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
+#include "node/directory/foreign_data.h"
 #include "node/directory/keyspace.h"
 #include "node/directory/lineage.h"
 #include "node/directory/log_location.h"
@@ -827,6 +828,7 @@ Status RunNode(const ServeConfig& config, NodeParts parts) {  // NOLINT(performa
   if (!logs.ok()) return {logs.code(), "--log-outputs: " + logs.message()};
   LogInfo("quorate " + VersionAndCommit() + ", speaks as etcd " + config.etcd_version +
           ", knows feature levels up to " + std::to_string(coord::kFeatureLevelMax));
+  RETURN_IF_ERROR(RefuseForeignData(config.data_dir, config.zookeeper.get()));
   // The manager takes its socket from the environment only once, so it must outlive the restarts of the node.
   ServiceManager manager;
   PromotionState promotion;
