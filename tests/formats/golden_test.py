@@ -73,8 +73,8 @@ def expect_equal(found, expected, but=()):
 
 def saved_rows(cluster):
     snapshot = cluster.directory / "now.snap"
-    subprocess.run([QUORATE, "snapshot", "save", str(snapshot), "--endpoints", cluster.endpoints, "--user", f"root:{PASSWORD}"], check=True,
-                   capture_output=True)
+    subprocess.run([QUORATE, "snapshot", "save", str(snapshot), "--endpoints", cluster.endpoints, "--user", f"root:{PASSWORD}",
+                    "--space", "default"], check=True, capture_output=True)
     return rows(snapshot.read_bytes())
 
 

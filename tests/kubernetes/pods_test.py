@@ -237,9 +237,13 @@ def a_lost_majority_waits_and_is_restored_from_a_survivor():
             with deployment.expect_log(PODS[0], "restore a backup"):
                 deployment.wipe(PODS[0], PODS[2])
             assert wait_for("the survivor to count as alive", lambda: deployment.pods()[PODS[1]].probe_succeeds("livenessProbe"))
-            wait_for("a snapshot",
-                     lambda: deployment.pods()[PODS[1]].execute("snapshot", "save", str(deployment.folder / "last.snap")).returncode == 0)
+            rescue = ("snapshot", "save", str(deployment.folder / "last.snap"), "--accept-data-loss")
+            wait_for("a snapshot", lambda: deployment.pods()[PODS[1]].execute(*rescue).returncode == 0)
             deployment.scale_and_wait(0)
+        (raft := deployment.volume(PODS[0]) / "raft").mkdir(parents=True)
+        (raft / "raft.db").touch()
+        assert "holds the data of a Consul server" in restore.execute().stderr
+        shutil.rmtree(raft)
         (deployment.folder / "quorate-backups/last.snap").write_text("no snapshot")
         assert restore.execute().returncode == 2 and record()["cluster"] == cluster
         shutil.copy(deployment.folder / "last.snap", deployment.folder / "quorate-backups")

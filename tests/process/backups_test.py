@@ -88,17 +88,17 @@ def snapshots_pass_through_pipes_and_damage_is_reported():
         cluster.put("eu", "k", "v")
         cluster.fill(2)
         cluster.etcdctl("snapshot", "save", str(cluster.directory / "etcd.db"))
-        sources = {"quorate snapshot save - | (sleep 6; cat) |": [],  # A slow reader does not count as a silent server.
-                   "quorate snapshot save - --all-spaces --json | tee all.snap |": ["eu"], "<all.snap": ["eu"], "cat etcd.db |": []}
+        sources = {"quorate snapshot save - --space default | (sleep 6; cat) |": [],  # A slow reader does not count as a silent server.
+                   "quorate snapshot save - --json | tee all.snap |": ["eu"], "<all.snap": ["eu"], "cat etcd.db |": []}
         for number, (source, spaces) in enumerate(sources.items()):
-            done = shell(f"{source} quorate snapshot restore - --data-dir restored{number} --json", cluster)
+            done = shell(f"{source} quorate snapshot restore - --data-dir restored{number} --accept-data-loss --json", cluster)
             assert done.returncode == 0 and json.loads(done.stdout)["spaces"] == spaces, (source, done)
             assert json.loads(done.stdout)["bytes"] > 2_000_000
         assert json.loads(shell("cat all.snap | quorate snapshot verify - --json", cluster).stdout)["spaces"] == 1
         for script, message in (("head -c 100000 all.snap | quorate snapshot restore - --data-dir never", "standard input"),
                                 ("quorate snapshot restore - --data-dir never </dev/null", "standard input"),
                                 ("cat all.snap | quorate snapshot restore - --data-dir never --scratch missing", "--scratch"),
-                                ("quorate snapshot save - | true", "Broken pipe"), ("quorate snapshot save - --all-spaces | true", "Broken pipe"),
+                                ("quorate snapshot save - --space default | true", "Broken pipe"), ("quorate snapshot save - | true", "Broken pipe"),
                                 ("quorate snapshot save - >/dev/full", "No space left"), ("quorate snapshot save f -- true", "needs --to")):
             done = shell(script, cluster)
             assert done.returncode in (1, 2) and message in done.stderr and not (cluster.directory / "never").exists(), (script, done)

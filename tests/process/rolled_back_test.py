@@ -72,7 +72,8 @@ def a_rolled_back_member_does_not_count_towards_the_write_quorum():
                  lambda: any("nothing is written until another member is back" in error for error in survivor.status()["errors"]))
         assert cluster.etcdctl("put", "a", "b", endpoints=survivor.etcd, check=False).returncode != 0
         saved = cluster.directory / "left.snap"  # An operator may choose to restore from this snapshot.
-        subprocess.run([QUORATE, "snapshot", "save", str(saved), "--endpoints", survivor.etcd], check=True, timeout=PATIENCE_SECONDS)
+        subprocess.run([QUORATE, "snapshot", "save", str(saved), "--endpoints", survivor.etcd, "--accept-data-loss"], check=True,
+                       timeout=PATIENCE_SECONDS)
         victim.kill()  # After a restart, the member must still know that it was rolled back.
         victim.start()
         wait_for("it to wait", lambda: victim.log_text().count("waits to be replaced") >= 2)

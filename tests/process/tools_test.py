@@ -214,7 +214,7 @@ def long_work_shows_progress_on_standard_error():
         quorate("space", "create", "eu", *at)
         quorate("put", "a", "b", "--space", "eu", "--timeout", "60", *at)
         quorate("snapshot", "save", folder / "all.snap", "--all-spaces", *at)
-        quorate("snapshot", "save", folder / "one.snap", *at)
+        quorate("snapshot", "save", folder / "one.snap", "--space", "default", *at)
         leases = []
 
         def launch(*arguments, stderr=subprocess.PIPE):

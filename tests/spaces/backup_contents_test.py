@@ -13,7 +13,7 @@ import signal
 import subprocess
 import time
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, copy_data_dir, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, copy_data_dir, free_ports, run, wait_for
 from harness.failing_calls import Faults, put
 from harness.spaces import SpacesCluster, b64
 from backup_test import names, offline, refused
@@ -118,6 +118,101 @@ def backups_of_a_space_age_out_only_if_it_is_provably_deleted():
             newest = save(*without_ignored, *flags)
             assert set(folder.iterdir()) == {*foreign, with_ignored, *left, newest}, flags
         refused("--keep", cluster.quorate("snapshot", "save", "--to", folder, "--keep-deleted", "1d", check=False))
+
+
+def a_backup_job_deletes_nothing_of_the_real_data_after_a_start_on_an_empty_disk():
+    without_id = ("--feature-level-max", "12")
+    # Without a history id, only a first backup that is behind the old ones shows that the cluster has started again.
+    for old_flags, new_flags, early_writes in (((), (), 30), (without_id, (), 30), (without_id, without_id, 0)):
+        with SpacesCluster(1, start=False) as cluster:
+            member, folder, numbers = cluster.members[0], cluster.directory / "backups", itertools.count(10)
+
+            def write(key, count):
+                for number in range(count):
+                    cluster.put("default", key, str(number))
+
+            def save():
+                """Renames the backup, so that the next one need not wait a second for a free name."""
+                done = cluster.quorate("snapshot", "save", "--to", folder, "--keep", "1", "--json")
+                file = pathlib.Path(json.loads(done.stdout)["file"])
+                return file.rename(folder / f"quorate-20010101T0000{next(numbers)}Z.snap"), done.stderr
+
+            member.start(*old_flags)
+            cluster.wait_healthy()
+            write("real", 10)
+            real, _ = save()
+            offline("snapshot", "restore", folder, "--data-dir", cluster.directory / "from the only history")
+
+            member.kill()
+            member.data_dir = cluster.directory / "empty"
+            member.start(*new_flags)
+            cluster.wait_healthy()
+            write("new", early_writes)
+            save()
+            write("new", 30)
+            superseded, _ = save()
+            newest, warnings = save()
+            assert real.exists() and not superseded.exists(), (old_flags, new_flags)
+            assert f"another history: {real}" in warnings, warnings
+
+            target = cluster.directory / "target"
+            for command in (("snapshot", "restore", folder, "--data-dir", target),
+                            ("export", "etcd", target, "--from-backup", folder, "--accept-data-loss")):
+                done = offline(*command, check=False)
+                refused("several histories", done)
+                assert str(real) in done.stderr and str(newest) in done.stderr and not target.exists(), done
+            assert str(real) in offline("snapshot", "verify", folder).stderr
+
+
+def a_save_holds_all_spaces_unless_one_is_selected_and_verify_refuses_a_part():
+    with SpacesCluster(1) as cluster:
+        file, port = cluster.directory / "saved.snap", free_ports(1)[0]
+        cluster.create("a")
+        cluster.create("b", "--listen", f":{port}")
+        for space in ("default", "a", "b"):
+            cluster.put(space, space, "v")
+        at = ("--endpoints", cluster.endpoints)
+        cases = [(at, 3, []), ((*at, "--accept-data-loss"), 3, []), ((*at, "--ignore", "b"), 2, ["b"]),
+                 ((*at, "--space", "default"), 1, ["a", "b"]), ((*at, "--space", "a"), 1, []), (("--endpoints", f"127.0.0.1:{port}"), 1, [])]
+        for (flags, keys, lacking), is_piped in itertools.product(cases, (False, True)):
+            with open(file, "wb") as output:
+                command = [QUORATE, "snapshot", "save", "-" if is_piped else file, *flags]
+                subprocess.run(command, stdout=output if is_piped else subprocess.DEVNULL, check=True, timeout=PATIENCE_SECONDS)
+            done = offline("snapshot", "verify", file, "--json", check=False)
+            report = json.loads(done.stdout)
+            assert (report["keys"], report["spaces_left_out"], done.returncode) == (keys, lacking, 1 if lacking else 0), (flags, done)
+            if lacking:
+                refused("--accept-data-loss", done)
+                offline("snapshot", "verify", file, "--accept-data-loss")
+
+
+def a_save_replaces_only_a_backup_unless_it_is_forced():
+    with SpacesCluster(1) as cluster:
+        file, at = cluster.directory / "target", ("--endpoints", cluster.endpoints)
+        cluster.create("a")
+        cluster.quorate("snapshot", "save", file)
+        ours = file.read_bytes()
+        file.write_text("my notes")
+        offline("etcdctl", "snapshot", "save", file, *at)  # Like etcd's own tool, it replaces any file.
+        etcds = file.read_bytes()
+        database_of_etcd = etcds[:-32]  # A snapshot is the database and its SHA-256.
+
+        for command in (("snapshot", "save"), ("space", "save", "a")):
+            for content in (b"", ours, ours[:-100], etcds):
+                file.write_bytes(content)
+                cluster.quorate(*command, file)
+                offline("snapshot", "status", file)
+            for content in (b"my notes", b"Q", database_of_etcd):
+                file.write_bytes(content)
+                refused("--force", cluster.quorate(*command, file, check=False))
+                assert file.read_bytes() == content
+            cluster.quorate(*command, file, "--force")
+            offline("snapshot", "status", file)
+
+            file.unlink()
+            os.mkfifo(file)
+            refused("not a regular file", cluster.quorate(*command, file, "--force", check=False))
+            file.unlink()
 
 
 def a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one():
@@ -235,6 +330,8 @@ def the_only_replica_of_a_space_is_named_and_restored_after_damage_to_another_sp
 if __name__ == "__main__":
     run([overlapping_saves_never_damage_a_backup, pruning_verifying_and_the_doctor_go_by_the_content,
          backups_of_a_space_age_out_only_if_it_is_provably_deleted,
+         a_backup_job_deletes_nothing_of_the_real_data_after_a_start_on_an_empty_disk,
+         a_save_holds_all_spaces_unless_one_is_selected_and_verify_refuses_a_part, a_save_replaces_only_a_backup_unless_it_is_forced,
          a_cluster_that_starts_again_on_an_empty_disk_does_not_pass_for_the_old_one,
          a_sole_voter_that_an_older_version_started_on_a_truncated_log_stays_marked,
          on_a_full_disk_all_spaces_are_saved_on_request_and_the_backup_says_so,

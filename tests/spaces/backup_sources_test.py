@@ -77,10 +77,13 @@ def a_write_that_never_committed_is_not_restored_in_any_order_of_the_directories
                 assert other.get(space, "k") == f"kept in {space}"
 
 
-def a_save_from_a_leaderless_member_warns_and_displaces_no_better_backup():
+def a_save_from_a_leaderless_member_needs_a_flag_and_displaces_no_better_backup():
     with SpacesCluster(3) as cluster, SpacesCluster(1) as other:
         (*majority, behind), folder = cluster.members, cluster.directory / "backups"
-        cluster.put("default", "early", "v", at=behind)
+        cluster.create("a")
+        cluster.wait_serving("a", [member.name for member in cluster.members])
+        for space in ("a", "default"):
+            cluster.put(space, "early", "v", at=behind)
         behind.kill()
         cluster.put("default", "late", "v")
         assert "warning" not in cluster.quorate("snapshot", "save", folder / "a-whole.snap").stderr
@@ -88,9 +91,13 @@ def a_save_from_a_leaderless_member_warns_and_displaces_no_better_backup():
             member.kill()
         behind.start()
 
-        done = wait_for("the member to start", lambda: cluster.quorate("snapshot", "save", folder / "b-stale.snap", timeout=1))
+        save = ("snapshot", "save", folder / "b-stale.snap")
+        wait_for("the refusal", lambda: "--accept-data-loss" in cluster.quorate(*save, timeout=1, check=False).stderr)
+        assert not (folder / "b-stale.snap").exists()
+        done = wait_for("the member to start", lambda: cluster.quorate(*save, "--accept-data-loss", timeout=1))
         assert f"warning: {behind.etcd} is not in contact with a majority" in done.stderr, done
-        assert json.loads(offline("snapshot", "verify", folder / "b-stale.snap", "--json").stdout)["keys"] < 2
+        assert json.loads(offline("snapshot", "verify", folder / "b-stale.snap", "--accept-data-loss", "--json").stdout)["keys"] < 2
+        wait_for("the rescue of a space", lambda: cluster.quorate(*save, "--space", "a", "--accept-data-loss", timeout=1))
         assert json.loads(offline("snapshot", "verify", folder, "--json").stdout)["file"] == str(folder / "a-whole.snap")
 
         endpoints = f"{behind.etcd},{other.endpoints}"
@@ -173,4 +180,4 @@ def no_tool_writes_to_its_source_or_reads_one_that_is_in_use():
 
 if __name__ == "__main__":
     run([a_write_that_never_committed_is_not_restored_in_any_order_of_the_directories,
-         a_save_from_a_leaderless_member_warns_and_displaces_no_better_backup, no_tool_writes_to_its_source_or_reads_one_that_is_in_use])
+         a_save_from_a_leaderless_member_needs_a_flag_and_displaces_no_better_backup, no_tool_writes_to_its_source_or_reads_one_that_is_in_use])

@@ -158,7 +158,7 @@ def a_backup_of_all_spaces_contains_no_partial_transaction():
             for writer in writers:
                 writer.result()
         assert json.loads(offline("snapshot", "verify", file, "--json").stdout)["keys"] == 4 * found[0]["keys"]
-        assert "--all-spaces saves these too: a, b, c" in cluster.quorate("snapshot", "save", plain).stderr
+        assert "lacks these spaces: a, b, c" in cluster.quorate("snapshot", "save", plain, "--space", "default").stderr
 
         assert "with the spaces a, b, c" in restore_cluster(new, file).stdout
         held = [{kv["key"] for kv in keys(new, space)} for space in spaces]
@@ -216,7 +216,7 @@ def a_damaged_unfinished_or_unauthorized_restore_creates_no_space():
 
         def begin():
             return cluster.call("backups/plant", {"settings": {"name": "a"}, "replace": True})["space_id"]
-        cluster.quorate("snapshot", "save", bad)
+        cluster.quorate("snapshot", "save", bad, "--space", "default")
         for why, data in (("snapshot", bytes(1000)), ("former members", bad.read_bytes())):
             try:
                 raise RuntimeError(cluster.call("backups/plant", {"space_id": begin(), "data": base64.b64encode(data).decode()}))
@@ -254,7 +254,7 @@ def only_a_save_of_all_spaces_updates_the_last_backup_time():
                 return json.load(page)[0].get("backup_ms")
         cluster.create("a")
         cluster.put("a", "k", "v")
-        cluster.quorate("snapshot", "save", cluster.directory / "default.snap")
+        cluster.quorate("snapshot", "save", cluster.directory / "default.snap", "--space", "default")
         cluster.quorate("space", "save", "a", cluster.directory / "a.snap")
         assert not last_backup_ms()
         folder = cluster.directory / "backups"

@@ -29,7 +29,7 @@ spec:
               envFrom:
                 - configMapRef: {name: quorate-settings}
               env:
-                - {name: BACKUP, value: /backups}  # a directory, whose newest backup is used, or one file
+                - {name: BACKUP, value: /backups}  # one file, or a directory with one history, whose newest backup is used
                 - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
                 - {name: QUORATE_NAME, value: quorate-0}
                 - {name: QUORATE_DATA_DIR, value: /var/lib/quorate}

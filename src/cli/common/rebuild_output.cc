@@ -55,6 +55,7 @@ JsonObject& AddBackupIdentity(const Result<server::BackupIdentity>& identity, Js
   if (!identity.ok()) return json;
   JsonObject backup;
   if (identity->cluster) backup.AddHex("cluster_id", identity->cluster.value);
+  if (identity->history != 0) backup.AddHex("history", identity->history);
   if (identity->created_ns != 0) backup.Add("time", FormatTime(identity->created_ns));
   return json.Add("backup", backup.Add("spaces", identity->SpaceNames()).Add("consistent", !identity->inconsistent));
 }

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <memory>
 #include <set>
+#include <span>
 #include <string_view>
 #include <system_error>
 #include <thread>
@@ -65,12 +66,6 @@ Result<std::unique_ptr<TemporaryFile>> ReserveBackupName(const std::string& fold
   return Status(StatusCode::kCancelled, "interrupted");
 }
 
-bool IsSameSeries(const server::BackupIdentity& older, const server::BackupIdentity& newer) {
-  if (older.last_index > newer.last_index) return false;  // A cluster that starts again on empty disks keeps its id.
-  if (older.has_default() && newer.has_default()) return older.cluster == newer.cluster;
-  return older.spaces.begin()->first == newer.spaces.begin()->first;  // The id of a space is unique among all clusters.
-}
-
 bool HasIntactPart(const std::string& path, GroupId group) {
   const Result<std::vector<server::SpaceFilePart>> parts = server::ReadSpaceFileParts(path);
   if (parts.ok() && parts->empty()) return server::FromPart(path, server::WholeFile(), {}).ok();
@@ -103,16 +98,14 @@ Result<std::set<GroupId>> ReadExistingSpaces(const std::string& path) {
 
 // Returns the spaces whose backups need not be kept any longer. backup_folder.h has the rule.
 std::set<GroupId> FindExpiredSpaces(const BackupPlan& plan, const std::vector<server::BackupFile>& files,
-                                    const std::string& newest_path) {
-  const auto newest = std::ranges::find(files, newest_path, &server::BackupFile::path);
-  if (!plan.keep_deleted_seconds || newest == files.end() || !newest->identity.ok()) return {};
-  if (!newest->identity->has_default()) return {};
+                                    const server::BackupFile& newest) {
+  if (!plan.keep_deleted_seconds || !newest.identity->has_default()) return {};
 
-  const std::int64_t expiry_ns = newest->time_ns - *plan.keep_deleted_seconds * std::int64_t{kSecond};
+  const std::int64_t expiry_ns = newest.time_ns - *plan.keep_deleted_seconds * std::int64_t{kSecond};
   std::set<GroupId> expired, recent;
   for (const server::BackupFile& file : files) {
     if (!file.identity.ok()) continue;
-    const bool is_of_cluster = file.identity->has_default() && IsSameSeries(*file.identity, *newest->identity);
+    const bool is_of_cluster = file.series == newest.series;
     for (const auto& [group, name] : file.identity->spaces) {
       if (file.time_ns >= expiry_ns) recent.insert(group);
       if (is_of_cluster && !recent.contains(group)) expired.insert(group);  // The files are sorted newest first.
@@ -120,7 +113,7 @@ std::set<GroupId> FindExpiredSpaces(const BackupPlan& plan, const std::vector<se
   }
   if (expired.empty()) return {};
 
-  const Result<std::set<GroupId>> existing = ReadExistingSpaces(newest_path);
+  const Result<std::set<GroupId>> existing = ReadExistingSpaces(newest.path);
   if (!existing.ok()) {
     std::fprintf(stderr, "warning: cannot tell which spaces are deleted: %s\n", existing.status().message().c_str());
     return {};
@@ -145,26 +138,44 @@ std::optional<std::string> FindSpaceOnlyIn(const server::BackupIdentity& old,
   return std::nullopt;
 }
 
-// A backup that is later than `newest` comes from another run or a wrong clock. It is kept, and does not count.
-int RemoveOldBackups(const BackupPlan& plan, const std::string& newest) {
+// Reports the backups of the same cluster or space that belong to another history than `newest`.
+void ReportOtherHistories(std::vector<server::BackupFile> files, const server::BackupFile& newest) {
+  const GroupId group = newest.identity->spaces.begin()->first;
+  std::erase_if(files, [&](const server::BackupFile& file) {
+    return file.series == newest.series || !file.header || file.header->group != group;
+  });
+  for (const std::string& history : server::DescribeHistories(files))
+    std::fprintf(stderr, "warning: --keep never removes the backups of another history: %s\n", history.c_str());
+}
+
+// A backup that is later than `newest_path` comes from another run or a wrong clock. It is kept, and does not count.
+int RemoveOldBackups(const BackupPlan& plan, const std::string& newest_path) {
   RemoveAbandonedFiles(plan.folder);
   if (plan.keep_count == 0) return kExitGood;
   const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(plan.folder);
   if (!files.ok()) return FailToRun("snapshot save", files.status().message());
-  const std::set<GroupId> expired = FindExpiredSpaces(plan, *files, newest);
+  const auto newest = std::ranges::find(*files, newest_path, &server::BackupFile::path);
+  if (newest == files->end() || !newest->identity.ok()) return kExitGood;  // Another run has pruned it meanwhile.
+  ReportOtherHistories(*files, *newest);
+
+  const std::set<GroupId> expired = FindExpiredSpaces(plan, *files, *newest);
   const auto is_expired = [&expired](const auto& space) { return expired.contains(space.first); };
   std::vector<server::BackupFile> kept;
   int exit = kExitGood;
-  for (const server::BackupFile& file : *files) {
-    if (SuffixAfterBackupName(file.path) != "" || (kept.empty() && file.path != newest)) continue;
-    if (!file.identity.ok()) {
+  for (const server::BackupFile& file : std::span(newest, files->end())) {
+    if (SuffixAfterBackupName(file.path) != "") continue;
+    if (file.series && file.series != newest->series) {
+      // No later run would prune the backups that were made of a deleted space alone.
+      if (!file.identity.ok() || !std::ranges::all_of(file.identity->spaces, is_expired)) continue;
+    } else if (!file.identity.ok()) {
       const StatusCode code = file.identity.status().code();
       const bool is_unusable = code == StatusCode::kDataLoss || code == StatusCode::kInvalidArgument;
-      if (!is_unusable || kept.size() < plan.keep_count) continue;
-    } else if (!kept.empty() && !IsSameSeries(*file.identity, *kept.front().identity)) {
-      // No later run would prune the backups that were made of a deleted space alone.
-      if (!std::ranges::all_of(file.identity->spaces, is_expired)) continue;
+      if (!is_unusable || kept.size() < plan.keep_count || file.separates_series) continue;
     } else if (kept.size() < plan.keep_count) {
+      kept.push_back(file);
+      continue;
+    } else if (file.separates_series) {
+      std::fprintf(stderr, "Kept %s, which shows where this history began.\n", file.path.c_str());
       kept.push_back(file);
       continue;
     } else if (const std::optional<std::string> space = FindSpaceOnlyIn(*file.identity, kept, expired)) {

@@ -1,9 +1,9 @@
 // Manages a folder of backups with names such as quorate-20261125T010203Z.snap, for `quorate snapshot save --to`.
 // Backups are taken once or on a schedule, and the oldest ones are removed.
 //
-// A backup is removed only after a newer one is complete and durable. Files with other names are never touched. The
-// backups of each cluster, and those of each single space, are counted separately. The newest backup of a space is
-// not removed, unless the space has expired. The functions block and are not thread-safe.
+// A backup is removed only after a newer one is complete and durable. Files with other names are never touched. Only
+// the backups in the series of the new one are counted and removed (backup/restore/backup_identity.h). The newest
+// backup of a space is not removed, unless the space has expired. The functions block and are not thread-safe.
 //
 // A space expires if the plan has `keep_deleted_seconds`, its newest backup is that old, and it is provably deleted.
 // The proof is that an earlier backup of the cluster has the space, and the space table in the newest one lacks it.

@@ -16,6 +16,7 @@
 #include "cli/admin/snapshot/backup_folder.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
 #include "cli/admin/snapshot/standard_streams.h"
+#include "cli/admin/space/spaces_client.h"
 #include "cli/admin/space/transfer.h"
 #include "cli/common/connection_flags.h"
 #include "cli/common/incoming_file.h"
@@ -32,7 +33,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr double kPinningSeconds = 60;
-// How long a save to FILE waits for each member to prove that it is current.
+// How long a save first waits for each member to prove that it is current.
 constexpr std::uint64_t kBarrierTimeoutMaxNs = 5 * kSecond;
 
 struct SaveArguments {
@@ -46,6 +47,8 @@ struct SaveArguments {
   std::string ignore;
   std::string scratch = "/tmp";
   bool allow_inconsistent = false;
+  bool accept_loss = false;
+  bool force = false;
 };
 
 // Appends the serving spaces that the rows of `default` name.
@@ -86,8 +89,8 @@ int SaveAllTo(const std::string& path, client::EtcdClient& client, const SaveArg
   return kExitGood;
 }
 
-void ReportDefaultSpace(const std::string& path, const replica::SnapshotReader& saved, const client::Endpoint& source,
-                        const SaveArguments& arguments) {
+void ReportSingleSpace(const std::string& path, const replica::SnapshotReader& saved, const client::Endpoint& source,
+                       const SaveArguments& arguments) {
   const std::string hash = HexBytes(saved.digest());
   const std::int64_t revision = saved.header()->revision;
   auto identity = server::BackupIdentity::OfSnapshot(*saved.header());
@@ -102,10 +105,25 @@ void ReportDefaultSpace(const std::string& path, const replica::SnapshotReader& 
   if (!arguments.connection.json) PrintBackupIdentity(identity);
 }
 
-// Returns an exit status. With --to, returns nullopt and saves nothing if the cluster has other spaces, because nobody
-// reads the warnings of a schedule.
-std::optional<int> SaveDefaultSpaceTo(const std::string& path, client::EtcdClient& client,
-                                      const SaveArguments& arguments) {
+// Adds the way to rescue a member's data to the failure of a read barrier, unless no member could be reached at all.
+Status WithRescueAdvice(const Status& barrier) {
+  if (!IsAway(barrier) || IsNobodyThere(barrier)) return barrier;
+  return {barrier.code(), barrier.message() +
+                              ". The member is not in contact with a majority, and may lack acknowledged writes. To "
+                              "rescue what it has of one space, save to a FILE with " +
+                              server::kAcceptLossFlag};
+}
+
+// The rules for a save that begins with the snapshot of a single space.
+struct SingleSpaceRules {
+  bool may_omit_spaces = false;
+  std::function<Status()> check_source = [] { return Status::Ok(); };  // Runs before the file gets its name.
+};
+
+// Returns an exit status. If the snapshot shows that the cluster has other spaces, and `rules` do not allow omitting
+// them, returns nullopt and saves nothing.
+std::optional<int> SaveSingleSpaceTo(const std::string& path, client::EtcdClient& client,
+                                     const SaveArguments& arguments, const SingleSpaceRules& rules) {
   std::optional<IncomingFile> file;
   if (path != kStandardStream) {
     if (const Status opened = file.emplace(path).Open(); !opened.ok())
@@ -113,36 +131,49 @@ std::optional<int> SaveDefaultSpaceTo(const std::string& path, client::EtcdClien
   }
   replica::SnapshotReader saved({.content = host::MakeStateHashCheck});
   std::vector<std::string> others;
-  const auto is_incomplete = [&] { return !others.empty() && !arguments.plan.folder.empty(); };
+  const auto is_incomplete = [&] { return !others.empty() && !rules.may_omit_spaces; };
   std::optional<server::ProgressStep> step(std::in_place, "Saving the snapshot");
   Status status = client.Snapshot([&](const etcdserverpb::SnapshotResponse& piece) {
     if (Interrupted() != 0) return Status(StatusCode::kCancelled, "interrupted");
     RETURN_IF_ERROR(saved.Add(piece.blob()));
     AppendSpaceNames(saved.TakeRows(), &others);
-    if (is_incomplete()) return Status(StatusCode::kCancelled, "there are other spaces");
+    if (is_incomplete()) return Status(StatusCode::kAborted, "there are other spaces: save again with --all-spaces");
     step->set_remaining_bytes(piece.blob().size() + piece.remaining_bytes());
     step->Advance(piece.blob().size());
     return file ? file->Append(piece.blob()) : WriteToStdout(piece.blob());
   });
   step.reset();
-  if (is_incomplete()) return std::nullopt;
+  if (is_incomplete() && file) return std::nullopt;  // What went to standard output cannot be taken back.
+
   if (status.ok()) status = saved.Finish();
+  if (status.ok()) status = rules.check_source();
   if (status.ok() && file) status = file->Commit();
   if (!status.ok()) return Fail("snapshot save", status);
   if (!others.empty()) {
     std::ranges::sort(others);
-    std::fprintf(stderr, "warning: this is the space default alone. --all-spaces saves these too: %s\n",
+    std::fprintf(stderr, "warning: this is the space default alone. It lacks these spaces: %s\n",
                  server::AbbreviateNames(others).c_str());
   }
-  ReportDefaultSpace(path, saved, client.current(), arguments);
+  ReportSingleSpace(path, saved, client.current(), arguments);
   return kExitGood;
 }
 
-int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments) {
+// Returns false if the call fails, as it does in a space other than `default`.
+bool ListsOtherSpaces(client::EtcdClient& client) {
+  v1::ListSpacesResponse list;
+  const Status listed = space::SpacesClient(client, /*json=*/false).Read("List", v1::ListSpacesRequest(), &list);
+  return listed.ok() && !list.spaces().empty();
+}
+
+// A cluster without other spaces is saved as a plain snapshot, which needs no pin and no temporary file.
+int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArguments& arguments,
+           const SingleSpaceRules& rules = {}) {
   if (arguments.all_spaces) return SaveAllTo(path, client, arguments);
   // Only a backup of all spaces can wait for a confirmation before it resets the age of the last backup.
-  if (arguments.plan.program.empty()) {
-    if (const std::optional<int> exit = SaveDefaultSpaceTo(path, client, arguments)) return *exit;
+  const bool needs_all = !arguments.plan.program.empty() ||
+                         (path == kStandardStream && !rules.may_omit_spaces && ListsOtherSpaces(client));
+  if (!needs_all) {
+    if (const std::optional<int> exit = SaveSingleSpaceTo(path, client, arguments, rules)) return *exit;
   }
   ConnectionArguments for_pinning = arguments.connection;
   for_pinning.timeout_seconds = std::max(for_pinning.timeout_seconds, kPinningSeconds);
@@ -152,59 +183,61 @@ int SaveTo(const std::string& path, client::EtcdClient& client, const SaveArgume
   return SaveAllTo(path, same_member, arguments);
 }
 
-// Returns OK if the member has every write that was acknowledged before this call.
-Status PassReadBarrier(client::EtcdClient& client) {
+// Returns OK if the member has every write that was acknowledged before this call. If the port lacks the call, the save
+// reports what is wrong with that port.
+Status PassReadBarrier(const client::Endpoint& endpoint, const client::ClientOptions& options) {
   etcdserverpb::MemberListRequest barrier;
   barrier.set_linearizable(true);
-  return client.MemberList(barrier).status();
+  const Status passed = client::EtcdClient({endpoint}, options).MemberList(barrier).status();
+  return passed.code() == StatusCode::kUnimplemented ? Status::Ok() : passed;
 }
 
-// Saves from a member that has every acknowledged write. The stale state of a partitioned member would otherwise
-// displace good backups.
-int SaveFromCurrentMember(const std::string& path, const SaveArguments& arguments) {
-  const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
-  if (!endpoints.ok()) return FailToRun("snapshot save", endpoints.status().message());
-  const Result<client::ClientOptions> options = OptionsOf(arguments.connection);
-  if (!options.ok()) return FailToRun("snapshot save", options.status().message());
-  Status current;
-  for (const client::Endpoint& endpoint : *endpoints) {
-    client::EtcdClient client({endpoint}, *options);
-    current = PassReadBarrier(client);
-    if (current.ok()) return SaveTo(path, client, arguments);
+// Moves a member that has every acknowledged write to the front of `endpoints`. The other members stay in the list,
+// because that one may refuse the download. If there is none, prefers the error of a member that could be reached.
+Status PutCurrentMemberFirst(std::vector<client::Endpoint>* endpoints, const client::ClientOptions& options) {
+  Status failure;
+  for (auto endpoint = endpoints->begin(); endpoint != endpoints->end(); ++endpoint) {
+    const Status current = PassReadBarrier(*endpoint, options);
+    if (current.ok()) {
+      std::ranges::rotate(*endpoints, endpoint);
+      return Status::Ok();
+    }
+    if (failure.ok() || IsNobodyThere(failure)) failure = current;
   }
-  return Fail("snapshot save", current);
+  return failure;
 }
 
-// Prefers a member that has every acknowledged write. After the loss of the majority there is none, and a stale backup
-// is then better than no backup.
-int SaveFromBestMember(const SaveArguments& arguments) {
+// Saves from a member that has every acknowledged write. After the loss of the majority there is none. The operator
+// can then accept a stale backup of one space, but not for --to, where it would displace good backups.
+int SaveFromCurrentMember(const std::string& path, const SaveArguments& arguments) {
   Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments.connection);
   if (!endpoints.ok()) return FailToRun("snapshot save", endpoints.status().message());
   const Result<client::ClientOptions> options = OptionsOf(arguments.connection);
   if (!options.ok()) return FailToRun("snapshot save", options.status().message());
-  client::ClientOptions for_barrier = *options;
-  for_barrier.timeout_ns = std::min(for_barrier.timeout_ns, kBarrierTimeoutMaxNs);
-  const auto may_be_stale = [&for_barrier](const client::Endpoint& endpoint) {
-    client::EtcdClient client({endpoint}, for_barrier);
-    return IsAway(PassReadBarrier(client));  // Other errors, such as a wrong password, are for the save to report.
-  };
 
-  // The other members stay in the list, because the current one may refuse the download.
-  const auto current = std::ranges::find_if_not(*endpoints, may_be_stale);
-  const bool has_current = current != endpoints->end();
-  if (has_current) std::ranges::rotate(*endpoints, current);
+  // The first round is short, so that a member that hangs does not use up a long --timeout.
+  client::ClientOptions impatient = *options;
+  impatient.timeout_ns = std::min(impatient.timeout_ns, kBarrierTimeoutMaxNs);
+  Status current = PutCurrentMemberFirst(&*endpoints, impatient);
+  if (IsAway(current) && !arguments.accept_loss && impatient.timeout_ns < options->timeout_ns)
+    current = PutCurrentMemberFirst(&*endpoints, *options);
+  if (!current.ok() && !arguments.accept_loss) return Fail("snapshot save", WithRescueAdvice(current));
+
   client::EtcdClient client(*endpoints, *options);
-  const int exit = SaveTo(arguments.file, client, arguments);
-  if (exit != kExitGood) return exit;
-
-  const bool is_current = has_current && (client.current() == endpoints->front() || !may_be_stale(client.current()));
-  if (!is_current) {
+  SingleSpaceRules rules;
+  // Nobody reads the warnings of a schedule, so --to saves all spaces even if `default` is selected.
+  const bool selects_default = arguments.plan.folder.empty() && client.current().space == coord::kDefaultSpace;
+  rules.may_omit_spaces = selects_default || !current.ok();
+  rules.check_source = [&] {
+    if (current.ok() && client.current() != endpoints->front()) current = PassReadBarrier(client.current(), impatient);
+    if (current.ok() || !arguments.accept_loss) return WithRescueAdvice(current);
     std::fprintf(stderr,
                  "warning: %s is not in contact with a majority, so this backup may lack acknowledged writes. Save "
                  "from the other members too, and use the backup with the highest revision.\n",
                  client.current().ToString().c_str());
-  }
-  return kExitGood;
+    return Status::Ok();
+  };
+  return SaveTo(path, client, arguments, rules);
 }
 
 // A failure is only a warning, because the backup is stored.
@@ -242,10 +275,13 @@ int Save(SaveArguments arguments, const std::vector<std::string>& tail) {
   }
   if (arguments.file == kStandardStream) {
     if (const Status ready = PrepareStdout(); !ready.ok()) return FailToRun("snapshot save", ready.message());
+  } else if (const Status replaceable = space::CheckBackupTarget(arguments.file, arguments.force); !replaceable.ok()) {
+    return FailToRun("snapshot save", replaceable.message());
   }
   server::ProgressDisplay progress;
   // A backup of all spaces passes a read barrier in each of them.
-  return arguments.all_spaces ? SaveAllTo(arguments.file, **client, arguments) : SaveFromBestMember(arguments);
+  return arguments.all_spaces ? SaveAllTo(arguments.file, **client, arguments)
+                              : SaveFromCurrentMember(arguments.file, arguments);
 }
 
 }  // namespace
@@ -284,11 +320,14 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
                    "kill the program after -- if it runs this long (default: 1h)")
       ->check(CLI::Range(1, 366 * 86'400))
       ->needs(to);
-  CLI::Option* all =
-      save->add_flag("--all-spaces", saving->all_spaces, "save all spaces in one file, at a single point in time");
-  save->add_option("--ignore", saving->ignore, "comma-separated spaces to skip")->needs(all);
+  save->add_flag("--all-spaces", saving->all_spaces, "save all spaces even if QUORATE_SPACE selects one");
+  save->add_option("--ignore", saving->ignore, "comma-separated spaces to skip");
   space::AddInconsistentOption(*save, &saving->allow_inconsistent);
-  save->add_option("--scratch", saving->scratch, "temporary directory for --all-spaces to standard output")
+  save->add_flag(server::kAcceptLossFlag, saving->accept_loss,
+                 "if no endpoint is in contact with a majority, save what one has of a single space")
+      ->excludes(to);
+  space::AddForceOption(*save, &saving->force)->excludes(to);
+  save->add_option("--scratch", saving->scratch, "temporary directory for several spaces to standard output")
       ->envname("TMPDIR")
       ->capture_default_str();
   AddEndpointOptions(*save, &saving->connection);
@@ -297,11 +336,10 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
       ->check(CLI::Range(0.001, 86400.0))
       ->capture_default_str();
   save->footer(
-      "Saves the state of the first endpoint that is in contact with the majority,\n"
-      "without blocking writes. If there is none, FILE is saved with a warning from the\n"
-      "first that responds, and --to fails. The file is verified as it arrives. With\n"
-      "--to, all spaces are saved. If a space is selected, only that space is saved.\n"
-      "Pruning keeps the newest backup of every space, unless --keep-deleted applies.\n"
+      "Saves all spaces at a single point in time, without blocking writes. If a space\n"
+      "is selected, only that space is saved. The file is verified as it arrives.\n"
+      "Pruning keeps the newest backup of every space, unless --keep-deleted applies,\n"
+      "and all backups of other histories, such as those from before a restore.\n"
       "With --to, the words after -- are a program that runs for each backup, without\n"
       "a shell. It reads the backup from standard input. In its arguments, {file} is\n"
       "the backup's path and {name} its file name. A backup counts only if the program\n"
@@ -312,6 +350,7 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
       "  quorate snapshot save - | age -R keys.txt -o backup.snap.age\n"
       "  quorate snapshot save backup.snap --endpoints 10.0.0.1:2379,10.0.0.2:2379");
   save->callback([save, saving, action, tail] {
+    if (!saving->ignore.empty()) saving->all_spaces = true;
     if (saving->all_spaces && save->count("--timeout") == 0) saving->connection.timeout_seconds = kPinningSeconds;
     *action = [saving, tail] { return Save(*saving, *tail); };
   });

@@ -21,6 +21,7 @@ namespace {
 struct VerifyArguments {
   std::string file;
   std::string scratch = "/tmp";
+  bool accept_loss = false;
   bool json = false;
 };
 
@@ -48,9 +49,15 @@ int VerifyNewerSpaceBackup(const VerifyArguments& arguments, const std::string& 
 
 int RunVerify(const VerifyArguments& arguments) {
   const bool from_stdin = arguments.file == kStandardStream;
-  const Result<std::string> chosen = from_stdin ? arguments.file : server::ChooseBackup(arguments.file);
-  if (!chosen.ok()) return Fail("snapshot verify", chosen.status());
-  const std::string& file = *chosen;
+  const Result<server::NewestBackup> newest =
+      from_stdin ? server::NewestBackup{arguments.file} : server::FindNewestBackup(arguments.file);
+  if (!newest.ok()) return Fail("snapshot verify", newest.status());
+  const std::string& file = newest->path;
+  if (newest->histories.size() > 1) {
+    std::fputs("warning: the folder has backups of several histories, and only the newest is verified:\n", stderr);
+    for (const std::string& history : newest->histories) std::fprintf(stderr, "  %s\n", history.c_str());
+  }
+
   server::ProgressDisplay progress;
   const Result<std::string> path = from_stdin ? SpoolStdin(arguments.scratch) : Result<std::string>(file);
   if (!path.ok()) return FailToRun("snapshot verify", path.status().message());
@@ -73,9 +80,14 @@ int RunVerify(const VerifyArguments& arguments) {
               (verified->spaces == 0 ? "" : ", spaces " + std::to_string(verified->spaces)) +
               DescribeOthers(verified->others));
     PrintBackupIdentity(identity);
-    if (!verified->spaces_left_out.empty())
-      std::fprintf(stderr, "warning: it lacks these spaces of its cluster: %s\n",
-                   server::AbbreviateNames(verified->spaces_left_out).c_str());
+  }
+
+  if (!verified->spaces_left_out.empty()) {
+    const std::string gap = "this is not a whole backup. It lacks these spaces of its cluster: " +
+                            server::AbbreviateNames(verified->spaces_left_out);
+    if (!arguments.accept_loss)
+      return Fail("snapshot verify", Status::DataLoss(gap + ". If that is intended, pass " + server::kAcceptLossFlag));
+    std::fprintf(stderr, "warning: %s\n", gap.c_str());
   }
   return file == arguments.file ? kExitGood : VerifyNewerSpaceBackup(arguments, file);
 }
@@ -91,9 +103,11 @@ void AddSnapshotVerify(CLI::App& snapshot, Action* action) {
   verify->add_option("--scratch", arguments->scratch, "temporary directory with free space for twice the file size")
       ->envname("TMPDIR")
       ->capture_default_str();
+  verify->add_flag(server::kAcceptLossFlag, arguments->accept_loss, "accept a backup that lacks spaces of its cluster");
   verify->add_flag("--json", arguments->json, "print one JSON object");
   verify->footer(
-      "Needs no cluster and opens no port. Exit status is 1 if verification fails.\n"
+      "Needs no cluster and opens no port. Exit status is 1 if verification fails,\n"
+      "or if the backup lacks spaces of its cluster.\n"
       "Example:\n"
       "  quorate snapshot verify /var/backups/quorate");
   verify->callback([arguments, action] { *action = [arguments] { return RunVerify(*arguments); }; });

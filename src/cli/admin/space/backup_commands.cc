@@ -52,6 +52,7 @@ struct BackupArguments {
   std::optional<Revision> bump;
   ConnectionArguments destination;
   bool deleted = false, replace = false, dry_run = false, accept_loss = false, allow_inconsistent = false;
+  bool force = false;
 };
 
 struct RestoreSource {
@@ -80,6 +81,7 @@ class BackupCommand {
         scratch_(arguments.scratch + "/quorate-space-" + std::to_string(env::OsRandom().Next())) {}
 
   Status Save() {
+    RETURN_IF_ERROR(CheckBackupTarget(arguments_.file, arguments_.force));
     ASSIGN_OR_RETURN(const v1::BackupParts parts, SaveTo(arguments_.file));
     RETURN_IF_ERROR(spaces_.Print(parts, "Space " + arguments_.name + " saved in " + arguments_.file + "\n"));
     PrintBackupIdentity(server::ReadBackupIdentity(arguments_.file));
@@ -345,6 +347,7 @@ void AddBackupCommands(CLI::App& space, Action* action) {
   };
   CLI::App& save = add("save", "Save one space, with its settings, to a file.", &BackupCommand::Save);
   AddInconsistentOption(save, &arguments->allow_inconsistent);
+  AddForceOption(save, &arguments->force);
   save.add_option("FILE", arguments->file, "output file; written to FILE.part first")->required();
 
   CLI::App& restore =

@@ -3,10 +3,12 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <map>
 #include <thread>
 #include <utility>
 
+#include "backup/restore/backup_identity.h"
 #include "backup/restore/progress.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/incoming_file.h"
@@ -63,6 +65,23 @@ Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& n
 void AddInconsistentOption(CLI::App& command, bool* allow) {
   command.add_flag("--allow-inconsistent", *allow,
                    "save even if cross-space transactions cannot be paused, as on full disks");
+}
+
+Status CheckBackupTarget(const std::string& path, bool force) {
+  std::error_code ignored;
+  const std::filesystem::file_status target = std::filesystem::status(path, ignored);
+  if (!std::filesystem::exists(target)) return Status::Ok();
+  if (!std::filesystem::is_regular_file(target))
+    return Status::FailedPrecondition(path + " is not a regular file, so a backup cannot replace it");
+
+  // Scripts reserve a name with an empty file. A link to one may be /dev/stdout, which the rename would destroy.
+  const bool is_placeholder = std::filesystem::is_empty(path, ignored) && !std::filesystem::is_symlink(path, ignored);
+  if (force || is_placeholder || server::IsBackupFile(path)) return Status::Ok();
+  return Status::FailedPrecondition(path + " exists, and is not a backup. To replace it, pass --force");
+}
+
+CLI::Option* AddForceOption(CLI::App& command, bool* force) {
+  return command.add_flag("--force", *force, "replace FILE even if it is not a backup");
 }
 
 Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const std::string& path) {

@@ -9,10 +9,19 @@
 #include "client/etcd_client.h"
 #include "quorate/backups.pb.h"
 
+namespace CLI {
+class Option;
+}
+
 namespace quorate::cli::space {
 
 // Registers --allow-inconsistent, for PinRequest.allow_inconsistent.
 void AddInconsistentOption(CLI::App& command, bool* allow);
+
+// Returns OK if a backup may be saved as `path`: it is absent, empty or a backup, or `force` is set. A folder or a
+// device is never replaced.
+Status CheckBackupTarget(const std::string& path, bool force);
+CLI::Option* AddForceOption(CLI::App& command, bool* force);
 
 // SaveSpaces pins the requested spaces and downloads them. Download fetches parts that the cluster has already listed.
 // Both create the file at `path` only after its content is verified and durable.
