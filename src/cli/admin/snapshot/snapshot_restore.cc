@@ -115,12 +115,24 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
   for (const std::string& command : commands) std::printf("  %s\n", command.c_str());
 }
 
-// A file is a snapshot, a directory an etcd's.
+bool IsBackupFolder(const std::string& folder) {
+  const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(folder);
+  const auto is_ours = [](const server::BackupFile& file) { return file.header.has_value(); };
+  std::error_code ignored;
+  return files.ok() && std::ranges::any_of(*files, is_ours) && !std::filesystem::exists(folder + "/member", ignored);
+}
+
+// A file is a snapshot. A directory holds backups, or else it is an etcd's.
 Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* options) {
   for (std::string source : arguments.from) {
     std::error_code ignored;
     if (source == kStandardStream || !std::filesystem::is_directory(source, ignored)) {
       options->file = source;
+      continue;
+    }
+    if (IsBackupFolder(source)) {
+      ASSIGN_OR_RETURN(options->file, server::ChooseBackup(source));
+      std::fprintf(stderr, "Using %s. Every member must use this file.\n", options->file.c_str());
       continue;
     }
     while (source.size() > 1 && source.ends_with('/')) source.pop_back();
@@ -211,9 +223,10 @@ void AddDirectorySetOption(CLI::App& restore, ClusterId* cluster) {
 void AddSnapshotRestore(CLI::App& snapshot, Action* action) {
   auto arguments = std::make_shared<RestoreArguments>();
   CLI::App* restore = snapshot.add_subcommand("restore", "Create the data directory for a member of a new cluster.");
-  restore->add_option("FILE", arguments->from,
-                      "Quorate or etcd snapshot, - for standard input, or the data directories of an etcd cluster; use "
-                      "the same source for every member");
+  restore->add_option(
+      "FILE", arguments->from,
+      "Quorate or etcd snapshot, - for standard input, a backup directory to use its newest, or the data "
+      "directories of an etcd cluster; use the same source for every member");
   restore
       ->add_option("--scratch", arguments->scratch,
                    "temporary directory for --show-range, and for a snapshot that arrives through a pipe")
