@@ -93,12 +93,13 @@ Status CreateOrJoinCluster(Pod& pod, const ClusterRecord& record, ReplicaId* id)
                                                         : RequestMembership(pod, record, *id);
 }
 
-// Nobody has looked at a file that was chosen from a folder, so it must hold a whole cluster.
-std::vector<std::string> SpacesLackingIn(const server::BackupIdentity& backup, const server::RestoreReport& restored) {
+// A file of a single space becomes the space `default`. That is a loss unless the operator has named the file.
+std::vector<std::string> SpacesLackingIn(const server::BackupIdentity& backup, bool is_named,
+                                         const server::RestoreReport& restored) {
   std::vector<std::string> losses;
-  if (!backup.has_default()) losses.push_back("space default: the newest backup holds " + backup.ToString());
-  for (const std::string& name : restored.spaces_left_out)
-    losses.push_back("space " + name + ": the newest backup lacks it");
+  if (!backup.has_default() && !is_named)
+    losses.push_back("space default: the newest backup holds " + backup.ToString());
+  for (const std::string& name : restored.spaces_left_out) losses.push_back("space " + name + ": the backup lacks it");
   return losses;
 }
 
@@ -147,7 +148,7 @@ Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision>
   server::RestoreOptions options = OptionsForNewCluster(pod, bump, accept_loss);
   options.file = file;
   options.before_commit = [&](const server::RestoreReport& restored) {
-    return server::RefuseLosses(SpacesLackingIn(backup, restored), accept_loss || file == from);
+    return server::RefuseLosses(SpacesLackingIn(backup, /*is_named=*/file == from, restored), accept_loss);
   };
   RETURN_IF_ERROR(pod.volume.Delete(Volume::kNext));
   ASSIGN_OR_RETURN(const server::RestoreReport report, server::Restore(options));

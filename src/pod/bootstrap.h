@@ -22,7 +22,7 @@ namespace quorate::cli::kubernetes {
 Status BootstrapVolume(Pod& pod, VolumeRecovery& recovery, TerminationSignal& termination);
 
 // Opens the volume and restores a backup as a new cluster, which has pod 0 as its only member and replaces the recorded
-// cluster. `from` is a snapshot, or a folder whose newest *.snap file is used. Returns FAILED_PRECONDITION unless the
+// cluster. `from` is a snapshot, or a folder from which ChooseBackup takes one. Returns FAILED_PRECONDITION unless the
 // StatefulSet is scaled to zero.
 Status RestoreCluster(Pod& pod, const std::string& from, std::optional<Revision> bump, bool accept_loss);
 
