@@ -26,7 +26,7 @@
 
 namespace quorate::replica {
 
-inline constexpr std::uint32_t kSnapshotFormatVersion = 2;  // A header without a history id is written as version 1.
+inline constexpr std::uint32_t kSnapshotFormatVersion = 2;     // A header without a history id is written as version 1.
 inline constexpr std::size_t kSnapshotChunkBytes = 256 << 10;  // a chunk is larger only when a single row is
 inline constexpr std::size_t kSnapshotDigestBytes = 32;
 // The length of a file is the digest's and a multiple of this, as of etcd's snapshots.

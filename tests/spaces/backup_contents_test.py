@@ -148,6 +148,9 @@ def a_backup_job_deletes_nothing_of_the_real_data_after_a_start_on_an_empty_disk
             member.start(*new_flags)
             cluster.wait_healthy()
             write("new", early_writes)
+            if not old_flags:
+                report = cluster.quorate("doctor", "--backups", folder, check=False).stdout
+                assert "there is no backup" in report, "the only backup is of the lost data"
             save()
             write("new", 30)
             superseded, _ = save()

@@ -40,11 +40,12 @@ def keys(cluster, space, at=None):
     return wait_for(f"the keys of {space}", lambda: cluster.call("kv/range", {"key": b64("\0"), "range_end": b64("\0")}, space, at)).get("kvs", [])
 
 
-def restore_cluster(cluster, file):
+def restore_cluster(cluster, file, *flags):
     """Restores every member from `file` and starts the cluster. Returns the completed restore command of the last member."""
     members = ["--initial-cluster", ",".join(f"{m.name}={m.peer}" for m in cluster.members)] if cluster.size > 1 else []
     for member in cluster.members:
-        done = offline("snapshot", "restore", file, "--name", member.name, "--data-dir", member.data_dir, "--protocol", cluster.protocol, *members)
+        done = offline("snapshot", "restore", file, "--name", member.name, "--data-dir", member.data_dir, "--protocol", cluster.protocol, *members,
+                       *flags)
         member.start()
     wait_for("its members", lambda: len(cluster.call("spaces/list").get("nodes", [])) == cluster.size)
     cluster.wait_healthy()
@@ -167,7 +168,8 @@ def a_backup_of_all_spaces_contains_no_partial_transaction():
         wait_for("a transaction there", lambda: write_in(new, spaces, "new"))
         wait_for("the quiet spaces to remove their snapshot files", lambda: not list(new.directory.glob("*/snapshots/*-*.snap")))
 
-        assert "NOT restored: a, b, c" in restore_cluster(partial, plain).stderr
+        refused("space a: the source lacks it", offline("snapshot", "restore", plain, "--data-dir", partial.members[0].data_dir, check=False))
+        assert "NOT restored: a, b, c" in restore_cluster(partial, plain, "--accept-data-loss").stderr
         assert names(partial) == []
         refused("a, b, c, default", partial.quorate("space", "restore", "d", file, check=False))
         partial.quorate("space", "restore", "d", file, "--of", "default")

@@ -187,7 +187,7 @@ def with_another_state_hash(snapshot):
     """Returns the snapshot with valid checksums, but with a state hash that does not match its rows (docs/dev/disk-format.md)."""
     data = bytearray(snapshot)
     end = struct.unpack_from("<I", data, 8)[0] - 4
-    data[end - 9 - 1] ^= 1  # The hash ends before the time, which takes nine bytes.
+    data[end - 8 - 9 - 1] ^= 1  # The hash ends before the time, which takes nine bytes, and the history id.
     data[end:end + 4] = crc32c(data[:end])
     data[-32:] = hashlib.sha256(data[:-32]).digest()
     return bytes(data)

@@ -160,6 +160,7 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("lag_entries", record.lag_entries);
   visit("lag_seconds", record.lag_seconds);
   visit("installing", record.installing);
+  visit("history", record.history);
   visit("feature_level", record.feature_level);
   visit("feature_level_max", record.feature_level_max);
   visit("mixed_seconds", record.mixed_versions_seconds);

@@ -161,6 +161,7 @@ struct HealthReport {
   std::int64_t lag_entries = 0;  // Entries known to be committed but not yet applied here.
   std::int64_t lag_seconds = 0;  // Time since this member learned of the oldest of those entries.
   bool installing = false;
+  std::string history;  // The cluster's history id in hexadecimal. Empty if it has none.
   std::int64_t feature_level = 0;
   std::int64_t feature_level_max = 0;
   std::int64_t mixed_versions_seconds = 0;  // How long a connected peer has run a different version.

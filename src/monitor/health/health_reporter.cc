@@ -8,9 +8,11 @@
 #include <numeric>
 #include <system_error>
 
+#include "base/hex.h"
 #include "base/limits/refusals.h"
 #include "base/time_units.h"
 #include "base/version.h"
+#include "coord/cluster/history.h"
 #include "coord/consul/change_feed.h"
 #include "coord/space/space_table.h"
 #include "coord/znode/tree.h"
@@ -30,6 +32,7 @@ void TrackSince(bool condition, std::uint64_t now_ns, std::optional<std::uint64_
 }
 
 void FillStoreFields(coord::Machine& machine, HealthReport* report) {
+  report->history = machine.history().id() == 0 ? "" : Hex(machine.history().id());
   report->feature_level = machine.feature_level();
   report->revision = machine.revision();
   report->compact_revision = machine.compact_revision();

@@ -294,7 +294,7 @@ Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options) {
   }
   if (facts.local) DiagnoseLocalMember(*facts.local, view, &findings);
   if (facts.backups)
-    DiagnoseBackups(*facts.backups, facts, view ? view->best_report().cluster : ClusterId(), options.backup_age_seconds,
+    DiagnoseBackups(*facts.backups, facts, view ? &view->best_report() : nullptr, options.backup_age_seconds,
                     &diagnosis);
   findings.insert(findings.end(), facts.spaces.begin(), facts.spaces.end());
   health::HealthReport self;

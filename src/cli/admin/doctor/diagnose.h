@@ -28,7 +28,7 @@ struct Diagnosis {
 Diagnosis DiagnoseFacts(const Facts& facts, const DiagnoseOptions& options);
 
 // Checks that `folder` has a recent backup of each space. `cluster` is zero if no member has responded.
-void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, ClusterId cluster, std::int64_t age_max_seconds,
-                     Diagnosis* diagnosis);
+void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, const health::HealthReport* live,
+                     std::int64_t age_max_seconds, Diagnosis* diagnosis);
 
 }  // namespace quorate::cli::doctor

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "backup/restore/restore_spaces.h"
+#include "base/hex.h"
 #include "base/text.h"
 #include "base/time_units.h"
 #include "cli/admin/doctor/diagnose.h"
@@ -9,11 +10,17 @@
 namespace quorate::cli::doctor {
 namespace {
 
-const server::BackupFile* NewestBackupOf(const std::vector<server::BackupFile>& files, ClusterId cluster,
+// `live` is null if no member has answered.
+const server::BackupFile* NewestBackupOf(const std::vector<server::BackupFile>& files, const health::HealthReport* live,
                                          GroupId group) {
   const auto found = std::ranges::find_if(files, [&](const server::BackupFile& file) {
     if (!file.identity.ok() || !file.identity->spaces.contains(group)) return false;
-    return !cluster || !file.identity->cluster || file.identity->cluster == cluster;
+    if (live == nullptr) return true;
+
+    const server::BackupIdentity& backup = *file.identity;
+    const bool has_both_ids = backup.has_default() && backup.history != 0 && !live->history.empty();
+    if (has_both_ids && Hex(backup.history) != live->history) return false;
+    return !backup.cluster || backup.cluster == live->cluster;
   });
   return found == files.end() ? nullptr : &*found;
 }
@@ -24,8 +31,8 @@ std::string DescribeBackupFile(const server::BackupFile& file) {
 
 }  // namespace
 
-void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, ClusterId cluster, std::int64_t age_max_seconds,
-                     Diagnosis* diagnosis) {
+void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, const health::HealthReport* live,
+                     std::int64_t age_max_seconds, Diagnosis* diagnosis) {
   // The files in the folder are better evidence than the members' memory of their last backup.
   health::Findings& findings = diagnosis->findings;
   std::erase_if(findings, [](const health::Finding& entry) { return entry.check == health::Check::kBackup; });
@@ -41,7 +48,7 @@ void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, ClusterId c
     return;
   }
   const server::BackupFile& latest_file = folder.files->front();
-  const server::BackupFile* newest = NewestBackupOf(*folder.files, cluster, coord::kSystemGroup);
+  const server::BackupFile* newest = NewestBackupOf(*folder.files, live, coord::kSystemGroup);
   if (newest == nullptr) {
     warn("there is no backup in " + folder.path +
          " that has this cluster's space default: " + DescribeBackupFile(latest_file));
@@ -59,7 +66,7 @@ void DiagnoseBackups(const BackupFolder& folder, const Facts& facts, ClusterId c
   std::vector<std::string> lacking;
   for (const ServingSpace& space : facts.serving_spaces) {
     if (space.created_ms > NsToMs(newest->time_ns)) continue;  // The next backup is its first.
-    const server::BackupFile* own = NewestBackupOf(*folder.files, cluster, space.group);
+    const server::BackupFile* own = NewestBackupOf(*folder.files, live, space.group);
     if (own == nullptr || age_seconds(*own) > age_max_seconds) lacking.push_back(space.name);
   }
   if (!lacking.empty())

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -156,6 +157,13 @@ Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* op
   return Status::Ok();
 }
 
+Status RefuseMissingSpaces(bool accept_loss, const server::RestoreReport& restored) {
+  std::vector<std::string> losses;
+  losses.reserve(restored.spaces_left_out.size());
+  for (const std::string& name : restored.spaces_left_out) losses.push_back("space " + name + ": the source lacks it");
+  return server::RefuseLosses(losses, accept_loss);
+}
+
 int RunRestore(const RestoreArguments& arguments) {
   const bool with_log = !arguments.from_data_dirs.empty();
   const bool with_goal = arguments.to_revision.has_value() || !arguments.to_time.empty();
@@ -177,6 +185,7 @@ int RunRestore(const RestoreArguments& arguments) {
   options.raises_at_start = true;
   options.accept_loss = arguments.accept_loss;
   options.progress = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
+  options.before_commit = std::bind_front(RefuseMissingSpaces, arguments.accept_loss);
   if (!arguments.to_time.empty()) {
     const Result<std::int64_t> time = ParseTime(arguments.to_time);
     if (!time.ok()) return FailRestore(Status::InvalidArgument("--to-time: " + time.status().message()));
