@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "coord/consul/instances.h"
 #include "frontend/consul/options.h"
+#include "frontend/consul/query/template.h"
 
 namespace quorate::frontend::consul {
 
@@ -15,10 +16,6 @@ namespace quorate::frontend::consul {
 Result<const PreparedQuery*> FindQuery(const Store& store, std::string_view name);
 // Like FindQuery, but also fills in the placeholders if the query is a template.
 Result<PreparedQuery> ResolveQuery(const Store& store, std::string_view name);
-// Fails if the regular expression is too complex, or if the placeholders would insert more than 1 MiB.
-Result<PreparedQuery> FillTemplate(PreparedQuery query, std::string_view name);
-// Checks a query before it is stored. If it passes, FillTemplate succeeds for every name.
-Status ValidateTemplate(const PreparedQuery& query);
 // Returns the healthy instances that match the query, ordered by node and id. The caller must filter them by ACL, using
 // the query's own token if it has one, and apply any other ordering.
 std::vector<Instance> RunQuery(const Store& store, const PreparedQuery& query);

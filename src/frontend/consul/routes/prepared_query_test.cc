@@ -33,6 +33,7 @@ TEST_F(ConsulPreparedQueryTest, PlaceholdersAreReplacedByPartsOfTheName) {
   for (const auto& [text, filled] : {std::pair{"}<${name.full}>", "}<geo-db-eu>"},
                                      {"${ name.suffix }+${name.prefix}", "db-eu+geo-"},
                                      {"a${agent.segment}b", "ab"},
+                                     {"$a$$b$${name.full}$$${name.prefix}$", "$a$b${name.full}$geo-$"},
                                      {"${match(0)} ${match( 1 )} ${match(2)} ${match(3)}.", "-db-eu db eu ."}}) {
     EXPECT_EQ(ServiceOrError(FillTemplate(Template("geo-", text, "-(.*)-(.*)"), "geo-db-eu")), filled);
   }
