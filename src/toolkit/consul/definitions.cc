@@ -216,7 +216,8 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
   return definitions;
 }
 
-Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory) {
+Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory,
+                                                           std::vector<std::string>* skipped) {
   std::vector<AgentDefinition> definitions;
   std::error_code error;
   if (!std::filesystem::exists(directory + "/node-id", error)) {
@@ -232,13 +233,32 @@ Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& di
     std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
     AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
     AppendJsonFields(stored["ChkType"],
-                     {"HTTP", "Header", "Method", "Body", "TLSSkipVerify", "TCP", "GRPC", "GRPCUseTLS", "AliasNode",
-                      "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL", "SuccessBeforePassing",
-                      "FailuresBeforeCritical", "DeregisterCriticalServiceAfter", "TLSServerName", "DisableRedirects"},
+                     {"HTTP",
+                      "Header",
+                      "Method",
+                      "Body",
+                      "TLSSkipVerify",
+                      "TCP",
+                      "TCPUseTLS",
+                      "UDP",
+                      "GRPC",
+                      "GRPCUseTLS",
+                      "AliasNode",
+                      "AliasService",
+                      "ScriptArgs",
+                      "Interval",
+                      "Timeout",
+                      "TTL",
+                      "SuccessBeforePassing",
+                      "FailuresBeforeCritical",
+                      "DeregisterCriticalServiceAfter",
+                      "TLSServerName",
+                      "DisableRedirects"},
                      &body);
     Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
     if (!definition.ok()) {
       LogWarn(Printable(file + " is skipped: " + definition.status().message()));
+      if (skipped != nullptr) skipped->push_back(stored["Check"]["CheckID"].Text());
       continue;
     }
     definition->checks.front().node = stored["Check"]["Node"].Text();

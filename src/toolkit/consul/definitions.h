@@ -44,6 +44,8 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
                                                      std::vector<WatchDefinition>* watches);
 
 // Reads the checks in a Consul agent's data directory. Unlike those of ReadDefinitions, they have their node set.
-Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory);
+// A check that Quorate cannot run is logged and left out. If `skipped` is given, the check's id is added to it.
+Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory,
+                                                           std::vector<std::string>* skipped = nullptr);
 
 }  // namespace quorate::cli::consul
