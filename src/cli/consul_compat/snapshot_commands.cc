@@ -55,13 +55,14 @@ int RestoreConsulSnapshot(const GoArguments& arguments, const std::string& path)
   if (!file.status().ok()) return FailConsulCommand("Error opening snapshot file: " + file.status().message());
   const auto source = [&file](const net::BodyCallback& send) { send(file.ReadPiece()); };
   const auto reply = CallConsulApi(arguments, {"PUT", ConsulApiTarget(arguments, "snapshot"), ""}, {.source = source});
-  if (!reply.ok())
-    return FailConsulCommand("Error restoring snapshot: " +
-                             (file.status().ok() ? reply.status() : file.status()).message());
-
-  // The server names what it could not keep of one of Consul's own snapshots.
-  for (const auto line : std::views::split(*reply, '\n'))
-    std::fprintf(stderr, "%s\n", Printable(std::string_view(line.begin(), line.end())).c_str());
+  if (!reply.ok()) {
+    // A refusal has one line for each kind of record that would be lost, with names that come from the file.
+    const std::string error =
+        "Error restoring snapshot: " + (file.status().ok() ? reply.status() : file.status()).message();
+    for (const auto line : std::views::split(error, '\n'))
+      std::fprintf(stderr, "%s\n", Printable(std::string_view(line.begin(), line.end())).c_str());
+    return 1;
+  }
   PrintLine("Restored snapshot");
   return 0;
 }
