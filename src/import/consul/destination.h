@@ -29,6 +29,7 @@ class Destination {
   explicit Destination(ServerPool& servers) : servers_(servers) {}
 
   Status Read();  // Fetches the cluster's current records.
+  const Rows& existing() const { return existing_; }
   // Allows later writes to remove the keys, sessions, catalog entries and prepared queries that the cluster already
   // has. Returns the number of such records.
   std::size_t ClaimExistingRecords();

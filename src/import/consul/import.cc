@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "frontend/consul/migration/import_checks.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/rights.h"
 #include "import/consul/destination.h"
@@ -40,8 +41,8 @@ Status WithPrefix(const char* prefix, const Status& status) {
 }
 
 struct Datacenter {
-  std::string name;
-  bool has_acls = false;
+  api::migration::DatacenterSettings settings;
+  bool has_lan_port = false;  // Of Quorate's members, only those that run as `consul agent -server` have one.
 };
 
 // With ACLs enabled, this requires a management token, because Consul silently omits unreadable records from its lists.
@@ -55,7 +56,16 @@ Result<Datacenter> InspectDatacenter(ServerPool& servers, const std::string& tok
     return Status(StatusCode::kPermissionDenied, token_flag + " must name a token with the policy global-management");
   }
   ASSIGN_OR_RETURN(const std::string self, BodyOf(servers.SendAndWait(servers.MakeGet("agent/self"))));
-  return Datacenter{api::Input(self)["Config"]["Datacenter"].Text(), has_acls};
+
+  api::Input input(self);
+  // Consul 1.11 has moved the default policy.
+  const api::Value config = input["DebugConfig"];
+  const api::Value acls = config["ACLResolverSettings"] ? config["ACLResolverSettings"] : config;
+  const api::Value member = input["Member"];
+  return Datacenter{.settings = {.name = input["Config"]["Datacenter"].Text(),
+                                 .has_acls = has_acls,
+                                 .denies_by_default = acls["ACLDefaultPolicy"].Text() == "deny"},
+                    .has_lan_port = std::to_string(member["Port"].Number()) != member["Tags"]["port"].Text()};
 }
 
 void PrintNames(const std::string& heading, const std::vector<std::string>& names) {
@@ -70,16 +80,11 @@ class ConsulImporter {
     RETURN_IF_ERROR(to_.Open(arguments_.to));
     const Result<Datacenter> target_dc = InspectDatacenter(to_, "--token-file");
     const Result<Datacenter> source_dc =
-        arguments_.snapshot.empty() ? OpenServers() : OpenSnapshot(target_dc.ok() ? target_dc->name : "");
+        arguments_.snapshot.empty() ? OpenServers() : OpenSnapshot(target_dc.ok() ? target_dc->settings.name : "");
     RETURN_IF_ERROR(source_dc.status());
     RETURN_IF_ERROR(WithPrefix("the cluster", target_dc.ok() ? destination_.Read() : target_dc.status()));
-    if (source_dc->name != target_dc->name)
-      return Status::FailedPrecondition("start the members with --consul datacenter=" + source_dc->name);
-    if (source_dc->has_acls && !target_dc->has_acls) {
-      return Status::FailedPrecondition(
-          "Consul has ACLs: start the members with --consul acl.enabled=true and the same acl.default_policy as "
-          "Consul");
-    }
+    RETURN_IF_ERROR(api::migration::CheckDestination(source_dc->settings, target_dc->settings));
+    if (target_dc->has_lan_port) rows_of_servers_ = destination_.existing();
     if (const std::size_t existing = destination_.ClaimExistingRecords(); existing != 0 && !arguments_.replace) {
       return Status::FailedPrecondition("the cluster already has " + std::to_string(existing) +
                                         " keys, sessions or catalog entries; use --replace to discard them");
@@ -99,28 +104,29 @@ class ConsulImporter {
     RETURN_IF_ERROR(from_.Open(arguments_.from));
     Result<Datacenter> datacenter = InspectDatacenter(from_, "--from-token-file");
     RETURN_IF_ERROR(WithPrefix("Consul", datacenter.status()));
-    source_ = std::make_unique<Source>(from_, datacenter->has_acls);
+    source_ = std::make_unique<Source>(from_, datacenter->settings.has_acls);
     return datacenter;
   }
 
   Result<Datacenter> OpenSnapshot(const std::string& default_datacenter) {
     ASSIGN_OR_RETURN(snapshot_, ReadConsulSnapshot(arguments_.snapshot, default_datacenter));
-    if (!snapshot_.skipped.empty()) PrintNotice(snapshot_.skipped);
-
-    // Any node may be registered under another datacenter, so the members' is right if one node has it.
-    const std::vector<api::Node> nodes = RecordsIn<api::Node>(snapshot_.records.rows);
-    const bool matches = nodes.empty() || std::ranges::count(nodes, default_datacenter, &api::Node::datacenter) != 0;
-    return Datacenter{matches ? default_datacenter : nodes.front().datacenter,
-                      !RecordsIn<api::Token>(snapshot_.records.rows).empty()};
+    return Datacenter{snapshot_.datacenter};
   }
 
-  ConvertedRecords SourceRecords() const { return source_ ? source_->records() : snapshot_.records; }
+  ConvertedRecords SourceRecords() const {
+    ConvertedRecords records = source_ ? source_->records() : snapshot_.records;
+    if (!rows_of_servers_.empty())
+      api::migration::ReportEntriesOfServers(rows_of_servers_, records.rows, &records.dropped);
+    if (!skipped_checks_.empty()) records.dropped["checks: the definitions in --from-dir"] = skipped_checks_;
+    return records;
+  }
+
   api::Index SourceIndex() const { return source_ ? source_->index() : snapshot_.index; }
 
   Status CopyAll() {
     if (source_) RETURN_IF_ERROR(WithPrefix("Consul", source_->ReadAll().status()));
-    RETURN_IF_ERROR(RequireNothingDropped());
     RETURN_IF_ERROR(ReadDirectories());
+    RETURN_IF_ERROR(RequireNothingDropped());
     RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Read()));
     RETURN_IF_ERROR(Write());
     return WithPrefix("the cluster", destination_.Verify(desired_));
@@ -171,7 +177,7 @@ class ConsulImporter {
   // Prints each dropped field once, when it first appears.
   void PrintDroppedFields(const DroppedFields& dropped) {
     for (const auto& [field, names] : dropped) {
-      if (printed_fields_.insert(field).second) PrintNames("Cannot carry over from " + field, names);
+      if (printed_fields_.insert(field).second) PrintNotice(api::migration::DescribeDropped(field, names));
     }
   }
 
@@ -185,8 +191,10 @@ class ConsulImporter {
   }
 
   Status ReadDirectories() {
+    skipped_checks_.clear();
     for (const std::string& directory : arguments_.directories) {
-      ASSIGN_OR_RETURN(const std::vector<AgentDefinition> stored_checks, ReadConsulAgentChecks(directory));
+      ASSIGN_OR_RETURN(const std::vector<AgentDefinition> stored_checks,
+                       ReadConsulAgentChecks(directory, &skipped_checks_));
       for (const AgentDefinition& stored : stored_checks)
         definitions_[KeyOf(stored.checks.front())] = stored.checks.front().definition;
     }
@@ -281,6 +289,8 @@ class ConsulImporter {
   SnapshotContents snapshot_;
   Destination destination_{to_};
   std::map<std::string, api::CheckDefinition> definitions_;  // From --from-dir, indexed by the check's key.
+  std::vector<std::string> skipped_checks_;                  // Those of --from-dir that Quorate cannot run.
+  Rows rows_of_servers_;  // The cluster's rows before the import, if its members run as `consul agent -server`.
   Rows desired_;
   std::set<std::string> printed_fields_;
   api::Index written_index_ = 0;

@@ -35,7 +35,7 @@ Result<SnapshotContents> DecodeSnapshotFile(const std::string& path, const std::
 
   // The header has the last index that changed a record. Clients may have seen that of the metadata.
   contents.index = std::max(decoder.last_index(), frontend::consul::Input(archive.meta())["Index"].Unsigned());
-  contents.skipped = decoder.DescribeSkipped();
+  contents.datacenter = decoder.source();
   return contents;
 }
 

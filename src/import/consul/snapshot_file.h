@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "frontend/consul/migration/import_checks.h"
 #include "frontend/consul/migration/records.h"
 
 namespace quorate::cli::consul {
@@ -11,7 +12,7 @@ namespace quorate::cli::consul {
 struct SnapshotContents {
   frontend::consul::migration::ConvertedRecords records;
   coord::consul::Index index = 0;
-  std::string skipped;  // See SnapshotDecoder::DescribeSkipped.
+  frontend::consul::migration::DatacenterSettings datacenter;
 };
 
 // `datacenter` is for the nodes that do not name theirs. Every error names the file.

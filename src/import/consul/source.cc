@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "frontend/consul/migration/import_checks.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::cli::consul {
@@ -16,6 +17,72 @@ using api::migration::RecordsIn;
 using api::migration::RowKeyOf;
 
 constexpr std::uint64_t kListTimeoutNs = 120 * kSecond;
+
+// Consul has no list of all configuration entries, and none of their kinds.
+constexpr const char* kConfigEntryKinds[] = {"api-gateway",
+                                             "control-plane-request-limit",
+                                             "exported-services",
+                                             "file-system-certificate",
+                                             "http-route",
+                                             "ingress-gateway",
+                                             "inline-certificate",
+                                             "jwt-provider",
+                                             "mesh",
+                                             "proxy-defaults",
+                                             "sameness-group",
+                                             "service-defaults",
+                                             "service-intentions",
+                                             "service-resolver",
+                                             "service-router",
+                                             "service-splitter",
+                                             "tcp-route",
+                                             "terminating-gateway"};
+
+struct UnsupportedList {
+  std::string name, path;
+};
+
+std::vector<UnsupportedList> UnsupportedLists() {
+  std::vector<UnsupportedList> lists{{api::migration::kDroppedIntentions, "connect/intentions"},
+                                     {api::migration::kDroppedPeerings, "peerings"},
+                                     {"namespaces", "namespaces"},
+                                     {"partitions", "partitions"}};
+  for (const char* kind : kConfigEntryKinds)
+    lists.push_back({api::migration::kDroppedConfigEntries, std::string("config/") + kind});
+  return lists;
+}
+
+// Returns whether the reply says that the server's version, edition or configuration has no such list.
+bool IsAbsentList(const net::HttpReply& reply) {
+  if (reply.status == 200) return false;
+  const auto says = [&reply](const char* text) { return reply.body.find(text) != std::string::npos; };
+  return reply.status == 404 || reply.status == 501 || says("invalid config entry kind") || says("must be enabled");
+}
+
+// Returns the names of the list's records, except the namespace and the partition that always exist.
+Result<std::vector<std::string>> NamesInUnsupportedList(Result<net::HttpReply> reply) {
+  std::vector<std::string> names;
+  if (reply.ok() && IsAbsentList(*reply)) return names;
+  ASSIGN_OR_RETURN(const std::string body, BodyOf(std::move(reply)));
+
+  api::Input input(body);
+  for (const api::Value& item : input.root().Items()) {
+    if (item["SourceName"]) {
+      names.push_back(item["SourceName"].Text() + " => " + item["DestinationName"].Text());
+    } else if (item["Kind"]) {
+      names.push_back(item["Kind"].Text() + "/" + item["Name"].Text());
+    } else if (item["Name"].Text() != "default") {
+      names.push_back(item["Name"].Text());
+    }
+  }
+  RETURN_IF_ERROR(input.status(""));
+  return names;
+}
+
+// Consul's JSON has an escaped U+FFFD for each byte that is not UTF-8. It does not escape that character itself.
+bool HasReplacedBytes(api::Value text) {
+  return text.raw().find("\\ufffd") != std::string_view::npos && text.Text().find("\uFFFD") != std::string::npos;
+}
 
 }  // namespace
 
@@ -79,7 +146,26 @@ Status Source::ReadLists(std::string* changed_list) {
     // Checks change without client writes.
     if (changed && list.kind != RecordKind::kService) *changed_list = list.name;
   }
+  ReadUnsupportedLists(consistency);
   return Status::Ok();
+}
+
+// A list that cannot be read counts as dropped, so that the operator can decide to go on without knowing.
+void Source::ReadUnsupportedLists(const std::string& consistency) {
+  for (const auto& [name, path] : UnsupportedLists()) {
+    const Result<std::vector<std::string>> names =
+        NamesInUnsupportedList(servers_.SendAndWait(servers_.MakeGet(path + "?" + consistency)));
+    // Some versions answer these lists only on a leader, and the switchover must work without one.
+    if (!names.ok() && leaderless_ && unsupported_.contains(path)) continue;
+
+    api::migration::DroppedFields& dropped = unsupported_[path].dropped;
+    dropped.clear();
+    if (!names.ok()) {
+      dropped["lists that Consul did not send"] = {path + " (" + names.status().message() + ")"};
+    } else if (!names->empty()) {
+      dropped[name] = *names;
+    }
+  }
 }
 
 Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency) {
@@ -100,6 +186,9 @@ Result<bool> Source::ApplyListReply(List& list, Result<net::HttpReply> reply, co
     } else {
       ConvertRecord(list.kind, item, &records);
     }
+    if (list.kind == RecordKind::kEntry && HasReplacedBytes(item["Key"]))
+      records.dropped["keys: the bytes of a Key that are not UTF-8 (--from-snapshot keeps them)"].push_back(
+          item["Key"].Text());
   }
   RETURN_IF_ERROR(input.status(error_prefix.c_str()));
   for (const auto& [id, record] : fetched) records.Add(record.records);
@@ -129,6 +218,7 @@ Status Source::FetchRecord(const List& list, api::Value stub, const std::string&
 ConvertedRecords Source::records() const {
   ConvertedRecords all;
   for (const List& list : lists_) all.Add(list.records);
+  for (const auto& [path, records] : unsupported_) all.Add(records);
   for (const api::BindingRule& rule : RecordsIn<api::BindingRule>(all.rows)) {
     if (!all.rows.contains(RowKeyOf(api::AuthMethod{rule.auth_method}))) all.rows.erase(RowKeyOf(rule));
   }

@@ -3,6 +3,9 @@
 //
 // Source follows changes with stale reads, which a server still answers after it has lost its quorum. It rejects a
 // stale reply that is older than the list it already has.
+//
+// ReadAll also lists the kinds of record that Quorate does not have, and reports them as dropped. They are not
+// followed.
 #pragma once
 
 #include <map>
@@ -55,12 +58,14 @@ class Source {
 
   ServerRequest MakeListRequest(const List& list, const std::string& parameters) const;
   Status ReadLists(std::string* changed_list);
+  void ReadUnsupportedLists(const std::string& consistency);
   Result<bool> ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency);
   Status FetchRecord(const List& list, frontend::consul::Value stub, const std::string& consistency,
                      FetchedRecords* fetched);
 
   ServerPool& servers_;
   std::vector<List> lists_;
+  std::map<std::string, ConvertedRecords> unsupported_;  // By the list's path. Only `dropped` is used.
   bool leaderless_ = false;
 };
 

@@ -10,6 +10,7 @@
 #include "frontend/consul/login/jwt_config.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/policy_templates.h"
+#include "frontend/consul/query/template.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul::migration {
@@ -85,6 +86,14 @@ void ConvertPolicy(Value json, ConvertedRecords* converted) {
   converter.Keep(policy, policy.name, {"Hash"});
 }
 
+// Consul's templates may have expressions, but Quorate's only placeholders.
+void ConvertQuery(Value json, ConvertedRecords* converted) {
+  const PreparedQuery query = ParseQuery(json);
+  RecordConverter converter("prepared queries", json, converted);
+  if (!ValidateTemplate(query).ok()) converter.Drop(query.id, "a Template that Quorate cannot fill in");
+  converter.Keep(query, query.id);
+}
+
 // A method of another type is left out, because its configuration can hold credentials that nothing here would use.
 void ConvertAuthMethod(Value json, ConvertedRecords* converted) {
   const AuthMethod method = ParseAuthMethod(json);
@@ -149,7 +158,7 @@ void ConvertRecord(RecordKind kind, Value json, ConvertedRecords* converted) {
   if (kind == RecordKind::kEntry) keep("keys", ParseEntry(json), "Key");
   if (kind == RecordKind::kSession) keep("sessions", ParseSession(json), "ID");
   if (kind == RecordKind::kNode) keep("nodes", ParseNode(json), "Node");
-  if (kind == RecordKind::kPreparedQuery) keep("prepared queries", ParseQuery(json), "ID");
+  if (kind == RecordKind::kPreparedQuery) ConvertQuery(json, converted);
   if (kind == RecordKind::kService) ConvertServicesAndChecks(json, converted);
   if (kind == RecordKind::kPolicy) ConvertPolicy(json, converted);
   if (kind == RecordKind::kAuthMethod) ConvertAuthMethod(json, converted);

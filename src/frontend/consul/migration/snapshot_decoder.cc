@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 #include <cstring>
-#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -31,30 +31,12 @@ namespace {
 constexpr std::size_t kPackedItemsMax = 65'536;
 constexpr std::size_t kPackedDepthMax = 32;
 
-constexpr std::pair<std::uint64_t, const char*> kSkippedKinds[] = {
-    {4, "ACL tokens from before Consul 1.4"},
-    {6, "network coordinates"},
-    {9, "autopilot settings"},
-    {12, "intentions"},
-    {13, "certificate authorities"},
-    {14, "certificate authorities"},
-    {15, "certificate authorities"},
-    {22, "configuration entries"},
-    {30, "federation states"},
-    {31, "system metadata"},
-    {32, "virtual IPs"},
-    {33, "virtual IPs"},
-    {35, "peerings"},
-    {38, "peerings"},
-    {40, "peerings"},
-    {42, "resources"},
-};
+// The types of the records that Consul creates by itself: network coordinates, autopilot's settings, certificate
+// authorities, federation states, system metadata, virtual IPs, and what it derives from services and peerings.
+constexpr std::uint64_t kGeneratedTypes[] = {6, 9, 13, 14, 15, 21, 30, 31, 32, 33, 34, 38, 40};
 
-std::string SkippedKindOf(std::uint64_t type) {
-  for (const auto& [known, kind] : kSkippedKinds) {
-    if (known == type) return kind;
-  }
-  return "records of type " + std::to_string(type);
+msgpack::unpack_limit PackedLimits() {
+  return {kPackedItemsMax, kPackedItemsMax, kBodyBytesMax, kBodyBytesMax, kBodyBytesMax, kPackedDepthMax};
 }
 
 Status MalformedState(const std::string& reason) {
@@ -83,6 +65,23 @@ msgpack::object FieldOf(const msgpack::object& record, std::string_view name) {
 
 std::uint64_t UnsignedOf(const msgpack::object& value) {
   return value.type == msgpack::type::POSITIVE_INTEGER ? value.via.u64 : 0;
+}
+
+std::string TextOf(const msgpack::object& record, std::string_view name) {
+  return std::string(BytesOf(FieldOf(record, name)));
+}
+
+// The record is a byte string that holds two packed values: the entry's kind, and a request with the entry.
+// Throws msgpack::unpack_error if they are malformed.
+std::string NameOfConfigEntry(const msgpack::object& record) {
+  const std::string_view bytes = BytesOf(record);
+  std::size_t offset = 0;
+  const auto next = [&] {
+    return msgpack::unpack(bytes.data(), bytes.size(), offset, nullptr, nullptr, PackedLimits());
+  };
+  const msgpack::object_handle kind = next();
+  const msgpack::object_handle request = next();
+  return std::string(BytesOf(kind.get())) + "/" + TextOf(FieldOf(request.get(), "Entry"), "Name");
 }
 
 // kPackedDepthMax bounds the recursion.
@@ -172,7 +171,12 @@ class SnapshotDecoder::Impl {
   }
 
   Index last_index() const { return last_index_.value_or(0); }
-  const std::map<std::string, std::uint64_t>& skipped() const { return skipped_; }
+
+  // Any node may be registered under another datacenter, so the destination's name is right if one node has it.
+  DatacenterSettings source() const {
+    const bool matches = has_local_node_ || other_datacenter_.empty();
+    return {.name = matches ? datacenter_ : other_datacenter_, .has_acls = has_tokens_};
+  }
 
  private:
   // A record's type is a single byte, which MessagePack reads as an integer.
@@ -208,6 +212,7 @@ class SnapshotDecoder::Impl {
       case kPreparedQuery:
         return Convert(RecordKind::kPreparedQuery, record, converted);
       case kToken:
+        has_tokens_ = true;
         return Convert(RecordKind::kToken, record, converted);
       case kPolicy:
         return Convert(RecordKind::kPolicy, record, converted);
@@ -223,13 +228,26 @@ class SnapshotDecoder::Impl {
         MarkBootstrapped(converted);
         return {};
       case kLegacyAcl:
-        MarkBootstrapped(converted);  // Without the skipped tokens, anyone could otherwise claim the cluster.
-        break;
+        has_tokens_ = true;
+        MarkBootstrapped(converted);  // Without the dropped tokens, anyone could otherwise claim the cluster.
+        converted->dropped["tokens: all from before Consul 1.4"].push_back(TextOf(record, "Name"));
+        return {};
+      case kIntention:
+        converted->dropped[kDroppedIntentions].push_back(TextOf(record, "SourceName") + " => " +
+                                                         TextOf(record, "DestinationName"));
+        return {};
+      case kConfigEntry:
+        converted->dropped[kDroppedConfigEntries].push_back(NameOfConfigEntry(record));
+        return {};
+      case kPeering:
+        converted->dropped[kDroppedPeerings].push_back(TextOf(record, "Name"));
+        return {};
       case kTombstone:  // These two hold no data of clients.
       case kChunkingState:
         return {};
     }
-    ++skipped_[SkippedKindOf(type)];
+    if (std::ranges::count(kGeneratedTypes, type) == 0 && unknown_types_.insert(type).second)
+      converted->dropped["records that Quorate does not know"].push_back("all of type " + std::to_string(type));
     return {};
   }
 
@@ -276,7 +294,8 @@ class SnapshotDecoder::Impl {
     const std::string node = ParseName(input["Node"]);
     if (node.empty()) return MalformedState("a node has no name");
     if (!input["PeerName"].Text().empty()) {
-      ++skipped_["catalog entries of peers"];
+      if (!service && !check)
+        converted->dropped["nodes: all that come from a peer, with their services"].push_back(node);
       return {};
     }
 
@@ -293,11 +312,16 @@ class SnapshotDecoder::Impl {
   }
 
   // Older versions of Consul store neither the datacenter nor the indexes of a node.
-  void TakeNode(Value json, ConvertedRecords* converted) const {
+  void TakeNode(Value json, ConvertedRecords* converted) {
     ConvertedRecords one;
     ConvertRecord(RecordKind::kNode, json, &one);
     for (Node& node : RecordsIn<Node>(std::exchange(one.rows, {}))) {
       if (node.datacenter.empty()) node.datacenter = datacenter_;
+      if (node.datacenter == datacenter_) {
+        has_local_node_ = true;
+      } else if (other_datacenter_.empty()) {
+        other_datacenter_ = node.datacenter;
+      }
       if (node.create_index == 0) node.create_index = last_index();
       if (node.modify_index == 0) node.modify_index = last_index();
       AddRow(node, &converted->rows);
@@ -306,15 +330,15 @@ class SnapshotDecoder::Impl {
   }
 
   const std::string datacenter_;
-  msgpack::unpacker unpacker_{nullptr, nullptr, MSGPACK_UNPACKER_INIT_BUFFER_SIZE,
-                              msgpack::unpack_limit(kPackedItemsMax, kPackedItemsMax, kBodyBytesMax, kBodyBytesMax,
-                                                    kBodyBytesMax, kPackedDepthMax)};
+  msgpack::unpacker unpacker_{nullptr, nullptr, MSGPACK_UNPACKER_INIT_BUFFER_SIZE, PackedLimits()};
   std::optional<Index> last_index_;  // Set once the header has been read.
   std::optional<std::uint64_t> next_type_;
   std::set<std::string> kept_services_;  // Of the current node.
   std::set<std::string> auth_methods_;
   Rows binding_rules_;
-  std::map<std::string, std::uint64_t> skipped_;
+  std::set<std::uint64_t> unknown_types_;
+  std::string other_datacenter_;  // Of the first node that is not in datacenter_.
+  bool has_local_node_ = false, has_tokens_ = false;
 };
 
 SnapshotDecoder::SnapshotDecoder(std::string datacenter) : impl_(std::make_unique<Impl>(std::move(datacenter))) {}
@@ -333,11 +357,8 @@ Index SnapshotDecoder::last_index() const {
   return impl_->last_index();
 }
 
-std::string SnapshotDecoder::DescribeSkipped() const {
-  std::string list;
-  for (const auto& [kind, count] : impl_->skipped())
-    list += (list.empty() ? "" : ", ") + kind + " (" + std::to_string(count) + ")";
-  return list.empty() ? "" : "Skipped these kinds of record, which Quorate does not have: " + list + ".";
+DatacenterSettings SnapshotDecoder::source() const {
+  return impl_->source();
 }
 
 }  // namespace quorate::frontend::consul::migration

@@ -2,7 +2,8 @@
 // in pieces, and holds only the record that is incomplete. Not thread-safe.
 //
 // A record has nearly the same fields as in Consul's HTTP API, so the decoder rewrites it as JSON and passes it to
-// records.h. That also reports the fields that cannot be kept.
+// records.h. That also reports the fields that cannot be kept. A record of a kind that Quorate does not have is
+// reported in the same way, unless Consul is known to create that kind by itself.
 #pragma once
 
 #include <memory>
@@ -10,6 +11,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "frontend/consul/migration/import_checks.h"
 #include "frontend/consul/migration/records.h"
 
 namespace quorate::frontend::consul::migration {
@@ -25,8 +27,8 @@ class SnapshotDecoder {
   Status Finish(ConvertedRecords* converted);
 
   Index last_index() const;
-  // Returns a sentence that counts the skipped records of each kind, such as intentions. Empty if there are none.
-  std::string DescribeSkipped() const;
+  // Returns what the records show of the datacenter that saved them. REQUIRES that Finish has succeeded.
+  DatacenterSettings source() const;
 
  private:
   class Impl;  // Keeps the headers of the MessagePack library, which are slow to compile, out of this one.

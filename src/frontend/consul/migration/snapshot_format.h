@@ -20,13 +20,16 @@ enum class SnapshotRecordType : std::uint8_t {
   kTombstone = 5,
   kPreparedQuery = 7,
   kLegacyAclBootstrap = 11,
+  kIntention = 12,
   kIndex = 16,
   kToken = 17,
   kPolicy = 19,
+  kConfigEntry = 22,
   kRole = 23,
   kBindingRule = 25,
   kAuthMethod = 27,
   kChunkingState = 29,
+  kPeering = 35,
 };
 
 // Consul refuses to bootstrap its ACLs again if it has an index of this name.

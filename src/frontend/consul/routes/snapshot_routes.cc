@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "base/log.h"
 #include "coord/rows.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/migration/import_checks.h"
 #include "frontend/consul/migration/snapshot_decoder.h"
 #include "frontend/consul/routes/archive.h"
 
@@ -110,21 +110,29 @@ Result<Operations> DecodeImport(std::string bytes) {
   return *std::move(operations);
 }
 
-// An import may have replaced or deleted this member's node. `losses` becomes the body of the response.
-Call::OutcomeHandler RegisterBuiltinsAndRespond(std::string losses = {}) {
-  return [losses = std::move(losses)](Call& call, const Outcome&) {
-    if (!losses.empty()) LogWarn("a snapshot of Consul was restored. " + losses);
-    call.api.registrar().WhenRegistered(call.BindCallback([losses](Call& resumed) {
-      return resumed.Send(200, losses.empty() ? "" : "text/plain; charset=utf-8", losses);
-    }));
-    return Status();
-  };
+// An import may have replaced or deleted this member's node.
+Status RegisterBuiltinsAndRespond(Call& call, const Outcome&) {
+  call.api.registrar().WhenRegistered(call.BindCallback([](Call& resumed) { return resumed.Send(200, "", ""); }));
+  return {};
+}
+
+// Returns the services and checks on the nodes of the members.
+migration::Rows EntriesOfMembers(const Store& store) {
+  migration::Rows rows;
+  for (const Service& member : store.Lookup<Service>(By::kName, kConsulService)) {
+    const std::string node = Lower(member.node);
+    for (const Service& service : store.Lookup<Service>(By::kNode, node)) migration::AddRow(service, &rows);
+    for (const Check& check : store.Lookup<Check>(By::kNode, node)) migration::AddRow(check, &rows);
+  }
+  return rows;
 }
 
 // SnapshotTranslator turns the state in one of Consul's own snapshots into the import operations of Quorate's.
 class SnapshotTranslator {
  public:
-  explicit SnapshotTranslator(const std::string& datacenter) : decoder_(datacenter) {}
+  SnapshotTranslator(const Options& options, const Store& store) : decoder_(options.datacenter) {
+    if (options.is_consul_server()) entries_of_servers_ = EntriesOfMembers(store);
+  }
 
   // Appends the operations for the next piece of the state to `encoded`, and returns their number.
   Result<std::uint64_t> Translate(std::string_view state, bool is_last, const Store& store, std::string* encoded) {
@@ -132,6 +140,7 @@ class SnapshotTranslator {
     if (is_last) RETURN_IF_ERROR(decoder_.Finish(&converted_));
 
     migration::Rows rows = std::exchange(converted_.rows, {});
+    migration::ReportEntriesOfServers(entries_of_servers_, rows, &converted_.dropped);
     for (Check& check : migration::RecordsIn<Check>(rows)) {
       const bool on_member = store.Find<Service>(NodeScopedKey(check.node, kConsulService)) != nullptr;
       migration::AdoptCheck(on_member, nullptr, migration::kDefaultGraceNs, &check);
@@ -144,24 +153,29 @@ class SnapshotTranslator {
     return rows.size();
   }
 
-  std::string DescribeLosses() const {
-    std::string text = decoder_.DescribeSkipped();
-    for (const auto& [field, names] : converted_.dropped)
-      text += (text.empty() ? "" : "\n") + migration::ListSomeNames("Cannot carry over from " + field, names);
-    return text;
+  // These two REQUIRE that the last piece has been translated.
+  migration::DatacenterSettings source() const { return decoder_.source(); }
+  // `consul snapshot restore` has no flag that accepts a loss, so the error names the command that has one.
+  Status RequireNothingDropped() const {
+    if (converted_.dropped.empty()) return {};
+    std::string text = "quorate: nothing was restored, because the snapshot has data that Quorate cannot keep.\n";
+    for (const auto& [field, names] : converted_.dropped) text += migration::DescribeDropped(field, names) + "\n";
+    return BadRequest(text +
+                      "To go on without that data, run `quorate import consul --from-snapshot FILE --to ADDRESS "
+                      "--replace --drop-unsupported`");
   }
 
  private:
   migration::SnapshotDecoder decoder_;
   migration::ConvertedRecords converted_;  // Only the dropped fields stay between calls.
+  migration::Rows entries_of_servers_;     // Empty unless the members run as `consul agent -server`.
 };
 
 // SnapshotRestore replicates a snapshot in parts while it arrives, and replaces the state once the whole file is
-// verified (coord/consul/transaction_restore.cc).
+// verified (coord/consul/transaction_restore.cc) and has passed the checks of an import (migration/import_checks.h).
 class SnapshotRestore final : public Call::Transfer {
  public:
-  explicit SnapshotRestore(GroupClient& group)
-      : group_(group), id_(NewUuid(group.random)), can_stage_(group.feed.feature_level() >= kStagedRestoreLevel) {}
+  explicit SnapshotRestore(GroupClient& group) : group_(group), id_(NewUuid(group.random)) {}
   ~SnapshotRestore() override {
     if (!is_staging_) return;
     group_.After(0, [&group = group_, id = id_] {
@@ -195,7 +209,7 @@ class SnapshotRestore final : public Call::Transfer {
   Status TakeState(const Call& call, const std::string& state) {
     const bool is_first_piece = !records_left_ && undecoded_.empty() && !state.empty();
     if (is_first_piece && state.front() != kStateMagic.front()) {
-      translator_.emplace(call.options().datacenter);
+      translator_.emplace(call.options(), group_.store());
       records_left_ = 0;
     }
     if (!translator_) {
@@ -227,12 +241,13 @@ class SnapshotRestore final : public Call::Transfer {
       const auto verb = static_cast<Verb>(in.Get8());
       const auto kind = static_cast<RecordKind>(in.Get8());
       const std::string_view bytes = in.GetBytes();
-      const bool fits = part_.empty() || part_bytes_ + bytes.size() <= (can_stage_ ? kStagedPartBytes : kBodyBytesMax);
+      const bool fits = part_.empty() || part_bytes_ + bytes.size() <= kStagedPartBytes;
       if (!in.ok() || !fits) {
         undecoded_.erase(0, decoded_bytes);
         return in.ok();
       }
       if (verb != Verb::kImport || bytes.empty() || *records_left_ == 0) return UnreadableOperations();
+      if (kind == RecordKind::kToken) has_tokens_ = true;
       part_bytes_ += bytes.size();
       part_.push_back({verb, {kind, std::string(bytes)}});
       if (std::optional<Entry> entry = Unpack<Entry>(part_.back().record)) {
@@ -243,9 +258,6 @@ class SnapshotRestore final : public Call::Transfer {
   }
 
   Status StagePart(Call& call) {
-    if (!can_stage_)
-      return Status::OutOfRange(
-          "quorate: a restore of over 16 MiB needs the cluster's upgrade to be complete: see `quorate upgrade`");
     is_staging_ = true;
     const Note part{id_, EncodeOperations(part_).operations, staged_parts_};
     // The quota ignores staged parts, so each part declares by how much the restore so far would grow the state.
@@ -263,12 +275,22 @@ class SnapshotRestore final : public Call::Transfer {
     return {};
   }
 
+  // Quorate's own snapshot is whole. As in Consul, it may be restored under another datacenter's name.
+  Status CheckSnapshot(const Options& options) const {
+    const migration::DatacenterSettings own_source{.name = options.datacenter, .has_acls = has_tokens_};
+    const Status fits = migration::CheckDestination(
+        translator_ ? translator_->source() : own_source,
+        {.name = options.datacenter, .has_acls = options.acl.enabled, .denies_by_default = !options.acl.default_allow});
+    if (!fits.ok()) return BadRequest("quorate: nothing was restored, because " + fits.message());
+    return translator_ ? translator_->RequireNothingDropped() : Status();
+  }
+
   // Restored keys get a new modify index, and kRaiseIndex raises all other indexes. No index decreases, and all
   // blocking queries wake up.
   Status Commit(Call& call) {
     if (records_left_ != 0 || !undecoded_.empty()) return UnreadableOperations();
-    const auto respond = RegisterBuiltinsAndRespond(translator_ ? translator_->DescribeLosses() : "");
-    if (HasTakenEffect()) return respond(call, {});
+    RETURN_IF_ERROR(CheckSnapshot(call.options()));
+    if (HasTakenEffect()) return RegisterBuiltinsAndRespond(call, {});
     Operations operations{Op(Verb::kRaiseIndex, TopicMark{"", Input(archive_.meta())["Index"].Unsigned() + 1})};
     if (staged_parts_ == 0) {
       operations.push_back(Op(Verb::kClear, TopicMark()));
@@ -277,21 +299,20 @@ class SnapshotRestore final : public Call::Transfer {
       operations.push_back(Op(Verb::kImport, Note{kStagedNotePrefix + id_}));
     }
     operations.insert(operations.end(), part_.begin(), part_.end());
-    return call.Write(operations, respond);
+    return call.Write(operations, RegisterBuiltinsAndRespond);
   }
 
   bool HasTakenEffect() const { return group_.store().Find<Note>(kStagedNotePrefix + id_) != nullptr; }
 
   GroupClient& group_;
   const std::string id_;
-  const bool can_stage_;
   ArchiveReader archive_;
   std::optional<SnapshotTranslator> translator_;  // Set if the snapshot is Consul's own.
   std::string undecoded_;
   std::optional<std::uint64_t> records_left_;  // Unset until the start of the state has been decoded.
   Operations part_;
   std::uint64_t part_bytes_ = 0, staged_parts_ = 0, staged_bytes_ = 0;
-  bool is_staging_ = false;
+  bool is_staging_ = false, has_tokens_ = false;
   int retries_left_ = kRetriesAfterElections;
 };
 
@@ -313,7 +334,7 @@ Status ExportState(Call& call) {
 Status ImportState(Call& call) {
   RETURN_IF_ERROR(call.Authorize(AccessLevel::kWrite, Resource::kAcl));
   const Result<Operations> operations = DecodeImport(std::move(call.request.body));
-  return operations.ok() ? call.Write(*operations, RegisterBuiltinsAndRespond()) : operations.status();
+  return operations.ok() ? call.Write(*operations, RegisterBuiltinsAndRespond) : operations.status();
 }
 
 }  // namespace

@@ -40,19 +40,12 @@ TEST(ConsulSnapshotTest, DamagedOrForeignSnapshotIsRefused) {
        {"PUT snapshot", WriteArchive({"{}", "quorate consul state\nx"}), "400 quorate: these are no operations..."}});
 }
 
-TEST(ConsulSnapshotTest, SnapshotAboveOneCommandIsRestoredOnlyAfterTheUpgrade) {
-  TestApi source;
+TEST(ConsulSnapshotTest, SnapshotAboveOneCommandIsRestored) {
+  TestApi source, target;
   for (const std::string& key : Numbered(17, "k#"))
     source.Apply({Op(Verb::kSet, Entry{key, std::string(1 << 20, 'v')})});
-  const std::string file = source.RoundTrip("GET snapshot").body;
-  TestApi older(kStagedRestoreLevel - 1), newer;
-  EXPECT_EQ(older.RoundTrip("PUT snapshot", file).status, 413);
-  EXPECT_EQ(newer.RoundTrip("PUT snapshot", file).status, 200);
-  EXPECT_EQ(older.store().count<Entry>(), 0U);
-  EXPECT_EQ(newer.store().count<Entry>(), 17U);
-  source.Apply({Op(Verb::kDeleteTree, Entry{"k1"})});
-  EXPECT_EQ(older.RoundTrip("PUT snapshot", source.RoundTrip("GET snapshot").body).status, 200);
-  EXPECT_EQ(older.store().count<Entry>(), 9U);
+  EXPECT_EQ(target.RoundTrip("PUT snapshot", source.RoundTrip("GET snapshot").body).status, 200);
+  EXPECT_EQ(target.store().count<Entry>(), 17U);
 }
 
 TEST(ConsulSnapshotTest, StagedPartsAreNotSavedAndARestoreThatLostOneChangesNothing) {
