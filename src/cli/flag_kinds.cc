@@ -28,7 +28,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
      "--grace --keep-deleted "
      "--program-timeout --max-staleness --once-per --period-offset TTL "},
-    {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes "},
+    {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes --jute-maxbuffer "},
     {FlagKind::kList,
      " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https --leader-zones SERVERS "
      "ENDPOINT "
