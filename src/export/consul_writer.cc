@@ -1,6 +1,6 @@
 // Writes a snapshot that `consul snapshot restore` loads into a real Consul.
 //
-// Consul's leader panics if it cannot restore a record, so every record that Consul would reject is left out and named.
+// Consul's leader panics if it cannot restore a record, so every record that Consul would reject is dropped and named.
 #include <algorithm>
 #include <fstream>
 #include <map>
@@ -10,12 +10,14 @@
 
 #include "coord/consul/indexes.h"
 #include "export/consul_structs.h"
+#include "export/consul_templates.h"
 #include "export/source.h"
 #include "export/writers.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/migration/records.h"
 #include "frontend/consul/migration/snapshot_format.h"
 #include "frontend/consul/output.h"
+#include "frontend/consul/parse.h"
 #include "frontend/consul/rights.h"
 #include "frontend/consul/routes/archive.h"
 #include "frontend/consul/text_util.h"
@@ -40,12 +42,13 @@ Status ForEachConsulRecord(const server::SourceState& state, Visitor visit) {
   });
 }
 
-// RE2 has accepted `pattern`. Go's regexp lacks \C, and before version 1.22 also groups of the form (?<name>...).
-bool GoAcceptsPattern(std::string_view pattern) {
-  for (std::size_t at = 0; at < pattern.size(); at += pattern[at] == '\\' ? 2 : 1) {
-    if (pattern.substr(at).starts_with("\\C") || pattern.substr(at).starts_with("(?<")) return false;
+std::vector<std::string> DescribeEach(const api::migration::DroppedFields& records) {
+  std::vector<std::string> items;
+  for (const auto& [what, names] : records) {
+    items.push_back(api::migration::ListSomeNames(what, names));
+    items.back().pop_back();  // The caller ends the sentence.
   }
-  return true;
+  return items;
 }
 
 // ConsulStateWriter writes state.bin. Add must get the records in the order of RecordKind, so that a record comes after
@@ -98,7 +101,8 @@ class ConsulStateWriter {
 
   Status Add(const api::Service& service) {
     if (service.id == api::kConsulService) return {};  // Consul registers its own servers.
-    if (!nodes_.contains(api::Lower(service.node)) || service.id.empty() || service.name.empty())
+    const bool is_valid = !service.id.empty() && !service.name.empty() && api::ValidateMeta(service.meta).empty();
+    if (!nodes_.contains(api::Lower(service.node)) || !is_valid)
       return Reject("services", service.node + "/" + service.id);
     services_.insert(KeyOf(service));
     service_names_.insert(service.name);
@@ -111,9 +115,16 @@ class ConsulStateWriter {
     const bool has_service =
         check.service_id.empty() || services_.contains(api::NodeScopedKey(check.node, check.service_id));
     if (!nodes_.contains(api::Lower(check.node)) || !has_service || check.id.empty()) return Reject("checks", name);
-    if (check.definition_hidden && check.id != api::kSerfHealth && check.type != "maintenance")
+
+    // An agent has the definitions of its checks on its own disk. A member has them only in the replicated state.
+    const bool loses_definition =
+        check.definition_hidden && check.id != api::kSerfHealth && check.type != "maintenance";
+    if (loses_definition && check.run_by_agent) {
       LeaveOut("the definitions of these checks, which Consul's agents must get from their files or their programs",
                name);
+    } else if (loses_definition) {
+      dropped_["the definitions of these checks, which programs registered with a member"].push_back(name);
+    }
     return Write(SnapshotRecordType::kRegistration, ToConsulStruct(check), "check");
   }
 
@@ -137,7 +148,7 @@ class ConsulStateWriter {
   Status Add(const api::PreparedQuery& query) {
     if (!api::IsUuid(query.id) || (!query.session.empty() && !api::IsUuid(query.session)))
       return Reject("prepared queries", query.id);
-    if (!GoAcceptsPattern(query.regexp)) return Reject("prepared queries", query.name);
+    if (!ConsulCompilesTemplate(query)) return Reject("query templates", query.name.empty() ? query.id : query.name);
     return Write(SnapshotRecordType::kPreparedQuery, ToConsulStruct(query), "other record");
   }
 
@@ -195,12 +206,12 @@ class ConsulStateWriter {
       written.contents += CountOf(counts_[noun], noun) + ", ";
     written.contents += "and " + CountOf(counts_["other record"], "other record");
     written.continues_from = static_cast<Revision>(index_);
-    for (const auto& [what, names] : left_out_) {
-      written.left_out.push_back(api::migration::ListSomeNames(what, names));
-      written.left_out.back().pop_back();  // The caller ends the sentence.
-    }
+    written.dropped = DescribeEach(dropped_);
+    written.left_out = DescribeEach(left_out_);
     written.needs.emplace_back(
         "Let all agents join Consul before the restore, or it removes their nodes and sessions.");
+    if (counts_["token"] != 0)
+      written.needs.emplace_back("Enable ACLs in Consul with the same default policy, or anyone can read the data.");
     if (has_templated_policies_)
       written.needs.emplace_back("Use Consul 1.17 or later, or templated policies grant nothing.");
     return written;
@@ -226,7 +237,7 @@ class ConsulStateWriter {
 
   void LeaveOut(const std::string& what, std::string name) { left_out_[what].push_back(std::move(name)); }
   Status Reject(const std::string& kind, std::string name) {
-    LeaveOut(kind + " that Consul would reject", std::move(name));
+    dropped_[kind + " that Consul would reject"].push_back(std::move(name));
     return {};
   }
 
@@ -239,7 +250,7 @@ class ConsulStateWriter {
   bool has_templated_policies_ = false;
   std::set<std::string> nodes_, node_ids_, services_, service_names_;
   std::map<std::string, std::uint64_t> counts_;
-  std::map<std::string, api::Strings> left_out_;
+  api::migration::DroppedFields dropped_, left_out_;
 };
 
 // Returns FAILED_PRECONDITION if the state has no Consul data.

@@ -16,6 +16,8 @@
 namespace quorate::cli {
 namespace {
 
+constexpr std::uint64_t kEtcdDefaultQuotaBytes = std::uint64_t{2} << 30;
+
 using RowPosition = std::pair<std::uint8_t, std::string>;
 
 // FileSnapshotSource serves the rows of a snapshot file to EtcdFileDownload. That class reads at three positions in
@@ -142,6 +144,10 @@ Result<WrittenExport> WriteEtcdSnapshot(const server::SourceState& state, Revisi
   written.contents = CountOf(contents.records, "version") + " of keys, and the leases, users and roles";
   written.continues_from = state.header.revision + bump;
   if (bump != 0) written.left_out.emplace_back("the history of the keys, which counts as compacted");
+  if (result.size() > kEtcdDefaultQuotaBytes) {
+    written.needs.push_back("Start etcd with --quota-backend-bytes well above " + std::to_string(result.size()) +
+                            ", or it refuses all writes.");
+  }
   return written;
 }
 

@@ -2,13 +2,17 @@
 
 #include <array>
 #include <cstdio>
+#include <map>
 #include <utility>
 
 #include "backup/restore/content_counts.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/restore_spaces.h"
+#include "coord/consul/locks.h"
 #include "coord/lock/rows.h"
 #include "coord/space/rows.h"
+#include "coord/txn/messages.h"
+#include "coord/znode/paths.h"
 #include "env/posix/posix_clock.h"
 #include "export/source.h"
 #include "export/writers.h"
@@ -23,22 +27,34 @@ namespace {
 struct FormatInfo {
   const char* command;
   store::Table table;  // The table whose writes the export must not miss.
-  Result<WrittenExport> (*write)(const server::SourceState&, Revision bump, StagingDirectory&);
 };
 
 constexpr std::array<FormatInfo, 3> kExportFormats = {{
-    {"export etcd", store::Table::kKv, WriteEtcdSnapshot},
-    {"export zookeeper", store::Table::kZnode, WriteZooKeeperDirectory},
-    {"export consul", store::Table::kConsul, WriteConsulSnapshot},
+    {"export etcd", store::Table::kKv},
+    {"export zookeeper", store::Table::kZnode},
+    {"export consul", store::Table::kConsul},
 }};
 
 struct Inventory {
   server::ContentCounts counts;
-  std::uint64_t guards = 0;
+  std::map<ExportFormat, std::uint64_t> guards;  // By the kind of data that they protect.
   bool has_etcd_keys = false;
   bool has_open_transactions = false;
   std::vector<std::string> spaces;
 };
+
+ExportFormat FormatGuardedBy(const coord::Guard& guard) {
+  if (guard.prefix.starts_with(coord::kZnodeGuardPrefix)) return ExportFormat::kZooKeeper;
+  return guard.prefix.starts_with(coord::consul::kGuardPrefix) ? ExportFormat::kConsul : ExportFormat::kEtcd;
+}
+
+// The table also has finished attempts, watermarks and reservations, none of which holds a write.
+bool IsPreparedIntent(const replica::SnapshotRow& row) {
+  namespace txn = coord::cross_space;
+  if (!row.key.starts_with('i')) return false;
+  const std::optional<txn::Intent> intent = txn::Decode<txn::Intent>(row.value.view());
+  return !intent || intent->state.stage == txn::Stage::kPrepared;
+}
 
 void AddToInventory(const replica::SnapshotRow& row, Inventory* inventory) {
   if (IsInTable(row, store::Table::kKv)) {
@@ -48,24 +64,31 @@ void AddToInventory(const replica::SnapshotRow& row, Inventory* inventory) {
     const std::optional<coord::Space> space = coord::DecodeSpaceRow(row.value.view());
     if (space && space->phase == coord::Space::Phase::kServing) inventory->spaces.push_back(space->name);
   } else if (IsInTable(row, store::Table::kIntent)) {
-    inventory->has_open_transactions = true;
+    if (IsPreparedIntent(row)) inventory->has_open_transactions = true;
   } else if (IsInTable(row, store::Table::kLock) && row.key.starts_with(static_cast<char>(coord::LockRow::kGuard))) {
-    ++inventory->guards;
+    const std::optional<coord::Guard> guard = coord::DecodeFieldsRow<coord::Guard>(row.value.view());
+    if (guard) ++inventory->guards[FormatGuardedBy(*guard)];
   } else {
     inventory->counts.Add({row});
   }
 }
 
-// Lists the data of `state` that is not of the exported kind. Reads every row, and so verifies the whole source.
-Result<std::vector<std::string>> ListOtherData(const server::SourceState& state, ExportFormat format) {
+// Reads every row, and so verifies the whole source.
+Result<Inventory> TakeInventory(const server::SourceState& state) {
   Inventory inventory;
   RETURN_IF_ERROR(ForEachRow(state, [&inventory](const replica::SnapshotRow& row) {
     AddToInventory(row, &inventory);
     return Status::Ok();
   }));
+  return inventory;
+}
 
+// Adds the data that the writer of the format has not seen. The data of another protocol is no loss, because the
+// command names its protocol. Nor are the other spaces, if the command names its space.
+void ReportOtherData(const Inventory& inventory, const ExportArguments& arguments, WrittenExport* written) {
+  const ExportFormat format = arguments.format;
   const server::ContentCounts& counts = inventory.counts;
-  std::vector<std::string> others;
+  std::vector<std::string>& others = written->left_out;
   if (format != ExportFormat::kEtcd && inventory.has_etcd_keys)
     others.emplace_back("the etcd keys, which `quorate export etcd` writes");
   if (format != ExportFormat::kZooKeeper && counts.znodes != 0)
@@ -75,11 +98,32 @@ Result<std::vector<std::string>> ListOtherData(const server::SourceState& state,
                      ", which `quorate export consul` writes");
   }
   if (counts.locks != 0) others.push_back(CountOf(counts.locks, "held lock") + " of Quorate's own kind");
-  if (inventory.guards != 0) others.push_back(CountOf(inventory.guards, "guard") + ", so writes are no longer fenced");
-  if (inventory.has_open_transactions) others.emplace_back("the open transactions, which `quorate dtx ls` lists");
-  if (!inventory.spaces.empty())
-    others.push_back("the other spaces, which --space selects: " + server::AbbreviateNames(inventory.spaces));
-  return others;
+
+  if (const auto guards = inventory.guards.find(format); guards != inventory.guards.end())
+    written->dropped.push_back(CountOf(guards->second, "guard") + ", so writes are no longer fenced");
+  // A transaction writes only etcd keys here. It may have committed in its other spaces or databases already.
+  if (format == ExportFormat::kEtcd && inventory.has_open_transactions)
+    written->dropped.emplace_back("the open transactions, which `quorate dtx ls` lists");
+  if (!inventory.spaces.empty()) {
+    std::vector<std::string>& list = arguments.connection.space.empty() ? written->dropped : others;
+    list.push_back("the other spaces (export each with --space, and this one with --space default): " +
+                   server::AbbreviateNames(inventory.spaces));
+  }
+}
+
+Status RequireNothingDropped(const WrittenExport& written) {
+  if (written.dropped.empty()) return Status::Ok();
+  for (const std::string& item : written.dropped)
+    std::fprintf(stderr, "Cannot carry over %s.\n", Printable(item).c_str());
+  return Status::FailedPrecondition(
+      "the export would lack the data that is listed above; use --drop-unsupported to go on without it");
+}
+
+Result<WrittenExport> WriteFormat(const ExportArguments& arguments, const server::SourceState& state, Revision bump,
+                                  StagingDirectory& staging) {
+  if (arguments.format == ExportFormat::kEtcd) return WriteEtcdSnapshot(state, bump, staging);
+  if (arguments.format == ExportFormat::kConsul) return WriteConsulSnapshot(state, bump, staging);
+  return WriteZooKeeperDirectory(state, bump, arguments.zookeeper, staging);
 }
 
 Result<ExportSource> OpenExportSource(const ExportArguments& arguments, StagingDirectory& staging) {
@@ -128,9 +172,11 @@ void PrintExport(const ExportArguments& arguments, Revision revision, const Writ
 Status Export(const ExportArguments& arguments, const FormatInfo& format, StagingDirectory& staging) {
   ASSIGN_OR_RETURN(ExportSource source, OpenExportSource(arguments, staging));
   ASSIGN_OR_RETURN(const Revision bump, ChooseBump(arguments, &source));
-  ASSIGN_OR_RETURN(const std::vector<std::string> other_data, ListOtherData(source.state, arguments.format));
-  ASSIGN_OR_RETURN(WrittenExport written, format.write(source.state, bump, staging));
-  written.left_out.insert(written.left_out.end(), other_data.begin(), other_data.end());
+  ASSIGN_OR_RETURN(const Inventory inventory, TakeInventory(source.state));
+  ASSIGN_OR_RETURN(WrittenExport written, WriteFormat(arguments, source.state, bump, staging));
+  ReportOtherData(inventory, arguments, &written);
+  if (!arguments.drop_unsupported) RETURN_IF_ERROR(RequireNothingDropped(written));
+  written.left_out.insert(written.left_out.begin(), written.dropped.begin(), written.dropped.end());
 
   if (source.confirm_unchanged && !arguments.accept_loss)
     RETURN_IF_ERROR(WithWayToAccept(source.confirm_unchanged(format.table)));

@@ -13,6 +13,7 @@
 #include "coord/znode/rows.h"
 #include "export/source.h"
 #include "export/writers.h"
+#include "export/zookeeper_requirements.h"
 #include "import/zookeeper/formats.h"
 #include "import/zookeeper/server_files.h"
 
@@ -140,29 +141,30 @@ class ZooKeeperSnapshotWriter {
   uLong checksum_ = 1;
 };
 
-Result<WrittenExport> WriteZnodes(const server::SourceState& state, const ZnodeTables& tables, StagedFile file) {
+Result<WrittenExport> WriteZnodes(const server::SourceState& state, const ZnodeTables& tables,
+                                  const ZooKeeperTarget& target, StagedFile file) {
   ZooKeeperSnapshotWriter writer(tables, std::move(file));
   RETURN_IF_ERROR(writer.WriteSessionsAndAcls());
 
+  ZooKeeperRequirements requirements(target);
+  for (const auto& [number, acl] : tables.acls) requirements.AddAcl(acl);
+
   std::uint64_t znodes = 0;
-  std::uint64_t ttl_znodes = 0;
   RETURN_IF_ERROR(ForEachRow(state, store::Table::kZnode, [&](const replica::SnapshotRow& row) {
     if (!row.key.starts_with(static_cast<char>(ZnodeRow::kNode))) return Status::Ok();
     const std::optional<coord::Znode> node = coord::DecodeZnode(row.value.view());
     if (!node) return DamagedZnodeRow();
     ++znodes;
-    if (node->lifetime == Lifetime::kTtl) ++ttl_znodes;
-    return writer.WriteZnode(std::string_view(row.key).substr(1), *node);
+    const std::string_view path = std::string_view(row.key).substr(1);
+    requirements.AddZnode(path, *node);
+    return writer.WriteZnode(path, *node);
   }));
   if (znodes == 0) return Status::FailedPrecondition("the source has no znodes: is it the right cluster and --space?");
   RETURN_IF_ERROR(writer.Finish());
 
   WrittenExport written;
   written.contents = CountOf(znodes, "znode") + " and " + CountOf(tables.session_timeouts_ms.size(), "session");
-  if (ttl_znodes != 0) {
-    written.needs.push_back("Start ZooKeeper with -Dzookeeper.extendedTypesEnabled=true, or it deletes " +
-                            CountOf(ttl_znodes, "znode") + " with a TTL.");
-  }
+  ASSIGN_OR_RETURN(written.needs, requirements.Check());
   const auto expiring = std::ranges::count_if(
       tables.passwords, [](const auto& session) { return session.second != zookeeper::PasswordOf(session.first); });
   if (expiring != 0) {
@@ -175,7 +177,7 @@ Result<WrittenExport> WriteZnodes(const server::SourceState& state, const ZnodeT
 }  // namespace
 
 Result<WrittenExport> WriteZooKeeperDirectory(const server::SourceState& state, Revision bump,
-                                              StagingDirectory& staging) {
+                                              const ZooKeeperTarget& target, StagingDirectory& staging) {
   const Revision epoch = ((state.header.revision + bump) >> zookeeper::kCounterBits) + 1;
   const Revision zxid = epoch << zookeeper::kCounterBits;
   ASSIGN_OR_RETURN(const ZnodeTables tables, ReadZnodeTables(state));
@@ -185,7 +187,7 @@ Result<WrittenExport> WriteZooKeeperDirectory(const server::SourceState& state, 
   RETURN_IF_ERROR(staging.disk().CreateDirectory(folder));
   ASSIGN_OR_RETURN(StagedFile snapshot,
                    staging.CreateFile(folder + "/snapshot." + Hex(static_cast<std::uint64_t>(zxid))));
-  ASSIGN_OR_RETURN(WrittenExport written, WriteZnodes(state, tables, std::move(snapshot)));
+  ASSIGN_OR_RETURN(WrittenExport written, WriteZnodes(state, tables, target, std::move(snapshot)));
 
   for (const char* name : {"/currentEpoch", "/acceptedEpoch"}) {
     ASSIGN_OR_RETURN(StagedFile file, staging.CreateFile(folder + name));

@@ -12,7 +12,7 @@ from harness.cluster import PATIENCE_SECONDS, wait_for
 from harness.consul.hosts import Hosts
 from harness.consul.jwt import Signer, add_method, login
 from harness.consul.servers import Consul, Quorate, needs_consul, run, same
-from harness.export import export
+from harness.export import export, try_export
 from configured import Configured
 from discovery import make_token, quorate, register, token_file
 from import_test import fill, import_command, without_hashes
@@ -90,10 +90,8 @@ def round_trip(size, seed):
         middle.call("POST", "query", {"Name": "t-", "Template": {"Type": "name_prefix_match"},
                                       "Service": {"Service": "${name.suffix}"}}).good
         expected = read_all(middle, paths)
-        middle.call("POST", "query", {"Name": "unknown-to-go", "Template": {"Type": "name_prefix_match", "Regexp": r"^(\C+)$"},
-                                      "Service": {"Service": "web"}}).good
         tokens = {secret: without_hashes(middle.get("acl/token/self", token=secret)) for secret in (early, late, logged_in)}
-        assert "unknown-to-go" in str(export("consul", new.directory / "back.snap", "--endpoints", new.endpoints)["left_out"])
+        export("consul", new.directory / "back.snap", "--endpoints", new.endpoints)
 
         restore(back, new.directory / "back.snap", old.token)
         target = back.leader()
@@ -123,6 +121,47 @@ def three_servers_restore_an_export():
     round_trip(3, seed=2)
 
 
+# Quorate accepts all these templates. The last column says whether every version of Consul does.
+TEMPLATES = [
+    ("placeholders", r"^(?P<all>\p{Greek}|\pL|\\C)$", "${name.suffix}${ match( 1 ) }", True),
+    ("escaped-dollars", "", "$${name.full}$$${name.prefix}", True),
+    ("any-byte", r"^(\C+)$", "web", False),
+    ("new-script", r"\p{Toto}", "web", False),
+    ("accented-group", "(?P<é>a)", "web", False),
+    ("repeated-group", "(?P<n>a)(?P<n>b)", "web", False),
+    ("large-group-number", "", "${match(18446744073709551615)}", False),
+    ("octal-group-number", "", "${match(08)}", False),
+    ("dollar-before-accent", "", "$é", False),
+    ("dollar-at-the-end", "", "${name.full}$", False),
+    ("nul", "", "a\0b", False),
+]
+
+
+@needs_consul
+def export_fails_until_what_consul_would_lack_is_dropped():
+    with Quorate() as new, Consul() as back:
+        middle, file, at = new.members[0], new.directory / "back.snap", ("--endpoints", new.endpoints)
+        for name, regexp, tag, _ in TEMPLATES:
+            middle.call("POST", "query", {"Name": name, "Template": {"Type": "name_prefix_match", "Regexp": regexp},
+                                          "Service": {"Service": "web", "Tags": [tag]}}).good
+        middle.put("agent/check/register", {"Name": "heartbeat", "TTL": "1h"}).good
+        kept = sorted(name for name, *_, is_accepted in TEMPLATES if is_accepted)
+        dropped = ["n1/heartbeat", *(name for name, *_, is_accepted in TEMPLATES if not is_accepted)]
+
+        for flags in (at, (*at, "--accept-data-loss")):
+            refused = try_export("consul", file, *flags)
+            assert refused.returncode == 1 and "--drop-unsupported" in refused.stderr and not file.exists(), refused
+            same([name for name in dropped + kept if name in refused.stderr], dropped)
+
+        left_out = str(export("consul", file, *at, "--drop-unsupported")["left_out"])
+        same([name for name in dropped + kept if name in left_out], dropped)
+        restore(back, file, None)
+        same(sorted(query["Name"] for query in back.members[0].get("query").good), kept)
+        for name in kept:
+            ours, theirs = (server.get(f"query/{name}-x/explain").good["Query"]["Service"]["Tags"] for server in (middle, back.members[0]))
+            same(ours, theirs)
+
+
 def with_state(snapshot, change):
     """Returns the snapshot with its state changed by `change`, and with the right size and checksums."""
     with tarfile.open(fileobj=io.BytesIO(snapshot)) as archive:
@@ -143,7 +182,6 @@ def consuls_snapshot_is_restored_and_imported():
     with Consul(acl="deny") as old, Quorate(acl="deny") as restored, Quorate(acl="deny") as imported:
         source, file = old.members[0], old.directory / "old.snap"
         paths = [*fill(source), *churn(source, 4)]
-        source.put("config", {"Kind": "service-defaults", "Name": "pg", "Protocol": "http"}).good
         expected = read_all(source, paths)
         file.write_bytes(source.get("snapshot").body)
 
@@ -154,16 +192,74 @@ def consuls_snapshot_is_restored_and_imported():
             assert restored.members[0].put("snapshot", with_state(file.read_bytes(), change)).code >= 400
             same(restored.members[0].get("kv/own").code, 200)
 
-        assert "configuration entries (1)" in restore(restored, file, old.token).text
+        restore(restored, file, old.token)
         # A restore gives every key a new index, so that a CAS that was prepared before it fails.
         check_same_answers(restored.members[0], expected, ignored=["ModifyIndex"])
 
         command = ["import", "consul", "--from-snapshot", file, "--to", imported.members[0].address,
                    "--token-file", token_file(imported, imported.token)]
         done = quorate(*command)
-        assert done.returncode == 0 and "configuration entries (1)" in done.stderr, done
+        assert done.returncode == 0, done
         imported.token = old.token
         check_same_answers(imported.members[0], expected)
+
+
+def each_way_in(old, new):
+    """Tries the live import, the import of a snapshot and its restore. Returns their error messages. None may succeed."""
+    file, target = old.directory / "old.snap", new.members[0]
+    file.write_bytes(old.members[0].get("snapshot").body)
+    token = ["--token-file", token_file(new, new.token)] if new.token else []
+    attempts = [quorate(*import_command(old, new, "--once")),
+                quorate("import", "consul", "--from-snapshot", file, "--to", target.address, *token),
+                quorate("consul", "snapshot", "restore", f"-http-addr={target.address}", f"-token={new.token or ''}", file)]
+    assert all(done.returncode != 0 for done in attempts), attempts
+    same(target.get("kv/secret").code, 404)
+    return [done.stderr for done in attempts]
+
+
+@needs_consul
+def every_way_in_refuses_the_same_losses():
+    with Consul() as old, Quorate() as new, Hosts() as hosts:
+        source = old.members[0]
+        source.put("kv/secret").good
+        source.put("config", {"Kind": "service-defaults", "Name": "pg", "Protocol": "http"}).good
+        source.call("POST", "connect/intentions", {"SourceName": "web", "DestinationName": "pg", "Action": "deny"}).good
+        register(source, "db", service={"Service": "proxy", "Kind": "connect-proxy", "Port": 1, "Proxy": {"DestinationServiceName": "pg"}})
+        register(source, "s1", service={"Service": "local"})
+        query = source.call("POST", "query", {"Name": "t-", "Template": {"Type": "name_prefix_match"},
+                                              "Service": {"Service": "${match(1 + 1)}"}}).good["ID"]
+        losses = ["configuration entries: service-defaults/pg.", "intentions: web => pg.",
+                  f"prepared queries: a Template that Quorate cannot fill in: {query}.",
+                  "services: all of Kind connect-proxy, with their checks: db/proxy."]
+
+        for error in each_way_in(old, new):
+            same([line.removeprefix("Cannot carry over from ") for line in error.splitlines() if "carry over" in line], losses)
+            assert "--drop-unsupported" in error and "import consul" in error, error
+
+        hosts.found(1)
+        for error in each_way_in(old, hosts):
+            assert "would delete from its node" in error and "s1/local" in error, error
+
+        accepted = quorate("import", "consul", "--from-snapshot", old.directory / "old.snap", "--to", new.members[0].address,
+                           "--replace", "--drop-unsupported")
+        same((accepted.returncode, new.members[0].get("kv/secret").code), (0, 200))
+
+        source.put("kv/%FF").good
+        assert "not UTF-8" in quorate(*import_command(old, new, "--once", "--replace")).stderr
+
+
+@needs_consul
+def protected_data_reaches_no_datacenter_that_would_reveal_it():
+    with Consul(acl="deny") as old, Quorate() as no_acls, Quorate(acl="allow") as allows:
+        old.members[0].put("kv/secret").good
+        for error in each_way_in(old, no_acls):
+            assert "acl.enabled=true" in error, error
+        assert "acl.default_policy=deny" in quorate(*import_command(old, allows, "--once")).stderr
+
+        allows.members[0].put("kv/secret").good
+        refused = no_acls.members[0].put("snapshot", allows.members[0].get("snapshot").body)
+        assert refused.code == 400 and "acl.enabled=true" in refused.text, refused.text
+        same(no_acls.members[0].get("kv/secret").code, 404)
 
 
 @needs_consul
@@ -213,5 +309,7 @@ def consul_cannot_start_on_a_switched_directory():
 
 if __name__ == "__main__":
     run([data_and_a_lock_survive_the_way_to_quorate_and_back, consuls_snapshot_is_restored_and_imported,
-         consul_refuses_quorates_own_snapshot_and_keeps_serving, consul_cannot_start_on_a_switched_directory],
+         consul_refuses_quorates_own_snapshot_and_keeps_serving, consul_cannot_start_on_a_switched_directory,
+         export_fails_until_what_consul_would_lack_is_dropped, every_way_in_refuses_the_same_losses,
+         protected_data_reaches_no_datacenter_that_would_reveal_it],
         slow=[three_servers_restore_an_export])

@@ -14,7 +14,7 @@ from harness.export import STILL_WRITING, export, try_export
 from harness.zookeeper import wire as zk
 
 FORMATS = ("etcd", "zookeeper", "consul")
-ACCEPT = "--accept-data-loss"
+ACCEPT, DROP = "--accept-data-loss", "--drop-unsupported"
 
 
 def quorate(*words):
@@ -152,10 +152,10 @@ def heartbeats_of_a_member_that_runs_checks_do_not_fail_a_consul_export():
         check = {"Name": "port", "TCP": servers.members[0].consul, "Interval": "1s"}
         wait_for("the registration", lambda: client.call("PUT", "agent/check/register", check).code == 200)
         wait_for("the check to pass", lambda: client.call("GET", "agent/checks").good["port"]["Status"] == "passing")
-        first = servers.export("consul", "--endpoints", servers.endpoints)
+        first = servers.export("consul", "--endpoints", servers.endpoints, DROP)
 
         def exports_until_two_heartbeats_have_passed():
-            done = servers.run_export("consul", "--endpoints", servers.endpoints)
+            done = servers.run_export("consul", "--endpoints", servers.endpoints, DROP)
             assert done.returncode == 0, done
             return json.loads(done.stdout)["revision"] >= first["revision"] + 2
         wait_for("two heartbeats", exports_until_two_heartbeats_have_passed)
@@ -167,13 +167,28 @@ def a_space_is_exported_alone():
         servers.wait_for_locks()
         assert quorate("space", "create", "shop", *at).returncode == 0
         wait_for("the space", lambda: quorate("put", "a", "b", "--space", "shop", *at).returncode == 0)
-        assert any("shop" in line for line in servers.export("etcd", *at)["left_out"])
+        servers.refuses("shop", "etcd", *at)
+        assert any("shop" in line for line in servers.export("etcd", "--space", "default", *at)["left_out"])
         live = servers.export("etcd", "--space", "shop", *at)
         assert live["contents"].startswith("1 version"), live
 
         servers.members[0].kill()
         assert servers.export("etcd", "--space", "shop", *directories(*servers.members))["contents"] == live["contents"]
         servers.refuses("none", "etcd", "--space", "none", *directories(*servers.members))
+
+
+def a_guard_fails_only_the_export_of_the_data_that_it_protects():
+    with Servers(1) as servers:
+        at = ("--endpoints", servers.endpoints)
+        servers.wait_for_locks()
+        assert quorate("locks", "guard", "billing", "billing/", "--consul", *at).returncode == 0
+        servers.write("consul", "first")
+        servers.members[0].kill()
+
+        stopped = directories(*servers.members)
+        servers.export("etcd", *stopped)
+        servers.refuses("1 guard", "consul", *stopped)
+        assert any("1 guard" in line for line in servers.export("consul", *stopped, DROP)["left_out"])
 
 
 def churn(servers, seed):
@@ -217,4 +232,4 @@ def etcds_data_survives_the_way_to_quorate_and_back():
 if __name__ == "__main__":
     run([each_format_is_exported_from_each_source, an_export_fails_while_clients_write_and_overwrites_nothing,
          a_new_list_of_servers_does_not_fail_a_zookeeper_export, heartbeats_of_a_member_that_runs_checks_do_not_fail_a_consul_export,
-         a_space_is_exported_alone, etcds_data_survives_the_way_to_quorate_and_back])
+         a_space_is_exported_alone, a_guard_fails_only_the_export_of_the_data_that_it_protects, etcds_data_survives_the_way_to_quorate_and_back])

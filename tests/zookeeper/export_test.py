@@ -6,7 +6,7 @@ import subprocess
 
 from harness import cluster
 from harness.cluster import PATIENCE_SECONDS, wait_for
-from harness.export import export
+from harness.export import export, try_export
 from harness.zookeeper import wire as zk
 from harness.zookeeper.servers import Quorate, ZooKeeper, run, same
 from import_test import SETTINGS, add_expiring_nodes, as_ann, awaiting_import, churn, imported, populate, tree
@@ -40,7 +40,7 @@ def round_trip(size, version, seed):
         newcomer = new.connect(timeout_ms=6000)
         newcomer.ok(zk.create("/newcomer", b"", zk.OPEN, zk.EPHEMERAL))
         expected = tree(holder, *ROOTS)
-        report = export("zookeeper", new.directory / "back", "--endpoints", new.endpoints)
+        report = export("zookeeper", new.directory / "back", "--endpoints", new.endpoints, "--extended-types")
         assert any("extendedTypesEnabled" in step for step in report["needs"]), report
         new.members[0].kill()
 
@@ -70,6 +70,32 @@ def data_and_a_lock_survive_the_way_to_quorate_and_back():
 def ensembles_of_3_8_and_3_9_start_from_an_export():
     round_trip(3, "3.8", seed=2)
     round_trip(3, "3.9", seed=4)
+
+
+def export_fails_unless_zookeeper_can_serve_the_tree():
+    large, settings = b"x" * 2_200_000, {**SETTINGS, "jute.maxbuffer": 3_000_000}
+    ephemerals = [f"/{number}{'e' * 600_000}" for number in range(2)]
+    deep = ["/d" * depth for depth in range(1, 2002)]
+    cases = [([zk.create("/large", large)], ["/large"], "--jute-maxbuffer"),
+             ([zk.create("/acl", b"", [(zk.ALL, "digest", "a:" + large.decode())])], ["/acl"], "--jute-maxbuffer"),
+             ([zk.create(path, b"", zk.OPEN, zk.EPHEMERAL) for path in ephemerals], ephemerals, "--jute-maxbuffer"),
+             ([zk.create_ttl("/ttl", b"", zk.OPEN, zk.TTL, 3_600_000)], ["/ttl"], "--extended-types"),
+             ([zk.create("/zookeeper/quota/zookeeper_limits")], ["/zookeeper/quota/zookeeper_limits"], "Delete it first"),
+             ([zk.create(path) for path in deep], deep[-1:], "levels deep")]
+
+    with Quorate(1, settings) as new, ZooKeeper(1, settings, start=False) as back:
+        client, target, at = new.connect(), new.directory / "back", ("--endpoints", new.endpoints)
+        for requests, to_delete, advice in cases:
+            client.all_ok(requests)
+            refused = try_export("zookeeper", target, *at)
+            assert refused.returncode == 1 and advice in refused.stderr and not target.exists(), (advice, refused.stderr)
+            client.all_ok(map(zk.delete, to_delete))
+
+        client.ok(zk.create("/large", large))
+        assert try_export("zookeeper", target, *at, "--jute-maxbuffer", "2000000").returncode == 1
+        assert "-Djute.maxbuffer=3000000" in str(export("zookeeper", target, *at, "--jute-maxbuffer", "3000000")["needs"])
+        start_from(target, back)
+        same([back.connect().ok(zk.get_data(path))[0] or b"" for path in ("/large", deep[-2])], [large, b""])
 
 
 def zookeeper_cannot_start_on_a_switched_directory():
@@ -172,5 +198,6 @@ def znodes_made_on_quorate_are_exported_from_a_stopped_directory():
 
 if __name__ == "__main__":
     run([data_and_a_lock_survive_the_way_to_quorate_and_back, zookeeper_cannot_start_on_a_switched_directory,
-         recovery_does_not_count_as_an_import, empty_volumes_found_no_ensemble_without_autocreate],
+         recovery_does_not_count_as_an_import, empty_volumes_found_no_ensemble_without_autocreate,
+         export_fails_unless_zookeeper_can_serve_the_tree],
         slow=[ensembles_of_3_8_and_3_9_start_from_an_export, znodes_made_on_quorate_are_exported_from_a_stopped_directory])

@@ -29,6 +29,13 @@ constexpr ExportCommand kExportCommands[] = {
      "Restore the file into a new Consul cluster with `consul snapshot restore`.\n"},
 };
 
+void AddZooKeeperTargetOptions(CLI::App& command, ZooKeeperTarget* target) {
+  command.add_option("--jute-maxbuffer", target->buffer_bytes_max, "the jute.maxbuffer that ZooKeeper will start with")
+      ->capture_default_str();
+  command.add_flag("--extended-types", target->has_extended_types,
+                   "confirm that ZooKeeper will start with extendedTypesEnabled, which TTL znodes need");
+}
+
 void AddExportCommand(CLI::App& parent, const ExportCommand& info, Action* action) {
   const auto arguments = std::make_shared<ExportArguments>();
   arguments->format = info.format;
@@ -45,6 +52,9 @@ void AddExportCommand(CLI::App& parent, const ExportCommand& info, Action* actio
                              "export the data directory of a stopped member; repeat it for a majority of the members")
       ->excludes(backup);
   AddAcceptLossOption(*command, &arguments->accept_loss);
+  command->add_flag("--drop-unsupported", arguments->drop_unsupported,
+                    "export even if the space has data that the format cannot keep");
+  if (info.format == ExportFormat::kZooKeeper) AddZooKeeperTargetOptions(*command, &arguments->zookeeper);
   command
       ->add_option("--bump-revision", arguments->bump,
                    "amount to add to the revision (default: 0, or from the clock if writes may be lost)")
@@ -55,7 +65,8 @@ void AddExportCommand(CLI::App& parent, const ExportCommand& info, Action* actio
   const std::string example = std::string("  quorate export ") + info.name + " " + info.example_target;
   command->footer(std::string("Exports one revision of one space, and lists what it cannot carry over. The\n"
                               "source is the running cluster, unless a backup or data directories are given.\n"
-                              "The export fails if clients are still writing, or if the source may be stale.\n") +
+                              "The export fails if clients are still writing, if the source may be stale, or\n"
+                              "if the old server would lack data that users wrote.\n") +
                   info.next_step + "Examples:\n" + example + " --from-data-dir n1 --from-data-dir n2\n" + example +
                   " --from-backup backup.snap --accept-data-loss");
   command->callback([arguments, action] { *action = [arguments] { return RunExport(*arguments); }; });
