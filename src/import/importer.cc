@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <cstdio>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "base/prefix.h"
+#include "import/access_rules.h"
 #include "toolkit/interrupt.h"
 #include "toolkit/json.h"
+#include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {
@@ -18,6 +21,7 @@ using std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kBetweenLooks{500};
 constexpr std::chrono::seconds kBetweenWords{1};
+constexpr std::chrono::milliseconds kQuietPeriod{500};
 constexpr std::uint64_t kListingsMax = 20;
 
 KeyInterval RangeOf(const std::string& prefix) {
@@ -98,8 +102,8 @@ Result<ImportReport> Importer::Run() {
   bool compare = options_.force;
   for (report_.listings = 1; report_.listings <= kListingsMax; ++report_.listings) {
     Status status = CopyAll(compare);
-    if (status.ok()) status = Follow();
-    if (status.ok()) status = Verify();
+    if (status.ok()) status = FollowAndVerify();
+    if (status.ok()) status = CheckAccessRules();  // The source may have new users by now.
     if (status.ok()) return report_;
     compare = true;
     if (status.code() == StatusCode::kOutOfRange) {
@@ -140,10 +144,24 @@ Status Importer::CheckSides() {
         ". An import makes both sides equal: what is only there would be deleted. --force does that; --prefix copies "
         "only what begins with it and leaves the rest alone");
   }
+  RETURN_IF_ERROR(CheckAccessRules());
   Tell("copying " + std::to_string(there->count()) + " keys as of revision " +
            std::to_string(there->header().revision()),
        true);
   return Status::Ok();
+}
+
+Status Importer::CheckAccessRules() {
+  if (options_.drop_unsupported) return Status::Ok();
+  const bool copies_all_keys = options_.prefix.empty();
+  ASSIGN_OR_RETURN(const std::vector<std::string> missing,
+                   ListMissingAccessRules(from_, to_, patience_, copies_all_keys));
+  if (missing.empty()) return Status::Ok();
+
+  for (const std::string& item : missing) Tell("cannot carry over " + Printable(item), true);
+  return Status::FailedPrecondition(
+      "the destination lacks what is listed above. Create it there with `quorate role`, `quorate user` and "
+      "`quorate auth enable`, or use --drop-unsupported to go on without it");
 }
 
 Status Importer::WriteBatch() {
@@ -320,6 +338,37 @@ Status Importer::Follow() {
     if (Interruptions() > 1) return Interrupt();
     Tell("waiting for the source: " + ended.message(), false);
     RETURN_IF_ERROR(leases_.Renew());
+  }
+}
+
+// Returns whether the copied range has changed at the source after the revision that was followed.
+Result<bool> Importer::SourceIsAhead() {
+  RangeRequest request;
+  request.set_key(range_.begin);
+  request.set_count_only(true);
+  ASSIGN_OR_RETURN(const RangeResponse newest, TryAgain(patience_, [&] { return from_.Range(request); }));
+  const std::int64_t revision = newest.header().revision();
+  if (revision == following_.applied) return false;
+  ASSIGN_OR_RETURN(const bool unchanged,
+                   TryAgain(patience_, [&] { return NothingBetween(following_.applied, revision); }));
+  return !unchanged;
+}
+
+Status Importer::FollowAndVerify() {
+  for (;;) {
+    RETURN_IF_ERROR(Follow());
+    if (options_.once) return Verify();
+
+    // A writer may pause between two writes, so the source must stay unchanged for a while.
+    std::this_thread::sleep_for(kQuietPeriod);
+    Result<bool> is_ahead = SourceIsAhead();
+    if (is_ahead.ok() && !*is_ahead) {
+      RETURN_IF_ERROR(Verify());
+      is_ahead = SourceIsAhead();
+    }
+    if (!is_ahead.ok() || !*is_ahead) return is_ahead.status();
+    Tell("cannot switch over: the source is still being written. Stop its writers, or press Ctrl-C to abort", true);
+    following_.target = 0;
   }
 }
 

@@ -9,6 +9,7 @@
 //     destination takes so many. A lost connection is the client's to mend, from the revision after the last seen.
 //  3. At the end both sides are read again, the source at the revision up to which it was followed: keys, values and
 //     lease ids must be the same, one by one. Writes that go on at the source meanwhile do not matter to that.
+//  4. The clients would lose such writes at the switch. So without `once`, steps 2 and 3 repeat until there are none.
 #pragma once
 
 #include <chrono>
@@ -27,8 +28,9 @@ struct ImportOptions {
   std::vector<client::Endpoint> from;
   std::vector<client::Endpoint> to;
   std::string prefix;
-  bool force = false;  // what the destination holds there is replaced
-  bool once = false;   // ends when it has caught up, instead of at Ctrl-C
+  bool force = false;             // what the destination holds there is replaced
+  bool once = false;              // ends when it has caught up, instead of at Ctrl-C
+  bool drop_unsupported = false;  // Accepts that the destination lacks the source's users, roles or authentication.
   double patience_seconds = 300;
   client::ClientOptions from_client;  // who asks the source, and for how long
   client::ClientOptions to_client;
@@ -54,10 +56,13 @@ class Importer {
 
  private:
   Status CheckSides();
+  Status CheckAccessRules();
   Status CopyAll(bool compare);
   Status CopyPage(const etcdserverpb::RangeResponse& page, const std::map<std::string, mvccpb::KeyValue>& here);
   Result<std::map<std::string, mvccpb::KeyValue>> Here(const KeyInterval& interval);
   Status Follow();
+  Status FollowAndVerify();
+  Result<bool> SourceIsAhead();
   Status Apply(const etcdserverpb::WatchResponse& response);
   bool FollowedFarEnough();
   Result<bool> NothingBetween(std::int64_t before, std::int64_t after);

@@ -6,13 +6,20 @@ namespace quorate::cli {
 
 using std::chrono::steady_clock;
 
-Result<std::int64_t> LeaseCopies::RemainingSeconds(std::int64_t lease) {
+Result<etcdserverpb::LeaseTimeToLiveResponse> LeaseCopies::ReadOriginal(std::int64_t lease) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(lease);
-  const auto answer = TryAgain(patience_, [&] { return from_.LeaseTimeToLive(request); });
-  if (!answer.ok() && answer.status().code() == StatusCode::kNotFound) return std::int64_t{-1};
-  if (!answer.ok()) return answer.status();
-  return answer->ttl();
+  auto answer = TryAgain(patience_, [&] { return from_.LeaseTimeToLive(request); });
+  if (answer.status().code() != StatusCode::kNotFound) return answer;
+
+  etcdserverpb::LeaseTimeToLiveResponse ended;
+  ended.set_ttl(-1);
+  return ended;
+}
+
+Result<std::int64_t> LeaseCopies::RemainingSeconds(std::int64_t lease) {
+  ASSIGN_OR_RETURN(const etcdserverpb::LeaseTimeToLiveResponse original, ReadOriginal(lease));
+  return original.ttl();
 }
 
 void LeaseCopies::Note(std::int64_t lease, std::int64_t ttl_seconds) {
@@ -26,15 +33,15 @@ void LeaseCopies::Note(std::int64_t lease, std::int64_t ttl_seconds) {
 
 Result<bool> LeaseCopies::Copy(std::int64_t lease) {
   if (const auto found = leases_.find(lease); found != leases_.end()) return found->second.lives;
-  const Result<std::int64_t> remaining = RemainingSeconds(lease);
-  if (!remaining.ok()) return remaining.status();
-  if (*remaining < 0) {
+  ASSIGN_OR_RETURN(const etcdserverpb::LeaseTimeToLiveResponse original, ReadOriginal(lease));
+  if (original.ttl() < 0) {
     leases_[lease].lives = false;
     return false;
   }
   etcdserverpb::LeaseGrantRequest request;
   request.set_id(lease);
-  request.set_ttl(std::max<std::int64_t>(*remaining, 1));
+  // A grant sets the TTL of all later renewals. With only the remaining time, the owner's renewals would come too late.
+  request.set_ttl(std::max<std::int64_t>({original.grantedttl(), original.ttl(), 1}));
   const auto granted = TryAgain(patience_, [&] { return to_.LeaseGrant(request); });
   // It is there from an earlier attempt, whose answer was lost or which was interrupted: made to last as long as it
   // can.

@@ -1,4 +1,4 @@
-// LeaseCopies: the source's leases, granted again at the destination under the same ids with what they have left, and
+// LeaseCopies: the source's leases, granted again at the destination under the same ids with their full TTLs, and
 // renewed there for as long as somebody renews them at the source.
 //
 // Called by the importer. Thread rule: one thread. Invariant: a copy ends after its original, never before, while
@@ -40,6 +40,7 @@ class LeaseCopies {
     std::chrono::steady_clock::time_point look_again;
   };
 
+  Result<etcdserverpb::LeaseTimeToLiveResponse> ReadOriginal(std::int64_t lease);  // The TTL is -1 if it has ended.
   Result<std::int64_t> RemainingSeconds(std::int64_t lease);
   void Note(std::int64_t lease, std::int64_t ttl_seconds);
 

@@ -124,7 +124,7 @@ def an_etcd_is_copied_while_it_is_written_to_and_its_connection_breaks():
         for lease in (kept, short, late):
             keys = json.loads(destination.etcdctl("lease", "timetolive", lease, "--keys", "-w", "json").stdout)
             assert keys["ttl"] > 0 and len(keys["keys"]) == (2 if lease == kept else 1), keys
-        assert 0 < json.loads(destination.etcdctl("lease", "timetolive", kept, "-w", "json").stdout)["granted-ttl"] <= 600
+        assert json.loads(destination.etcdctl("lease", "timetolive", kept, "-w", "json").stdout)["granted-ttl"] == 600
 
 
 def a_source_that_compacts_is_listed_again():
@@ -201,6 +201,54 @@ def a_difference_in_the_end_is_found_and_mended():
         assert content(source) == content(destination)
 
 
+def users_roles_and_authentication_are_not_dropped_silently():
+    with EtcdCluster(1) as source, Cluster(1, flags=["--bcrypt-cost", "4"]) as destination:
+        def ask(*flags):
+            return subprocess.run([QUORATE, "import", "etcd", source.endpoints, "--to", destination.endpoints, "--once", "--force", *flags],
+                                  capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+        def check_refused(what, *flags):
+            done = ask(*flags)
+            assert done.returncode == 1 and what in done.stderr and "--drop-unsupported" in done.stderr, done
+            assert not content(destination)
+
+        source.etcdctl("put", "app/k", "v")
+        for words, loss in (("role add reader", "roles: reader"), ("user add root:pw", "users: root")):
+            source.etcdctl(*words.split())
+            check_refused(loss)
+            destination.etcdctl(*words.split())
+        source.etcdctl("auth", "enable")
+        login = ("--from-user", "root:pw")
+        check_refused("authentication", *login)
+        check_refused("authentication", *login, "--prefix", "app/")
+
+        assert ask(*login, "--drop-unsupported").returncode == 0 and len(content(destination)) == 1
+        destination.etcdctl("auth", "enable")
+        done = ask(*login, "--user", "root:pw")
+        assert done.returncode == 0, done
+
+
+def the_switch_waits_until_the_source_is_idle():
+    """The destination is paused, so that the late write falls into the final comparison."""
+    with Source(1) as source, Cluster(1) as destination:
+        process, paused = start_import(source, destination, "--timeout", "600"), destination.members[0].process
+        said = words(process)
+        try:
+            wait_for("the import to follow", lambda: any("following" in line for line in said))
+            paused.send_signal(signal.SIGSTOP)
+            process.send_signal(signal.SIGINT)
+            wait_for("the comparison", lambda: any("comparing both sides" in line for line in said))
+            source.etcdctl("put", "late", "v")
+            paused.send_signal(signal.SIGCONT)
+            assert process.wait(timeout=PATIENCE_SECONDS) == 0, said
+        finally:
+            paused.send_signal(signal.SIGCONT)
+            process.kill()
+        wait_for("the notice", lambda: any("still being written" in line for line in said))
+        assert content(source) == content(destination)
+
+
 if __name__ == "__main__":
     run([an_etcd_is_copied_while_it_is_written_to_and_its_connection_breaks, a_source_that_compacts_is_listed_again,
-         a_destination_that_is_not_empty_is_refused_or_replaced, a_difference_in_the_end_is_found_and_mended])
+         a_destination_that_is_not_empty_is_refused_or_replaced, a_difference_in_the_end_is_found_and_mended,
+         users_roles_and_authentication_are_not_dropped_silently, the_switch_waits_until_the_source_is_idle])

@@ -188,7 +188,7 @@ def import_and_check_speak_tls_for_a_user():
             done = etcdctl(member, show, *words)
             assert done.returncode == 0, (words, done.stderr)
         done = command(QUORATE, "import", "etcd", f"https://{member.etcd}", "--from-cacert", tls.ca.file, "--from-user", "root:pw",
-                       "--to", destination.endpoints, "--once")
+                       "--to", destination.endpoints, "--once", "--drop-unsupported")
         assert done.returncode == 0, done.stdout + done.stderr
         assert destination.etcdctl("get", "k", "--print-value-only").stdout == "v\n"
         done = command(QUORATE, "check", "datascale", "--endpoints", f"https://{member.etcd}", *show, "--user", "root:pw", "--timeout", "60")

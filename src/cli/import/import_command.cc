@@ -86,6 +86,8 @@ void AddImport(CLI::App& app, Action* action) {
   etcd->add_flag("--force", arguments->options.force,
                  "overwrite the destination's keys in the copied range, and delete those not in the source");
   etcd->add_flag("--once", arguments->options.once, "exit once caught up, instead of waiting for Ctrl-C");
+  etcd->add_flag("--drop-unsupported", arguments->options.drop_unsupported,
+                 "import even if the destination lacks the source's users, roles or authentication");
   etcd->add_option("--patience", arguments->options.patience_seconds, "how long to retry an unreachable server")
       ->check(CLI::Range(1.0, 86400.0))
       ->capture_default_str();
@@ -100,13 +102,13 @@ void AddImport(CLI::App& app, Action* action) {
   AddSecurityOptions(*etcd, "from-", &arguments->from);
   etcd->footer(
       "Copies all keys at one revision, then follows changes. To finish, stop all\n"
-      "writes to the source and press Ctrl-C. The import then catches up and compares\n"
-      "both sides key by key. Exit status 0 means that they are equal. A second Ctrl-C\n"
-      "aborts.\n"
-      "Leases keep their IDs and remaining time, and are renewed as long as their\n"
-      "owners renew them at the source.\n"
-      "Users, roles, alarms, members and history are not copied. Keys get new create\n"
-      "revisions, mod revisions and versions.\n"
+      "writes to the source and press Ctrl-C. The import then catches up, waits until\n"
+      "the source is idle, and compares both sides key by key. Exit status 0 means that\n"
+      "they are equal. A second Ctrl-C aborts.\n"
+      "Leases keep their IDs and TTLs, and last as long as their owners renew them at\n"
+      "the source.\n"
+      "Users and roles are not copied, so create them in the destination first. Alarms,\n"
+      "members and history are not copied either. Keys get new revisions and versions.\n"
       "Examples:\n"
       "  quorate import etcd 10.0.0.9:2379 --to 10.0.0.1:2379,10.0.0.2:2379\n"
       "  quorate import etcd 10.0.0.9:2379 --prefix /registry/ --once --json");
