@@ -152,9 +152,10 @@ Status Source::ReadLists(std::string* changed_list) {
 
 // A list that cannot be read counts as dropped, so that the operator can decide to go on without knowing.
 void Source::ReadUnsupportedLists(const std::string& consistency) {
+  const std::string query = "?" + consistency;
   for (const auto& [name, path] : UnsupportedLists()) {
     const Result<std::vector<std::string>> names =
-        NamesInUnsupportedList(servers_.SendAndWait(servers_.MakeGet(path + "?" + consistency)));
+        NamesInUnsupportedList(servers_.SendAndWait(servers_.MakeGet(path + query)));
     // Some versions answer these lists only on a leader, and the switchover must work without one.
     if (!names.ok() && leaderless_ && unsupported_.contains(path)) continue;
 
