@@ -94,6 +94,10 @@ std::string EtcdDirectory::DescribeRecord(store::RecordKey at) const {
 }
 
 // The database may be ahead of the log, if a crash lost entries that other members had already committed.
+Status EtcdDirectory::RequireNoVersion2Keys(const std::string& how_to_accept) const {
+  return etcd_file::RequireNoVersion2Keys(*log_, path_ + "/member/snap", how_to_accept);
+}
+
 LogEnd EtcdDirectory::end() const {
   LogEnd end = log_->end();
   end.index = std::max(end.index, applied_);

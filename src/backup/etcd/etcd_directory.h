@@ -35,6 +35,7 @@ class EtcdDirectory {
   LogEnd committed() const;  // The last entry that is known to be committed. Its term is zero if unknown.
   // Returns text such as `revision 7, which wrote "key"`. Without a record in the database, it names no key.
   std::string DescribeRecord(store::RecordKey at) const;
+  Status RequireNoVersion2Keys(const std::string& how_to_accept) const;  // See etcd_membership.h.
   EtcdLog& log() const { return *log_; }
 
  private:

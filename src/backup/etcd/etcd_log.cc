@@ -1,8 +1,11 @@
 #include "backup/etcd/etcd_log.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -31,6 +34,25 @@ std::vector<WalFile> ListWalFiles(const fs::path& directory) {
   }
   std::sort(files.begin(), files.end(), [](const WalFile& a, const WalFile& b) { return a.number < b.number; });
   return files;
+}
+
+// A version 2 request begins with its id, its method and its path. etcd keeps its own data below /0, and that of its
+// clients below /1. Only this beginning is parsed, because nearly all requests are of version 3, and may be large.
+std::optional<std::string> KeySetByVersion2Request(const std::string& request) {
+  constexpr std::uint32_t kIdTag = 0x08, kMethodTag = 0x12, kPathTag = 0x1a;
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(request.data()),
+                                            static_cast<int>(request.size()));
+  const auto read_text = [&in](std::uint32_t tag, std::string* text) {
+    int size = 0;
+    return in.ReadTag() == tag && in.ReadVarintSizeAsInt(&size) && in.ReadString(text, size);
+  };
+
+  std::uint64_t id = 0;
+  std::string method, path;
+  if (in.ReadTag() != kIdTag || !in.ReadVarint64(&id)) return std::nullopt;
+  if (!read_text(kMethodTag, &method) || !read_text(kPathTag, &path)) return std::nullopt;
+  if ((method != "PUT" && method != "POST") || !path.starts_with("/1/")) return std::nullopt;
+  return path.substr(2);
 }
 
 }  // namespace
@@ -118,7 +140,11 @@ Status EtcdLog::AddEntry(const walpb::Entry& entry, std::size_t file) {
   entries_.resize(previous_index - begin_);
   entries_.push_back({entry.term(), files_[file]->offset(), file});
   while (!changes_.empty() && changes_.back().position.index >= entry.index()) changes_.pop_back();
-  if (entry.type() != walpb::Entry::CONF_CHANGE) return Status::Ok();
+  if (entry.type() != walpb::Entry::CONF_CHANGE) {
+    if (std::optional<std::string> key = KeySetByVersion2Request(entry.data()))
+      last_version2_write_ = {entry.index(), *std::move(key)};
+    return Status::Ok();
+  }
   Change& logged = changes_.emplace_back(Change{{entry.term(), entry.index()}, {}});
   if (!logged.change.ParseFromString(entry.data()))
     return files_[file]->CorruptionError("the membership change cannot be parsed");

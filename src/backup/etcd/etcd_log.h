@@ -32,6 +32,10 @@ class EtcdLog {
     LogEnd position;
     walpb::ConfChange change;
   };
+  struct Version2Write {
+    std::uint64_t index = 0;  // Zero if there is none.
+    std::string key;
+  };
   // `request` is empty for an entry that carries no request, such as a leader's first entry or a membership change.
   using Visit = std::function<Status(std::uint64_t index, std::string_view request)>;
 
@@ -47,6 +51,8 @@ class EtcdLog {
   LogEnd end() const;
   // Returns the file and offset of a last record that a crash tore, or an empty string.
   const std::string& torn_location() const { return torn_location_; }
+  // Returns the last request that sets a key through etcd's version 2 API, whether or not it has succeeded.
+  const Version2Write& last_version2_write() const { return last_version2_write_; }
 
   // Visits all entries after `index`, in order. REQUIRES: begin() <= index.
   Status Read(std::uint64_t index, const Visit& visit);
@@ -73,6 +79,7 @@ class EtcdLog {
   std::vector<EntryLocation> entries_;
   std::vector<Change> changes_;
   std::string torn_location_;
+  Version2Write last_version2_write_;
 };
 
 }  // namespace quorate::server::etcd_file

@@ -93,6 +93,7 @@ struct MemberTable {
   std::uint64_t index = 0;
   std::map<ReplicaId, coord::MemberInfo> members;
   std::set<ReplicaId> removed;
+  std::string version2_key;  // One of the clients' keys in the same snapshot, if it has any.
 
   std::vector<ReplicaId> Voters() const {
     std::vector<ReplicaId> voters;
@@ -158,6 +159,8 @@ std::optional<MemberTable> ReadSnapshotMembers(const std::filesystem::path& path
   const JsonValue cluster = JsonValue(*document).At({"Root", "Children", "0", "Children"});
   MemberTable table;
   table.index = snapshot.metadata().index();
+  const std::vector<JsonValue> keys = JsonValue(*document).At({"Root", "Children", "1", "Children"}).Children();
+  if (!keys.empty()) table.version2_key = "/" + keys.front().Text();
   const std::vector<JsonValue> members = cluster.At({"members", "Children"}).Children();
   for (std::size_t i = 0; i + 1 < members.size(); i += 2) {
     const ReplicaId id = ParseMemberId(members[i].Text());
@@ -249,6 +252,16 @@ Result<EtcdMembership> ReadEtcdMembership(const EtcdLog& log, const std::string&
   }
   membership.removed.assign(table.removed.begin(), table.removed.end());
   return membership;
+}
+
+Status RequireNoVersion2Keys(const EtcdLog& log, const std::string& snapshots, const std::string& how_to_accept) {
+  const MemberTable saved = ReadStartingPoint(log, snapshots).value_or(MemberTable());
+  const EtcdLog::Version2Write& logged = log.last_version2_write();
+  const std::string& key = logged.index > saved.index ? logged.key : saved.version2_key;
+  if (key.empty()) return Status::Ok();
+  return Status::FailedPrecondition("clients have written keys through etcd's version 2 API, such as " +
+                                    json::Quoted(key) + ", and Quorate cannot keep those. To go on without them, " +
+                                    how_to_accept);
 }
 
 }  // namespace quorate::server::etcd_file

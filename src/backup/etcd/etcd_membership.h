@@ -39,4 +39,8 @@ std::string FormatVoters(const EtcdMembership& membership);
 Result<EtcdMembership> ReadEtcdMembership(const EtcdLog& log, const std::string& snapshots, const std::string& database,
                                           std::uint64_t applied);
 
+// Returns FAILED_PRECONDITION if the version 2 store has keys of clients, which no conversion keeps. The store is not
+// replayed, so a key counts even if it was deleted after etcd's last snapshot. `how_to_accept` ends the message.
+Status RequireNoVersion2Keys(const EtcdLog& log, const std::string& snapshots, const std::string& how_to_accept);
+
 }  // namespace quorate::server::etcd_file

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <future>
 #include <set>
 #include <thread>
@@ -68,10 +67,7 @@ Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
   RecoverOptions options;
   options.data_dir = config.data_dir;
   options.skip_sole_voter = true;
-  const char* const accept_loss = std::getenv(kAcceptLossVariable);  // Installers pass only etcd's flags.
-  const Result<bool> accepted = ParseBoolValue(accept_loss == nullptr || *accept_loss == '\0' ? "false" : accept_loss);
-  if (!accepted.ok()) return Status::InvalidArgument(Concat(kAcceptLossVariable, ": ", accepted.status().message()));
-  options.accept_loss = *accepted;
+  ASSIGN_OR_RETURN(options.accept_loss, IsLossAccepted());
   const bool is_alone = cluster.ok() && cluster->members.size() == 1;
   if (is_alone && !options.accept_loss) return Status::Ok();  // This saves loading the state. The start checks it.
   const Result<RecoverReport> report = Recover(options);

@@ -4,11 +4,14 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 
 #include "backup/etcd/live_copy.h"
 #include "backup/etcd/reader.h"
+#include "backup/restore/rebuild_report.h"
 #include "backup/restore/scratch_directory.h"
+#include "base/quantities.h"
 #include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
@@ -85,6 +88,13 @@ std::uint64_t EstimatePauseNs(std::uint64_t conversion_ns, std::uint64_t needed_
 
 }  // namespace
 
+Result<bool> IsLossAccepted() {
+  const char* const text = std::getenv(kAcceptLossVariable);
+  const Result<bool> accepted = ParseBoolValue(text == nullptr || *text == '\0' ? "false" : text);
+  if (accepted.ok()) return *accepted;
+  return Status::InvalidArgument(health::Concat(kAcceptLossVariable, ": ", accepted.status().message()));
+}
+
 Status CheckSwitchable(const etcd_file::EtcdDirectory& etcd, const ServeConfig& config) {
   RETURN_IF_ERROR(CheckLogFolderIsMovable(config.data_dir));
   RETURN_IF_ERROR(etcd.membership().status());
@@ -97,7 +107,10 @@ Status CheckSwitchable(const etcd_file::EtcdDirectory& etcd, const ServeConfig& 
   if (!trusted.empty() && std::ranges::none_of(membership.members, is_trusted))
     return Status::InvalidArgument(
         health::Concat(kTrustVariable, " names none of the members ", etcd_file::FormatVoters(membership)));
-  return Status::Ok();
+
+  ASSIGN_OR_RETURN(const bool accepts_loss, IsLossAccepted());
+  if (accepts_loss) return Status::Ok();
+  return etcd.RequireNoVersion2Keys(health::Concat("set ", kAcceptLossVariable, "=true until the member is switched"));
 }
 
 // The data exists twice for a while, as a snapshot and as a keyspace. The size of etcd's file would overstate it,

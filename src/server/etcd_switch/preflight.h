@@ -11,7 +11,9 @@
 
 namespace quorate::server::etcd_switch {
 
-// Returns an error if the member cannot be switched, whatever its keys are.
+// Reads QUORATE_ACCEPT_DATA_LOSS. The switch has no such flag, because installers pass only etcd's flags.
+Result<bool> IsLossAccepted();
+// Returns an error if the member cannot be switched, whatever its version 3 keys are.
 Status CheckSwitchable(const etcd_file::EtcdDirectory& etcd, const ServeConfig& config);
 // Returns the free disk space that the member needs, whether it converts its data or receives a snapshot.
 std::uint64_t DiskBytesNeeded(const etcd_file::EtcdDirectory& etcd);
