@@ -125,6 +125,7 @@ Result<SourceState> ReadEtcdState(const RestoreOptions& options, const std::stri
   ASSIGN_OR_RETURN(const Directories agreeing, AgreeingDirectories(directories, options, scratch));
   const EtcdDirectory& chosen = **std::ranges::max_element(agreeing, {}, &EtcdDirectory::end);
   RETURN_IF_ERROR(CheckNoCommitIsLost(directories, chosen, options));
+  if (!options.accept_loss) RETURN_IF_ERROR(chosen.RequireNoVersion2Keys("pass --accept-data-loss"));
   if (directories.size() > 1) {
     for (const auto& directory : agreeing) ReportProgress(options, DescribeLogEnd(*directory));
     ReportProgress(options, chosen.path() + " is used, because its log is the most up to date");
