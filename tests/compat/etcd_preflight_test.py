@@ -5,20 +5,22 @@ import re
 import signal
 import socket
 import subprocess
+import urllib.request
 
 from etcd_directory_test import Load, content_of
 from etcd_switch_test import CLEAN, SLOW_DATABASE, WAITING, Hosts, b64
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Skipped, run, wait_for
 from harness.crashes import expect_exit
+from harness.etcd.peer import EtcdCluster, is_etcd_34
 
 UNCHANGED = "Nothing was changed, and etcd can be started again"
 
 
-def dry_run(host):
+def dry_run(host, **variables):
     scratch = host.cluster.directory / "scratch"
     scratch.mkdir(exist_ok=True)
     done = subprocess.run([QUORATE, "etcd", "--dry-run", "--data-dir", host.data_dir], capture_output=True, text=True,
-                          timeout=PATIENCE_SECONDS, env={**CLEAN, "TMPDIR": scratch})
+                          timeout=PATIENCE_SECONDS, env={**CLEAN, "TMPDIR": scratch, **variables})
     assert not list(scratch.iterdir())
     return done.returncode, done.stdout + done.stderr
 
@@ -150,8 +152,33 @@ def members_with_many_keys_and_different_compactions_agree():
         assert len(second.switch().keys()) == 25_000
 
 
+def keys_of_the_version_2_api_are_not_dropped_silently():
+    if not is_etcd_34():
+        raise Skipped("this etcd may have no version 2 API")
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    for snapshot_count in ("100000", "2"):  # The key is only in the log, or also in a snapshot.
+        with EtcdCluster(1, start=False) as old:
+            member = old.members[0].start("--enable-v2", "--snapshot-count", snapshot_count)
+            old.wait_healthy()
+            assert dry_run(member)[0] == 0
+            direct.open(urllib.request.Request(f"http://{member.etcd}/v2/keys/network", b"value=x", method="PUT")).close()
+            for number in range(4):
+                old.etcdctl("put", "k", str(number))
+            member.kill(signal.SIGTERM)
+
+            status, output = dry_run(member)
+            assert status == 1 and '"/network"' in output and "QUORATE_ACCEPT_DATA_LOSS" in output, output
+            assert dry_run(member, QUORATE_ACCEPT_DATA_LOSS="true")[0] == 0
+
+            command = [QUORATE, "snapshot", "restore", member.data_dir, "--name", "n1", "--data-dir", old.directory / "new"]
+            refused = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+            assert refused.returncode != 0 and '"/network"' in refused.stderr and "--accept-data-loss" in refused.stderr, refused
+            subprocess.run([*command, "--accept-data-loss"], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
+
+
 if __name__ == "__main__":
     run([dry_run_works_beside_a_busy_etcd, full_disk_is_found_first_and_the_stated_space_suffices,
          unusable_flags_and_a_logged_corruption_alarm_are_found_first,
-         different_values_stop_the_switch_until_a_member_is_trusted, member_with_a_damaged_record_locks_nobody_out_and_joins_later],
+         different_values_stop_the_switch_until_a_member_is_trusted, member_with_a_damaged_record_locks_nobody_out_and_joins_later,
+         keys_of_the_version_2_api_are_not_dropped_silently],
         slow=[members_with_many_keys_and_different_compactions_agree])
