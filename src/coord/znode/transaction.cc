@@ -8,6 +8,7 @@
 #include "base/bug.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "coord/znode/czxid_check.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {
@@ -178,6 +179,12 @@ ZnodeCode ZnodeTransaction::Check(const WriteZnodes& write, const ZnodeOp& op, Z
   if (!IsValidPath(op.path)) return ZnodeCode::kBadArguments;
   const std::string_view name = BaseNameOf(op.path);
   if (name.starts_with(kFenceZnodePrefix)) return PresentToken(name.substr(kFenceZnodePrefix.size()));
+  if (IsCzxidCheckPath(op.path) && run_.state.level.now() >= kCzxidCheckLevel) {
+    const std::string_view checked_path = ParentOf(op.path);
+    const std::optional<Znode> checked = tree_.Find(checked_path);
+    return checked && op.path == CzxidCheckPath(checked_path, checked->czxid) ? ZnodeCode::kOk : ZnodeCode::kBadVersion;
+  }
+
   Znode node;
   if (const ZnodeCode code = FindAuthorized(write, op.path, AclEntry::kRead, &node); code != ZnodeCode::kOk)
     return code;

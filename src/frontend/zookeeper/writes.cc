@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "coord/znode/czxid_check.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::frontend::zookeeper {
@@ -35,7 +36,13 @@ class WriteParser {
     multi_ = op == Op::kMulti;
     if (!multi_) ParseOne(op, &write.command.ops.emplace_back());
     while (const std::optional<Op> part = multi_ ? in_.NextMultiOp() : std::nullopt) {
-      if (*part == Op::kSetAcl || (*part >= Op::kFilteredList && !options_.clickhouse_operations)) in_.Fail();
+      // ZooKeeper allows no setACL in a multi. Here it may follow the check that ZooKeeper lacks too.
+      const std::vector<ZnodeOp>& ops = write.command.ops;
+      const bool follows_czxid_check =
+          !ops.empty() && ops.back().type == ZnodeOp::Type::kCheck && coord::IsCzxidCheckPath(ops.back().path);
+      if ((*part == Op::kSetAcl && !follows_czxid_check) ||
+          (*part >= Op::kFilteredList && !options_.clickhouse_operations))
+        in_.Fail();
       write.multi_ops.push_back(ParseOne(*part, &write.command.ops.emplace_back()));
     }
     return in_.ok() ? std::optional(std::move(write)) : std::nullopt;
