@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/quantities.h"
+#include "coord/znode/czxid_check.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
 #include "frontend/zookeeper/special_paths.h"
@@ -65,6 +66,7 @@ class Znodes final : public DataModel {
   }
 
   Result<std::vector<Status>> Write(std::span<const Step> steps) override {
+    RETURN_IF_ERROR(DetectCzxidCheck());
     std::vector<Status> results(steps.size());
     ASSIGN_OR_RETURN(const std::vector<LiveZnode> current, ReadCurrent(steps));
     for (std::size_t i = 0; i < steps.size(); ++i) {
@@ -79,7 +81,8 @@ class Znodes final : public DataModel {
       }
       for (const std::size_t i : sent) {
         ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
-        results[i] = writes_acls || reply.code != Code::kOk ? StatusOfWrite(reply.code) : StatusOfMulti(reply.body);
+        const bool is_multi = !writes_acls || checks_czxids();
+        results[i] = is_multi && reply.code == Code::kOk ? StatusOfMulti(reply.body) : StatusOfWrite(reply.code);
         if (writes_acls && !results[i].ok())
           results[i] = {results[i].code(), "only its data is as planned, not its ACL: " + results[i].message()};
       }
@@ -113,11 +116,13 @@ class Znodes final : public DataModel {
 
   Status WriteAtomically(std::span<const Step> steps, bool /*forbids_new_keys*/) override {
     // The server closes the connection instead of refusing a request that is too large.
-    constexpr std::size_t kRequestBytesMax = 0xfffff, kBytesPerOperation = 32;
+    constexpr std::size_t kRequestBytesMax = 0xfffff, kBytesPerOperation = 32, kBytesPerCzxidCheck = 64;
+    RETURN_IF_ERROR(DetectCzxidCheck());
     ASSIGN_OR_RETURN(const std::vector<Step> with_acls, InheritAcls(steps));
     std::size_t bytes = 0;
     for (const auto& [decision, item] : with_acls) {
       bytes += kBytesPerOperation + item.key.size() + item.attributes.size();
+      if (decision != Decision::kRestore && checks_czxids()) bytes += kBytesPerCzxidCheck + item.key.size();
       if (IsWrite(decision) && item.value) bytes += item.value->size();
     }
     if (bytes > kRequestBytesMax && steps.size() > 1)
@@ -168,7 +173,8 @@ class Znodes final : public DataModel {
     return current;
   }
 
-  // A version restarts if a znode is created again, so the plan's zxid is compared before a write compares the version.
+  // A version restarts if a znode is created again, so the plan's zxid is compared first. The write then compares
+  // the czxid and the version.
   static bool HasChanged(const Step& step, const LiveZnode& live) {
     if (step.decision == Decision::kRestore) return false;
     const std::optional<Item>& now = live.item;
@@ -376,8 +382,33 @@ class Znodes final : public DataModel {
     return out;
   }
 
+  bool checks_czxids() const { return has_czxid_check_.value_or(false); }
+
+  Status DetectCzxidCheck() {
+    if (has_czxid_check_) return Status::Ok();
+    client_->BeginRequest(Op::kMulti)
+        .MultiHeader(Op::kCheck)
+        .Buffer(coord::CzxidCheckPath("/", -1))
+        .Int(coord::kAnyVersion)
+        .MultiEnd();
+    ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
+    RETURN_IF_ERROR(StatusOfWrite(reply.code));
+
+    JuteReader in(reply.body);
+    has_czxid_check_ = in.NextMultiOp() == Op::kError && static_cast<Code>(in.Int()) == Code::kBadVersion;
+    return Status::Ok();
+  }
+
+  void AppendCzxidCheck(const LiveZnode& live, JuteWriter* out) const {
+    if (!live.item || !checks_czxids()) return;
+    out->MultiHeader(Op::kCheck)
+        .Buffer(coord::CzxidCheckPath(live.item->key, live.item->create_revision))
+        .Int(coord::kAnyVersion);
+  }
+
   void AppendOperation(const Step& step, const LiveZnode& live, JuteWriter* out) const {
     const Item& item = step.item;
+    AppendCzxidCheck(live, out);
     if (step.decision == Decision::kRemove) {
       out->MultiHeader(Op::kDelete).Buffer(item.key).Int(live.version);
     } else if (step.decision == Decision::kRevert) {
@@ -410,10 +441,13 @@ class Znodes final : public DataModel {
   bool SendAcl(const Step& step, const LiveZnode& live) {
     const Item& item = step.item;
     if (step.decision != Decision::kRevert || item.attributes == live.item->attributes) return false;
-    client_->BeginRequest(Op::kSetAcl)
-        .Buffer(item.key)
-        .Acl(JuteReader(item.attributes).Acl())
-        .Int(static_cast<std::int32_t>(item.acl_version));
+
+    // Only a server that has the check allows setACL in a multi.
+    JuteWriter out = checks_czxids() ? BeginMulti() : client_->BeginRequest(Op::kSetAcl);
+    AppendCzxidCheck(live, &out);
+    if (checks_czxids()) out.MultiHeader(Op::kSetAcl);
+    out.Buffer(item.key).Acl(JuteReader(item.attributes).Acl()).Int(static_cast<std::int32_t>(item.acl_version));
+    if (checks_czxids()) out.MultiEnd();
     return true;
   }
 
@@ -433,6 +467,7 @@ class Znodes final : public DataModel {
   const std::unique_ptr<Client> client_;
   const std::string user_;  // Of the digest scheme.
   const coord::ZnodeTree* const backup_;
+  std::optional<bool> has_czxid_check_;  // Unset until the first write.
   std::vector<Visit> stack_;
   std::map<std::string, Item> absent_parents_;  // Not selected, and restored only if a descendant needs them.
 };

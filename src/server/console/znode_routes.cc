@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "base/hex.h"
+#include "coord/znode/czxid_check.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/tree.h"
 #include "frontend/consul/input.h"
@@ -189,14 +191,18 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
     Propose({{}, coord::OpenZnodeSession{session_, kWriteSessionTtlMs, password}},
             [this, type](const Result<coord::CommandOutcome>& opened) {
               if (!opened.ok()) return done_(opened.status());
-              Result<coord::ZnodeOp> op = MakeOp(type);
-              op.ok() ? ProposeWrite(*std::move(op)) : CloseSession(op.status());
+              const Result<std::vector<coord::ZnodeOp>> ops = MakeOps(type);
+              if (ops.ok()) {
+                ProposeWrite(*ops);
+              } else {
+                CloseSession(ops.status());
+              }
             });
   }
 
   // A version starts at zero again when a znode is deleted and recreated, so the caller names the state that it has
-  // seen by its mzxid. The version then protects the write until it is applied.
-  Result<coord::ZnodeOp> MakeOp(coord::ZnodeOp::Type type) const {
+  // seen by its mzxid. The czxid and the version then protect the write until it is applied.
+  Result<std::vector<coord::ZnodeOp>> MakeOps(coord::ZnodeOp::Type type) const {
     const coord::ZnodeFeed* feed = source_.feed();
     if (feed == nullptr) return ReplicaMoved();
     const coord::ZnodeTree& tree = feed->tree();
@@ -205,23 +211,28 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
       const std::optional<coord::Znode> parent = tree.Find(coord::ParentOf(path_));
       if (!parent) return ZnodeError(ZnodeCode::kNoNode);
       op.acl = tree.AclOf(*parent)->entries();  // A new znode is as protected as its parent.
-      return op;
+      return std::vector{op};
     }
     const std::optional<coord::Znode> node = tree.Find(path_);
     if (!node || std::to_string(node->mzxid) != expected_mzxid_) return ZnodeError(ZnodeCode::kBadVersion);
     op.version = node->version;
-    return op;
+    return std::vector<coord::ZnodeOp>{{.path = coord::CzxidCheckPath(path_, node->czxid)}, op};
   }
 
-  void ProposeWrite(coord::ZnodeOp op) {
-    coord::Command command{{}, coord::WriteZnodes{{std::move(op)}, caller_, source_.options.enforce_quotas}};
+  void ProposeWrite(const std::vector<coord::ZnodeOp>& ops) {
+    coord::Command command{{}, coord::WriteZnodes{ops, caller_, source_.options.enforce_quotas}};
     command.envelope.session = session_;
-    command.envelope.sequence = 1;
+    command.envelope.sequence = ++sequence_;
     command.envelope.origin = origin_;
-    Propose(std::move(command), [this](const Result<coord::CommandOutcome>& outcome) {
+    Propose(std::move(command), [this, ops](const Result<coord::CommandOutcome>& outcome) {
       if (!outcome.ok()) return CloseSession(outcome.status());
-      const ZnodeCode code = std::get<coord::ZnodesWritten>(outcome->body).code;
-      CloseSession(code == ZnodeCode::kOk ? Status::Ok() : ZnodeError(code));
+      const auto& [results, code] = std::get<coord::ZnodesWritten>(outcome->body);
+      const bool lacks_czxid_check = ops.size() > 1 && results.empty() && code == ZnodeCode::kNoNode;
+      if (lacks_czxid_check) {
+        ProposeWrite({ops.back()});
+      } else {
+        CloseSession(code == ZnodeCode::kOk ? Status::Ok() : ZnodeError(code));
+      }
     });
   }
 
@@ -248,6 +259,7 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
   std::uint64_t limit_ = 0;
   bool recursive_ = false;
   SessionId session_;
+  std::uint64_t sequence_ = 0;
 };
 
 }  // namespace
