@@ -39,6 +39,9 @@ std::string ValueOfVariable(const CLI::App& command, const CLI::Option& option) 
     if (applies && option.check_name(rule.beaten) && TypedValue(command, rule.flag) != nullptr) return {};
   }
 
+  // The doctor also probes the other members, which may need the login.
+  if (option.check_name("--user") && TypedValue(command, "--data-dir") && command.get_name() != "doctor") return {};
+
   // --user can carry a password too, as NAME:PASSWORD.
   std::string value = variable;
   const std::string* user = TypedValue(command, "--user");

@@ -249,6 +249,19 @@ def spaces_without_users_admit_only_the_administrator():
                 session.ok(zk.create("/unreadable", b"", [(zk.ADMIN, "world", "anyone")]))
                 assert session.call(zk.exists("/unreadable")).error == zk.Error.NO_AUTH
         assert "permission denied" in cluster.quorate("user", "add", "root", "--no-password", certificate="app", check=False).stderr
+
+        # Nobody who names another user may act as the owner of root's certificate.
+        (cluster.directory / "files").mkdir()
+        (cluster.directory / "files/by-app").write_text("v")
+        for command in (["put", "by-app", "v"], ["put", "by-app", "v", "--space", "tenant"], ["locks", "run", "by-app", "--", "true"],
+                        ["config", "apply", "", cluster.directory / "files", "--yes", "--consul", cluster.at["consul", "default"]]):
+            for user in ("app:secret", ""):
+                done = program(*command[:2], "--user", user, *cluster.client_flags("root"), *command[2:], check=False)
+                assert done.returncode != 0 and ("root" if user else "it is empty") in done.stderr, done
+        done = program("alarm", "disarm", "--user", "app:secret", "--data-dir", cluster.first.data_dir, check=False)
+        assert done.returncode != 0 and "acts as root" in done.stderr, done
+        assert cluster.quorate("get", "by-app", "--user", "root:unused").stdout == ""
+
         assert KEY in run_across(cluster, SPACES, "root")
         assert [tuple(served_by_console(cluster, "etcd", "tenant", user)) for user in ("root", "root@tenant", "app@tenant")] == [
             CONSOLE_READS, CONSOLE_READS[1:], ()]

@@ -24,15 +24,23 @@ std::string Variable(const std::string& name) {
   return std::getenv(ours.c_str()) == nullptr && std::getenv(etcdctls.c_str()) != nullptr ? etcdctls : ours;
 }
 
+bool IsOrdinaryUser(const std::string& user) {
+  return !user.empty() && user.substr(0, user.find(':')) != "root";
+}
+
 void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {
   const std::string to = "--" + of;
   command.add_option(to + "cacert", arguments->cacert, "PEM CA certificates used to verify the members");
-  command.add_option(to + "cert", arguments->cert, "PEM client certificate for TLS");
+  const CLI::Option* const cert = command.add_option(to + "cert", arguments->cert, "PEM client certificate for TLS");
   command.add_option(to + "key", arguments->key, "private key of the client certificate");
   command.add_flag(to + "insecure-skip-tls-verify," + to + "insecure-skip-verify", arguments->insecure_skip_verify,
                    "use TLS without verifying the server's certificate");
-  command.add_option(to + "user", arguments->user,
-                     "user to log in as: NAME:PASSWORD, or NAME to be prompted for the password");
+  command
+      .add_option(to + "user", arguments->user,
+                  "user to log in as: NAME:PASSWORD, or NAME to be prompted for the password")
+      ->check([cert](const std::string& user) {
+        return std::string(user.empty() && cert->count() > 0 ? "it is empty, so the certificate's user would act" : "");
+      });
   command.add_flag(to + "insecure-transport", arguments->insecure_transport)->group("");
   command.add_option(to + "password", arguments->password,
                      "password for " + to + "user, which must then be a name only");
@@ -90,8 +98,10 @@ void AddTimeoutAndJsonOptions(CLI::App& command, ConnectionArguments* arguments)
 }
 
 void AddDataDirOption(CLI::App& command, ConnectionArguments* arguments) {
-  const auto check = [endpoints = command.get_option("--endpoints")](const std::string& data_dir) -> std::string {
+  const auto check = [endpoints = command.get_option("--endpoints"),
+                      arguments](const std::string& data_dir) -> std::string {
     if (data_dir.empty()) return "the path is empty";
+    if (IsOrdinaryUser(arguments->user)) return "it always acts as root: leave out --user, or give --endpoints instead";
     return endpoints->count() > 0 ? "--endpoints also selects a member: give only one of them" : "";
   };
   // CLI11 runs the function after it has stored the options that were registered earlier.

@@ -37,4 +37,7 @@ void AddFenceOptions(CLI::App& command, FenceArguments* arguments);
 inline constexpr char kRetentionType[] = "RETENTION";
 inline constexpr char kMomentType[] = "WHEN";  // The same for a point in time.
 
+// Returns true if `user`, which is NAME or NAME:PASSWORD, names somebody other than root.
+bool IsOrdinaryUser(const std::string& user);
+
 }  // namespace quorate::cli

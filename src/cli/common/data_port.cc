@@ -10,6 +10,8 @@
 #include "base/hex.h"
 #include "cli/common/connection_flags.h"
 #include "coord/space/types.h"
+#include "env/posix/certificate_names.h"
+#include "env/posix/pem_file.h"
 
 namespace quorate::cli {
 namespace {
@@ -20,6 +22,14 @@ Result<bool> ServesDefaultSpace(const ConnectionArguments& arguments, client::En
   endpoint.space = coord::kDefaultSpace;
   const Result<etcdserverpb::MemberListResponse> members = client::EtcdClient({endpoint}, options).MemberList({});
   return members.ok() && members->header().cluster_id() == id;
+}
+
+// If the file cannot be read, opening the connection reports that.
+bool IsRootsCertificate(const std::string& path) {
+  const auto chain = env::ReadCertificates("the certificate", path);
+  if (!chain.ok() || chain->empty()) return false;
+  const std::string name = env::CommonName(chain->front().get());
+  return name == "root" || name.starts_with("root@");
 }
 
 }  // namespace
@@ -72,6 +82,10 @@ Status CompleteDataPortArguments(const CLI::App& command, const std::string& rea
   port.cacert = command.get_option("--cacert")->as<std::string>();
   port.cert = command.get_option("--cert")->as<std::string>();
   port.key = command.get_option("--key")->as<std::string>();
+  if (IsOrdinaryUser(arguments->user) && !port.cert.empty() && IsRootsCertificate(port.cert)) {
+    return Status::InvalidArgument("--user does not apply to " + port.endpoints +
+                                   ", so root's certificate would act there. Give that user's --cert and --key");
+  }
   return Status::Ok();
 }
 

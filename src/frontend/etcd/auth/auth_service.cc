@@ -12,6 +12,16 @@ namespace {
 // A password may be changed while it is compared; more often than this in one call it is not.
 constexpr int kAttemptsMax = 10;
 
+// If a client is told that authentication is not enabled, it goes on without a login. Under --require-auth, it would
+// then act as the owner of its certificate, who may be root.
+Status LoginFailure(const Status& cause, const std::string& name, const AuthOptions& options) {
+  if (coord::ReasonOf(cause) != coord::Reason::kAuthNotEnabled || !options.required || name == coord::kRootName)
+    return cause;
+  return {
+      StatusCode::kPermissionDenied,
+      "quorate: permission denied: users are not enabled in this space, so only root can use it, with its certificate"};
+}
+
 void Fill(const coord::Permission& permission, authpb::Permission* wire) {
   wire->set_permtype(static_cast<authpb::Permission::Type>(permission.type));
   wire->set_key(permission.key);
@@ -82,18 +92,22 @@ void AuthService::Authenticate(std::string_view message, const Reply& reply) {
 
 void AuthService::ShowPassword(const std::string& name, const std::string& password, int attempt, const Reply& reply) {
   WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, [this, reply, name, password, attempt] {
-    ReadThen<coord::PasswordInfo>(wiring_.backend, coord::PasswordQuery{name}, reply,
-                                  [this, reply, name, password, attempt](const coord::PasswordInfo& known, Revision) {
-                                    if (known.user && known.user->no_password) return reply.Fail(UserWithoutPassword());
-                                    passwords_.Check(password, known.user ? known.user->password_hash : std::string(),
-                                                     [this, reply, name, password, attempt,
-                                                      revision = known.auth_revision](const Result<bool>& right) {
-                                                       if (!reply.live()) return;
-                                                       if (!right.ok()) return reply.Fail(right.status());
-                                                       if (!*right) return reply.Fail(coord::errors::AuthFailed());
-                                                       GiveToken(name, password, revision, attempt, reply);
-                                                     });
-                                  });
+    if (!reply.live()) return;
+    wiring_.backend.Read(reply.context(), coord::PasswordQuery{name},
+                         [this, reply, name, password, attempt](const Result<coord::Answer>& read) {
+                           if (!reply.live()) return;
+                           if (!read.ok()) return reply.Fail(LoginFailure(read.status(), name, wiring_.options.auth));
+                           const auto& known = std::get<coord::PasswordInfo>(read->body);
+                           if (known.user && known.user->no_password) return reply.Fail(UserWithoutPassword());
+                           passwords_.Check(password, known.user ? known.user->password_hash : std::string(),
+                                            [this, reply, name, password, attempt,
+                                             revision = known.auth_revision](const Result<bool>& right) {
+                                              if (!reply.live()) return;
+                                              if (!right.ok()) return reply.Fail(right.status());
+                                              if (!*right) return reply.Fail(coord::errors::AuthFailed());
+                                              GiveToken(name, password, revision, attempt, reply);
+                                            });
+                         });
   });
 }
 
