@@ -51,7 +51,17 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
      "--kind --since --until --zookeeper-user --cluster-id --adopt-cluster --recover-cluster "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "
-     "--from-backup --from-snapshot DIR --match --exclude --expect FOLDER "}};
+     "--from-backup --from-snapshot DIR --match --exclude --expect FOLDER --first-key --end-key --history-id "}};
+
+// An empty value, as from an unset variable, would select other or more things than the script's author meant.
+constexpr std::string_view kNeverEmpty =
+    " --space --from-space --dest-space --prefix --dest-prefix --exclude --first-key --end-key SPACE MEMBER ";
+
+// get_name() would return an empty name for an option that is hidden from --help.
+bool IsAmong(const CLI::Option& option, std::string_view names) {
+  const std::string name = option.get_lnames().empty() ? option.get_name(true) : "--" + option.get_lnames().front();
+  return names.find(" " + name + " ") != std::string_view::npos;
+}
 
 // Rewrites a duration as a number of seconds that CLI11 can parse. `whole_seconds` means that the target variable is an
 // integer. Returns an error message, or an empty string on success.
@@ -86,6 +96,9 @@ std::string StripTrailingNewlines(std::string& text) {
 void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
   const bool single_value = option.get_items_expected_max() == 1 && option.nonpositional();
   if (single_value) option.multi_option_policy(CLI::MultiOptionPolicy::TakeLast);  // Same as etcd.
+  if (IsAmong(option, kNeverEmpty))
+    option.check([](const std::string& text) { return std::string(text.empty() ? "it is empty" : ""); });
+
   if (kind == FlagKind::kTime) {
     const bool whole_seconds = option.get_type_name().find("INT") != std::string::npos;
     option.transform(
@@ -106,13 +119,11 @@ void InstallFlagParsers(CLI::Option& option, FlagKind kind) {
 std::optional<FlagKind> FlagKindOf(const CLI::Option& option) {
   if (option.get_items_expected_max() == 0) return std::nullopt;
   if (option.get_type_name() == kRetentionType || option.get_type_name() == kMomentType) return FlagKind::kText;
-  // get_name() would return an empty name for an option that is hidden from --help.
-  const std::string name = option.get_lnames().empty() ? option.get_name(true) : "--" + option.get_lnames().front();
   for (const FlagsOfKind& kind : kFlagsByKind) {
-    if (kind.names.find(" " + name + " ") != std::string_view::npos) return kind.kind;
+    if (IsAmong(option, kind.names)) return kind.kind;
   }
   for (const server::FlagSpec& spec : server::ServeFlagSpecs()) {
-    if (name == "--" + std::string(spec.name)) return spec.kind;
+    if (IsAmong(option, " --" + std::string(spec.name) + " ")) return spec.kind;
   }
   return std::nullopt;
 }

@@ -79,7 +79,7 @@ def puts_and_deletes(c):
     c("put", "a2", "x")
     c("del", "a", "--prefix", "--prev-kv")
     c("del", "x", "--from-key", "--prefix")
-    c("del", "", "--from-key")
+    c("del", "!", "--from-key")
 
 
 def typed_transactions(c):

@@ -150,7 +150,7 @@ def advice_for_a_full_quota_names_the_data_that_fills_it():
         for number in range(3):
             quorate("put", number, value, "--space", "eu", *at)
         assert advised_commands("spaces", "space eu: over 80 %") == [raise_quota, "quorate del --prefix PREFIX --space eu"]
-        quorate("del", "--prefix", "", "--space", "eu", *at)
+        quorate("del", "--prefix", "", "--allow-empty", "--space", "eu", *at)
         compact, = advised_commands("spaces", "space eu: over 80 %")
         assert re.fullmatch(r"quorate compact \d+ --space eu", compact), compact
         run_advice([compact])

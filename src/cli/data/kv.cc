@@ -124,7 +124,7 @@ void AddDelete(CLI::App& kv, Action* action) {
       "Examples:\n"
       "  quorate kv del greeting\n"
       "  quorate kv del --prefix /services/ --prev-kv\n"
-      "  quorate kv del \"\" --from-key               everything");
+      "  quorate kv del \"\" --prefix --allow-empty   everything");
   command->callback([arguments, action] {
     *action = [arguments] {
       return Ask("kv del", arguments->connection, MakeRequest(arguments->del),

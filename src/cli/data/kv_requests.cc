@@ -64,6 +64,7 @@ void AddDeleteFlags(CLI::App& command, DeleteArguments* arguments) {
   command.add_option("RANGE_END", arguments->range_end, "select all keys in the range [KEY, RANGE_END)");
   AddRangeFlags(command, &arguments->prefix, &arguments->from_key);
   command.add_flag("--prev-kv", arguments->prev_kv, "show the deleted keys and values");
+  command.add_flag("--allow-empty", arguments->allow_empty, "let an empty KEY select every key");
 }
 
 Result<KeyRange> MakeRange(const std::string& key, const std::string& range_end, bool prefix, bool from_key) {
@@ -130,6 +131,10 @@ Result<etcdserverpb::PutRequest> MakeRequest(const PutArguments& arguments) {
 Result<etcdserverpb::DeleteRangeRequest> MakeRequest(const DeleteArguments& arguments) {
   const Result<KeyRange> range = MakeRange(arguments.key, arguments.range_end, arguments.prefix, arguments.from_key);
   if (!range.ok()) return range.status();
+  // A script's variable may be unset by mistake.
+  if (arguments.key.empty() && !arguments.allow_empty)
+    return Status::InvalidArgument("KEY is empty. To delete every key, add --allow-empty");
+
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(range->key);
   request.set_range_end(range->end);

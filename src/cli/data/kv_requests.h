@@ -45,6 +45,7 @@ struct DeleteArguments {
   bool prefix = false;
   bool from_key = false;
   bool prev_kv = false;
+  bool allow_empty = false;
 };
 
 void AddGetFlags(CLI::App& command, GetArguments* arguments);

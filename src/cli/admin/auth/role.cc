@@ -27,6 +27,7 @@ struct RoleArguments : ConnectionArguments {
   bool end_given = false;
   bool prefix = false;
   bool from_key = false;
+  bool allow_empty = false;
 };
 
 struct GrantedKeys {
@@ -91,6 +92,9 @@ int GrantToRole(RoleArguments& arguments) {
   request.set_name(arguments.role);
   const Result<GrantedKeys> range = RangeOf(arguments);
   if (!range.ok()) return FailToRun("role grant-permission", range.status().message());
+  if (arguments.key.empty() && range->end == kOpenEnd && !arguments.allow_empty)
+    return FailToRun("role grant-permission", "KEY is empty. To grant access to every key, add --allow-empty");
+
   authpb::Permission& permission = *request.mutable_perm();
   permission.set_key(range->key);
   permission.set_range_end(range->end);
@@ -189,6 +193,7 @@ void AddRole(CLI::App& app, Action* action) {
       ->required()
       ->transform(CLI::IsMember({"read", "write", "readwrite"}, CLI::ignore_case));
   AddRange(command);
+  command.app->add_flag("--allow-empty", command.arguments->allow_empty, "let an empty KEY select every key");
   command = AddRoleCommand(role, "revoke-permission", "Revoke a permission. The range must match a granted range.",
                            action, RevokeFromRole);
   command.app->alias("revoke");
