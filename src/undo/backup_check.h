@@ -1,8 +1,9 @@
-// Checks that a backup is an earlier state of the space that an undo writes to.
+// Checks that a source is an earlier state of the space that an undo writes to, where no history id can show that.
 //
-// The id in the backup does not prove that. Clusters with equal settings have equal ids, and so do all lone servers,
-// and a cluster that was started again on empty disks. So the backup is also compared with the space's past. This finds
-// contradictions, but cannot tell apart two clusters that had the same addresses and revision at the same time.
+// The cluster id in the backup does not prove it. Clusters with equal settings have equal ids, and so do all lone
+// servers, and a cluster that was started again on empty disks. So the backup is also compared with the space's past.
+// This finds contradictions, but cannot tell apart two clusters that had the same addresses and revision at the same
+// time.
 #pragma once
 
 #include <optional>

@@ -5,6 +5,7 @@
 #include "backup/restore/backup_identity.h"
 #include "backup/restore/data_directory_reader.h"
 #include "backup/restore/restore_source.h"
+#include "base/hex.h"
 #include "base/quantities.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
@@ -14,7 +15,15 @@ namespace {
 
 using server::SourceState;
 
-// Returns NOT_FOUND if the file lacks the space, and OUT_OF_RANGE if it is too new.
+// Passes if either id is unknown, and if the request names a space of another cluster.
+Status CheckSameHistory(const BackupRequest& request, const std::string& path, std::uint64_t history) {
+  if (!request.space_name.empty() || history == 0 || history == request.history.value_or(history)) return Status::Ok();
+  return Status::NotFound(path + " belongs to another history (" + Hex(history) +
+                          "): it is another cluster's, or the space has since been restored or founded again. "
+                          "To use such a backup anyway, name its space with --of");
+}
+
+// Returns NOT_FOUND if the file lacks the space or has another history of it, and OUT_OF_RANGE if it is too new.
 Result<SourceState> OpenBackupFile(const BackupRequest& request, const std::string& path, bool may_be_newer,
                                    const std::string& scratch) {
   ASSIGN_OR_RETURN(const server::BackupIdentity identity, server::ReadBackupIdentity(path));
@@ -37,7 +46,9 @@ Result<SourceState> OpenBackupFile(const BackupRequest& request, const std::stri
   whole.file = path;
   Result<SourceState> state =
       part == parts.end() ? server::FromFile(whole) : server::FromPart(path, *part, scratch + "/part");
-  if (state.ok() && !may_be_newer && state->header.revision > request.revision.value_or(INT64_MAX))
+  RETURN_IF_ERROR(state.status());
+  RETURN_IF_ERROR(CheckSameHistory(request, path, state->header.history));
+  if (!may_be_newer && state->header.revision > request.revision.value_or(INT64_MAX))
     return Status::OutOfRange(path + " was made later, at revision " + std::to_string(state->header.revision));
   return state;
 }
@@ -76,6 +87,7 @@ Result<server::RebuiltSpace> ReplayLog(const BackupRequest& request, const Sourc
   server::ReplayLimit limit{request.revision};
   if (!request.revision) limit.wall_ns = request.wall_ns;
   ASSIGN_OR_RETURN(server::RebuiltSpace space, reader->LoadEarlier(rows.front(), backup, limit));
+  RETURN_IF_ERROR(CheckSameHistory(request, request.data_dir, space.header.history));
   if (!space.reached_limit || !space.report.loss.empty() ||
       space.base_revision > request.revision.value_or(INT64_MAX)) {
     return Status::OutOfRange("the log in " + request.data_dir + " does not lead to that point" +
@@ -103,6 +115,8 @@ Result<BackupSource> LoadBackupSource(const BackupRequest& request) {
     ASSIGN_OR_RETURN(backup, std::move(chosen));
     source.created_ns = backup->header.created_wall_ns;
     source.saved_revision = backup->header.revision;
+    source.is_of_history =
+        request.data_dir.empty() && backup->header.history != 0 && backup->header.history == request.history;
   }
   server::RebuiltSpace space;
   if (request.data_dir.empty()) {

@@ -21,7 +21,7 @@ struct Item {
   std::string attributes = {};            // What else counts as content: an encoded ACL, or Consul's flags.
   Revision create_revision = 0, mod_revision = 0;
   std::int64_t acl_version = 0;
-  bool has_session = false;  // It has a lease, is ephemeral, or is held as a lock.
+  bool has_session = false;  // It has a lease, is ephemeral, or is held as a lock. List also sets it for a job's claim.
   Revision deleted_at = 0;   // Set if the model knows when the key was deleted afterwards.
 };
 
@@ -72,6 +72,10 @@ class DataModel {
   // Passes each selected key to `plan`, with its state in the model's source, in the order in which the keys can be
   // written.
   virtual Status Compare(Plan* plan) = 0;
+  // Returns a key as it was at a revision after the source's, or nullopt if the model cannot bring that state back.
+  virtual Result<std::optional<Item>> ReadAt(const std::string& /*key*/, Revision /*revision*/) {
+    return std::optional<Item>();
+  }
   // Returns the selected keys as they all were at one recent moment, sorted. It needs no source.
   virtual Result<std::vector<Item>> List() = 0;
 

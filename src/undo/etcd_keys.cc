@@ -1,7 +1,10 @@
 // The DataModel of etcd's keys.
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 
 #include "base/prefix.h"
+#include "base/quantities.h"
 #include "txn/sql/ledger.h"
 #include "undo/data_models.h"
 #include "undo/kubernetes_object.h"
@@ -21,6 +24,16 @@ Item ItemOf(const mvccpb::KeyValue& kv) {
           .create_revision = kv.create_revision(),
           .mod_revision = kv.mod_revision(),
           .has_session = kv.lease() != 0};
+}
+
+// A periodic job keeps "START TOKEN" in the key NAME, and "START TOKEN END" in NAME.last-run (docs/guide/locks.md).
+// START is a Unix time in milliseconds. Without its claim, the job would run twice in one period.
+bool IsOfPeriodicJob(const mvccpb::KeyValue& kv) {
+  constexpr std::size_t kTimeDigits = 13;
+  const std::size_t word_count = kv.key().ends_with(".last-run") ? 3 : 2;
+  const std::vector<std::string> words = absl::StrSplit(kv.value(), absl::MaxSplits(' ', 2));
+  return words.size() == word_count && words[0].size() == kTimeDigits && ParseInteger<std::uint64_t>(words[0]) &&
+         ParseInteger<std::uint64_t>(words[1]);
 }
 
 Result<RangeResponse> ReadBackupRange(const coord::Machine& backup, const RangeRequest& request) {
@@ -137,6 +150,13 @@ class EtcdKeys final : public DataModel {
     return Status::Ok();
   }
 
+  Result<std::optional<Item>> ReadAt(const std::string& key, Revision revision) override {
+    if (backup_ != nullptr || key.starts_with(txn::kLedgerPrefix)) return std::optional<Item>();
+    ASSIGN_OR_RETURN(const RangeResponse found, client_.Range(RangeOf({.key = key}, revision)));
+    if (found.kvs().empty() || IsTerminatingKubernetesObject(found.kvs(0).value())) return std::optional<Item>();
+    return std::optional(ItemOf(found.kvs(0)));
+  }
+
   Result<std::vector<Status>> Write(std::span<const Step> steps) override {
     return WriteInHalves(steps, [this](std::span<const Step> part) { return WriteAtomically(part, false); });
   }
@@ -148,6 +168,7 @@ class EtcdKeys final : public DataModel {
       ASSIGN_OR_RETURN(const mvccpb::KeyValue* kv, cursor.Peek());
       if (kv == nullptr) break;
       items.push_back(ItemOf(*kv));
+      if (IsOfPeriodicJob(*kv)) items.back().has_session = true;
     }
 
     // The keys of sessions and of the ledger come and go, which must not keep the others from being written.
@@ -308,7 +329,7 @@ class EtcdKeys final : public DataModel {
   }
 
   void WarnAboutYoungerKeys(Plan* plan) {
-    if (latest_deletion_ <= revision_ + 1 || options_.has_patterns()) return;
+    if (latest_deletion_ <= revision_ + 1 || options_.has_filters()) return;
     RangeRequest younger = RangeOf(options_, latest_deletion_ - 1);
     younger.set_min_create_revision(revision_ + 1);
     younger.set_keys_only(true);

@@ -26,7 +26,8 @@ bool MatchesAny(const std::vector<std::string>& patterns, std::string key) {
 
 bool Options::Selects(const std::string& candidate) const {
   if (!IsInRange(*this, candidate)) return false;
-  if (!has_patterns()) return true;
+  if (!has_filters()) return true;
+  if (candidate < first_key || (!end_key.empty() && candidate >= end_key)) return false;
   return (patterns.empty() || MatchesAny(patterns, candidate)) && !MatchesAny(excluded_patterns, candidate);
 }
 

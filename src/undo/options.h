@@ -20,6 +20,7 @@ struct Options {
   // Shell patterns, in which * also matches a slash. A key must match one of the first, if there are any, and none of
   // the second.
   std::vector<std::string> patterns = {}, excluded_patterns = {};
+  std::string first_key = {}, end_key = {};  // A key must also lie in this range. An empty end is unbounded.
   // Only the changes up to this revision, and only those by this caller, are to be undone.
   Revision until = kNoEnd;
   std::string caller = {};
@@ -30,11 +31,13 @@ struct Options {
   std::vector<std::string> fences = {};  // Fencing tokens, for znodes and Consul's keys.
   std::string reason = {};               // The journal records the writes with this word.
 
-  bool has_patterns() const { return !patterns.empty() || !excluded_patterns.empty(); }
+  bool has_filters() const {
+    return !patterns.empty() || !excluded_patterns.empty() || !first_key.empty() || !end_key.empty();
+  }
   bool selects_changes() const { return until != kNoEnd || !caller.empty(); }
   bool overwrites() const { return revert_changed || remove_created; }
   bool Selects(const std::string& candidate) const;
-  // Returns true if `key` and `prefix` select all of a range, as the journal describes one. It ignores the patterns.
+  // Returns true if `key` and `prefix` select all of a range, as the journal describes one. It ignores the filters.
   bool CoversRange(const std::string& first, const std::string& end) const;
 };
 

@@ -79,12 +79,11 @@ void Plan::Note(Decision decision, const std::string& key, std::uint64_t count) 
   on_step_({decision, {key}}, std::nullopt);
 }
 
-void Plan::AddWhatOnlyTheJournalKnows() {
-  if (journal_ == nullptr) return;
+Status Plan::AddWhatOnlyTheJournalKnows(DataModel& model) {
+  if (journal_ == nullptr) return Status::Ok();
 
   for (const std::string& key : journal_->MeetRemainingKeys(source_.revision)) {
-    if (!options_.Selects(key)) continue;
-    if (const std::optional<Decision> decision = rules_.DecideAboutUnknownKey(key)) Note(*decision, key);
+    if (options_.Selects(key)) RETURN_IF_ERROR(AddUnknownKey(key, model));
   }
 
   // If a range was deleted twice, the keys of the second time are younger than the target.
@@ -94,6 +93,20 @@ void Plan::AddWhatOnlyTheJournalKnows() {
     if (is_range && rules_.IsSelected(change) && ranges.emplace(change.key, change.end).second)
       AddUnknownKeysOf(change);
   }
+  return Status::Ok();
+}
+
+Status Plan::AddUnknownKey(const std::string& key, DataModel& model) {
+  const std::optional<Decision> decision = rules_.DecideAboutUnknownKey(key);
+  if (!decision) return Status::Ok();
+
+  const std::optional<Revision> deleted_at = rules_.DeletionOfAnothersKey(key);
+  if (*decision == Decision::kYounger && deleted_at) {
+    ASSIGN_OR_RETURN(std::optional<Item> item, model.ReadAt(key, *deleted_at - 1));
+    if (item && !item->has_session) return AddStep({Decision::kRestore, {key, std::move(item->value)}}, std::nullopt);
+  }
+  Note(*decision, key);
+  return Status::Ok();
 }
 
 // The journal counts the keys of a range, but does not name them.
@@ -111,8 +124,8 @@ void Plan::AddUnknownKeysOf(const RecordedChange& range) {
   const std::string text = std::to_string(unknown) + " of the keys that were deleted at once from " + range.key;
   if (source_.has_all_keys) {
     Note(Decision::kYounger, text, unknown);
-  } else if (options_.has_patterns()) {
-    Warn("warning: the source lacks " + text + ". The patterns may select some of them.");
+  } else if (options_.has_filters()) {
+    Warn("warning: the source lacks " + text + ". The filters may select some of them.");
   } else {
     Note(Decision::kMissing, text, unknown);
   }

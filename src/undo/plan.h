@@ -47,8 +47,8 @@ class Plan {
   Status AddStep(const Step& step, const std::optional<Item>& now);  // Bypasses the rules.
   void Note(Decision decision, const std::string& key, std::uint64_t count = 1);
   void Warn(const std::string& text);
-  // Call it after the model has passed all keys. It notes the deleted keys that the source does not have.
-  void AddWhatOnlyTheJournalKnows();
+  // Call it after the model has passed all keys. It decides about the deleted keys that the source does not have.
+  Status AddWhatOnlyTheJournalKnows(DataModel& model);
 
   Status Execute(DataModel& model, const std::function<void(const Step&, const Status&)>& on_result);
 
@@ -58,6 +58,7 @@ class Plan {
   const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
+  Status AddUnknownKey(const std::string& key, DataModel& model);
   void AddUnknownKeysOf(const RecordedChange& range);
   std::uint64_t CountIf(bool (*matches)(Decision)) const;
   Status StoreStep(const Step& step);

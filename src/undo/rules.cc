@@ -149,4 +149,16 @@ std::optional<Decision> Rules::DecideAboutUnknownKey(const std::string& key) con
   return source_.has_all_keys || was_created_later ? Decision::kYounger : Decision::kMissing;
 }
 
+std::optional<Revision> Rules::DeletionOfAnothersKey(const std::string& key) const {
+  const History history = HistoryOf(key);
+  const RecordedChangeList deletions = CertainDeletions(history.after, /*existed=*/false);
+  if (options_.caller.empty() || deletions.empty() || !IsSelected(*deletions.back())) return std::nullopt;
+
+  const auto is_own_write = [this](const RecordedChange* change) {
+    return change->type != kDelete && IsSelected(*change);
+  };
+  if (std::ranges::any_of(history.after, is_own_write)) return std::nullopt;
+  return deletions.back()->revision;
+}
+
 }  // namespace quorate::cli::undo

@@ -34,6 +34,9 @@ class Rules {
   std::optional<Verdict> Decide(std::optional<Item>* then, const std::optional<Item>& now) const;
   // For a key that the journal names, and that neither the source nor the store has.
   std::optional<Decision> DecideAboutUnknownKey(const std::string& key) const;
+  // Others go on creating keys while one caller deletes them. If the selected caller has deleted `key` last, and is not
+  // known to have written it, this returns the revision of that deletion.
+  std::optional<Revision> DeletionOfAnothersKey(const std::string& key) const;
   bool IsSelected(const RecordedChange& change) const;
 
  private:

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
 """Tests how `quorate history` leads to an undo, what undo can select, and that it fails if the journal shows its plan to be incomplete."""
+import base64
+import contextlib
+import http.client
 import json
 import os
 import re
@@ -159,6 +162,115 @@ def history_prints_the_command_that_undoes_one_callers_burst():
             assert model.state()["c"] == "good"
 
 
+def printed_commands(cluster, *flags):
+    return re.findall(r"^ +(quorate undo .*)", cluster.quorate("history", *flags).stdout, re.MULTILINE)
+
+
+def run_in_shell(line, shell="dash"):
+    script = f'quorate() {{ "$0" "$@"; }}; {line} --yes'
+    return subprocess.run([shell, "-c", script, QUORATE], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+
+def encode(key):
+    return base64.b64encode(key).decode()
+
+
+def all_keys(cluster):
+    return {base64.b64decode(kv["key"]) for kv in cluster.call("kv/range", {"key": "AA==", "range_end": "AA=="}).get("kvs", [])}
+
+
+def printed_command_takes_back_only_its_line_in_each_shell():
+    # The keys and ranges are deleted in one transaction, so no revision can tell them apart.
+    keys = [b"line\nfeed\n", b"it's $(a) `b` *", b"back\\x41", b"backA", b"zero\0a", b"zero\0b", b"\xff\x1b", b"-n", b"++", b"put", "é!".encode(),
+            b"[a,b]", b"x" * 2000]
+    ranges = {(b"r1", b"r3"): {b"r1", b"r2"}, (b"r5", b"s"): {b"r5"}, (b"\xff\xf0", b"\0"): {b"\xff\xf1"}}
+    lines = [{key} for key in keys] + list(ranges.values())
+    deletions = [{"key": encode(key)} for key in keys] + [{"key": encode(first), "range_end": encode(end)} for first, end in ranges]
+    with SpacesCluster(1) as cluster:
+        cluster.call("kv/txn", {"success": [{"request_put": {"key": encode(key)}} for line in lines for key in line]})
+        for shell in ("dash", "bash"):
+            cluster.call("kv/txn", {"success": [{"request_delete_range": deletion} for deletion in deletions]})
+            expected = set()
+            for line, command in zip(lines, printed_commands(cluster, "--list")[-len(lines):], strict=True):
+                done = run_in_shell(command, shell)
+                expected |= line
+                assert done.returncode == 0 and all_keys(cluster) == expected and command.isprintable(), (command, done)
+
+
+def printed_command_of_a_burst_leaves_out_what_its_line_does_not_show():
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    with SpacesCluster(1, flags=["--listen-zookeeper", address]) as cluster:
+        def call(host, path, key):
+            with contextlib.closing(http.client.HTTPConnection(cluster.members[0].etcd, source_address=(host, 0))) as connection:
+                connection.request("POST", f"/v3/kv/{path}", json.dumps({"key": b64(key)}))
+                assert connection.getresponse().status == 200
+
+        # Two machines have the same caller's name. One key is younger than the first deletion.
+        for key in "abcd":
+            cluster.put("default", key, "v")
+        for host, path, key in (("1", "deleterange", "a"), ("2", "deleterange", "b"), ("1", "deleterange", "c"), ("2", "put", "young"),
+                                ("1", "deleterange", "d"), ("1", "deleterange", "young")):
+            call(f"127.0.0.{host}", path, key)
+        for command in re.findall(r" 127\.0\.0\.1 .*\n +(quorate undo .*)", cluster.quorate("history").stdout):
+            assert run_in_shell(command).returncode == 0, command
+        assert all_keys(cluster) == {b"a", b"c", b"d", b"young"}
+
+        # The history's prefix hides a sibling of the znodes.
+        session, backup = wait_for("a session", lambda: zk.Connection(address)), cluster.directory / "all.snap"
+        paths = ["/job1", "/other", "/job2"]
+        session.ok(zk.multi([zk.create(path) for path in paths]))
+        cluster.quorate("snapshot", "save", backup)
+        session.ok(zk.multi([zk.delete(path) for path in paths]))
+        command, = printed_commands(cluster, "/job", "--prefix")
+        done = run_in_shell(command.replace("HOST:PORT", address).replace("BACKUP", str(backup)))
+        session.ok(zk.sync())
+        assert done.returncode == 0 and sorted(session.ok(zk.get_children("/"))) == ["job1", "job2", "zookeeper"], done
+
+
+def start_on_an_empty_disk(cluster):
+    """Returns the path to which the old data directory was moved."""
+    node, = cluster.members
+    node.kill()
+    old_directory = shutil.move(node.data_dir, cluster.directory / "old")
+    node.start()
+    cluster.wait_healthy()
+    return old_directory
+
+
+def backup_digest_and_printed_command_of_another_history_are_refused():
+    with SpacesCluster(1) as cluster:
+        backups, files = cluster.directory / "backups", cluster.directory / "files"
+        for folder in (backups, files):
+            folder.mkdir()
+        (files / "a").write_text("v")
+
+        def live(name):
+            """Both histories get the same cluster id, addresses and revisions."""
+            revision = cluster.put("default", "k", name)["header"]["revision"]
+            cluster.quorate("snapshot", "save", backups / f"{name}.snap")
+            cluster.quorate("del", "k")
+            digest = re.search(r"Digest: (\w+)", cluster.quorate("config", "apply", "/app", files).stdout)[1]
+            return revision, printed_commands(cluster, "k")[-1], digest
+
+        _, old_command, old_digest = live("old")
+        old_directory = start_on_an_empty_disk(cluster)
+        revision, new_command, _ = live("new")
+        cluster.quorate("compact", revision + 1)
+
+        from_old = ["undo", "k", "--from", backups / "old.snap", "--yes"]
+        from_old_log = ["undo", "k", "--from-data-dir", old_directory, "--to-revision", revision, "--yes"]
+        refusals = [cluster.quorate(*words, check=False) for words in (from_old, [*from_old, "--same-cluster"], from_old_log)]
+        for refused in (run_in_shell(old_command), *refusals):
+            assert refused.returncode == 1 and "another history" in refused.stderr, refused
+        assert cluster.quorate("config", "apply", "/app", files, "--yes", "--expect", old_digest, check=False).returncode == 1
+        assert all_keys(cluster) == set()
+
+        assert run_in_shell(f"{new_command} --from {backups}").returncode == 0 and cluster.get("default", "k") == "new"
+        cluster.quorate("del", "k")
+        cluster.quorate(*from_old, "--of", "default")
+        assert cluster.get("default", "k") == "old"
+
+
 def printed_times_and_revisions_are_taken_back():
     with SpacesCluster(1, flags=["--journal", "all"]) as cluster:
         for zone in ("UTC", "America/St_Johns"):
@@ -216,7 +328,7 @@ def gap_in_the_journal_is_a_warning_but_stops_a_selection_by_caller():
         assert "cannot check that the plan is complete" in text and cluster.get("default", "k") == "v", text
 
 
-def backup_of_another_lone_server_is_refused_although_the_ids_are_equal():
+def backup_of_another_lone_server_is_refused_without_history_ids():
     def write_and_save(cluster, values, backup):
         for value in values:
             cluster.put("default", "k", value)
@@ -225,14 +337,12 @@ def backup_of_another_lone_server_is_refused_although_the_ids_are_equal():
     def undo_from(cluster, backup, *flags):
         return cluster.quorate("undo", "k", "--from", backup, "--yes", *flags, check=False)
 
-    with SpacesCluster(1) as ours, SpacesCluster(1) as other:
+    without_ids = ["--feature-level-max", "12"]
+    with SpacesCluster(1, flags=without_ids) as ours, SpacesCluster(1, flags=without_ids) as other:
         own, beside, earlier = (ours.directory / f"{name}.snap" for name in ("own", "beside", "earlier"))
         node, = ours.members
         write_and_save(ours, ["earlier"], earlier)
-        node.kill()
-        shutil.rmtree(node.data_dir)
-        node.start()
-        ours.wait_healthy()
+        start_on_an_empty_disk(ours)
         write_and_save(ours, ["own"], own)
         write_and_save(other, ["beside"], beside)
         ours.quorate("del", "k")
@@ -257,4 +367,5 @@ if __name__ == "__main__":
          other_keys_never_hide_one_that_the_backup_lacks, selection_by_caller_spares_what_others_did_between_its_changes,
          history_prints_the_command_that_undoes_one_callers_burst, printed_times_and_revisions_are_taken_back,
          selections_restore_only_what_they_name, gap_in_the_journal_is_a_warning_but_stops_a_selection_by_caller,
-         backup_of_another_lone_server_is_refused_although_the_ids_are_equal])
+         backup_of_another_lone_server_is_refused_without_history_ids, printed_command_takes_back_only_its_line_in_each_shell,
+         printed_command_of_a_burst_leaves_out_what_its_line_does_not_show, backup_digest_and_printed_command_of_another_history_are_refused])

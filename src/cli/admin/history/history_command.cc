@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "base/hex.h"
 #include "base/prefix.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
@@ -21,6 +22,7 @@
 #include "toolkit/output.h"
 #include "toolkit/table.h"
 #include "undo/data_models.h"
+#include "undo/history_id.h"
 #include "undo/history_reader.h"
 
 namespace quorate::cli {
@@ -86,12 +88,13 @@ std::string JsonTime(std::int64_t ms) {
 
 class HistoryPrinter {
  public:
-  HistoryPrinter(client::EtcdClient& client, bool json, bool merges, std::vector<std::string> connection_flags)
+  HistoryPrinter(client::EtcdClient& client, bool json, bool merges, const std::string& key,
+                 std::vector<std::string> connection_flags)
       : client_(client),
         json_(json),
         merges_(merges),
         connection_flags_(std::move(connection_flags)),
-        bursts_(merges) {}
+        bursts_(merges, key) {}
 
   void PrintChanges(const v1::HistoryResponse& page) {
     for (const HistoryChange& change : page.changes()) {
@@ -270,7 +273,14 @@ Status ShowHistory(const HistoryArguments& arguments, space::SpacesClient& clien
   undo::HistoryReader reader(client.client(), request);
   const bool is_one_key = !request.key().empty() && !request.prefix();
   const bool merges = !arguments.list && !arguments.follow && !is_one_key;
-  HistoryPrinter printer(client.client(), client.json(), merges, ConnectionFlagsOf(*arguments.command));
+
+  // The id is read first. If the space is restored in between, undo then refuses the commands.
+  std::vector<std::string> flags = ConnectionFlagsOf(*arguments.command);
+  ASSIGN_OR_RETURN(const std::optional<std::uint64_t> history,
+                   undo::ReadHistoryId(client.client(), {.key = request.key()}));
+  if (history && *history != 0) flags.insert(flags.begin(), {"--history-id", Hex(*history)});
+
+  HistoryPrinter printer(client.client(), client.json(), merges, request.key(), std::move(flags));
   for (bool is_following = false, was_ok = true;;) {
     const Result<v1::HistoryResponse> page = reader.NextPage();
     if (page.ok()) {

@@ -1,5 +1,6 @@
 // Registers `quorate undo`, and checks its flags.
 #include <CLI/CLI.hpp>
+#include <charconv>
 #include <csignal>
 
 #include "backup/restore/progress.h"
@@ -17,7 +18,8 @@ namespace quorate::cli {
 namespace {
 
 struct UndoFlags : UndoArguments {
-  std::string to, until;
+  std::string to, until, history_text;
+  bool escaped = false, allow_empty = false;
 };
 
 Result<std::optional<std::int64_t>> ParsePastTime(const char* flag, const std::string& text) {
@@ -31,12 +33,27 @@ Result<std::optional<std::int64_t>> ParsePastTime(const char* flag, const std::s
                                  " here. For an earlier day, write it like \"yesterday 23:58\"");
 }
 
+Result<std::uint64_t> ParseHistoryId(const std::string& text) {
+  std::uint64_t id = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
+  if (error == std::errc() && end == text.data() + text.size()) return id;
+  return Status::InvalidArgument("--history-id must be a hexadecimal number, as `quorate history` prints it");
+}
+
 Status CompleteUndoFlags(const CLI::App& command, UndoFlags* flags) {
   RETURN_IF_ERROR(CompleteDataPortArguments(command, "undo", flags));
   undo::BackupRequest& source = flags->source;
   undo::Options& options = flags->options;
   if (!source.data_dir.empty()) source.data_dir = server::zookeeper::MemberDirectoryOf(source.data_dir);
   if (options.key.empty() && !options.prefix) return Status::InvalidArgument("KEY is empty");
+  if (options.key.empty() && options.overwrites() && flags->yes && !flags->allow_empty)
+    return Status::InvalidArgument("KEY is empty. To overwrite or remove keys in the whole space, add --allow-empty");
+  if (flags->escaped) {
+    for (std::string* key : {&options.key, &options.first_key, &options.end_key}) *key = requests::UnescapeText(*key);
+  }
+  if (command.count("--history-id") > 0) {
+    ASSIGN_OR_RETURN(flags->history_id, ParseHistoryId(flags->history_text));
+  }
   options.caller = requests::UnescapeText(options.caller);  // As `quorate history` prints it.
   if (command.count("--caller") > 0 && options.caller.empty()) return Status::InvalidArgument("--caller is empty");
 
@@ -74,6 +91,10 @@ void AddSelectionOptions(CLI::App& command, UndoFlags* flags) {
       ->allow_extra_args(false);
   command.add_option("--exclude", options.excluded_patterns, "no keys that match this pattern; may be repeated")
       ->allow_extra_args(false);
+  command.add_option("--first-key", options.first_key, "no keys that sort before this one");
+  command.add_option("--end-key", options.end_key, "only keys that sort before this one");
+  command.add_flag("--escaped", flags->escaped, R"(read \xHH in KEY, --first-key and --end-key as a byte)");
+  command.add_flag("--allow-empty", flags->allow_empty, "let an empty KEY revert or remove keys in the whole space");
 
   CLI::Option* const to =
       command.add_option("--to", flags->to, R"(the time to go back to, like 14:02, "yesterday 23:58" or "10m ago")");
@@ -87,6 +108,7 @@ void AddSelectionOptions(CLI::App& command, UndoFlags* flags) {
       ->check(CLI::Range(Revision{1}, INT64_MAX))
       ->excludes(until);
   command.add_option("--caller", options.caller, "undo only the changes by this caller, as the history names it");
+  command.add_option("--history-id", flags->history_text, "fail unless the space still has the history with this id");
 }
 
 }  // namespace
@@ -115,7 +137,7 @@ void AddUndo(CLI::App& app, Action* action) {
       ->needs(from)
       ->excludes(log, "--caller", "--until", "--until-revision");
   command.add_flag("--same-cluster", flags->same_cluster,
-                   "use the source although it seems to come from another cluster with the same id");
+                   "use a source without a history id although it seems to come from another cluster");
   command.add_option("--scratch", source.scratch, "temporary directory for the plan and the backup (default /tmp)");
   AddDataPortOptions(command, flags.get());
 

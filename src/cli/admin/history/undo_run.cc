@@ -20,6 +20,7 @@
 #include "toolkit/json.h"
 #include "toolkit/output.h"
 #include "undo/backup_check.h"
+#include "undo/history_id.h"
 #include "undo/history_reader.h"
 
 namespace quorate::cli {
@@ -68,6 +69,7 @@ class UndoRun {
     printer_.Say(target.sentence);
     request_.space_id = target.space_id;
 
+    RETURN_IF_ERROR(CheckHistory());
     RETURN_IF_ERROR(ResolveStart());
     RETURN_IF_ERROR(ResolveEnd());
     RETURN_IF_ERROR(OpenModel());
@@ -76,7 +78,7 @@ class UndoRun {
     undo::Plan plan(options_, source_, journal_ ? &*journal_ : nullptr, std::bind_front(&UndoRun::ListStep, this));
     if (arguments_.yes) RETURN_IF_ERROR(plan.KeepStepsIn(request_.scratch));
     RETURN_IF_ERROR(model_->Compare(&plan));
-    plan.AddWhatOnlyTheJournalKnows();
+    RETURN_IF_ERROR(plan.AddWhatOnlyTheJournalKnows(*model_));
     PrintPlan(plan);
 
     RETURN_IF_ERROR(CheckTargetIsNotTheChange(plan));
@@ -92,6 +94,16 @@ class UndoRun {
  private:
   bool has_backup() const { return !request_.path.empty() || !request_.data_dir.empty(); }
   bool is_of_another_cluster() const { return !request_.space_name.empty(); }  // It has other revisions.
+
+  Status CheckHistory() {
+    if (!arguments_.history_id && !has_backup()) return Status::Ok();
+    ASSIGN_OR_RETURN(request_.history, undo::ReadHistoryId(client_, options_));
+    if (!arguments_.history_id || arguments_.history_id == request_.history) return Status::Ok();
+    if (!request_.history) return {StatusCode::kPermissionDenied, "--history-id needs the permission to watch KEY"};
+    return Status::FailedPrecondition(
+        "this command was printed for another history: for another space or cluster, or before a restore. Its "
+        "revisions mean something else here, so run `quorate history` again");
+  }
 
   // ---- The period
 
@@ -207,7 +219,7 @@ class UndoRun {
     request_.uses_history = arguments_.is_etcd();
     ASSIGN_OR_RETURN(backup_, undo::LoadBackupSource(request_));
     for (const std::string& reason : backup_.skipped) printer_.Say("warning: skipped " + reason);
-    if (!is_of_another_cluster() && !arguments_.same_cluster) {
+    if (!is_of_another_cluster() && !backup_.is_of_history && !arguments_.same_cluster) {
       const Result<Revision> current = ProbeRevision(0);
       RETURN_IF_ERROR(
           undo::CheckBackupIsOfSpace(backup_, current.ok() ? std::optional(*current) : std::nullopt, client_));

@@ -15,6 +15,7 @@ namespace quorate::cli {
 struct UndoArguments : DataPortArguments {
   undo::BackupRequest source;
   std::optional<std::int64_t> until_ns;
+  std::optional<std::uint64_t> history_id;  // The history that the revisions belong to.
   bool yes = false, list = false, diff = false;
   bool same_cluster = false;  // The operator vouches for the source.
 };
