@@ -2,6 +2,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
+#include <fnmatch.h>
 
 #include <algorithm>
 #include <optional>
@@ -20,7 +21,8 @@ constexpr std::size_t kNameBytesMax = 240;        // File systems allow 255.
 // git refuses ".git" also in the spellings that Windows and macOS take for it.
 bool NeedsEscapedStart(std::string_view name) {
   const std::string lower = absl::AsciiStrToLower(std::string(name));
-  return name == "." || name == ".." || lower.starts_with(".git") || lower.starts_with("git~");
+  return name == "." || name == ".." || lower.starts_with(".git") || lower.starts_with("git~") ||
+         lower.starts_with(".#");
 }
 
 bool NeedsEscape(const Utf8& character) {
@@ -29,6 +31,10 @@ bool NeedsEscape(const Utf8& character) {
   const bool is_invisible = (code >= 0x200c && code <= 0x200f) || (code >= 0x202a && code <= 0x202e) ||
                             (code >= 0x206a && code <= 0x206f) || code == 0xfeff;
   return !character.valid || is_control || is_invisible || code == '%' || code == '\\';
+}
+
+void AppendEscaped(char byte, std::string* path) {
+  path->append("%").append(absl::AsciiStrToUpper(HexBytes({&byte, 1})));
 }
 
 void AppendName(std::string_view name, std::string* path) {
@@ -44,7 +50,7 @@ void AppendName(std::string_view name, std::string* path) {
     const Utf8 character = DecodeUtf8(name);
     const std::string_view bytes = name.substr(0, character.length);
     if (NeedsEscape(character) || (path->size() == name_start && NeedsEscapedStart(name.substr(0, 4)))) {
-      for (const char byte : bytes) path->append("%").append(absl::AsciiStrToUpper(HexBytes({&byte, 1})));
+      for (const char byte : bytes) AppendEscaped(byte, path);
     } else {
       path->append(bytes);
     }
@@ -74,11 +80,24 @@ bool IsGitsName(std::string_view name) {
   return std::ranges::count(kNames, absl::AsciiStrToLower(std::string(name))) != 0;
 }
 
+bool IsEditorsName(std::string_view name) {
+  constexpr const char* kPatterns[] = {"*~", "#*#", ".#*", ".*.sw[a-p]", "*.bak", "*.orig", ".DS_Store"};
+  const std::string text(name);
+  return std::ranges::any_of(kPatterns,
+                             [&text](const char* pattern) { return ::fnmatch(pattern, text.c_str(), 0) == 0; });
+}
+
 std::string PathOfKey(std::string_view key) {
   std::string path;
   for (const std::string& name : SplitAtSlashes(key)) {
     if (!path.empty()) path += '/';
     AppendName(name, &path);
+  }
+
+  if (IsEditorsName(std::string_view(path).substr(path.rfind('/') + 1))) {
+    const char last = path.back();
+    path.pop_back();
+    AppendEscaped(last, &path);
   }
   return path;
 }

@@ -20,5 +20,8 @@ std::string KeyOfPath(std::string_view path);
 
 // Returns true for .git, .gitignore and the like, in any letter case. PathOfKey never returns such a name.
 bool IsGitsName(std::string_view name);
+// Returns true for the backups, swap files and locks that editors leave beside a file. No result of PathOfKey ends with
+// such a name.
+bool IsEditorsName(std::string_view name);
 
 }  // namespace quorate::cli::undo

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
@@ -17,6 +18,8 @@ namespace quorate::cli::undo {
 namespace {
 
 constexpr char kPartialName[] = "%partial";  // A file that is being written. A crash may leave it behind.
+constexpr char kMarkAttribute[] = "user.quorate.config";
+constexpr int kReadFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
 constexpr mode_t kPrivateDirectory = 0700, kPrivateFile = 0600;
 
 std::string JoinPath(const std::string& directory, const std::string& name) {
@@ -89,7 +92,7 @@ Result<std::vector<std::string>> Folder::NamesIn(const std::string& path) const 
 }
 
 Result<std::string> Folder::ReadFile(const Descriptor& parent, const std::string& name, const std::string& path) const {
-  const Descriptor file(::openat(parent.get(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const Descriptor file(::openat(parent.get(), name.c_str(), kReadFlags));
   if (file.get() < 0) return Failure(path, "open");
 
   std::string contents;
@@ -104,8 +107,9 @@ Result<std::string> Folder::ReadFile(const Descriptor& parent, const std::string
   }
 }
 
-Result<std::map<std::string, std::string>> Folder::ReadAll() const {
-  std::map<std::string, std::string> files;
+Result<Folder::Contents> Folder::ReadAll(const ListIgnored& list_ignored) const {
+  Contents contents;
+  std::set<std::string> ignored_by_git;  // An ignored repository is listed as one path, which ends with a slash.
   std::vector<std::string> unread{""};
   while (!unread.empty()) {
     const std::string directory_path = std::move(unread.back());
@@ -113,14 +117,25 @@ Result<std::map<std::string, std::string>> Folder::ReadAll() const {
     ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(directory_path));
     ASSIGN_OR_RETURN(const Descriptor directory, OpenDirectory(directory_path, /*creates=*/false));
 
+    // git does not look into a submodule.
+    const bool has_own_rules = directory_path.empty() || ::faccessat(directory.get(), ".git", F_OK, 0) == 0;
+    if (list_ignored && has_own_rules) {
+      ASSIGN_OR_RETURN(const std::vector<std::string> ignored, list_ignored(JoinPath(directory_, directory_path)));
+      for (const std::string& path : ignored) ignored_by_git.insert(JoinPath(directory_path, path));
+    }
+
     for (const std::string& name : names) {
       const std::string path = JoinPath(directory_path, name);
+      const bool is_ignored = ignored_by_git.contains(path) || ignored_by_git.contains(directory_path + "/");
       struct stat status {};
       if (::fstatat(directory.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return Failure(path, "read");
       if (S_ISDIR(status.st_mode)) {
+        if (is_ignored) ignored_by_git.insert(path + "/");
         unread.push_back(path);
+      } else if (is_ignored || (list_ignored && IsEditorsName(name))) {
+        contents.ignored.insert(path);
       } else if (S_ISREG(status.st_mode)) {
-        ASSIGN_OR_RETURN(files[path], ReadFile(directory, name, path));
+        ASSIGN_OR_RETURN(contents.files[path], ReadFile(directory, name, path));
       } else {
         // To skip it would make its key look deleted.
         const char* const kind =
@@ -129,7 +144,7 @@ Result<std::map<std::string, std::string>> Folder::ReadAll() const {
       }
     }
   }
-  return files;
+  return contents;
 }
 
 Result<std::string> Folder::Read(const std::string& path) const {
@@ -171,6 +186,26 @@ Status Folder::Remove(const std::string& path) const {
     return is_file ? Failure(path, "remove") : Status::Ok();
   }
   return Status::Ok();
+}
+
+Result<Folder::Descriptor> Folder::OpenFile(const std::string& path) const {
+  const auto [parent_path, name] = SplitPath(path);
+  ASSIGN_OR_RETURN(const Descriptor parent, OpenDirectory(parent_path, /*creates=*/false));
+  Descriptor file(::openat(parent.get(), name.c_str(), kReadFlags));
+  if (file.get() < 0) return Failure(path, "open");
+  return file;
+}
+
+void Folder::SetMark(const std::string& path, std::string_view mark) const {
+  const Result<Descriptor> file = OpenFile(path);
+  if (file.ok()) ::fsetxattr(file->get(), kMarkAttribute, mark.data(), mark.size(), 0);
+}
+
+std::string Folder::MarkOf(const std::string& path) const {
+  const Result<Descriptor> file = OpenFile(path);
+  std::array<char, 128> mark{};
+  const ssize_t size = file.ok() ? ::fgetxattr(file->get(), kMarkAttribute, mark.data(), mark.size()) : 0;
+  return size > 0 ? std::string(mark.data(), static_cast<std::size_t>(size)) : std::string();
 }
 
 }  // namespace quorate::cli::undo

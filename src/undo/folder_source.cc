@@ -13,21 +13,47 @@
 #include "undo/file_names.h"
 
 namespace quorate::cli::undo {
+namespace {
 
-Result<FolderSource> FolderSource::Read(const Options& options, const Folder& folder, std::vector<Item> keys) {
-  FolderSource source(options, folder);
+void AddRecord(std::string_view role, std::string_view name, std::string_view content, Sha256* digest) {
+  Writer record;
+  for (const std::string_view field : {role, name, content}) record.PutBytes(field);
+  digest->Add(record.view());
+}
+
+}  // namespace
+
+Result<FolderSource> FolderSource::Make(const Options& options, const Folder& folder, Folder::Contents contents,
+                                        std::string space, std::vector<Item> keys) {
+  FolderSource source(options, folder, std::move(space));
   for (Item& item : keys) {
     std::string key = item.key;
     source.keys_.emplace_hint(source.keys_.end(), std::move(key), std::move(item));
   }
 
-  ASSIGN_OR_RETURN(auto files, folder.ReadAll());
-  for (auto& [path, contents] : files) RETURN_IF_ERROR(source.AddFile(path, std::move(contents)));
+  for (auto& [path, bytes] : contents.files) RETURN_IF_ERROR(source.AddFile(path, std::move(bytes)));
+  source.ignored_paths_ = std::move(contents.ignored);
+  for (const std::string& path : source.ignored_paths_) source.ignored_keys_.insert(source.KeyOf(path));
   return source;
 }
 
 std::string FolderSource::base() const {
   return has_znodes() ? coord::ChildOf(options_.key, "") : options_.key;
+}
+
+std::string FolderSource::KeyOf(const std::string& path) const {
+  return path == kOwnValueName ? options_.key : base() + KeyOfPath(path);
+}
+
+bool FolderSource::HasIgnoredFile(const std::string& key) const {
+  return ignored_keys_.contains(key) && !files_.contains(key);
+}
+
+std::string FolderSource::MarkFor(const std::string& key, const std::string& contents) const {
+  Sha256 digest;
+  AddRecord(options_.kind, "", space_, &digest);
+  AddRecord("file", key, contents, &digest);
+  return HexBytes(digest.Digest());
 }
 
 bool FolderSource::IsReserved(const std::string& key) const {
@@ -43,7 +69,7 @@ Status FolderSource::AddFile(const std::string& path, std::string contents) {
   if (is_own_value && !has_znodes())
     return refuse(" would be the key before the prefix's slash, which is not selected");
 
-  const std::string key = is_own_value ? options_.key : base() + KeyOfPath(path);
+  const std::string key = KeyOf(path);
   if (key.empty() || (has_znodes() && !coord::IsValidPath(key)))
     return refuse(" has a name that no key of this kind can have");
   const auto [file, is_new] = files_.try_emplace(key, File{path, std::move(contents)});
@@ -56,7 +82,7 @@ Status FolderSource::AddFile(const std::string& path, std::string contents) {
 std::map<std::string, std::optional<Item>> FolderSource::WantedItems() const {
   std::map<std::string, std::optional<Item>> wanted;
   for (const auto& [key, item] : keys_) {
-    if (IsManaged(item)) wanted.emplace_hint(wanted.end(), key, std::nullopt);
+    if (IsManaged(item) && !HasIgnoredFile(key)) wanted.emplace_hint(wanted.end(), key, std::nullopt);
   }
   for (const auto& [key, file] : files_) wanted[key] = Item{key, file.contents};
   if (!has_znodes()) return wanted;
@@ -67,7 +93,8 @@ std::map<std::string, std::optional<Item>> FolderSource::WantedItems() const {
     std::optional<Item>& item = wanted[path];
     if (item) return;
     const auto present = keys_.find(path);
-    item = Item{path, present == keys_.end() || is_cleared ? "" : present->second.value.value_or("")};
+    const bool is_empty = present == keys_.end() || (is_cleared && !HasIgnoredFile(path));
+    item = Item{path, is_empty ? "" : present->second.value.value_or("")};
   };
   const auto keep_parents = [&](std::string path, bool is_cleared) {
     while (path != options_.key) {
@@ -77,7 +104,7 @@ std::map<std::string, std::optional<Item>> FolderSource::WantedItems() const {
   };
   for (const auto& [key, file] : files_) keep_parents(key, options_.remove_created);
   for (const auto& [key, item] : keys_) {
-    if (!IsManaged(item)) keep_parents(key, /*is_cleared=*/false);
+    if (!IsManaged(item) || HasIgnoredFile(key)) keep_parents(key, /*is_cleared=*/false);
   }
   if (keys_.contains(options_.key)) keep(options_.key, options_.remove_created);
   return wanted;
@@ -98,7 +125,7 @@ Status FolderSource::Compare(Plan* plan) const {
     // A file has neither an ACL nor flags, and cannot tell null data from empty data.
     const Item& now = present->second;
     if (wanted->value == now.value.value_or("")) {
-      const bool lacks_file = !files_.contains(key) && !wanted->value->empty();
+      const bool lacks_file = !files_.contains(key) && !HasIgnoredFile(key) && !wanted->value->empty();
       if (lacks_file && !options_.remove_created) plan->Note(Decision::kCreated, key);
       continue;
     }
@@ -125,15 +152,15 @@ std::vector<Step> FolderSource::ConditionsBeside(const std::vector<Step>& writes
   return conditions;
 }
 
-std::string FolderSource::Digest(const std::string& space_id) const {
+std::string FolderSource::Digest(const std::vector<Step>& writes) const {
   Sha256 digest;
   const auto add = [&digest](std::string_view role, std::string_view name, std::string_view content) {
-    Writer record;
-    for (const std::string_view field : {role, name, content}) record.PutBytes(field);
-    digest.Add(record.view());
+    AddRecord(role, name, content, &digest);
   };
 
-  add(options_.kind, options_.key, space_id);
+  add(options_.kind, options_.key, space_);
+  for (const auto& [decision, item] : writes)
+    add(decision == Decision::kRemove ? "remove" : "write", item.key, item.value.value_or(""));
   for (const auto& [key, file] : files_) add("file", key, file.contents);
   for (const auto& [key, item] : keys_) {
     if (!IsManaged(item)) continue;
@@ -142,6 +169,10 @@ std::string FolderSource::Digest(const std::string& space_id) const {
   }
   constexpr std::size_t kShownBytes = 16;
   return HexBytes(digest.Digest().substr(0, kShownBytes));
+}
+
+void FolderSource::MarkFiles() const {
+  for (const auto& [key, file] : files_) folder_.SetMark(file.path, MarkFor(key, file.contents));
 }
 
 // ---- From the keys to the files
@@ -165,12 +196,41 @@ bool FolderSource::has_files() const {
   return std::ranges::any_of(files_, [](const auto& entry) { return !entry.second.path.starts_with('.'); });
 }
 
+bool FolderSource::has_only_ignored_files() const {
+  return files_.empty() &&
+         std::ranges::any_of(ignored_paths_, [](const std::string& path) { return !path.starts_with('.'); });
+}
+
 bool FolderSource::has_keys() const {
   return std::ranges::any_of(keys_, [this](const auto& entry) { return IsPulled(entry.second); });
 }
 
-Result<FolderSource::Pull> FolderSource::PlanPull(bool prunes) const {
+// People keep pulled secrets out of git, and still want them to follow their keys.
+Status FolderSource::ReadIgnoredFilesOfKeys() {
+  for (const std::string& path : ignored_paths_) {
+    const auto present = keys_.find(KeyOf(path));
+    if (present == keys_.end() || !IsManaged(present->second) || !HasIgnoredFile(present->first)) continue;
+    ASSIGN_OR_RETURN(std::string contents, folder_.Read(path));
+    RETURN_IF_ERROR(AddFile(path, std::move(contents)));
+  }
+  return Status::Ok();
+}
+
+std::vector<std::string> FolderSource::FindUnsavedFiles(bool prunes) const {
+  std::vector<std::string> paths;
+  for (const auto& [key, file] : files_) {
+    const auto present = keys_.find(key);
+    const bool is_stale = present == keys_.end() || !IsManaged(present->second);
+    const bool is_lost = is_stale ? prunes : file.contents != present->second.value.value_or("");
+    if (is_lost && folder_.MarkOf(file.path) != MarkFor(key, file.contents)) paths.push_back(file.path);
+  }
+  return paths;
+}
+
+Result<FolderSource::Pull> FolderSource::PlanPull(bool prunes) {
+  RETURN_IF_ERROR(ReadIgnoredFilesOfKeys());
   Pull pull;
+  pull.unsaved = FindUnsavedFiles(prunes);
   for (const auto& [key, item] : keys_) {
     const auto file = files_.find(key);
     const bool has_file = file != files_.end();
@@ -211,6 +271,25 @@ Result<FolderSource::Pull> FolderSource::PlanPull(bool prunes) const {
                                         " has the name of a new folder: add --prune");
   }
   return pull;
+}
+
+Status FolderSource::Execute(const Pull& pull, bool prunes) const {
+  for (const auto& [key, file] : files_) {
+    const auto present = keys_.find(key);
+    const bool is_equal = present != keys_.end() && file.contents == present->second.value.value_or("");
+    if (is_equal) folder_.SetMark(file.path, MarkFor(key, file.contents));
+  }
+
+  if (prunes) {
+    for (const std::string& path : pull.stale) RETURN_IF_ERROR(folder_.Remove(path));
+  }
+  for (const std::string& path : pull.moved) RETURN_IF_ERROR(folder_.Remove(path));
+  for (const auto& [path, item] : pull.writes) {
+    const std::string contents = item->value.value_or("");
+    RETURN_IF_ERROR(folder_.Write(path, contents));
+    folder_.SetMark(path, MarkFor(item->key, contents));
+  }
+  return Status::Ok();
 }
 
 }  // namespace quorate::cli::undo

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -26,6 +27,34 @@ Subprocess::Subprocess(const std::vector<std::string>& command, const Background
   Spawn(command, {}, &files, &attributes);
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
+}
+
+Result<std::string> Subprocess::OutputOf(const std::vector<std::string>& command) {
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return Status::Internal(std::strerror(errno));
+  const auto [reading, writing] = ends;
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_adddup2(&files, writing, STDOUT_FILENO);
+  Subprocess process;
+  process.Spawn(command, {}, &files, nullptr);
+  posix_spawn_file_actions_destroy(&files);
+  ::close(writing);
+
+  std::string output;
+  std::array<char, 16 << 10> chunk;
+  ssize_t count = 0;
+  do {
+    count = ::read(reading, chunk.data(), chunk.size());
+    if (count > 0) output.append(chunk.data(), static_cast<std::size_t>(count));
+  } while (count > 0);
+  ::close(reading);
+
+  if (!process.error().empty()) return Status::FailedPrecondition(process.error());
+  const int status = process.WaitForEnd();
+  if (status != 0) return Status::FailedPrecondition("its exit status is " + std::to_string(status));
+  if (count < 0) return Status::Internal("its output cannot be read");
+  return output;
 }
 
 void Subprocess::Spawn(std::vector<std::string> words, const std::vector<std::string>& more,

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "base/result.h"
+
 namespace quorate::cli {
 
 class Subprocess {
@@ -19,6 +21,9 @@ class Subprocess {
   };
   Subprocess(const std::vector<std::string>& command, const Background& background);
 
+  // Runs a command to its end, and returns its standard output. Fails unless its exit status is 0.
+  static Result<std::string> OutputOf(const std::vector<std::string>& command);
+
   const std::string& error() const { return error_; }  // why it could not be started; empty when it was
   bool Ended();
   void Signal(int signal);
@@ -28,6 +33,8 @@ class Subprocess {
   int ExitStatus() const;
 
  private:
+  Subprocess() = default;
+
   void Spawn(std::vector<std::string> words, const std::vector<std::string>& more,
              const posix_spawn_file_actions_t* files, const posix_spawnattr_t* attributes);
 

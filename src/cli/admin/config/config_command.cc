@@ -42,6 +42,12 @@ std::shared_ptr<ConfigArguments> AddConfigCommand(CLI::App& config, const std::s
     command.add_option("PREFIX", arguments->options.key, "what the keys start with, or the path of a znode")
         ->required();
     command.add_option("FOLDER", arguments->folder, "the folder that has one file for each key")->required();
+    command.add_flag("--include-ignored", arguments->include_ignored,
+                     "also use editors' backups, and the files that git ignores");
+  }
+  if (name == "edit" || name == "apply") {
+    command.add_flag("--allow-broken-json", arguments->allow_broken_json,
+                     "let text that is not JSON replace valid JSON");
   }
   AddDataPortOptions(command, arguments.get());
 
@@ -61,7 +67,7 @@ void AddConfig(CLI::App& app, Action* action) {
       *app.add_subcommand("config", "Keep keys, znodes or Consul's keys in a folder, such as one in git.");
   config.require_subcommand(1);
   config.footer(
-      "Leased keys, ephemeral znodes and held locks are left alone.\n"
+      "Leased keys, ephemeral znodes, held locks and the claims of periodic jobs are left alone.\n"
       "Examples:\n"
       "  quorate config pull /app/ ./app\n"
       "  quorate config diff /app/ ./app\n"
@@ -71,6 +77,7 @@ void AddConfig(CLI::App& app, Action* action) {
   const auto pulling = AddConfigCommand(config, "pull", "Write each key to a file.", PullConfig, action);
   CLI::App& pull = *config.get_subcommand("pull");
   pull.add_flag("--prune", pulling->prune, "also remove the files that have no key");
+  pull.add_flag("--yes", pulling->yes, "also replace or remove files whose contents may never have been applied");
   pull.add_flag("--allow-empty", pulling->allow_empty, "let --prune remove every file");
   pull.add_flag("--list", pulling->list, "list every file");
 

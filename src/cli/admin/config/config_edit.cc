@@ -64,7 +64,11 @@ class EditRun {
 
     undo::Step step{now_ ? undo::Decision::kRevert : undo::Decision::kRestore, now_.value_or(undo::Item{key_})};
     step.item.value = after;
-    const Status written = Write(step);
+    const bool is_broken = BreaksJson(before, after) && !arguments_.allow_broken_json;
+    const Status written = is_broken ? Status::FailedPrecondition(
+                                           "the value was valid JSON and would be broken, so nothing was written. If "
+                                           "you mean it, add --allow-broken-json")
+                                     : Write(step);
     if (!written.ok()) {
       keeps_draft_ = true;
       const bool is_conflict = written.code() == StatusCode::kAborted;
@@ -86,7 +90,7 @@ class EditRun {
     if (!found.empty()) now_ = found.front();
 
     if ((now_ && now_->has_session) || (arguments_.is_etcd() && key_.starts_with(txn::kLedgerPrefix)))
-      return Status::FailedPrecondition("this key belongs to a lease, to a session or to the server");
+      return Status::FailedPrecondition("this key belongs to a lease, a session, a periodic job or the server");
     return Status::Ok();
   }
 

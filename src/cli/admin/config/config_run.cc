@@ -1,18 +1,23 @@
 #include "cli/admin/config/config_run.h"
 
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_split.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "base/hex.h"
 #include "cli/common/plan_printer.h"
+#include "cli/common/subprocess.h"
+#include "frontend/json/scanner.h"
 #include "requests/request.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
 #include "undo/folder_source.h"
+#include "undo/history_id.h"
 
 namespace quorate::cli {
 namespace {
@@ -38,6 +43,32 @@ const char* LabelOf(Decision decision) {
   }
 }
 
+// A folder outside a working copy must work without git.
+bool IsInWorkingCopy(const std::string& directory) {
+  std::error_code ignored;
+  for (std::filesystem::path path = std::filesystem::canonical(directory, ignored);; path = path.parent_path()) {
+    if (std::filesystem::is_regular_file(path / ".git", ignored) ||
+        std::filesystem::exists(path / ".git/HEAD", ignored))
+      return true;
+    if (!path.has_relative_path()) return false;
+  }
+}
+
+Result<std::vector<std::string>> AskGitForIgnoredFiles(const std::string& directory) {
+  if (!IsInWorkingCopy(directory)) return std::vector<std::string>();
+
+  // In a hook, git's variables would name another directory. A repository's fsmonitor setting would run a program.
+  const Result<std::string> output = Subprocess::OutputOf(
+      {"env", "-u", "GIT_DIR", "-u", "GIT_WORK_TREE", "-u", "GIT_INDEX_FILE", "git", "-c", "core.fsmonitor=", "-C",
+       directory, "ls-files", "-z", "--others", "--ignored", "--exclude-standard"});
+  if (!output.ok()) {
+    return Status::FailedPrecondition("git cannot say which files it ignores in " + directory + ": " +
+                                      output.status().message() + ". To use every file, add --include-ignored");
+  }
+  std::vector<std::string> paths = absl::StrSplit(*output, '\0', absl::SkipEmpty());
+  return paths;
+}
+
 class ConfigRun {
  public:
   explicit ConfigRun(const ConfigArguments& arguments)
@@ -50,15 +81,16 @@ class ConfigRun {
       return Status::FailedPrecondition("there is no key below that prefix. To remove every file, add --allow-empty");
     ASSIGN_OR_RETURN(const undo::FolderSource::Pull pull, source_->PlanPull(arguments_.prune));
 
-    for (const std::string& path : pull.stale) {
-      printer_.ListKey(arguments_.prune ? "remove" : "stale", path);
-      if (arguments_.prune) RETURN_IF_ERROR(folder_->Remove(path));
+    if (!pull.unsaved.empty() && !arguments_.yes) {
+      for (const std::string& path : pull.unsaved) printer_.ListKey("unsaved", path);
+      return Status::FailedPrecondition(
+          "the contents of these files may never have been applied, and would be lost. Nothing was written. "
+          "`quorate config diff` shows them. To replace or remove them, add --yes");
     }
-    for (const std::string& path : pull.moved) RETURN_IF_ERROR(folder_->Remove(path));
-    for (const auto& [path, item] : pull.writes) {
-      printer_.ListKey("write", path);
-      RETURN_IF_ERROR(folder_->Write(path, item->value.value_or("")));
-    }
+
+    for (const std::string& path : pull.stale) printer_.ListKey(arguments_.prune ? "remove" : "stale", path);
+    for (const auto& [path, item] : pull.writes) printer_.ListKey("write", path);
+    RETURN_IF_ERROR(source_->Execute(pull, arguments_.prune));
 
     printer_.Say(absl::StrCat("Files written: ", pull.writes.size(), ". Unchanged: ", pull.unchanged, "."));
     if (pull.stale.empty()) return Status::Ok();
@@ -78,23 +110,37 @@ class ConfigRun {
 
   Status Apply() {
     RETURN_IF_ERROR(ReadBothSides(/*creates_folder=*/false));
-    if (!arguments_.expected_digest.empty() && arguments_.expected_digest != source_->Digest(store_.space_id))
-      return Status(StatusCode::kAborted,
-                    "a key or a file has changed since that digest was printed. Nothing was written");
     if (arguments_.prune && !source_->has_files() && source_->has_keys() && !arguments_.allow_empty)
       return Status::FailedPrecondition(
           "the folder has no files. To remove every key below the prefix, add --allow-empty");
 
     RETURN_IF_ERROR(MakePlan().status());
-    if (held_keys_ != 0)
-      return Status::FailedPrecondition("a lease or a session holds some of the folder's keys. Nothing was written");
-    if (writes_.empty()) return Status::Ok();
-    if (!arguments_.yes) {
+    if (!arguments_.expected_digest.empty() && arguments_.expected_digest != source_->Digest(writes_)) {
+      return Status(StatusCode::kAborted,
+                    "a key, a file or the space has changed since that digest was printed, or --prune differs. "
+                    "Nothing was written");
+    }
+    if (held_keys_ != 0) {
+      return Status::FailedPrecondition(
+          "a lease, a session or a periodic job holds some of the folder's keys. Nothing was written");
+    }
+    if (!broken_keys_.empty() && !arguments_.allow_broken_json) {
+      return Status::FailedPrecondition(
+          "valid JSON would be replaced by broken JSON. Nothing was written. If you mean it, add --allow-broken-json");
+    }
+    if (!writes_.empty() && !arguments_.yes) {
       PrintDigest();
       printer_.Say("Nothing was written. Add --yes to do it.");
       return Status::Ok();
     }
 
+    if (!writes_.empty()) RETURN_IF_ERROR(WritePlan());
+    source_->MarkFiles();
+    return Status::Ok();
+  }
+
+ private:
+  Status WritePlan() {
     Status written = WriteInOneTransaction();
     if (written.code() == StatusCode::kOutOfRange && writes_.size() > 1) {
       if (arguments_.in_parts) return WriteInParts();
@@ -108,7 +154,6 @@ class ConfigRun {
     return Status::Ok();
   }
 
- private:
   Status ReadBothSides(bool creates_folder) {
     if (!creates_folder) {
       ASSIGN_OR_RETURN(folder_, undo::Folder::Open(arguments_.folder, /*creates=*/false));
@@ -120,19 +165,30 @@ class ConfigRun {
       ASSIGN_OR_RETURN(folder_, undo::Folder::Open(arguments_.folder, /*creates=*/true));
     }
 
-    ASSIGN_OR_RETURN(undo::FolderSource source,
-                     undo::FolderSource::Read(arguments_.options, *folder_, std::move(keys)));
+    ASSIGN_OR_RETURN(undo::Folder::Contents contents,
+                     folder_->ReadAll(arguments_.include_ignored ? nullptr : AskGitForIgnoredFiles));
+    ASSIGN_OR_RETURN(
+        undo::FolderSource source,
+        undo::FolderSource::Make(arguments_.options, *folder_, std::move(contents), store_.space_id, std::move(keys)));
     source_.emplace(std::move(source));
     return Status::Ok();
   }
 
   // Prints the plan, and returns true if it has found a difference.
   Result<bool> MakePlan() {
+    for (const std::string& path : source_->ignored_paths()) printer_.ListKey("ignored", path);
+    if (source_->has_only_ignored_files() && !arguments_.allow_empty)
+      return Status::FailedPrecondition("the folder's files are all ignored. To use them, add --include-ignored");
+
     undo::Plan plan(arguments_.options, {}, nullptr, [this](const Step& step, const std::optional<undo::Item>& now) {
       printer_.ListStep(LabelOf(step.decision), step, now);
       if (undo::IsWrite(step.decision)) writes_.push_back(step);
+      const bool is_replaced = step.decision == Decision::kRevert && now.has_value();
+      if (is_replaced && BreaksJson(now->value.value_or(""), step.item.value.value_or("")))
+        broken_keys_.push_back(step.item.key);
     });
     RETURN_IF_ERROR(source_->Compare(&plan));
+    for (const std::string& key : broken_keys_) printer_.ListKey("bad JSON", key);
     held_keys_ = plan.count(Decision::kSession);
 
     constexpr std::pair<Decision, const char*> kSummaries[] = {
@@ -140,7 +196,7 @@ class ConfigRun {
         {Decision::kRevert, " to update."},
         {Decision::kRemove, " to remove."},
         {Decision::kCreated, " without a file, which only --prune removes."},
-        {Decision::kSession, " of a lease or a session, which cannot be written."}};
+        {Decision::kSession, " of a lease, a session or a periodic job, which cannot be written."}};
     bool differ = false;
     for (const auto& [decision, summary] : kSummaries) {
       if (plan.count(decision) == 0) continue;
@@ -152,7 +208,7 @@ class ConfigRun {
   }
 
   void PrintDigest() const {
-    const std::string digest = source_->Digest(store_.space_id);
+    const std::string digest = source_->Digest(writes_);
     PrintLine(arguments_.json ? JsonObject().Add("digest", digest).Line() : "Digest: " + digest);
   }
 
@@ -204,6 +260,7 @@ class ConfigRun {
   std::unique_ptr<undo::Folder> folder_;
   std::optional<undo::FolderSource> source_;
   std::vector<Step> writes_;
+  std::vector<std::string> broken_keys_;  // Their JSON is valid, and that of their files is not.
   std::uint64_t held_keys_ = 0;
 };
 
@@ -219,6 +276,8 @@ Result<ConfigStore> OpenConfigStore(const ConfigArguments& arguments) {
     store.description = target.sentence;
   }
   if (arguments.is_etcd()) {
+    ASSIGN_OR_RETURN(const std::optional<std::uint64_t> history, undo::ReadHistoryId(*store.client, arguments.options));
+    if (history && *history != 0) store.space_id += "/" + Hex(*history);
     store.model = undo::OpenEtcdKeys(arguments.options, *store.client, nullptr, 0);
     return store;
   }
@@ -234,6 +293,17 @@ Result<ConfigStore> OpenConfigStore(const ConfigArguments& arguments) {
                         (port_space.empty() ? "." : " (id " + port_space + ").");
   }
   return store;
+}
+
+bool BreaksJson(std::string_view before, std::string_view after) {
+  using frontend::json::Kind;
+  frontend::json::Document old_value{before, {}}, new_value{after, {}};
+  std::string error;
+  if (!ScanWhole(&old_value, &error)) return false;
+
+  // A number or a word may be valid JSON by chance.
+  const Kind kind = old_value.nodes.front().kind;
+  return (kind == Kind::kObject || kind == Kind::kArray) && !ScanWhole(&new_value, &error);
 }
 
 int PullConfig(const ConfigArguments& arguments) {
