@@ -21,9 +21,10 @@ PYTHON = ROOT / "build/frameworks/bin/python" if IS_CURRENT else "/usr/bin/pytho
 EXAMPLES, CASES = ROOT / "clients/examples", HERE / "frameworks"
 VARIABLES = {**os.environ, "PYTHONPATH": f"{ROOT}/clients/python/src:{EXAMPLES}:{CASES}", "PYTHONDONTWRITEBYTECODE": "1", "LC_ALL": "C.UTF-8"}
 POSTGRESQL_DRIVERS = ("psycopg2", "psycopg") if IS_CURRENT else ("psycopg2",)  # Debian 12's frameworks know only psycopg2.
-SPRING_PARTS = ("core", "beans", "context", "expression", "aop", "jdbc", "transaction")
+SPRING_PARTS = ("core", "beans", "context", "expression", "aop", "jdbc", "orm", "transaction")
 SPRING_JARS = [f"/usr/share/java/{name}.jar"
-               for name in ("HikariCP", "slf4j-api", "slf4j-nop", "commons-logging", "aopalliance", *(f"spring3-{part}" for part in SPRING_PARTS))]
+               for name in ("HikariCP", "slf4j-api", "slf4j-nop", "commons-logging", "aopalliance", "eclipselink", "eclipselink-jpa-2.1-spec",
+                            *(f"spring3-{part}" for part in SPRING_PARTS))]
 FIRST_ROWS = itertools.count(1_000_000, 1000)
 
 

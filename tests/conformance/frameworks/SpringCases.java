@@ -2,21 +2,40 @@ import com.zaxxer.hikari.HikariDataSource;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import javax.persistence.Entity;
+import javax.persistence.EntityManager;
+import javax.persistence.EntityManagerFactory;
+import javax.persistence.Id;
+import javax.persistence.Table;
 import javax.sql.DataSource;
 import org.springframework.dao.DataAccessException;
+import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.orm.jpa.EntityManagerHolder;
+import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
+import org.springframework.orm.jpa.SharedEntityManagerCreator;
+import org.springframework.orm.jpa.vendor.EclipseLinkJpaVendorAdapter;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.NestedTransactionNotSupportedException;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.UnexpectedRollbackException;
+import org.springframework.transaction.support.TransactionSynchronizationAdapter;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 import quorate.QuorateClient;
 import quorate.spring.QuorateTransactionManager;
 
 /** Usage: SpringCases ENDPOINTS ORDERS_URL STOCK_URL FIRST_ROW */
 final class SpringCases {
+  @Entity(name = "Account")
+  @Table(name = "account")
+  public static class Account {
+    @Id int id;
+    int amount = 1;
+  }
+
   private final QuorateClient client;
   private final DataSource orders;
   private final List<JdbcTemplate> databases;
@@ -37,6 +56,7 @@ final class SpringCases {
     SpringCases cases = new SpringCases(arguments);
     cases.commitsAndAborts();
     cases.honoursOrRefusesEachPropagation();
+    cases.refusesJpaUnlessReadOnly(arguments[1]);
     cases.givesTheConnectionsBackAsTheyCame();
   }
 
@@ -121,6 +141,58 @@ final class SpringCases {
     }));
     checkRow(row, false);
     fails(IllegalTransactionStateException.class, () -> run(plain, TransactionDefinition.PROPAGATION_REQUIRED, () -> required(this::write)));
+
+    // Its savepoint would take back only the rows. MariaDB's driver would create one.
+    DataSourceTransactionManager ofStock = new DataSourceTransactionManager(databases.get(1).getDataSource());
+    fails(NestedTransactionNotSupportedException.class, () -> required(() -> run(ofStock, TransactionDefinition.PROPAGATION_NESTED, this::write)));
+  }
+
+  private static EntityManagerFactory entityManagers(String url) {
+    LocalContainerEntityManagerFactoryBean bean = new LocalContainerEntityManagerFactoryBean();
+    bean.setDataSource(SpringShop.pool(url));
+    bean.setJpaVendorAdapter(new EclipseLinkJpaVendorAdapter());
+    bean.setJpaPropertyMap(Map.of("eclipselink.weaving", "false"));
+    bean.setPackagesToScan("none");
+    bean.setPersistenceUnitPostProcessors(unit -> unit.addManagedClassName(Account.class.getName()));
+    bean.afterPropertiesSet();
+    return bean.getObject();
+  }
+
+  private void refusesJpaUnlessReadOnly(String url) {
+    EntityManagerFactory factory = entityManagers(url);
+    EntityManager entities = SharedEntityManagerCreator.createSharedEntityManager(factory);
+    Runnable persist = () -> {
+      Account account = new Account();
+      account.id = row + 500;
+      entities.persist(account);
+    };
+    Runnable persistInHook = () -> TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronizationAdapter() {
+      @Override
+      public void beforeCommit(boolean readOnly) {
+        persist.run();
+      }
+    });
+
+    // Spring Boot opens an entity manager for each web request, whether or not the request uses it.
+    for (boolean openInView : List.of(false, true)) {
+      if (openInView) {
+        TransactionSynchronizationManager.bindResource(factory, new EntityManagerHolder(factory.createEntityManager()));
+      }
+      for (Runnable use : List.of(persist, persistInHook, () -> required(persist))) {
+        fails(InvalidDataAccessApiUsageException.class, () -> required(() -> {
+          write();
+          use.run();
+        }));
+        checkRow(row, false);
+        checkRow(row + 500, false);
+      }
+
+      required(this::write);
+      checkRow(row, true);
+      TransactionTemplate readOnly = new TransactionTemplate(manager);
+      readOnly.setReadOnly(true);
+      check(readOnly.execute(status -> entities.find(Account.class, row)) != null, "the entity");
+    }
   }
 
   private void givesTheConnectionsBackAsTheyCame() throws Exception {

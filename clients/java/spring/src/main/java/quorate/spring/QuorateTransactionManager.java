@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import javax.sql.DataSource;
+import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
@@ -34,11 +35,14 @@ import quorate.TransactionAbortedException;
  * Lets {@code @Transactional} span several data sources and Quorate's keys. Thread-safe.
  *
  * <p>Each transaction takes one connection of every data source, and binds it to the thread, where
- * {@code JdbcTemplate} finds it. The propagation {@code NESTED} is refused inside a transaction.
+ * {@code JdbcTemplate} finds it. Savepoints, and so the propagation {@code NESTED}, are refused
+ * inside a transaction. A transaction that has used JPA or Hibernate is rolled back, unless it is
+ * read-only.
  */
 @SuppressWarnings("serial") // Spring's base class is serializable, but a client is not.
 public final class QuorateTransactionManager extends AbstractPlatformTransactionManager {
   private static final Duration DEFAULT_LIMIT = Duration.ofSeconds(30);
+  private static final String ORM_PACKAGE = "org.springframework.orm.";
 
   private final QuorateClient client;
   private final Map<String, DataSource> dataSources;
@@ -116,7 +120,13 @@ public final class QuorateTransactionManager extends AbstractPlatformTransaction
   }
 
   @Override
+  protected void prepareForCommit(DefaultTransactionStatus status) {
+    refuseOrm(status); // Hibernate's session would be flushed next.
+  }
+
+  @Override
   protected void doCommit(DefaultTransactionStatus status) {
+    refuseOrm(status); // A hook may have used it since.
     try {
       workOf(status).transaction.commit();
     } catch (TransactionAbortedException e) {
@@ -148,6 +158,25 @@ public final class QuorateTransactionManager extends AbstractPlatformTransaction
     dataSources.values().forEach(TransactionSynchronizationManager::unbindResource);
     TransactionSynchronizationManager.unbindResource(this);
     work.connections.forEach(BorrowedConnection::giveBack);
+  }
+
+  /**
+   * An entity manager or a session has a connection of its own, so its changes would be lost or
+   * committed separately. Spring registers a synchronization for each one that joins a transaction.
+   * The exception is no TransactionException, because Spring would not roll back after one of those.
+   */
+  private static void refuseOrm(DefaultTransactionStatus status) {
+    boolean mayWrite = status.isNewTransaction() && !status.isReadOnly();
+    if (!mayWrite || !TransactionSynchronizationManager.isSynchronizationActive()) {
+      return;
+    }
+    for (Object synchronization : TransactionSynchronizationManager.getSynchronizations()) {
+      if (synchronization.getClass().getName().startsWith(ORM_PACKAGE)) {
+        throw new InvalidDataAccessApiUsageException("JPA and Hibernate cannot take part in a"
+            + " transaction of Quorate, so it is rolled back: write with JdbcTemplate, and read"
+            + " entities outside the transaction or in a read-only one");
+      }
+    }
   }
 
   private static Work workOf(DefaultTransactionStatus status) {
@@ -189,6 +218,12 @@ public final class QuorateTransactionManager extends AbstractPlatformTransaction
       super(source.getConnection(), true);
       this.source = source;
       setSynchronizedWithTransaction(true);
+    }
+
+    /** Another manager's savepoint would take back the rows, and leave the keys. */
+    @Override
+    public boolean supportsSavepoints() {
+      return false;
     }
 
     Database prepare(TransactionDefinition definition) throws SQLException {
