@@ -54,7 +54,9 @@ class Account {
   }
 
   void CoordinatedTransfer() {
-    auto transfer = quorate::Transaction::Begin(store_, {{"orders", *orders_}, {"stock", *stock_}}).value();
+    auto transfer =
+        quorate::Transaction::Begin(store_, {{"orders", *orders_}, {"stock", *stock_}}, {.recovers_itself = true})
+            .value();
     UpdateBalances();
     const quorate::Ended ended = transfer.Commit(quorate::Txn().Then(quorate::Put{"transfer/" + number_, "done"}));
     Expect(ended.committed(), ended.why);

@@ -57,6 +57,7 @@ type Client struct {
 	closing, closed      context.Context // Done when Close starts, and when it ends.
 	startClose, endClose context.CancelFunc
 	active               sync.WaitGroup // Counts waiters and recipes.
+	recoveryChecks       sync.Map       // Its keys are the values of recoveryCheck that have passed.
 
 	mu       sync.Mutex                             // No other mutex is taken under it.
 	logins   map[string]*shared[*login]             // By space.

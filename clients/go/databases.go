@@ -75,27 +75,33 @@ func (c sqlConnection) rollbackResult(partial bool, err error) error {
 	return ErrPartialRollback
 }
 
-// postgreSQLTimeouts returns the statements that lower the session's timeouts for one transaction. No database can
-// detect a deadlock that spans two of them, so lock waits time out after half of the limit. The query runs before the
-// transaction, whose snapshot it would take.
-const postgreSQLTimeouts = `
+// postgreSQLStatements returns the statements for the start of a branch, and those for its end. The query runs before
+// the transaction, whose snapshot it would take.
+//   - The first lower the session's timeouts. No database can detect a deadlock that spans two of them, so lock waits
+//     time out after half of the limit.
+//   - The second put the session's role back, because only the role that prepares a branch can end it. Deferred
+//     triggers still get the program's role.
+const postgreSQLStatements = `
 	SELECT string_agg(format('SET LOCAL %s = %s', name,
-		least(nullif((extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; ')
+		least(nullif((extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; '),
+		format('SET CONSTRAINTS ALL IMMEDIATE; SET role = %L', current_setting('role'))
 	FROM (VALUES ('lock_timeout', LIMIT / 2 + 1), ('statement_timeout', LIMIT), ('idle_in_transaction_session_timeout', LIMIT))
 		AS timeouts(name, most)`
 
 type postgreSQL struct {
 	sqlConnection
-	name     string // Quoted for SQL.
-	prepared bool
-	checked  bool // It is known whether the program has ended the transaction itself.
-	ended    bool
+	name        string // Quoted for SQL.
+	restoreRole string
+	prepared    bool
+	checked     bool // It is known whether the program has ended the transaction itself.
+	ended       bool
 }
 
 func (p *postgreSQL) Start(ctx context.Context, branch Branch) error {
 	*p = postgreSQL{sqlConnection: p.sqlConnection, name: "'" + strings.ReplaceAll(branch.PostgreSQLName, "'", "''") + "'"}
 	var timeouts string
-	err := p.conn.QueryRowContext(ctx, strings.ReplaceAll(postgreSQLTimeouts, "LIMIT", fmt.Sprint(branch.Limit.Milliseconds()))).Scan(&timeouts)
+	query := strings.ReplaceAll(postgreSQLStatements, "LIMIT", fmt.Sprint(branch.Limit.Milliseconds()))
+	err := p.conn.QueryRowContext(ctx, query).Scan(&timeouts, &p.restoreRole)
 	if err == nil {
 		err = p.exec(ctx, "BEGIN; %s; SET LOCAL quorate.branch = %s; SET quorate.committed = %[2]s", timeouts, p.name)
 	}
@@ -118,7 +124,7 @@ func (p *postgreSQL) Prepare(ctx context.Context) error {
 		return errors.New("the program has ended the transaction itself")
 	}
 	if err == nil {
-		err = p.exec(ctx, "PREPARE TRANSACTION %s", p.name)
+		err = p.exec(ctx, "%s; PREPARE TRANSACTION %s", p.restoreRole, p.name)
 	}
 	p.prepared = err == nil
 	return err

@@ -30,6 +30,9 @@ type TxOptions struct {
 	ID string
 	// Limit is the time after which recovery may abort the transaction. The default is 30 seconds.
 	Limit time.Duration
+	// RecoversItself lets Begin succeed even if no recovery was ever set up for a database. The program must then end
+	// the prepared branches that a crash leaves there, as OutcomeOf says.
+	RecoversItself bool
 }
 
 // Tx is a transaction over SQL databases and keys. It is not safe for concurrent use.
@@ -62,6 +65,12 @@ func (d decision) outcome() Outcome {
 // Begin starts a transaction in each database. The names are those of recovery's configuration, and options may be
 // nil. Then run statements on the connections, but do not commit or roll back there.
 func (c *Client) Begin(ctx context.Context, databases map[string]Database, options *TxOptions) (*Tx, error) {
+	for _, name := range sortedKeys(databases) {
+		if err := c.checkRecovery(ctx, recoveryCheck{name, options != nil && options.RecoversItself}); err != nil {
+			return nil, err
+		}
+	}
+
 	tx := &Tx{client: c, id: newTransactionID(), start: time.Now(), limit: defaultTransactionLimit,
 		databases: map[string]Database{}, compares: []object{}, writes: writeSet{}}
 	ownID := options != nil && options.ID != ""

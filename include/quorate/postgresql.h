@@ -12,6 +12,7 @@
 // 2. No call waits for a response longer than the transaction's limit. After such a timeout, the connection is shut
 //    down and cannot be used again.
 // 3. The session's own timeouts stay if they are shorter, unless you pass Timeouts::kOfSession.
+// 4. A role that the program sets between Begin and Commit ends with the transaction.
 #pragma once
 
 #include <libpq-events.h>
@@ -46,8 +47,8 @@ class PostgreSql final : public Database {
     PQsetInstanceData(connection_, NoteResult, nullptr);
     if (timeouts_ == Timeouts::kOfTransaction) return BeginWithTimeouts();
     const Session session{PQbackendPID(connection_), branch.limit};
-    if (session == set_) return Ask("BEGIN");
-    return [this, session, begun = Ask("BEGIN" + SetTimeouts("SESSION") + "; COMMIT; BEGIN")] {
+    if (session == set_) return Ask("SHOW role; BEGIN");
+    return [this, session, begun = Ask("SHOW role; BEGIN" + SetTimeouts("SESSION") + "; COMMIT; BEGIN")] {
       DatabaseAnswer answer = begun();
       PQsetInstanceData(connection_, NoteResult, nullptr);  // That COMMIT was not the program's.
       set_ = answer.word == Word::kYes ? session : Session();
@@ -58,10 +59,15 @@ class PostgreSql final : public Database {
   Answer Prepare() override {
     if (!InTransaction()) return Now(Refused());
     prepared_ = ending_ = true;
-    if (Saw(kWrite)) return Ask("PREPARE TRANSACTION " + Name(), "PREPARE TRANSACTION");
+
+    // Only the role that prepares a branch can end it, so the session's role comes back first. Deferred triggers run
+    // before that, with the program's role.
+    const std::string restore_role = "SET CONSTRAINTS ALL IMMEDIATE; SET role = " + Quote(role_) + "; ";
+    const std::string prepare = "PREPARE TRANSACTION " + Name();
+    if (Saw(kWrite)) return Ask(restore_role + prepare, "PREPARE TRANSACTION");
     last_value_.clear();
-    Answer prepared = Ask("SELECT pg_current_xact_id_if_assigned() IS NOT NULL; PREPARE TRANSACTION " + Name(),
-                          "PREPARE TRANSACTION");
+    Answer prepared =
+        Ask(restore_role + "SELECT pg_current_xact_id_if_assigned() IS NOT NULL; " + prepare, "PREPARE TRANSACTION");
     return [this, prepared = std::move(prepared)] {
       DatabaseAnswer answer = prepared();
       // A read-only branch does not need to wait for the decision.
@@ -131,7 +137,7 @@ class PostgreSql final : public Database {
         "('lock_timeout', " + limit + " / 2), ('statement_timeout', " + limit + "), "
         "('idle_in_transaction_session_timeout', " + limit + ")) AS timeouts(name, most) "
         "WHERE extract(epoch FROM current_setting(name)::interval) * 1000 BETWEEN 1 AND most";
-    return [this, begun = Ask("BEGIN; " + query + "; COMMIT; BEGIN" + SetTimeouts("LOCAL"))] {
+    return [this, begun = Ask("SHOW role; BEGIN; " + query + "; COMMIT; BEGIN" + SetTimeouts("LOCAL"))] {
       DatabaseAnswer answer = begun();
       PQsetInstanceData(connection_, NoteResult, nullptr);  // That COMMIT was not the program's.
       return answer.word == Word::kYes && !last_value_.empty() ? Ask(std::string(last_value_))() : answer;
@@ -186,8 +192,10 @@ class PostgreSql final : public Database {
         return nullptr;
       }
       // The rows may also be those of a query that the program has not read.
-      if (status == PGRES_TUPLES_OK && PQntuples(next.get()) > 0 && PQnfields(next.get()) > 0)
-        last_value_ = PQgetvalue(next.get(), 0, 0);
+      if (status == PGRES_TUPLES_OK && PQntuples(next.get()) > 0 && PQnfields(next.get()) > 0) {
+        std::string& value = std::string_view(PQcmdStatus(next.get())) == "SHOW" ? role_ : last_value_;
+        value = PQgetvalue(next.get(), 0, 0);
+      }
       last = std::move(next);
     }
     return nullptr;
@@ -219,6 +227,10 @@ class PostgreSql final : public Database {
     const std::string why = PQerrorMessage(connection_);
     return why.empty() ? "it did not answer" : why.substr(0, why.find('\n'));
   }
+  std::string Quote(const std::string& text) const {
+    const std::unique_ptr<char, void (*)(void*)> quoted(PQescapeLiteral(connection_, text.data(), text.size()), PQfreemem);
+    return quoted == nullptr ? "" : quoted.get();  // Without the literal, the statement fails.
+  }
   std::string Name() const { return "'" + branch_.postgresql_name + "'"; }  // The name needs no escaping.
 
   PGconn* const connection_;
@@ -228,6 +240,7 @@ class PostgreSql final : public Database {
   bool started_ = false;
   bool prepared_ = false;  // PREPARE TRANSACTION was sent and may have succeeded.
   bool ending_ = false;    // The branch was intact when Prepare or CommitAlone took it over from the program.
+  std::string role_;        // The session's setting `role` at the start of the branch.
   std::string last_value_;  // The first value of the last query that returned a row.
   std::chrono::steady_clock::time_point until_;
 };

@@ -103,6 +103,9 @@ struct TransactionOptions {
   // Commit directly in the database, without the store. Requires exactly one database and no keys. If the database's
   // response is lost, the outcome stays unknown.
   bool one_phase = false;
+  // Begin even if no recovery was ever set up for a database. The program must then end the prepared branches that a
+  // crash leaves there, as OutcomeOf says.
+  bool recovers_itself = false;
 };
 
 enum class Outcome { kCommitted, kAborted, kUnknown };
@@ -127,8 +130,8 @@ struct Ended {
 class QUORATE_API Transaction {
  public:
   // Starts a branch in every database, and blocks until all have started. Returns kAlreadyExists if a transaction with
-  // this id has already committed. A participant that is listed twice gets one branch. With no databases, Commit runs
-  // an ordinary transaction on the store.
+  // this id has already committed, and kFailedPrecondition if no recovery was ever set up for a database. A participant
+  // that is listed twice gets one branch. With no databases, Commit runs an ordinary transaction on the store.
   static Reply<Transaction> Begin(Client& client, const std::vector<Participant>& databases,
                                   TransactionOptions options = {});
   Transaction(Transaction&&) noexcept;

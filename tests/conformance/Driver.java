@@ -80,6 +80,9 @@ final class Driver {
     if (!setting("END_ON_REFUSAL").isEmpty()) {
       builder.endRecipesOnRefusal();
     }
+    if (!setting("RECOVERS_ITSELF").isEmpty()) {
+      builder.recoversItself();
+    }
     client = (setting("CA").isEmpty() ? builder : builder.tls(file("CA"), file("CERT"), file("KEY"))).build();
   }
 
@@ -380,10 +383,14 @@ final class Driver {
   }
 
   private String sell(String id, String row, String amount, String key, String lock, String end) throws SQLException {
-    Map<String, Database> databases = Map.of("orders", ordersParticipant, "stock", Database.mariaDb(stock));
+    String stockName = setting("STOCK_NAME").isEmpty() ? "stock" : setting("STOCK_NAME");
+    Map<String, Database> databases = Map.of("orders", ordersParticipant, stockName, Database.mariaDb(stock));
     try (Transaction sale = client.begin(databases, id.equals("-") ? null : id, TIMEOUT);
         Statement inOrders = orders.createStatement();
         Statement inStock = stock.createStatement()) {
+      if (!setting("ROLE").isEmpty()) {
+        inOrders.execute("SET LOCAL ROLE " + setting("ROLE"));
+      }
       try {
         inOrders.execute("UPDATE account SET amount = amount - " + amount + " WHERE id = " + row);
       } catch (SQLException e) {

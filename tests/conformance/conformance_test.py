@@ -9,9 +9,10 @@ import time
 
 from drivers import LANGUAGES
 from harness.certificates import Ca
-from harness.cluster import free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-from scenarios import BALANCE, DATABASE_STEPS, DECISION_STEPS, HOUR, create_spaces, enable_auth, for_each_library, kill_during_commit, scenario
+from scenarios import (BALANCE, DATABASE_STEPS, DECISION_STEPS, HOUR, create_spaces, enable_auth, for_each_library, kill_during_commit, scenario,
+                       shared)
 
 
 @scenario
@@ -347,6 +348,72 @@ def a_branch_keeps_the_smaller_lock_timeout_and_survives_a_failed_preparation(li
 
 
 @scenario
+def a_transaction_that_takes_another_role_is_committed_when_it_returns(library):
+    orders = library.cluster.orders
+
+    def set_up():
+        # A superuser may end any branch, so the sessions start as the clerk. The trigger runs during the preparation.
+        orders.query("CREATE ROLE clerk; CREATE ROLE tenant; GRANT ALL ON account TO tenant;"
+                     "CREATE FUNCTION check_role() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN ASSERT current_user = 'tenant'; RETURN NEW; END $$;"
+                     "CREATE CONSTRAINT TRIGGER check_role AFTER UPDATE ON account INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION check_role();"
+                     "ALTER ROLE shop SET role = clerk")
+
+    variants = ({}, {"xa": 1}) if library.language == "java" else ({},)
+    rows = [library.new_row() for _ in variants]
+    library.once_for_all(set_up)
+    clients = [library.connect(role="tenant", **settings) for settings in variants]
+    library.once_for_all(lambda: orders.query("SET ROLE NONE; ALTER ROLE shop RESET role"))
+
+    for client, row in zip(clients, rows):
+        key = f"{library.name}{row}"
+        for amount in (1, 2):  # A branch that is left to recovery would close the connection.
+            client("sell", "-", row, 1, f"{key}/{amount}", "-", "commit")
+            assert orders.query(f"SELECT amount FROM account WHERE id = {row}") == [str(BALANCE - amount)]
+        assert client.error("sell", "-", row, 1, f"{key}/1", "-", "commit") == "aborted"
+    library.once_for_all(lambda: None)
+    assert not orders.prepared()
+    library.once_for_all(lambda: orders.query("DROP TRIGGER check_role ON account"))
+
+
+def refusal_of_a_sale(client, row, key):
+    client.send("sell", "-", row, 1, key, "-", "commit")
+    word, message = client.answers.get(timeout=PATIENCE_SECONDS)
+    assert word == "error", message
+    return message
+
+
+@scenario
+def a_database_without_recovery_is_refused_unless_the_caller_recovers_itself(library):
+    # The members' recovery meets this space during its first transaction.
+    space, row, key = library.language, library.new_row(), library.name
+    wait_for("the space", lambda: library.cluster.create(space))
+    library.connect(space=space)("sell", "-", row, 1, key, "-", "commit")
+
+    library.connect(space=space, stock_name="unlisted", recovers_itself=1)("sell", "-", row, 1, key + "/own", "-", "commit")
+    refused = library.connect(space=space, stock_name="unlisted")
+    assert "no recovery was ever set up for the database unlisted" in refusal_of_a_sale(refused, row, key + "/refused")
+    assert (library.moved(row), library.value(key + "/refused", space)) == (2, None)
+
+
+def a_cluster_without_recovery_refuses_until_one_has_run():
+    def sell(library):
+        row, key = library.new_row(), library.name
+        assert "no recovery was ever set up" in refusal_of_a_sale(library.connect(), row, key)
+        assert library.moved(row) == 0
+
+        # A recovery of version 0.9.0 shows only in its report. Today's leaves keys, which count while it is down.
+        for evidence in (["recovering"], ["recovered/orders", "recovered/stock"]):
+            library.once_for_all(lambda evidence=evidence: [cluster.put(None, "quorate/dtx/" + name, "by=n1") for name in evidence])
+            library.connect()("sell", "-", row, 1, key + evidence[0], "-", "commit")
+            library.once_for_all(lambda: cluster.call("kv/deleterange", {"key": b64("quorate/dtx/recovering")}))
+        assert library.moved(row) == 2
+
+    with SpacesCluster(1) as cluster:
+        cluster.orders, cluster.stock = shared().orders, shared().stock
+        for_each_library(sell, cluster)
+
+
+@scenario
 def a_known_outcome_does_not_wait_for_the_time_limit(library):
     cluster, limit_ms = library.cluster, 1000 * HOUR
     if library.language == "go":
@@ -448,8 +515,9 @@ if __name__ == "__main__":
          a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt, locks_queues_and_watches_survive_a_killed_leader,
          changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort, tls_users_and_spaces_work_together,
          the_drivers_two_phase_interface_refuses_a_stray_commit, a_branch_keeps_the_smaller_lock_timeout_and_survives_a_failed_preparation,
-         a_known_outcome_does_not_wait_for_the_time_limit],
+         a_known_outcome_does_not_wait_for_the_time_limit, a_transaction_that_takes_another_role_is_committed_when_it_returns,
+         a_database_without_recovery_is_refused_unless_the_caller_recovers_itself],
         slow=[a_holder_that_is_cut_off_is_warned_before_the_next_grant, waiters_and_watches_leave_a_silent_member,
               a_waiter_whose_connection_alone_is_silent_gets_its_lock, renewals_keep_a_holder_and_a_waiter_and_end_a_doubt,
               a_program_that_is_killed_at_each_database_step_leaves_nothing_in_doubt, closed_java_clients_leave_no_threads,
-              a_java_program_that_is_killed_at_each_step_of_xa_leaves_nothing_in_doubt])
+              a_java_program_that_is_killed_at_each_step_of_xa_leaves_nothing_in_doubt, a_cluster_without_recovery_refuses_until_one_has_run])

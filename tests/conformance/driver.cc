@@ -213,8 +213,11 @@ class Driver {
     PostgreSql orders(orders_);
     MariaDb stock(stock_);
     const std::chrono::milliseconds limit(std::stol(Setting("TIMEOUT_MS")));
-    const TransactionOptions options{.id = a[1] == "-" ? "" : a[1], .limit = limit};
-    Transaction sale = Transaction::Begin(client_, {{"orders", orders}, {"stock", stock}}, options).value();
+    const TransactionOptions options{
+        .id = a[1] == "-" ? "" : a[1], .limit = limit, .recovers_itself = !Setting("RECOVERS_ITSELF").empty()};
+    const std::string stock_name = Setting("STOCK_NAME").empty() ? "stock" : Setting("STOCK_NAME");
+    Transaction sale = Transaction::Begin(client_, {{"orders", orders}, {stock_name, stock}}, options).value();
+    if (!Setting("ROLE").empty()) PQclear(PQexec(orders_, ("SET LOCAL ROLE " + Setting("ROLE")).c_str()));
     PQclear(PQexec(orders_, ("UPDATE account SET amount = amount - " + change).c_str()));  // Commit must see a failure.
     if (mysql_query(stock_, ("UPDATE account SET amount = amount + " + change).c_str()) != 0)
       throw std::runtime_error(mysql_error(stock_));

@@ -120,13 +120,16 @@ class Commands:
         return self.client.transact(claim)
 
     def connect(self, postgresql, mariadb):
-        self.orders = psycopg.connect(f"host=127.0.0.1 port={postgresql} user=shop dbname=shop sslmode=disable")
+        self.orders = psycopg.connect(f"host=127.0.0.1 port={postgresql} user=shop dbname=shop sslmode=disable", prepare_threshold=0)
         self.orders.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
         self.stock = pymysql.connect(host="127.0.0.1", port=int(mariadb), user="shop", database="shop")
 
     def sell(self, id, row, amount, key, lock, end):
-        databases = {"orders": quorate.PostgreSQL(self.orders), "stock": quorate.MariaDB(self.stock)}
-        with self.client.begin(databases, id=None if id == "-" else id, limit=int(setting("TIMEOUT_MS")) / 1000) as sale:
+        databases = {"orders": quorate.PostgreSQL(self.orders), setting("STOCK_NAME") or "stock": quorate.MariaDB(self.stock)}
+        with self.client.begin(databases, id=None if id == "-" else id, limit=int(setting("TIMEOUT_MS")) / 1000,
+                               recovers_itself=bool(setting("RECOVERS_ITSELF"))) as sale:
+            if setting("ROLE"):
+                self.orders.execute("SET LOCAL ROLE " + setting("ROLE"))
             assert self.orders.execute("SHOW transaction_isolation").fetchone() == ("repeatable read",)
             with contextlib.suppress(psycopg.errors.CheckViolation):  # The commit must notice this failure.
                 self.orders.execute("UPDATE account SET amount = amount - %s WHERE id = %s", (int(amount), int(row)))

@@ -137,6 +137,7 @@ def check_balances_against_store(shop):
 
 def client_library_cases_pass():
     with Shop() as shop:
+        shop.record_recovery("against", "fake", "one", "z")
         assert run_checked(case_command("cases", shop)) == "good\n"
         assert (shop.orders.amounts(), shop.stock.amounts(), shop.in_doubt(), shop.get("never")) == ([START], [START], [], "")
 

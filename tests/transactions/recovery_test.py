@@ -92,6 +92,54 @@ def a_space_without_recovery_is_a_finding_until_recovery_runs_for_it():
                 recovery.terminate()
 
 
+def without_recovery_half_a_commit_is_shown_and_dtx_run_is_refused():
+    with Shop(had_recovery=False) as shop:
+        (member,) = shop.cluster.members
+        steps = shop.steps()
+
+        def findings():
+            return subprocess.run([QUORATE, "doctor", "--endpoints", member.etcd], capture_output=True, text=True).stdout
+
+        half = shop.prepare(2)  # This is what a caller of version 0.9.0 leaves.
+        wait_for("the finding", lambda: "orders: no recovery is running, and none was ever set up" in findings())
+        assert member.metric("quorate_transactions_unrecovered_branches") == 2
+        (line,) = shop.dtx("ls").stdout.splitlines()
+        assert line.startswith(f"{half} commit") and "may still be prepared in orders,stock" in line
+
+        # This recovery knows only one of the databases.
+        both = shop.databases.read_text()
+        shop.databases.write_text(shop.orders.table())
+        shop.recover()
+        wait_for("its branch to be committed", lambda: shop.orders.prepared() == [])
+        shop.databases.write_text(both)
+        wait_for("the other branch to be shown", lambda: "may still be prepared in stock," in shop.dtx("ls").stdout)
+        refused = shop.dtx("run", steps, "--databases", shop.databases)
+        assert refused.returncode == 2 and "database stock" in refused.stderr and "--recovers-itself" in refused.stderr, refused
+        assert shop.get("moved") == "0"
+
+        # Once a recovery has known both, it may be down.
+        shop.recoverer.terminate()
+        shop.recoverer.wait()
+        shop.recover()
+        wait_for("nothing to be in doubt", lambda: shop.in_doubt() == [])
+        shop.recoverer.terminate()
+        shop.recoverer.wait()
+        assert shop.dtx("run", steps, "--databases", shop.databases).returncode == 0
+        assert (shop.dtx("ls").stdout, shop.get("moved")) == ("", "1")
+
+
+def a_caller_that_recovers_itself_is_not_reported():
+    with Shop(had_recovery=False) as shop:
+        (member,) = shop.cluster.members
+        assert shop.transfer("--recovers-itself").returncode == 0
+        shop.expect(1)
+        other = call_gateway(member.etcd, "dtx/begin", databases=["other"])["id"]
+        call_gateway(member.etcd, "dtx/decide", id=other)
+        wait_for("the other database to be reported", lambda: member.metric("quorate_transactions_database_problems"))
+        assert member.metric("quorate_transactions_unrecovered_branches") == 1
+        assert [line.split()[0] for line in shop.dtx("ls").stdout.splitlines()] == [other]
+
+
 def a_member_recovers_every_space_but_not_the_copy_of_one():
     with Shop(recovers=True) as shop:
         (member,) = shop.cluster.members
@@ -309,7 +357,8 @@ if __name__ == "__main__":
         sys.exit(77)
     run([a_member_resolves_branches_left_by_dead_clients, a_member_recovers_every_space_but_not_the_copy_of_one,
          after_a_restore_branches_of_every_space_are_shown_even_if_their_ledger_is_lost,
-         a_space_without_recovery_is_a_finding_until_recovery_runs_for_it,
+         a_space_without_recovery_is_a_finding_until_recovery_runs_for_it, without_recovery_half_a_commit_is_shown_and_dtx_run_is_refused,
+         a_caller_that_recovers_itself_is_not_reported,
          an_unknown_branch_is_reported_with_its_age_until_an_operator_resolves_it,
          dtx_resolve_leads_to_a_report_of_a_branch_that_was_finished_manually, recovery_on_a_member_works_with_auth_enabled,
          dtx_serve_commits_and_recovers_transactions_with_etcd_as_its_store, a_restored_store_rolls_nothing_back_until_an_operator_confirms,

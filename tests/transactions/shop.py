@@ -43,8 +43,12 @@ def servers():
 class Shop:
     """Holds a store, two databases with one account each, and the --databases file that describes them."""
 
-    def __init__(self, members=1, kind=Cluster, recovers=False):
-        """If `recovers` is set, the members get the --databases file, and so recover the branches that clients leave behind."""
+    def __init__(self, members=1, kind=Cluster, recovers=False, had_recovery=True):
+        """If `recovers` is set, the members get the --databases file, and so recover the branches that clients leave behind.
+
+        Otherwise, if `had_recovery` is set, the store looks as if its recovery were down.
+        """
+        self.had_recovery = had_recovery and not recovers
         self.cluster = kind(members)
         self.directory = self.cluster.directory
         self.databases = self.directory / "databases.toml"
@@ -58,6 +62,8 @@ class Shop:
         for one in (self.orders, self.stock):
             one.query(f"DELETE FROM account; INSERT INTO account VALUES (1, {START})")
         self.put("moved", "0")
+        if self.had_recovery:
+            self.record_recovery("orders", "stock")
         self.recoverer = None
         return self
 
@@ -69,6 +75,10 @@ class Shop:
 
     def put(self, key, value):
         self.cluster.etcdctl("put", key, value)
+
+    def record_recovery(self, *names):
+        for name in names:
+            self.put(f"quorate/dtx/recovered/{name}", "")
 
     def get(self, key):
         return self.cluster.etcdctl("get", key, "--print-value-only").stdout.strip()

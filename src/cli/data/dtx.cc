@@ -21,6 +21,7 @@
 #include "toolkit/json.h"
 #include "toolkit/output.h"
 #include "txn/sql/names.h"
+#include "txn/sql/recovery_setup.h"
 #include "txn/sql/report.h"
 
 namespace quorate::cli {
@@ -52,7 +53,8 @@ std::string FormatTimeOrDash(std::uint64_t ms) {
   return ms == 0 ? "-" : FormatTime(MsToNs(static_cast<std::int64_t>(ms)));
 }
 
-void PrintLedgerEntry(const txn::Entry& entry, bool json) {
+// `unrecovered` lists the databases in which a branch may stay prepared, because they have no recovery.
+void PrintLedgerEntry(const txn::Entry& entry, bool json, const std::string& unrecovered = {}) {
   const std::string databases = absl::StrJoin(entry.databases, ",");
   if (json) {
     std::puts(JsonObject()
@@ -64,22 +66,22 @@ void PrintLedgerEntry(const txn::Entry& entry, bool json) {
                   .Add("decided", FormatTimeOrDash(entry.decided_ms))
                   .Add("why", entry.reason)
                   .Add("missing", absl::StrJoin(entry.missing_in, ","))
+                  .Add("unrecovered", unrecovered)
                   .Line()
                   .c_str());
     return;
   }
-  std::printf("%s %-6s begun %s decided %s databases %s%s%s\n", entry.id.c_str(),
+  const std::string warning =
+      unrecovered.empty() ? ""
+                          : "; may still be prepared in " + unrecovered + ", for which no recovery was ever set up";
+  std::printf("%s %-6s begun %s decided %s databases %s%s%s%s\n", entry.id.c_str(),
               std::string(txn::OutcomeName(entry.outcome)).c_str(), FormatTimeOrDash(entry.begin_ms).c_str(),
               FormatTimeOrDash(entry.decided_ms).c_str(), databases.empty() ? "-" : databases.c_str(),
-              entry.reason.empty() ? "" : " why ", Printable(entry.reason).c_str());
+              entry.reason.empty() ? "" : " why ", Printable(entry.reason).c_str(), warning.c_str());
 }
 
 // Only recovery sees the databases, so these come from its report.
-Status PrintUnknownBranches(client::EtcdClient& client, const DtxArguments& arguments) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(std::string(txn::kReportKey));
-  ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse read, client.Range(request));
-  const txn::RecoveryReport report = txn::ParseReport(read.kvs().empty() ? "" : read.kvs(0).value());
+void PrintUnknownBranches(const txn::RecoveryReport& report, const DtxArguments& arguments) {
   for (const txn::UnknownBranch& branch : report.unknown) {
     JsonObject line;
     line.Add("id", branch.id)
@@ -96,6 +98,44 @@ Status PrintUnknownBranches(client::EtcdClient& client, const DtxArguments& argu
     PrintLine(arguments.json ? line.Line()
                              : branch.id + " unknown, but prepared in " + branch.database + "; " + advice);
   }
+}
+
+std::string UnrecoveredDatabases(const txn::Entry& entry, const txn::RecoverySetup& setup) {
+  std::vector<std::string> names = entry.databases;
+  std::erase_if(names,
+                [&setup](const std::string& name) { return setup.HasRecovery(name) || setup.IsLeftToCallers(name); });
+  return Printable(absl::StrJoin(names, ","));
+}
+
+Status PrintLedger(client::LedgerClient& ledger, const DtxArguments& arguments) {
+  ASSIGN_OR_RETURN(const std::vector<txn::StoredValue> recovery_keys, ledger.Hooks().read(txn::RecoverySetup::Range()));
+  const txn::RecoverySetup setup(recovery_keys);
+  const txn::RecoveryReport report = txn::ParseReport(setup.report());
+
+  std::vector<txn::Entry> open;
+  if (!arguments.all) {
+    ASSIGN_OR_RETURN(open, ledger.ReadOpen(kListedTransactionsMax));
+  }
+  for (const txn::Entry& entry : open) PrintLedgerEntry(entry, arguments.json, UnrecoveredDatabases(entry, setup));
+
+  // Without recovery, the store never learns whether a decided transaction has reached its databases. A running
+  // recovery reports each database that it lacks, so the ledger need not be searched while there is no problem.
+  std::vector<txn::Entry> all;
+  if (arguments.all || setup.report().empty() || !report.Problems().empty()) {
+    ASSIGN_OR_RETURN(all, ledger.Read(txn::AllEntriesRange(""), kListedTransactionsMax));
+  }
+  bool lists_decided = arguments.all;
+  for (const txn::Entry& entry : all) {
+    const std::string unrecovered = UnrecoveredDatabases(entry, setup);
+    if (!arguments.all && (entry.outcome == txn::Outcome::kOpen || unrecovered.empty())) continue;
+    PrintLedgerEntry(entry, arguments.json, unrecovered);
+    lists_decided = true;
+  }
+
+  if (open.size() == kListedTransactionsMax || (lists_decided && all.size() == kListedTransactionsMax))
+    std::fprintf(stderr, "there may be more transactions: only the oldest %lld are shown\n",
+                 static_cast<long long>(kListedTransactionsMax));
+  PrintUnknownBranches(report, arguments);
   return Status::Ok();
 }
 
@@ -104,15 +144,7 @@ int ListTransactions(const DtxArguments& arguments) {
   if (!connection.ok()) return FailToRun("dtx ls", connection.status().message());
   const int intents_exit = ListIntentLocks(*connection->client, arguments.json);  // First, because it needs no quorum.
   if (intents_exit == kExitCouldNotRun) return intents_exit;
-  const Result<std::vector<txn::Entry>> entries =
-      arguments.all ? connection->ledger->Read(txn::AllEntriesRange(""), kListedTransactionsMax)
-                    : connection->ledger->ReadOpen(kListedTransactionsMax);
-  if (!entries.ok()) return Fail("dtx ls", entries.status());
-  for (const txn::Entry& entry : *entries) PrintLedgerEntry(entry, arguments.json);
-  if (entries->size() == kListedTransactionsMax)
-    std::fprintf(stderr, "there may be more transactions: only the oldest %lld are shown\n",
-                 static_cast<long long>(kListedTransactionsMax));
-  const Status printed = PrintUnknownBranches(*connection->client, arguments);
+  const Status printed = PrintLedger(*connection->ledger, arguments);
   return printed.ok() ? intents_exit : Fail("dtx ls", printed);
 }
 

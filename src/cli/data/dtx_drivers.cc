@@ -21,6 +21,7 @@ namespace {
 
 struct DriversArguments : DtxRunArguments {
   std::string databases;
+  bool recovers_itself = false;
   // Used only by `dtx serve`.
   std::string listen = "127.0.0.1:2381";
   std::string cert_file;
@@ -58,6 +59,7 @@ std::vector<std::string> BuildDriversArgv(const DriversArguments& arguments) {
   add("--id", arguments.id);
   add("--limit", arguments.time_limit);
   if (arguments.dry_run) args.emplace_back("--dry-run");
+  if (arguments.recovers_itself) args.emplace_back("--recovers-itself");
   if (!arguments.steps_file.empty()) args.push_back(arguments.steps_file);
   return args;
 }
@@ -125,6 +127,9 @@ void AddDriversCommands(CLI::App& dtx, Action* action) {
                   "your own transaction ID; a transaction with the same ID is applied at most once");
   run->add_option("--limit", arguments->time_limit, "time limit in seconds (default: 30)");
   run->add_flag("--dry-run", arguments->dry_run, "show what would be done, without doing it");
+  run->add_flag(
+      "--recovers-itself", arguments->recovers_itself,
+      "run even if no recovery was ever set up for a database, because you end its prepared branches yourself");
   add("recover", "Resolve prepared transactions that clients left in the databases. Runs until stopped.",
       [arguments] { return ExecDrivers("recover", *arguments); });
   CLI::App* const serve = add("serve", "Serve Quorate's transaction API and run recovery for an etcd cluster.",

@@ -1,7 +1,9 @@
 #include "client/ledger/ledger_client.h"
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
+#include <thread>
 #include <utility>
 
 #include "env/posix/os_random.h"
@@ -123,6 +125,15 @@ Result<std::vector<txn::Entry>> LedgerClient::ReadAttempts(const std::vector<std
 Result<bool> LedgerClient::Write(const txn::StoreTransaction& transaction) {
   ASSIGN_OR_RETURN(const etcdserverpb::TxnResponse store_response, store_.Txn(dtx::ToTxn(transaction, nullptr)));
   return store_response.succeeded();
+}
+
+txn::LedgerHooks LedgerClient::Hooks() {
+  return {.read = [this](const txn::KeyRange& range) -> Result<std::vector<txn::StoredValue>> {
+            ASSIGN_OR_RETURN(txn::StoreResponse found, ReadKeys(range, 0));
+            return std::move(found.values);
+          },
+          .write = [this](const txn::StoreTransaction& transaction) { return Write(transaction).status(); },
+          .sleep = [](std::uint64_t ms) { std::this_thread::sleep_for(std::chrono::milliseconds(ms)); }};
 }
 
 Result<bool> LedgerClient::AcceptRestored() {

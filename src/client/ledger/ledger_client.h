@@ -13,6 +13,7 @@
 #include "client/etcd_client.h"
 #include "quorate/transactions.pb.h"
 #include "txn/sql/ledger.h"
+#include "txn/sql/recovery_setup.h"
 
 namespace quorate::client {
 
@@ -42,6 +43,8 @@ class LedgerClient {
   Result<bool> Write(const txn::StoreTransaction& transaction);
   // Records that an operator has reviewed the restored store. Returns false if the store was not restored.
   Result<bool> AcceptRestored();
+  // Returns the store access for the functions of txn/sql/recovery_setup.h. It refers to this object.
+  txn::LedgerHooks Hooks();
   void InvalidateIdentity() { identity_.reset(); }  // Makes the next call read the identity again.
 
  private:

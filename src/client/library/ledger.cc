@@ -6,11 +6,13 @@
 #include <memory>
 #include <random>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <variant>
 
 #include "client/library/call.h"
 #include "client/library/core.h"
+#include "txn/sql/recovery_setup.h"
 #include "txn/sql/request.h"
 
 namespace quorate::client {
@@ -137,6 +139,32 @@ Error LedgerUnstableError() {
   return {ErrorCode::kUnavailable, "the ledger of transactions changes all the time"};
 }
 
+Reply<std::vector<txn::StoredValue>> ReadLedgerRange(Client::Core& core, const txn::KeyRange& range) {
+  std::promise<Reply<Found>> promise;
+  SendRequest(core, Get{Keys::Range(range.first, range.end)},
+              [&promise](Reply<Found> reply) { promise.set_value(std::move(reply)); });
+  const Reply<Found> found = promise.get_future().get();
+  if (!found.ok()) return found.error();
+  std::vector<txn::StoredValue> values;
+  AddItems(*found, &values);
+  return values;
+}
+
+txn::LedgerHooks MakeLedgerHooks(Client::Core& core) {
+  const auto as_status = [](const Error& error) { return Status(static_cast<StatusCode>(error.code), error.text); };
+  return {.read = [&core, as_status](const txn::KeyRange& range) -> Result<std::vector<txn::StoredValue>> {
+            const Reply<std::vector<txn::StoredValue>> values = ReadLedgerRange(core, range);
+            if (!values.ok()) return as_status(values.error());
+            return *values;
+          },
+          .write =
+              [&core, as_status](const txn::StoreTransaction& transaction) {
+                const Reply<StoreReply> written = Send(core, transaction, nullptr).get();
+                return written.ok() ? Status::Ok() : as_status(written.error());
+              },
+          .sleep = [](std::uint64_t ms) { std::this_thread::sleep_for(std::chrono::milliseconds(ms)); }};
+}
+
 Reply<txn::Entry> BeginWithFreshIdentity(Client::Core& core, const txn::BeginArguments& arguments) {
   for (int i = 0; i < kStaleRetriesMax; ++i) {
     core.ledger.SetIdentity(std::nullopt);
@@ -242,6 +270,19 @@ Reply<txn::LedgerIdentity> Identify(Client::Core& core) {
   return identify.identity();
 }
 
+std::optional<Error> CheckRecovery(Client::Core& core, const std::vector<std::string>& databases,
+                                   bool recovers_itself) {
+  LedgerCache::RecoveryCheck check(databases, recovers_itself);
+  if (databases.empty() || core.ledger.HasPassed(check)) return std::nullopt;
+
+  const txn::LedgerHooks store = MakeLedgerHooks(core);
+  const Status status = recovers_itself ? txn::RecordRecovery(txn::kRecoveredByCallerPrefix, databases, store)
+                                        : txn::RequireRecovery(databases, "TransactionOptions::recovers_itself", store);
+  if (!status.ok()) return AsError(status);
+  core.ledger.SetPassed(std::move(check));
+  return std::nullopt;
+}
+
 std::function<Reply<txn::Entry>()> BeginEntry(Client::Core& core, const txn::LedgerIdentity& identity,
                                               txn::BeginArguments arguments) {
   struct PendingBegin {
@@ -290,15 +331,9 @@ Reply<LedgerDecision> DecideEntry(Client::Core& core, const txn::DecideArguments
 }
 
 Reply<std::vector<txn::Entry>> ReadEntries(Client::Core& core, const std::string& id) {
-  const txn::KeyRange range = txn::EntryRangeOf(id);
-  std::promise<Reply<Found>> promise;
-  SendRequest(core, Get{Keys::Range(range.first, range.end)},
-              [&promise](Reply<Found> reply) { promise.set_value(std::move(reply)); });
-  const Reply<Found> found = promise.get_future().get();
-  if (!found.ok()) return found.error();
-  std::vector<txn::StoredValue> values;
-  AddItems(*found, &values);
-  return txn::ParseEntries(values);
+  const Reply<std::vector<txn::StoredValue>> values = ReadLedgerRange(core, txn::EntryRangeOf(id));
+  if (!values.ok()) return values.error();
+  return txn::ParseEntries(*values);
 }
 
 }  // namespace quorate::client

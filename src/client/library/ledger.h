@@ -14,7 +14,9 @@
 #include <functional>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "txn/sql/ledger.h"
@@ -71,6 +73,17 @@ class LedgerCache {
   // are left.
   std::vector<PrestartedTxn> TakeUnused(std::uint64_t now_ms, bool all, bool* any_remaining);
 
+  // The databases and the option of a transaction that has passed CheckRecovery.
+  using RecoveryCheck = std::pair<std::vector<std::string>, bool>;
+  bool HasPassed(const RecoveryCheck& check) {
+    const std::lock_guard lock(mutex_);
+    return passed_.contains(check);
+  }
+  void SetPassed(RecoveryCheck check) {
+    const std::lock_guard lock(mutex_);
+    passed_.insert(std::move(check));
+  }
+
   std::optional<txn::LedgerIdentity> identity() {
     const std::lock_guard lock(mutex_);
     return identity_;
@@ -84,6 +97,7 @@ class LedgerCache {
  private:
   std::mutex mutex_;
   std::optional<txn::LedgerIdentity> identity_;
+  std::set<RecoveryCheck> passed_;
   std::deque<PrestartedTxn> prestarted_;
   std::uint64_t last_start_ms_ = 0;
   std::atomic<bool> busy_ = false;
@@ -98,6 +112,9 @@ struct LedgerDecision {
 };
 
 Reply<txn::LedgerIdentity> Identify(Client::Core& core);
+// Returns an error unless somebody ends the branches that a crash leaves in `databases` (txn/sql/recovery_setup.h).
+// The ledger must exist. Only the first call for these arguments contacts the store.
+std::optional<Error> CheckRecovery(Client::Core& core, const std::vector<std::string>& databases, bool recovers_itself);
 // Starts creating a ledger entry, and returns a function that waits for the result. Call that function once. If many
 // transactions are open, the request is sent along with the next other request, because its result is not needed until
 // the databases have done their work.

@@ -133,7 +133,7 @@ class Transaction::Impl {
   const std::shared_ptr<Client::Core> core_;
   TransactionOptions options_;
   const bool caller_chose_id_;
-  const std::uint64_t start_ms_;
+  std::uint64_t start_ms_;
   std::uint32_t attempt_ = 1;
   std::map<std::string, Database*> databases_;
   std::optional<txn::TwoPhaseCommit> two_phase_;
@@ -181,6 +181,9 @@ std::optional<Error> Transaction::Impl::BeginInLedger() {
   std::vector<std::string> names;
   names.reserve(databases_.size());
   for (const auto& [name, database] : databases_) names.push_back(name);
+  if (std::optional<Error> refusal = client::CheckRecovery(*core_, names, options_.recovers_itself)) return refusal;
+  start_ms_ = WallMs();  // A wait for recovery does not count against the limit.
+
   if (!caller_chose_id_) {
     if (auto prestarted = core_->ledger.TakePrestarted(names, options_.limit, start_ms_)) {
       options_.id = std::move(prestarted->id);

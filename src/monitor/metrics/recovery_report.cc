@@ -1,17 +1,24 @@
 #include "monitor/metrics/recovery_report.h"
 
 #include <algorithm>
+#include <map>
+#include <memory>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "env/posix/posix_clock.h"
 #include "txn/sql/ledger.h"
+#include "txn/sql/names.h"
+#include "txn/sql/recovery_setup.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kRecoveryTakeoverMs = 30'000;  // Another member takes over well within this time.
-constexpr std::size_t kOpenKeysPerPoll = 10'000;
+constexpr std::size_t kKeysSkippedMax = 10'000;        // Deleted keys remain until the next compaction.
+constexpr std::size_t kLedgerKeysPerPoll = 1'000;
+constexpr std::size_t kReportedDatabasesMax = 32;  // Clients choose the names.
+constexpr std::int64_t kRecoveryKeysMax = 1'000;   // Clients can write them.
 constexpr std::int64_t kOldestKeysRead = 100;
 constexpr std::size_t kProblemBytesShown = 400;  // A space's clients can write its report.
 
@@ -32,65 +39,75 @@ void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::in
                     });
 }
 
-// Produces a substitute report while no recovery is running. It tracks one open transaction at a time. Once that
-// transaction has exceeded its time limit, the report names its databases, because nothing will end its branches.
-class AbandonedTxnFinder : public std::enable_shared_from_this<AbandonedTxnFinder> {
+// Produces a substitute report while no recovery is running. It names the databases of the ledger's transactions,
+// because nothing will end their branches. The store cannot see those branches, so each one counts as prepared.
+class UnrecoveredTxnFinder : public std::enable_shared_from_this<UnrecoveredTxnFinder> {
  public:
   using Done = std::function<void(std::string_view report)>;
-  explicit AbandonedTxnFinder(coord::Machine& machine) : machine_(machine) {}
+  explicit UnrecoveredTxnFinder(coord::Machine& machine) : machine_(machine) {}
 
-  // Every finished transaction leaves a deleted key until the next compaction, so one call reads only one page.
-  void Poll(const Done& done) {
-    const txn::KeyRange open_range = txn::OpenEntriesRange({});
-    const std::string first = std::max(open_range.first, cursor_);
-    const std::string stop = machine_.StopOf({.key = first, .end = open_range.end}, kOpenKeysPerPoll, UINT64_MAX);
-    ReadLedgerKeys(machine_, {first, stop.empty() ? open_range.end : stop}, 1,
-                   [self = shared_from_this(), stop, done](const StoredValues& open) {
-                     if (!open.empty()) return self->Examine(open, done);
-                     self->cursor_ = stop;
-                     done({});
+  // Passes on the report of a running recovery. Otherwise it reads one more page of the ledger, which may be large.
+  void Poll(const txn::RecoverySetup& setup, const Done& done) {
+    if (!setup.report().empty()) {
+      running_ms_ = env::MonotonicMs();
+      done(setup.report());
+      return;
+    }
+
+    const txn::KeyRange all = txn::AllEntriesRange({});
+    const std::string first = std::max(all.first, cursor_);
+    const std::string stop = machine_.StopOf({.key = first, .end = all.end}, kLedgerKeysPerPoll, UINT64_MAX);
+    ReadLedgerKeys(machine_, {first, stop.empty() ? all.end : stop}, 0,
+                   [self = shared_from_this(), cursor = cursor_, stop, setup, done](const StoredValues& page) {
+                     if (cursor == self->cursor_) self->CountPage(page, stop, setup);  // Two polls may overlap.
+                     done(self->MakeReport(setup));
                    });
   }
 
  private:
-  void Examine(const StoredValues& open, const Done& done) {
-    cursor_ = open[0].key;
-    if (std::exchange(tracked_key_, cursor_) != cursor_) first_seen_ms_ = env::MonotonicMs();
-    const auto names = txn::ParseOpenKeys(open);
-    if (names.empty()) return Skip(done);
-    ReadLedgerKeys(machine_, txn::EntryRangeOf(names[0].first), 0,
-                   [self = shared_from_this(), done](const StoredValues& found) {
-                     const std::vector<txn::Entry> attempts = txn::ParseEntries(found);
-                     attempts.empty() ? self->Skip(done) : done(self->MakeReport(attempts.back()));
-                   });
+  using BranchCounts = std::map<std::string, std::uint64_t>;  // By database.
+
+  void CountPage(const StoredValues& page, const std::string& stop, const txn::RecoverySetup& setup) {
+    for (const txn::Entry& entry : txn::ParseEntries(page)) {
+      for (const std::string& name : entry.databases) {
+        const bool fits = current_pass_.contains(name) || current_pass_.size() < kReportedDatabasesMax;
+        if (fits && txn::IsDatabaseName(name) && !setup.IsLeftToCallers(name)) ++current_pass_[name];
+      }
+    }
+    cursor_ = stop;
+    if (stop.empty()) last_pass_ = std::exchange(current_pass_, {});
   }
 
-  void Skip(const Done& done) {
-    cursor_.push_back('\0');
-    done({});
-  }
+  std::string MakeReport(const txn::RecoverySetup& setup) const {
+    BranchCounts counts = last_pass_;
+    for (const auto& [name, count] : current_pass_) counts[name] = std::max(counts[name], count);
 
-  std::string MakeReport(const txn::Entry& entry) const {
-    if (entry.begin_ms + (env::MonotonicMs() - first_seen_ms_) <= entry.deadline_ms) return {};
-    const std::string problem = "no recovery is running, and transaction " + entry.id +
-                                " is past its limit; start the members with --databases";
+    const bool takeover_is_due = env::MonotonicMs() <= running_ms_ + kRecoveryTakeoverMs;
     txn::RecoveryReport report;
-    for (const std::string& name : entry.databases) report.databases.push_back({.name = name, .problem = problem});
+    for (const auto& [name, count] : counts) {
+      if (setup.HasRecovery(name) && takeover_is_due) continue;
+      const std::string problem =
+          absl::StrCat("no recovery is running", setup.HasRecovery(name) ? "" : ", and none was ever set up",
+                       ", so a program that dies can leave half a commit; start the members with --databases");
+      report.databases.push_back({.name = name, .prepared = count, .problem = problem});
+    }
     return txn::EncodeReport(report);
   }
 
   coord::Machine& machine_;
-  std::string cursor_;       // The key at which the next page begins; empty for the first page.
-  std::string tracked_key_;  // The key of the open transaction that was first seen at first_seen_ms_.
-  std::uint64_t first_seen_ms_ = 0;
+  std::uint64_t running_ms_ = env::MonotonicMs();  // When a recovery was last seen, or else when this member started.
+  std::string cursor_;                             // The key at which the next page begins; empty for the first page.
+  BranchCounts current_pass_;
+  BranchCounts last_pass_;
 };
 
 }  // namespace
 
 void FindRecoveryProblem(coord::Machine& machine, const std::string& space,
                          std::function<void(std::string problem)> done) {
-  const auto examine = [done, space](const StoredValues& oldest) {
-    for (const txn::Entry& entry : txn::ParseEntries(oldest)) {
+  const auto examine = [done, space](const txn::RecoverySetup& setup, const StoredValues& oldest) {
+    for (txn::Entry& entry : txn::ParseEntries(oldest)) {
+      std::erase_if(entry.databases, [&setup](const std::string& name) { return setup.IsLeftToCallers(name); });
       if (entry.databases.empty()) continue;
       done(absl::StrCat(entry.databases.front(), ": the space ", space,
                         " has transactions with it, but no recovery; start the members with --databases, "
@@ -101,24 +118,26 @@ void FindRecoveryProblem(coord::Machine& machine, const std::string& space,
     done({});
   };
   ReadLedgerKeys(
-      machine, {std::string(txn::kReportKey), {}}, 1,
-      [&machine, space, examine, done = std::move(done)](const StoredValues& report) {
-        if (!report.empty()) {
-          const std::vector<std::string> problems = txn::ParseReport(report[0].value).Problems();
+      machine, txn::RecoverySetup::Range(), kRecoveryKeysMax,
+      [&machine, space, examine, done = std::move(done)](const StoredValues& recovery_keys) {
+        const txn::RecoverySetup setup(recovery_keys);
+        if (!setup.report().empty()) {
+          const std::vector<std::string> problems = txn::ParseReport(setup.report()).Problems();
           done(problems.empty() ? "" : problems.front().substr(0, kProblemBytesShown) + " (space " + space + ")");
           return;
         }
         const txn::KeyRange all = txn::AllEntriesRange({});
-        const std::string stop = machine.StopOf({.key = all.first, .end = all.end}, kOpenKeysPerPoll, UINT64_MAX);
-        ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead, examine);
+        const std::string stop = machine.StopOf({.key = all.first, .end = all.end}, kKeysSkippedMax, UINT64_MAX);
+        ReadLedgerKeys(machine, {all.first, stop.empty() ? all.end : stop}, kOldestKeysRead,
+                       std::bind_front(examine, setup));
       });
 }
 
 RecoveryReport::ReadFunction RecoveryReport::MakeLocalReader(coord::Machine& machine) {
-  return [&machine, finder = std::make_shared<AbandonedTxnFinder>(machine)](const AbandonedTxnFinder::Done& done) {
-    ReadLedgerKeys(machine, {std::string(txn::kReportKey), {}}, 1, [finder, done](const StoredValues& report) {
-      report.empty() ? finder->Poll(done) : done(report[0].value);
-    });
+  return [&machine, finder = std::make_shared<UnrecoveredTxnFinder>(machine)](const UnrecoveredTxnFinder::Done& done) {
+    ReadLedgerKeys(
+        machine, txn::RecoverySetup::Range(), kRecoveryKeysMax,
+        [finder, done](const StoredValues& recovery_keys) { finder->Poll(txn::RecoverySetup(recovery_keys), done); });
   };
 }
 
@@ -165,6 +184,11 @@ void RecoveryReport::AddMetrics(Exposition* out) {
       "quorate_transactions_database_problems",
       "databases that recovery cannot reach, cannot resolve a branch in, or does not know, or that wait for recovery",
       static_cast<double>(DatabaseProblems().size()));
+  std::uint64_t unrecovered = 0;
+  for (const txn::DatabaseSummary& line : report.databases) unrecovered += report.reporter.empty() ? line.prepared : 0;
+  out->Gauge("quorate_transactions_unrecovered_branches",
+             "branches in the ledger of `default` that may still be prepared, because no recovery is running",
+             static_cast<double>(unrecovered));
   if (report.reporter.empty() || report.databases.empty()) return;
   const auto add_per_database = [&](std::string_view name, std::string_view help, const auto& value) {
     out->Head(name, help, "gauge");

@@ -103,6 +103,9 @@ int Main(int argc, char** argv) {
       ->capture_default_str()
       ->check(CLI::Range(1.0, 3600.0));
   run->add_flag("--dry-run", arguments.run.dry_run, "show what would be done, without doing it");
+  run->add_flag(
+      "--recovers-itself", arguments.run.recovers_itself,
+      "run even if no recovery was ever set up for a database, because you end its prepared branches yourself");
   CLI11_PARSE(app, argc, argv);
 
   const Result<std::vector<DatabaseConfig>> databases = dtx::ReadDatabases(arguments.databases_file);

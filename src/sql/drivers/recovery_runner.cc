@@ -17,6 +17,7 @@
 #include "env/posix/posix_clock.h"
 #include "sql/drivers/space_recoveries.h"
 #include "txn/sql/recovery.h"
+#include "txn/sql/recovery_setup.h"
 #include "txn/sql/report.h"
 
 namespace quorate::drivers {
@@ -394,10 +395,15 @@ void RecoverLedger(client::EtcdClient& store, const std::string& name, const Dat
   std::optional<txn::Recovery> recovery;
   std::uint64_t last_identify_ms = 0;
   std::uint64_t last_report_ms = 0;
+  std::uint64_t next_record_ms = 0;
   while (!stop) {
     if (name.ends_with(kForAllSpaces) && env::MonotonicMs() >= next_owner_check_ms) {
       if (HasOwnRecovery(store)) return;
       next_owner_check_ms = env::MonotonicMs() + kLockRenewIntervalMs;
+    }
+    if (env::MonotonicMs() >= next_record_ms) {  // It is repeated, because an operator may delete the ledger.
+      const Status recorded = txn::RecordRecovery(txn::kRecoveredPrefix, names, ledger.Hooks());
+      next_record_ms = env::MonotonicMs() + (recorded.ok() ? options.interval_ms : kReportIntervalMs);
     }
     run->holds_lock = recovery_lock.AcquireOrRenew();
     if (!run->holds_lock) {

@@ -11,6 +11,7 @@
 #include "env/posix/posix_clock.h"
 #include "sql/drivers/recovery_runner.h"
 #include "txn/proto/ledger_proto.h"
+#include "txn/sql/recovery_setup.h"
 #include "txn/sql/retention.h"
 #include "txn/sql/two_phase_commit.h"
 
@@ -181,9 +182,19 @@ class StepRunner {
     return {};
   }
 
+  Status CheckRecovery() {
+    if (options_.recovers_itself)
+      return txn::RecordRecovery(txn::kRecoveredByCallerPrefix, database_names_, ledger_.Hooks());
+    RETURN_IF_ERROR(ledger_.Identify().status());
+    return txn::RequireRecovery(database_names_, "--recovers-itself", ledger_.Hooks());
+  }
+
   Result<txn::Entry> Begin() {
+    RETURN_IF_ERROR(txn::CheckIdAge(id_, env::WallMs()));
+    RETURN_IF_ERROR(CheckRecovery());
+
+    start_ms_ = env::MonotonicMs();  // A wait for recovery does not count against the limit.
     const std::uint64_t now_ms = env::WallMs();
-    RETURN_IF_ERROR(txn::CheckIdAge(id_, now_ms));
     Result<txn::Entry> entry =
         ledger_.Begin({id_, database_names_, now_ms, now_ms + options_.limit_ms, !options_.id.empty()});
     if (!entry.ok() || entry->outcome != txn::Outcome::kCommit) return entry;
@@ -196,7 +207,8 @@ class StepRunner {
   void ExecuteOnLedger(const txn::StepRequest& order, txn::TwoPhaseCommit* protocol) {
     if (order.step == txn::Step::kBegin) {
       const Result<txn::Entry> entry = Begin();
-      begin_refused_ = !entry.ok() && !options_.id.empty();
+      begin_refused_ =
+          !entry.ok() && (!options_.id.empty() || entry.status().code() == StatusCode::kFailedPrecondition);
       if (!entry.ok()) error_ = entry.status().message();
       if (entry.ok() && entry->outcome != txn::Outcome::kOpen) error_ = "it was decided before";
       if (!error_.empty()) {
@@ -270,13 +282,14 @@ class StepRunner {
   std::string spaces_error_;
   const Steps& steps_;
   const RunOptions options_;
-  const std::uint64_t start_ms_;
+  std::uint64_t start_ms_;
   std::string id_;
   std::uint32_t attempt_ = 1;
   std::vector<std::string> database_names_;
   std::map<std::string, Participant> participants_;
   std::string error_;
-  bool begin_refused_ = false;  // Begin failed for a user's id. An earlier run may have committed it.
+  // Begin was refused, or it failed for a user's id, which an earlier run may have committed.
+  bool begin_refused_ = false;
   txn::Outcome earlier_outcome_ = txn::Outcome::kOpen;
 };
 

@@ -17,6 +17,7 @@ struct RunOptions {
   std::string id;  // Chosen by the user. If empty, a new id is generated.
   std::uint64_t limit_ms = 30'000;
   bool dry_run = false;
+  bool recovers_itself = false;  // Run even if no recovery was ever set up for a database.
 };
 // Returns the exit status:
 // - 0: committed.

@@ -65,6 +65,59 @@ class Cases(unittest.TestCase):
         for row, committed in ((kept, True), (dropped, False), (nested, True)):
             self.check(row, committed)
 
+    def test_djangos_own_savepoints_take_back_their_keys(self):
+        def by_exception(alias, write):
+            with contextlib.suppress(KeyError), transaction.atomic(using=alias):
+                write()
+                raise KeyError
+
+        def by_set_rollback(alias, write):
+            with transaction.atomic(using=alias):
+                write()
+                transaction.set_rollback(True, using=alias)
+
+        def by_hand(alias, write):
+            savepoint = transaction.savepoint(using=alias)
+            write()
+            transaction.savepoint_rollback(savepoint, using=alias)
+
+        def released(alias, write):
+            with transaction.atomic(using=alias):
+                write()
+
+        def released_and_then_rolled_back(alias, write):
+            by_exception(alias, lambda: released(alias, write))
+
+        for alias, block in itertools.product(ALIASES.values(), (by_exception, by_set_rollback, by_hand, released, released_and_then_rolled_back)):
+            row = next(rows)
+            with self.subTest(alias=alias, block=block.__name__):
+                with atomic(client, ALIASES) as sale:
+                    sale.put(f"django/{row}", "before")
+                    block(alias, lambda: (sale.put(f"django/{row}", "inside"), Account.objects.using(alias).create(id=row, amount=1)))
+                found = (client.get(f"django/{row}").value, Account.objects.using(alias).filter(id=row).exists())
+                self.assertEqual(found, (b"inside", True) if block is released else (b"before", False))
+
+    def test_hooks_wait_for_the_outcome_if_default_takes_no_part(self):
+        def add_hook(name):
+            transaction.on_commit(lambda: self.hooks.append(name))
+
+        with self.assertRaises(quorate.TransactionAborted), atomic(client, ["stock"]) as sale:
+            add_hook("aborted")
+            sale.expect("django/absent", 1)
+        with transaction.atomic(), contextlib.suppress(KeyError), atomic(client, ["stock"]):
+            add_hook("aborted inside a block of default")
+            raise KeyError
+
+        with atomic(client, ["stock"]):
+            add_hook("committed")
+            for alias in ("default", "stock"):
+                with contextlib.suppress(KeyError), transaction.atomic(using=alias):
+                    add_hook("rolled back in " + alias)
+                    raise KeyError
+            self.assertEqual(self.hooks, [])
+        add_hook("outside")
+        self.assertEqual(self.hooks, ["committed", "outside"])
+
     def test_a_swallowed_error_aborts(self):
         for alias in ALIASES.values():
             with self.assertRaises(quorate.TransactionAborted), atomic(client, ALIASES) as sale:

@@ -82,6 +82,49 @@ class Cases(unittest.TestCase):
                     session.execute(text("SELECT 1"))
         self.check(committed=True)
 
+    def test_keys_follow_the_savepoint_in_which_they_were_changed(self):
+        def fail_a_flush(session):
+            session.add(Account(id=next(rows), amount=-1))
+            self.assertRaisesRegex(Exception, "(?i)constraint", session.flush)
+
+        def with_statement(session):
+            savepoint = session.begin_nested()
+            session.execute(text("SELECT 1"))
+            return savepoint
+
+        # Each row has how a savepoint begins, what happens in it, how it ends, and whether its keys stay.
+        cases = [(begin, lambda _: None, end, end == "commit")
+                 for begin in (Session.begin_nested, with_statement, lambda session: session.connection().begin_nested())
+                 for end in ("commit", "rollback")]
+        cases += [(with_statement, fail_a_flush, "rollback", False), (with_statement, lambda one: with_statement(one).commit(), "rollback", False),
+                  (with_statement, lambda one: with_statement(one).rollback(), "commit", True)]
+        expected = {}
+        with self.begin() as sale:
+            for session, (begin, work, end, stays) in itertools.product(self.sessions, cases):
+                key = f"{self.key}/{len(expected)}"
+                expected[key.encode()] = b"inside" if stays else b"before"
+                sale.put(key, "before")
+                savepoint = begin(session)
+                sale.put(key, "inside")
+                work(session)
+                getattr(savepoint, end)()
+
+            self.orders.begin_nested()  # The commit releases it.
+            sale.put(f"{self.key}/open", "inside")
+            expected[f"{self.key}/open".encode()] = b"inside"
+        self.assertEqual({item.key: item.value for item in client.get_prefix(self.key + "/").items}, expected)
+        self.check(committed=True)
+
+    def test_overlapping_savepoints_of_two_sessions_bring_no_key_back(self):
+        with self.begin() as sale:
+            first = self.orders.begin_nested()
+            sale.delete(self.key)
+            sale.expect(self.key, 1)
+            second = self.stock.begin_nested()
+            first.rollback()
+            second.rollback()
+        self.check(committed=True)
+
     def test_hooks_can_use_the_other_session(self):
         audit, seen = next(rows), []
         event.listen(self.stock, "before_flush", lambda *_: self.orders.add(Account(id=audit, amount=1)), once=True)

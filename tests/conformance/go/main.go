@@ -115,12 +115,20 @@ func claim(prefix, key string) (count int, err error) {
 }
 
 func sell(id string, row, amount int64, key, lock, end string) (any, error) {
-	databases := map[string]quorate.Database{"orders": quorate.PostgreSQL(orders), "stock": quorate.MariaDB(stock)}
-	tx, err := client.Begin(ctx, databases, &quorate.TxOptions{ID: strings.TrimPrefix(id, "-"), Limit: timeout})
+	stockName := os.Getenv("DRIVER_STOCK_NAME")
+	if stockName == "" {
+		stockName = "stock"
+	}
+	databases := map[string]quorate.Database{"orders": quorate.PostgreSQL(orders), stockName: quorate.MariaDB(stock)}
+	options := quorate.TxOptions{ID: strings.TrimPrefix(id, "-"), Limit: timeout, RecoversItself: os.Getenv("DRIVER_RECOVERS_ITSELF") != ""}
+	tx, err := client.Begin(ctx, databases, &options)
 	if err != nil {
 		return nil, err
 	}
 	defer tx.Rollback()
+	if role := os.Getenv("DRIVER_ROLE"); role != "" {
+		must(orders.ExecContext(ctx, "SET LOCAL ROLE "+role))
+	}
 	// The commit must notice a failure of this statement.
 	_, _ = orders.ExecContext(ctx, "UPDATE account SET amount = amount - $1 WHERE id = $2", amount, row)
 	must(stock.ExecContext(ctx, "UPDATE account SET amount = amount + ? WHERE id = ?", amount, row))

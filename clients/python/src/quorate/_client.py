@@ -186,15 +186,16 @@ class Client:
         """Logs in to another space, for that space's keys in transact()."""
         run(self._core().cluster.sign_in(space, user, password))
 
-    def begin(self, databases: Mapping[str, Database], *, id: str | None = None, limit: float = 30.0) -> Transaction:
+    def begin(self, databases: Mapping[str, Database], *, id: str | None = None, limit: float = 30.0, recovers_itself: bool = False) -> Transaction:
         """Starts a transaction in each database. Then run statements on the connections, but do not commit or roll back there.
 
         Args:
             databases: The participants, under their names in recovery's configuration.
             id: Milliseconds since 1970, a dash, and 1 to 22 letters or digits. An id commits at most once, and then raises AlreadyCommitted.
             limit: The seconds after which recovery may abort the transaction.
+            recovers_itself: Begin even if no recovery was ever set up for a database. You must then end the branches that a crash leaves there.
         """
-        return Transaction(self._core().cluster, databases, id, limit)
+        return Transaction(self._core().cluster, databases, id, limit, recovers_itself)
 
     def outcome(self, transaction_id: str) -> Outcome:
         """Returns the outcome of a transaction that begin() started. The store keeps outcomes for a day."""

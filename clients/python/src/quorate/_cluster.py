@@ -60,6 +60,7 @@ class Cluster:
         self.pool = ConnectionPool(endpoints, space_header(space))
         self.is_closed = False
         self.on_close: set[Callable[[], None]] = set()
+        self.recovery_checks: set[tuple[str, bool]] = set()  # The arguments that have passed check_recovery().
         self._credentials = credentials
         self._tokens: dict[str, str] = {}
         self._logins: dict[str, asyncio.Task[None]] = {}

@@ -8,14 +8,17 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from ._errors import Code, PartialRollback
+from ._key_changes import KeyChanges
 
 POSTGRESQL_IDLE, POSTGRESQL_IN_TRANSACTION = 0, 2
 MARIADB_INCOMPLETE_ROLLBACK = 1196
-# Returns the statements that lower the session's timeouts for one transaction. No database can detect a deadlock that spans two of them,
-# so lock waits time out after half of the limit. The query runs before the transaction, whose snapshot it would take.
-POSTGRESQL_TIMEOUTS = """
+# Returns the statements for the start of a branch, and those for its end. The query runs before the transaction, whose snapshot it would take.
+# - The first lower the session's timeouts. No database can detect a deadlock that spans two of them, so lock waits end after half of the limit.
+# - The second put the session's role back, because only the role that prepares a branch can end it. Deferred triggers still get the program's.
+POSTGRESQL_STATEMENTS = """
     SELECT string_agg(format('SET LOCAL %s = %s', name,
-                             least(nullif((extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; ')
+                             least(nullif((extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; '),
+           format('SET CONSTRAINTS ALL IMMEDIATE; SET role = %L', current_setting('role'))
     FROM (VALUES ('lock_timeout', {0} / 2 + 1), ('statement_timeout', {0}), ('idle_in_transaction_session_timeout', {0})) AS timeouts(name, most)"""
 
 
@@ -53,6 +56,10 @@ class BufferingDatabase(Database, abc.ABC):
     """A participant whose framework holds changes back, and has hooks that may use the other participants."""
 
     @abc.abstractmethod
+    def follow_savepoints(self, keys: KeyChanges) -> None:
+        """Makes each rollback to a savepoint take back the later changes to `keys`, until the branch ends."""
+
+    @abc.abstractmethod
     def flush(self) -> bool:
         """Sends the changes to the database, and returns whether there were any."""
 
@@ -65,10 +72,10 @@ class BufferingDatabase(Database, abc.ABC):
         """Runs the hooks, once all branches have been committed or left to recovery."""
 
 
-def _execute(connection: Any, statement: str) -> Any:
+def _execute(connection: Any, statement: str, **options: object) -> Any:
     """Returns the first row, or None."""
     with contextlib.closing(connection.cursor()) as cursor:
-        cursor.execute(statement)
+        cursor.execute(statement, **options)
         return cursor.fetchone() if cursor.description else None
 
 
@@ -81,7 +88,9 @@ class PostgreSQL:
     def __init__(self, connection: Any) -> None:
         self._connection = connection
         self._is_psycopg2 = not hasattr(connection, "pgconn")
-        self._name = self._quoted_name = ""
+        # With prepare_threshold=0, psycopg 3 would prepare each text, which fails for one with several statements.
+        self._options = {} if self._is_psycopg2 else {"prepare": False}
+        self._name = self._quoted_name = self._restore_role = ""
         self._is_prepared = self._is_verified = self._autocommit = False
 
     def start(self, branch: Branch) -> None:
@@ -95,11 +104,11 @@ class PostgreSQL:
         try:
             connection.autocommit = True
             with contextlib.closing(self._plain_cursor()) as cursor:
-                cursor.execute(POSTGRESQL_TIMEOUTS.format(math.ceil(branch.limit * 1000)))
-                (timeouts,) = cursor.fetchone()
+                cursor.execute(POSTGRESQL_STATEMENTS.format(math.ceil(branch.limit * 1000)), **self._options)
+                timeouts, self._restore_role = cursor.fetchone()
             connection.autocommit = False
             connection.tpc_begin(self._name)
-            _execute(connection, f"{timeouts}; SET LOCAL quorate.branch = {self._quoted_name}; SET quorate.committed = {self._quoted_name}")
+            self._execute(f"{timeouts}; SET LOCAL quorate.branch = {self._quoted_name}; SET quorate.committed = {self._quoted_name}")
         except BaseException:
             with contextlib.suppress(Exception):
                 connection.tpc_rollback()
@@ -113,10 +122,11 @@ class PostgreSQL:
         if not self._is_verified:
             raise RuntimeError("the program has ended the transaction itself")
 
+        self._execute(self._restore_role)
         if self._is_psycopg2:
             self._connection.tpc_prepare()
         else:  # After a failed tpc_prepare(), as for a deferred constraint, psycopg 3 could never leave the transaction.
-            _execute(self._connection, f"PREPARE TRANSACTION {self._quoted_name}")
+            self._execute(f"PREPARE TRANSACTION {self._quoted_name}")
         self._is_prepared = True
 
     def commit(self) -> None:
@@ -143,6 +153,9 @@ class PostgreSQL:
     def abandon(self) -> None:
         self._connection.close()
 
+    def _execute(self, statement: str) -> Any:
+        return _execute(self._connection, statement, **self._options)
+
     def _plain_cursor(self) -> Any:
         """Returns a cursor whose rows are tuples, whatever the program has chosen for the connection."""
         if self._is_psycopg2:
@@ -150,7 +163,7 @@ class PostgreSQL:
         return self._connection.cursor(row_factory=lambda _: tuple)
 
     def _names_branch(self, setting: str) -> bool:
-        return bool(_execute(self._connection, f"SELECT 1 WHERE current_setting('{setting}', true) = {self._quoted_name}"))
+        return bool(self._execute(f"SELECT 1 WHERE current_setting('{setting}', true) = {self._quoted_name}"))
 
     def _end(self, end: Callable[..., None]) -> None:
         if self._is_prepared and not self._is_psycopg2:

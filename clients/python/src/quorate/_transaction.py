@@ -7,13 +7,15 @@ import contextlib
 import enum
 import math
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from types import TracebackType
 
 from ._cluster import Cluster, Effect
 from ._databases import Branch, BufferingDatabase, Database
 from ._errors import AlreadyCommitted, Code, OutcomeUnknown, PartialRollback, QuorateError, TransactionAborted
+from ._key_changes import KeyChanges
 from ._loop import run
+from ._recovery import check_recovery
 from ._values import Data, Json, Token, has_revision, new_transaction_id, to_bytes, write_operation
 
 REASON_CHARACTERS_MAX = 200
@@ -38,17 +40,18 @@ class Transaction:
         pending: The databases that did not confirm the end of their branch. Their connections are closed, and recovery ends the branches.
     """
 
-    def __init__(self, cluster: Cluster, databases: Mapping[str, Database], id: str | None, limit: float) -> None:
+    def __init__(self, cluster: Cluster, databases: Mapping[str, Database], id: str | None, limit: float, recovers_itself: bool) -> None:
         """For use by Client only."""
         if not 0 < limit <= 3600:
             raise ValueError("the limit of a transaction is at most an hour")
+        run(check_recovery(cluster, databases, recovers_itself))
+
         self.id = id or new_transaction_id()
         self.pending: list[str] = []
         self._cluster = cluster
         # By twice the limit, recovery has aborted an undecided transaction, and a working store would report that.
         self._decision_deadline = time.monotonic() + 2 * limit
-        self._compares: list[Json] = []
-        self._writes: dict[bytes, bytes | None] = {}
+        self._keys = KeyChanges()
         self._started: dict[str, Database] = {}
         self._ended = self._has_committed = False
         body = {"id": self.id, "databases": list(databases), "limit_ms": math.ceil(limit * 1000), "retry": bool(id)}
@@ -61,6 +64,9 @@ class Transaction:
             branch = Branch(int(names["xa_format"]), names["xa_global"], names["xa_qualifier"], names["postgresql_name"], limit)
             self._vote(name, lambda: databases[name].start(branch))
             self._started[name] = databases[name]
+        for database in self._started.values():
+            if isinstance(database, BufferingDatabase):
+                database.follow_savepoints(self._keys)
 
     def __enter__(self) -> "Transaction":
         return self
@@ -73,16 +79,16 @@ class Transaction:
 
     def put(self, key: Data, value: Data) -> None:
         self._check_open()
-        self._writes[to_bytes(key)] = to_bytes(value)
+        self._keys.write(to_bytes(key), to_bytes(value))
 
     def delete(self, key: Data) -> None:
         self._check_open()
-        self._writes[to_bytes(key)] = None
+        self._keys.write(to_bytes(key), None)
 
     def expect(self, key: Data, mod_revision: int) -> None:
         """Aborts the transaction unless the key has this mod revision at the commit. Zero means that the key must not exist."""
         self._check_open()
-        self._compares.append(has_revision(key, mod_revision))
+        self._keys.compare(has_revision(key, mod_revision))
 
     def fence(self, token: Token) -> None:
         """Aborts the transaction unless the token holds its lock at the commit."""
@@ -128,16 +134,6 @@ class Transaction:
             finally:
                 self._abort(reason)
 
-    @contextlib.contextmanager
-    def _savepoint(self) -> Iterator[None]:
-        """Takes back the block's changes to keys if it fails."""
-        compares, writes = list(self._compares), dict(self._writes)
-        try:
-            yield
-        except BaseException:
-            self._compares, self._writes = compares, writes
-            raise
-
     def _check_open(self) -> None:
         if self._ended:
             raise RuntimeError("the transaction has already ended")
@@ -152,7 +148,8 @@ class Transaction:
             raise TransactionAborted(Code.ABORTED, f"transaction {self.id} was aborted: {name}: {error}") from error
 
     def _decide(self) -> tuple[Outcome, str]:
-        body = {**self._reference, "compare": self._compares, "success": [write_operation(key, value) for key, value in self._writes.items()]}
+        writes = [write_operation(key, value) for key, value in self._keys.writes().items()]
+        body = {**self._reference, "compare": self._keys.compares(), "success": writes}
         deadline = max(self._decision_deadline, time.monotonic() + self._cluster.timeout)
         try:
             decided = run(self._cluster.call("dtx/decide", body, Effect.DEDUPLICATED, deadline))

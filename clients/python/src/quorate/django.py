@@ -5,14 +5,15 @@
         sale.put("last-order", "1")
 """
 import contextlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from django.db import connections, transaction
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from ._client import Client
 from ._databases import Branch, Database, participant_for
 from ._errors import Code, TransactionAborted
+from ._key_changes import KeyChanges
 from ._transaction import Transaction
 
 __all__ = ["atomic"]
@@ -49,14 +50,16 @@ class _Participant:
 
 
 @contextlib.contextmanager
-def atomic(client: Client, using: Sequence[str] | Mapping[str, str], *, id: str | None = None, limit: float = 30.0) -> Iterator[Transaction]:
+def atomic(client: Client, using: Sequence[str] | Mapping[str, str], *, id: str | None = None, limit: float = 30.0,
+           recovers_itself: bool = False) -> Iterator[Transaction]:
     """Commits the databases and the keys at the end of the block, or rolls them back after an exception. It also works as a decorator.
 
-    The hooks of on_commit() run only after a commit. A nested block is a savepoint in its databases, and takes back its keys too.
+    The hooks of on_commit() run only after a commit. A nested block is a savepoint in its databases, and so is Django's own atomic(). The
+    rollback of a savepoint takes back the keys too.
 
     Args:
         using: The aliases of the databases. If recovery's configuration has other names for them, a mapping from those names to the aliases.
-        id: As for Client.begin(), like `limit`. A nested block ignores both.
+        id: As for Client.begin(), like `limit` and `recovers_itself`. A nested block ignores them.
     """
     if isinstance(using, str) or not using:
         raise TypeError("`using` is a list of aliases")
@@ -70,13 +73,13 @@ def atomic(client: Client, using: Sequence[str] | Mapping[str, str], *, id: str 
     if enclosing and enclosing._cluster is not client._core().cluster:
         raise transaction.TransactionManagementError("a nested block must use the client of the outermost one")
 
-    with _nested(enclosing, databases) if enclosing else _outermost(client, databases, id, limit) as block:
+    with _nested(enclosing, databases) if enclosing else _outermost(client, databases, id, limit, recovers_itself) as block:
         yield block
 
 
 @contextlib.contextmanager
 def _nested(enclosing: Transaction, databases: Mapping[str, Any]) -> Iterator[Transaction]:
-    with enclosing._savepoint(), contextlib.ExitStack() as blocks:
+    with contextlib.ExitStack() as blocks:
         for connection in databases.values():
             blocks.enter_context(transaction.atomic(using=connection.alias))
         yield enclosing
@@ -87,7 +90,7 @@ def _nested(enclosing: Transaction, databases: Mapping[str, Any]) -> Iterator[Tr
 
 
 @contextlib.contextmanager
-def _outermost(client: Client, databases: Mapping[str, Any], id: str | None, limit: float) -> Iterator[Transaction]:
+def _outermost(client: Client, databases: Mapping[str, Any], id: str | None, limit: float, recovers_itself: bool) -> Iterator[Transaction]:
     for connection in databases.values():
         if connection.in_atomic_block or not connection.get_autocommit():
             raise transaction.TransactionManagementError(f"{connection.alias} is in a transaction of its own, for example by ATOMIC_REQUESTS")
@@ -98,9 +101,12 @@ def _outermost(client: Client, databases: Mapping[str, Any], id: str | None, lim
             blocks.enter_context(transaction.atomic(using=connection.alias))
             blocks.callback(setattr, connection, "quorate_transaction", None)
         participants = {name: _Participant(connection) for name, connection in databases.items()}
-        with client.begin(participants, id=id, limit=limit) as block:
+        with client.begin(participants, id=id, limit=limit, recovers_itself=recovers_itself) as block:
             for connection in databases.values():
                 connection.quorate_transaction = block
+                _follow_savepoints(connection, block._keys, blocks)
+            if DEFAULT_DB_ALIAS not in [connection.alias for connection in databases.values()]:
+                _defer_hooks(connections[DEFAULT_DB_ALIAS], list(databases.values()), blocks)
             yield block
 
         with contextlib.suppress(Exception):  # The outcome stands, even if a connection has broken since.
@@ -111,3 +117,51 @@ def _outermost(client: Client, databases: Mapping[str, Any], id: str | None, lim
         for name, connection in databases.items():
             connection.run_on_commit = participants[name].hooks
             connection.run_and_clear_commit_hooks()
+
+
+def _override(connection: Any, method: Callable[..., object], until: contextlib.ExitStack) -> None:
+    """Replaces the method of that name in one connection, which belongs to this thread. Django has no signals for these calls."""
+    name = method.__name__
+    if name in vars(connection):  # Somebody else has replaced it too.
+        until.callback(setattr, connection, name, getattr(connection, name))
+    else:
+        until.callback(delattr, connection, name)
+    setattr(connection, name, method)
+
+
+def _follow_savepoints(connection: Any, keys: KeyChanges, until: contextlib.ExitStack) -> None:
+    """Makes each rollback to a savepoint take back the later changes to `keys`."""
+    create, roll_back = connection.savepoint, connection.savepoint_rollback
+    savepoints: dict[str, int] = {}
+
+    def savepoint() -> str:
+        name: str = create()
+        savepoints[name] = keys.savepoint()
+        return name
+
+    def savepoint_rollback(sid: str) -> None:
+        roll_back(sid)
+        if sid in savepoints:
+            keys.roll_back_to(savepoints[sid])
+
+    _override(connection, savepoint, until)
+    _override(connection, savepoint_rollback, until)
+
+
+def _defer_hooks(outsider: Any, participants: Sequence[Any], until: contextlib.ExitStack) -> None:
+    """Makes the hooks of a connection that takes no part wait for the participants too. Django would run them at once."""
+    registers = [connection.on_commit for connection in (outsider, *participants)]
+
+    def on_commit(func: Callable[[], object], *arguments: object, **options: object) -> None:
+        remaining = len(registers)
+
+        def run_after_last_commit() -> None:
+            nonlocal remaining
+            remaining -= 1
+            if remaining == 0:
+                func()
+
+        for register in registers:
+            register(run_after_last_commit, *arguments, **options)
+
+    _override(outsider, on_commit, until)

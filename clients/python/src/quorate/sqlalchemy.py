@@ -10,15 +10,53 @@ from sqlalchemy import event
 from sqlalchemy.orm import scoped_session
 
 from ._databases import Branch, BufferingDatabase, Database, participant_for
+from ._key_changes import KeyChanges
 
 __all__ = ["Participant"]
+
+
+class _Savepoints:
+    """Takes keys back together with the savepoints of a session and of its connection.
+
+    Both are needed: a session creates its savepoint only with its first statement, and it does not know those of the connection.
+    """
+
+    def __init__(self, keys: KeyChanges) -> None:
+        self._keys = keys
+        self._of_session: dict[Any, int] = {}  # By nested transaction, until it commits.
+        self._of_connection: list[int] = []
+
+    def listeners(self, session: Any, connection: Any) -> list[tuple[Any, str, Any]]:
+        return [(session, "after_transaction_create", self._on_begin), (session, "after_commit", self._on_commit),
+                (session, "after_transaction_end", self._on_end), (connection, "savepoint", self._on_savepoint),
+                (connection, "release_savepoint", self._on_release), (connection, "rollback_savepoint", self._on_rollback)]
+
+    def _on_begin(self, session: Any, transaction: Any) -> None:
+        if transaction.nested:
+            self._of_session[transaction] = self._keys.savepoint()
+
+    def _on_commit(self, session: Any) -> None:
+        self._of_session.pop(session.get_nested_transaction(), None)
+
+    def _on_end(self, session: Any, transaction: Any) -> None:
+        if transaction in self._of_session:
+            self._keys.roll_back_to(self._of_session.pop(transaction))
+
+    def _on_savepoint(self, connection: Any, name: str | None) -> None:
+        self._of_connection.append(self._keys.savepoint())
+
+    def _on_release(self, connection: Any, name: str, context: Any) -> None:
+        self._of_connection.pop()
+
+    def _on_rollback(self, connection: Any, name: str, context: Any) -> None:
+        self._keys.roll_back_to(self._of_connection.pop())
 
 
 class Participant(BufferingDatabase):
     """A session that is bound to one engine, and is in no transaction. Not thread-safe.
 
     The transaction flushes and commits the session. Meanwhile, the session's commit() raises an exception. Its rollback(), or a failed flush
-    outside begin_nested(), aborts the whole transaction.
+    outside begin_nested(), aborts the whole transaction. The rollback of a savepoint also takes back the keys that were changed since.
     """
 
     def __init__(self, session: Any) -> None:
@@ -46,10 +84,11 @@ class Participant(BufferingDatabase):
             session.invalidate()
             raise
 
-        self._listeners = [(session, "before_commit", self._refuse_commit), (session, "after_begin", self._refuse_other_connection),
-                           (self._connection, "rollback", self._roll_back_branch)]
-        for listener in self._listeners:
-            event.listen(*listener)
+        self._listen([(session, "before_commit", self._refuse_commit), (session, "after_begin", self._refuse_other_connection),
+                      (self._connection, "rollback", self._roll_back_branch)])
+
+    def follow_savepoints(self, keys: KeyChanges) -> None:
+        self._listen(_Savepoints(keys).listeners(self._session, self._connection))
 
     def flush(self) -> bool:
         has_changes = self._has_changes()
@@ -119,6 +158,11 @@ class Participant(BufferingDatabase):
         except Exception as error:
             self._rollback_error = error
             connection.invalidate()
+
+    def _listen(self, listeners: list[tuple[Any, str, Any]]) -> None:
+        for listener in listeners:
+            event.listen(*listener)
+            self._listeners.append(listener)
 
     def _remove_listeners(self) -> None:
         while self._listeners:

@@ -8,16 +8,22 @@ import java.sql.Statement;
 /** Runs a branch with PostgreSQL's prepared transactions. */
 class PostgreSql extends JdbcDatabase {
   private static final String IN_FAILED_TRANSACTION = "25P02";
-  // Returns the statements that lower the session's timeouts for one transaction. No database can
-  // detect a deadlock that spans two, so lock waits end after half the limit. The query runs before
+  // Returns the statements for the start of a branch, and those for its end. The query runs before
   // the transaction, whose snapshot it would take.
-  private static final String TIMEOUTS = """
+  // - The first lower the session's timeouts. No database can detect a deadlock that spans two, so
+  //   lock waits end after half the limit.
+  // - The second put the session's role back, because only the role that prepares a branch can end
+  //   it. Deferred triggers still get the program's role.
+  private static final String STATEMENTS = """
       SELECT string_agg(format('SET LOCAL %s = %s', name, least(nullif(
-          (extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; ')
+          (extract(epoch FROM current_setting(name)::interval) * 1000)::bigint, 0), most)), '; '),
+          format('SET CONSTRAINTS ALL IMMEDIATE; SET role = %L', current_setting('role'))
       FROM (VALUES ('lock_timeout', LIMIT / 2 + 1), ('statement_timeout', LIMIT),
           ('idle_in_transaction_session_timeout', LIMIT)) AS timeouts(name, most)""";
 
   private String name; // Quoted for SQL.
+  private String lowerTimeouts;
+  private String restoreRole;
   private boolean intact; // The program has left the transaction open until its preparation.
   private boolean prepared;
 
@@ -37,7 +43,8 @@ class PostgreSql extends JdbcDatabase {
     remains = null;
 
     try {
-      begin(branch, timeouts(branch) + "; SET LOCAL quorate.branch = " + name
+      readStatements(branch);
+      begin(branch, lowerTimeouts + "; SET LOCAL quorate.branch = " + name
           + "; SET quorate.committed = " + name);
     } catch (SQLException e) {
       abandon();
@@ -53,6 +60,7 @@ class PostgreSql extends JdbcDatabase {
       throw new SQLException(remains);
     }
     intact = true;
+    execute(restoreRole);
     sendPrepare();
     prepared = true;
   }
@@ -93,12 +101,13 @@ class PostgreSql extends JdbcDatabase {
     execute(isPrepared ? "ROLLBACK PREPARED " + name : "ROLLBACK");
   }
 
-  private String timeouts(Branch branch) throws SQLException {
-    String query = TIMEOUTS.replace("LIMIT", String.valueOf(branch.limit().toMillis()));
+  private void readStatements(Branch branch) throws SQLException {
+    String query = STATEMENTS.replace("LIMIT", String.valueOf(branch.limit().toMillis()));
     try (Statement statement = connection.createStatement();
         ResultSet row = statement.executeQuery(query)) {
       row.next();
-      return row.getString(1);
+      lowerTimeouts = row.getString(1);
+      restoreRole = row.getString(2);
     }
   }
 

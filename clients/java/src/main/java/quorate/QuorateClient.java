@@ -33,6 +33,7 @@ public final class QuorateClient implements AutoCloseable {
     private String space = "";
     private Callable<Credentials> credentials; // Null without a login.
     private boolean endsRecipesOnRefusal;
+    private boolean recoversItself;
     private SSLContext tls;
     private Duration timeout = Duration.ofSeconds(5);
 
@@ -65,6 +66,15 @@ public final class QuorateClient implements AutoCloseable {
       return this;
     }
 
+    /**
+     * Lets {@link QuorateClient#begin} succeed even if no recovery was ever set up for a database.
+     * The program must then end the prepared branches that a crash leaves there.
+     */
+    public Builder recoversItself() {
+      recoversItself = true;
+      return this;
+    }
+
     /** Sets the CA and the client's certificate. Endpoints without a scheme then use TLS. */
     public Builder tls(SSLContext tls) {
       this.tls = Objects.requireNonNull(tls);
@@ -88,14 +98,16 @@ public final class QuorateClient implements AutoCloseable {
       if (credentials != null) {
         cluster.setLogin(space, credentials);
       }
-      return new QuorateClient(cluster);
+      return new QuorateClient(cluster, new RecoveryCheck(cluster, recoversItself));
     }
   }
 
   private final Cluster cluster;
+  private final RecoveryCheck recovery;
 
-  private QuorateClient(Cluster cluster) {
+  private QuorateClient(Cluster cluster, RecoveryCheck recovery) {
     this.cluster = cluster;
+    this.recovery = recovery;
   }
 
   /** Each argument lists members, separated by commas: "host:2379" or "https://host:2379". */
@@ -321,8 +333,10 @@ public final class QuorateClient implements AutoCloseable {
    * @param id milliseconds since 1970, a dash, and 1 to 22 letters or digits; null for a new id
    * @param limit the time after which recovery may abort the transaction
    * @throws AlreadyCommittedException if a transaction with this id has committed
+   * @throws QuorateException with FAILED_PRECONDITION if no recovery was ever set up for a database
    */
   public Transaction begin(Map<String, Database> databases, String id, Duration limit) {
+    databases.keySet().forEach(recovery::require);
     return new Transaction(cluster, databases, id, limit);
   }
 
