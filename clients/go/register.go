@@ -3,6 +3,7 @@ package quorate
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 )
@@ -17,10 +18,16 @@ type Registration struct {
 	stop    func() error
 	session atomic.Pointer[session]
 	ownsKey atomic.Bool
+
+	// The lease of the predecessor, and later the registration's own last one. It is nil before the first read. Only the
+	// background goroutine uses it.
+	replaceableLease *int64
 }
 
 // Register writes a key that disappears at most ttl after this process dies. The key is restored if it is deleted or
 // its lease is lost. Register waits until the key is written. Afterwards, ctx has no effect.
+//
+// It replaces only the process that has the key now. A later owner keeps the key. A key without a lease is refused.
 func (c *Client) Register(ctx context.Context, key string, value []byte, ttl time.Duration) (r *Registration, err error) {
 	if err := validateTTL(ttl); err != nil {
 		return nil, err
@@ -58,7 +65,7 @@ func (r *Registration) SetValue(ctx context.Context, value []byte) error {
 // Close removes the key. If no member answers within the client's timeout, the key ends with its TTL.
 func (r *Registration) Close() error { return r.stop() }
 
-// writeAndWatch returns when the key must be written again.
+// writeAndWatch keeps the key until the session or the watch fails.
 func (r *Registration) writeAndWatch(ctx context.Context, ready func()) *Error {
 	c := r.client
 	if old := r.session.Load(); old == nil || old.ctx.Err() != nil {
@@ -79,29 +86,67 @@ func (r *Registration) writeAndWatch(ctx context.Context, ready func()) *Error {
 		}
 	}()
 
-	written, err := r.write(ctx, s)
+	defer r.ownsKey.Store(false)
+	read, err := r.claimKey(ctx, s)
 	if err != nil {
 		return err
 	}
-	// The watch includes this put, which may have overtaken one with a newer value.
-	w := c.newWatcher(ctx, keyRange(r.key, false), written.Revision)
-	w.seen = written
+	w := c.newWatcher(ctx, keyRange(r.key, false), read.Revision+1)
+	w.seen = read
 	if err := w.connect(); err != nil {
 		return err
 	}
-	r.ownsKey.Store(true)
-	defer r.ownsKey.Store(false)
 	ready()
-	return r.awaitFreeKey(w, s)
+
+	for {
+		if err := w.awaitEvents(); err != nil {
+			return err
+		}
+		w.events = nil
+		if _, err := r.claimKey(ctx, s); err != nil {
+			return err
+		}
+	}
 }
 
-func (r *Registration) write(ctx context.Context, s *session) (responseHeader, *Error) {
-	var response struct{ Header responseHeader }
-	err := r.client.do(ctx, r.client.newRequest(repeatable, "kv/put", r.putRequest(s)), &response)
-	if err != nil && err.Code == CodeNotFound {
-		s.end()
+// claimKey writes the key until it is as it should be, or belongs to somebody else. It returns the header of the read
+// that has shown this.
+func (r *Registration) claimKey(ctx context.Context, s *session) (responseHeader, *Error) {
+	c := r.client
+	for {
+		var read rangeResponse
+		if err := c.do(ctx, c.newRequest(repeatable, "kv/range", keyRange(r.key, false)), &read); err != nil {
+			return read.Header, err
+		}
+		var item wireKeyValue
+		exists := len(read.Kvs) > 0
+		if exists {
+			item = read.Kvs[0]
+		}
+		if exists && item.Lease == 0 && r.replaceableLease == nil {
+			message := fmt.Sprintf("the key %q is permanent, and a registration would delete it at its end", r.key)
+			return read.Header, newError(CodeInvalidArgument, message)
+		}
+
+		owns := item.Lease == s.lease
+		r.ownsKey.Store(owns)
+		if owns || r.replaceableLease == nil {
+			r.replaceableLease = &item.Lease
+		}
+		mayWrite := !exists || item.Lease != 0 && item.Lease == *r.replaceableLease
+		if !mayWrite || owns && bytes.Equal(item.Value, *r.value.Load()) {
+			return read.Header, nil
+		}
+
+		// The comparison makes this safe to repeat, and harmless if it arrives late.
+		body := object{"compare": []object{hasRevision(r.key, item.ModRevision)}, "success": []object{{"request_put": r.putRequest(s)}}}
+		if err := c.do(ctx, c.newRequest(repeatable, "kv/txn", body), &struct{}{}); err != nil {
+			if err.Code == CodeNotFound {
+				s.end()
+			}
+			return read.Header, err
+		}
 	}
-	return response.Header, err
 }
 
 // update writes the value only if the key still has this lease, because another process may have taken it meanwhile.
@@ -115,28 +160,6 @@ func (r *Registration) update(ctx context.Context, s *session) *Error {
 
 func (r *Registration) putRequest(s *session) object {
 	return object{"key": []byte(r.key), "value": *r.value.Load(), "lease": s.lease}
-}
-
-func (r *Registration) awaitFreeKey(w *Watcher, s *session) *Error {
-	for {
-		if err := w.awaitEvents(); err != nil {
-			return err
-		}
-		w.events = nil
-		var found rangeResponse
-		err := r.client.do(w.ctx, r.client.newRequest(repeatable, "kv/range", keyRange(r.key, false)), &found)
-		if err != nil || len(found.Kvs) == 0 || found.Kvs[0].Lease == 0 {
-			return err
-		}
-
-		// A key with another lease stays, or two processes would overwrite each other forever.
-		r.ownsKey.Store(found.Kvs[0].Lease == s.lease)
-		if r.ownsKey.Load() && !bytes.Equal(found.Kvs[0].Value, *r.value.Load()) {
-			if err := r.update(w.ctx, s); err != nil {
-				return err
-			}
-		}
-	}
 }
 
 func (r *Registration) revoke() *Error {

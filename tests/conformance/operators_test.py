@@ -188,8 +188,41 @@ def a_registration_knows_whether_it_owns_its_key_and_can_change_its_value(librar
     wait_for_state("working", first)
     assert library.value(prefix + "ann") == "2"
 
-    library.cluster.put(None, prefix + "ann", "without a lease")
-    wait_for("the key to be taken back", lambda: library.value(prefix + "ann") == "2")
+
+@gateway_scenario
+def a_registration_never_replaces_a_permanent_key(library):
+    client, prefix, cluster = library.start(), library.name + "/", library.cluster
+    cluster.put(None, prefix + "before", "permanent")
+    assert client.error("join", prefix, "before", "1", HOUR) == "other"
+
+    client("join", prefix, "after", "1", HOUR)
+    cluster.put(None, prefix + "after", "permanent")
+    wait_for_state("retrying", client)
+    cluster.call("kv/deleterange", {"key": b64(prefix + "after")})
+    wait_for_state("working", client)
+    cluster.put(None, prefix + "after", "permanent")
+    wait_for_state("retrying", client)
+    client("close")
+    assert [library.value(prefix + name) for name in ("before", "after")] == ["permanent", "permanent"]
+
+
+@gateway_scenario
+def a_paused_process_leaves_the_key_to_its_successor(library):
+    network, prefix = library.proxy(), library.name + "/"
+    paused, successor = library.start(network.address), library.start()
+    paused("join", prefix, "ann", "old", 2)
+    paused.process.send_signal(signal.SIGSTOP)
+    wait_for("the key to expire", lambda: library.value(prefix + "ann") is None)
+    successor("join", prefix, "ann", "new", HOUR)
+
+    grants = network.count("lease/grant")
+    paused.process.send_signal(signal.SIGCONT)
+    wait_for("a new session", lambda: network.count("lease/grant") > grants)
+    renewals = network.count("lease/keepalive")
+    wait_for("two renewals", lambda: network.count("lease/keepalive") >= renewals + 2)
+    assert (library.value(prefix + "ann"), paused("recipe"), successor("recipe")) == ("new", "retrying", "working")
+    successor("close")
+    wait_for("the key to be taken back", lambda: library.value(prefix + "ann") == "old")
 
 
 @gateway_scenario
@@ -270,7 +303,8 @@ def caches_and_watches_notice_another_history():
 if __name__ == "__main__":
     run([each_login_asks_for_the_current_password, a_leader_that_was_paused_beyond_its_ttl_takes_no_further_step,
          a_job_needs_permission_only_for_its_own_key, periods_follow_the_clusters_clock_and_a_claim_from_the_future_is_reported,
-         a_registration_knows_whether_it_owns_its_key_and_can_change_its_value,
+         a_registration_knows_whether_it_owns_its_key_and_can_change_its_value, a_registration_never_replaces_a_permanent_key,
+         a_paused_process_leaves_the_key_to_its_successor,
          a_delayed_change_of_a_registration_leaves_the_key_to_its_new_owner, gos_mutex_reports_both_the_loss_and_the_functions_error,
          caches_and_watches_notice_another_history, the_end_of_a_run_is_recorded_and_only_an_interrupted_one_is_repeated],
         slow=[recipes_outlast_a_refusal_unless_it_comes_at_their_start])

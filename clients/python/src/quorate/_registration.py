@@ -4,16 +4,19 @@ import contextlib
 import math
 
 from ._core import Core
-from ._errors import Compacted
+from ._errors import Code, Compacted, QuorateError
 from ._loop import run, spawn
 from ._recipes import Recipe
 from ._session import Session, checked_ttl
-from ._values import Data, Json, encode, key_range, revision_of
+from ._values import Data, Json, encode, has_revision, key_range, revision_of
 from ._watch import WatchStream
 
 
 class Registration(Recipe):
-    """A key that exists while this process lives."""
+    """A key that exists while this process lives.
+
+    It replaces only the process that had the key at its start. A later owner keeps the key, and so does a key without a lease.
+    """
 
     def __init__(self, core: Core, key: Data, value: Data, ttl: int) -> None:
         """For use by Client only."""
@@ -21,6 +24,7 @@ class Registration(Recipe):
         self._value, self._ttl = encode(value), checked_ttl(ttl)
         self._session: Session | None = None
         self._owns_key = False
+        self._replaceable_lease: int | None = None  # The predecessor's, and later its own last one. None before the first read.
 
     @property
     def is_registered(self) -> bool:
@@ -62,34 +66,40 @@ class Registration(Recipe):
     def _put_request(self, session: Session) -> Json:
         return {"key": encode(self._name), "value": self._value, "lease": session.lease}
 
-    async def _update(self, session: Session, deadline: float | None = None) -> None:
+    async def _update(self, session: Session) -> None:
         """Writes the value only if the key still has this lease, because another process may have taken it meanwhile."""
         body = {"compare": [{"key": encode(self._name), "target": "LEASE", "lease": session.lease}],
                 "success": [{"request_put": self._put_request(session)}]}
-        await self._core.cluster.call("kv/txn", body, deadline=deadline)
+        await self._core.cluster.call("kv/txn", body)
 
     async def _keep_key(self, session: Session) -> None:
         while True:
-            # Repeating this put is safe, because it fails once its lease has ended.
-            written = await self._core.cluster.call("kv/put", self._put_request(session), deadline=math.inf)
-            # The watch includes this put, which may have overtaken one with a newer value.
-            changes = WatchStream(self._core.cluster, key_range(self._name, False), revision_of(written), written)
+            read = await self._claim_key(session)
+            changes = WatchStream(self._core.cluster, key_range(self._name, False), revision_of(read) + 1, read)
             with contextlib.closing(changes), contextlib.suppress(Compacted):
                 await changes.open(math.inf)
-                self._owns_key = True
                 self._set_working()
-                while not await self._is_free_after_change(changes, session):
-                    pass
-            self._owns_key = False
+                while True:
+                    await changes.wait_for_events()
+                    changes.events.clear()
+                    await self._claim_key(session)
 
-    async def _is_free_after_change(self, changes: WatchStream, session: Session) -> bool:
-        await changes.wait_for_events()
-        changes.events.clear()
-        found = await self._core.cluster.call("kv/range", key_range(self._name, False), deadline=math.inf)
-        item = found.get("kvs", [{}])[0]
+    async def _claim_key(self, session: Session) -> Json:
+        """Writes the key until it is as it should be, or belongs to somebody else. Returns the read that has shown this."""
+        while True:
+            read = await self._core.cluster.call("kv/range", key_range(self._name, False), deadline=math.inf)
+            item = read.get("kvs", [{}])[0]
+            lease = int(item.get("lease", 0))
+            if item and not lease and self._replaceable_lease is None:
+                raise QuorateError(Code.INVALID_ARGUMENT, f"the key {self._name!r} is permanent, and a registration would delete it at its end")
 
-        # A key with another lease stays, or two processes would overwrite each other endlessly.
-        self._owns_key = int(item.get("lease", 0)) == session.lease
-        if self._owns_key and item.get("value", "") != self._value:
-            await self._update(session, math.inf)
-        return "lease" not in item
+            self._owns_key = lease == session.lease
+            if self._owns_key or self._replaceable_lease is None:
+                self._replaceable_lease = lease
+            may_write = not item or (lease != 0 and lease == self._replaceable_lease)
+            if not may_write or (self._owns_key and item.get("value", "") == self._value):
+                return read
+
+            # The comparison makes this safe to repeat, and harmless if it arrives late.
+            body = {"compare": [has_revision(self._name, int(item.get("mod_revision", 0)))], "success": [{"request_put": self._put_request(session)}]}
+            await self._core.cluster.call("kv/txn", body, deadline=math.inf)

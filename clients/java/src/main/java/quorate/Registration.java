@@ -6,13 +6,20 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 
-/** Keeps a key alive on a lease of its own, and restores it. Closing deletes the key. */
+/**
+ * Keeps a key alive on a lease of its own, and restores it. Closing deletes the key.
+ *
+ * <p>It replaces only the process that had the key at its start. A later owner keeps the key, and
+ * so does a key without a lease.
+ */
 public final class Registration extends Recipe {
   private final String key;
   private final Duration ttl;
   private volatile String value;
   private volatile Session session;
   private volatile boolean ownsKey;
+  // The lease of the predecessor, and later its own last one. Null before the first read.
+  private Long replaceableLease;
 
   Registration(Cluster cluster, String key, String value, Duration ttl) {
     super(cluster);
@@ -54,37 +61,54 @@ public final class Registration extends Recipe {
       session.ownsKey = true;
     }
 
-    // The watch includes this put, which may have overtaken one with a newer value.
-    JsonObject written = write(session, session.lifetime);
-    try (WatchStream changes =
-        new WatchStream(cluster, Json.key(key), Json.revision(written), session.lifetime)) {
-      changes.continueAfter(written);
-      changes.next();
-      ownsKey = true;
-      setWorking();
-      boolean isFree = false;
-      while (!isFree) {
-        isFree = !changes.next().isEmpty() && checkKey();
-      }
+    try {
+      watchKey(claimKey());
     } finally {
       ownsKey = false;
     }
   }
 
-  /** Finds out who owns the key, and returns whether nobody does. */
-  private boolean checkKey() {
-    JsonObject found = cluster.call("kv/range", Json.key(key), Call.Kind.REPEATABLE, session.lifetime);
-    List<JsonObject> items = Json.objects(found, "kvs");
-    if (items.isEmpty() || !items.get(0).has("lease")) {
-      return true;
+  /** Claims the key after each change since the read, until the session or the watch fails. */
+  private void watchKey(JsonObject read) {
+    try (WatchStream changes =
+        new WatchStream(cluster, Json.key(key), Json.revision(read) + 1, session.lifetime)) {
+      changes.continueAfter(read);
+      changes.next();
+      setWorking();
+      while (true) {
+        if (!changes.next().isEmpty()) {
+          claimKey();
+        }
+      }
     }
+  }
 
-    // A key with another lease stays, or two processes would overwrite each other forever.
-    ownsKey = Json.text(items.get(0), "lease").equals(String.valueOf(session.lease));
-    if (ownsKey && !Arrays.equals(Json.item(items.get(0)).value(), Json.utf8(value))) {
-      update(session, session.lifetime);
+  /**
+   * Writes the key until it is as it should be, or belongs to somebody else. Returns the read that
+   * has shown this.
+   */
+  private JsonObject claimKey() {
+    while (true) {
+      JsonObject read = cluster.call("kv/range", Json.key(key), Call.Kind.REPEATABLE, session.lifetime);
+      List<JsonObject> items = Json.objects(read, "kvs");
+      boolean exists = !items.isEmpty();
+      JsonObject item = exists ? items.get(0) : new JsonObject();
+      long lease = Json.number(item, "lease");
+      if (exists && lease == 0 && replaceableLease == null) {
+        throw new QuorateException(Code.INVALID_ARGUMENT,
+            "the key '" + key + "' is permanent, and a registration would delete it at its end");
+      }
+
+      ownsKey = lease == session.lease;
+      if (ownsKey || replaceableLease == null) {
+        replaceableLease = lease;
+      }
+      boolean mayWrite = !exists || (lease != 0 && lease == replaceableLease);
+      if (!mayWrite || (ownsKey && Arrays.equals(Json.item(item).value(), Json.utf8(value)))) {
+        return read;
+      }
+      replace(Json.number(item, "mod_revision"));
     }
-    return false;
   }
 
   @Override
@@ -100,12 +124,16 @@ public final class Registration extends Recipe {
     }
   }
 
-  private JsonObject write(Session owner, Limit limit) {
+  /** The comparison makes this safe to repeat, and harmless if it arrives late. */
+  private void replace(long modRevision) {
+    JsonObject body = Json.object(
+        "compare", Json.array(Json.hasRevision(key, modRevision)),
+        "success", Json.array(Json.object("request_put", putRequest(session))));
     try {
-      return cluster.call("kv/put", putRequest(owner), Call.Kind.REPEATABLE, limit);
+      cluster.call("kv/txn", body, Call.Kind.REPEATABLE, session.lifetime);
     } catch (QuorateException e) {
       if (e.code() == Code.NOT_FOUND) {
-        owner.lose(e.code(), e.getMessage());
+        session.lose(e.code(), e.getMessage());
       }
       throw e;
     }
