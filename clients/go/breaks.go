@@ -49,14 +49,14 @@ func (s *session) awaitBreaksLocked(now time.Duration) {
 	tickets[0]["others"] = tickets[1:]
 	ctx, cancel := context.WithCancel(s.ctx)
 	b.request, b.cancel, b.notBefore = s.client.newRequest(longPoll, "locks/await-end", tickets[0]), cancel, now+awaitEndInterval
-	go s.awaitEnd(ctx, b.request, held[0].ticket)
+	go s.awaitEnd(ctx, b.request)
 }
 
-func (s *session) awaitEnd(ctx context.Context, r *request, first uint64) {
-	response := struct {
+func (s *session) awaitEnd(ctx context.Context, r *request) {
+	var response struct {
 		Ticket uint64 `json:",string"`
 		Why    string
-	}{Ticket: first} // Old members await only the first ticket, and do not name it.
+	}
 	err := s.client.do(ctx, r, &response)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,13 +77,12 @@ func (s *session) awaitEnd(ctx context.Context, r *request, first uint64) {
 	b.request, b.covered = nil, nil
 }
 
-// checkUncoveredLocked checks the locks that await-end may not cover, one after another.
+// checkUncoveredLocked checks the locks that await-end does not cover, one after another.
 func (s *session) checkUncoveredLocked() {
 	b := &s.breaks
 	var uncovered []*Lock
 	for l := range s.locks {
-		covered := b.covered[l.ticket] != nil && (len(b.covered) == 1 || b.request.heartbeats.Load())
-		if l.ticket != 0 && !covered {
+		if l.ticket != 0 && b.covered[l.ticket] == nil {
 			uncovered = append(uncovered, l)
 		}
 	}

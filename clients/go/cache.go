@@ -87,8 +87,7 @@ func (c *Cache) follow(ctx context.Context, ready func()) *Error {
 	for err = w.start(); err == nil; err = w.read() {
 		c.apply(ctx, w.events, w.nextRevision-1)
 		w.events = nil
-		// Old members report progress too rarely to show that the cache has caught up.
-		c.current.Store(c.revision >= w.createdAt || !w.stream.conn.heartbeats)
+		c.current.Store(c.revision >= w.createdAt)
 		ready()
 	}
 	c.current.Store(false)

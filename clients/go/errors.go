@@ -122,19 +122,6 @@ func (e *Error) permanent() bool {
 
 const reasonFenced, reasonStaleLogin = "FENCED", "STALE_LOGIN"
 
-// reasonFromText is for members up to version 0.7.3, which send no reason.
-func reasonFromText(message string) string {
-	for _, text := range []string{"invalid auth token", "revision of auth store is old", "user name is empty"} {
-		if strings.Contains(message, "etcdserver: "+text) {
-			return reasonStaleLogin
-		}
-	}
-	if strings.Contains(message, "quorate: fenced") {
-		return reasonFenced
-	}
-	return ""
-}
-
 // interruption returns an error if ctx is done or the client is closed.
 func (c *Client) interruption(ctx context.Context) *Error {
 	switch err := ctx.Err(); {

@@ -22,7 +22,6 @@ const (
 	minSilenceLimit   = 2500 * time.Millisecond
 	maxSilenceLimit   = 20 * time.Second
 	writeSilenceLimit = 8 * time.Second
-	oldSilenceLimit   = 10 * time.Second // For members up to version 0.7.3, which send no heartbeats.
 )
 
 // These HTTP statuses refuse a request's target or size. A proxy may send others after forwarding the request.
@@ -41,9 +40,8 @@ type request struct {
 	minWait      time.Duration // The request stays on a silent connection for at least this long.
 
 	// These fields describe the latest attempt.
-	logins     []*login
-	sentAt     time.Duration
-	heartbeats atomic.Bool
+	logins []*login
+	sentAt time.Duration
 }
 
 func (c *Client) newRequest(e effect, path string, body object) *request {
@@ -122,15 +120,13 @@ func (c *Client) open(ctx context.Context, conn *connection, r *request) (*strea
 		return nil, &Error{Code: CodeInvalidArgument, Message: err.Error(), cause: err}
 	}
 	post.Header, r.sentAt = r.header(), bootTime()
-	r.heartbeats.Store(conn.heartbeats)
-	go s.monitor(r.silenceLimit, conn.heartbeats)
+	go s.monitor(r.silenceLimit)
 	response, err := conn.transport.RoundTrip(post)
 	if err != nil {
 		defer s.close()
 		// The transport dials again for a POST only if it has written no byte of it.
 		return nil, s.broken(err, connected.Load() && !errors.Is(err, errConnectionClosed))
 	}
-	conn.heartbeats = response.Header.Get(heartbeatHeader) != ""
 	conn.dialed.Store(!response.Close) // Behind a proxy without keep-alive, each request needs a new socket.
 	s.body, s.status, s.lines = response.Body, response.StatusCode, bufio.NewReader(s)
 	return s, nil
@@ -146,34 +142,21 @@ func (s *stream) Read(buffer []byte) (int, error) {
 
 // monitor ends the stream if the client is closed or the connection is silent. It counts its own intervals instead of
 // reading a clock, so a pause of this process is not mistaken for silence.
-func (s *stream) monitor(limit time.Duration, heartbeats bool) {
+func (s *stream) monitor(limit time.Duration) {
 	defer s.cancel()
-	c, r := s.client, s.request
-	wait, silenceIsNormal := longer(limit, r.minWait), !heartbeats && r.effect == longPoll
-	if silenceIsNormal {
-		wait = longer(wait, oldSilenceLimit)
-	}
+	c, wait := s.client, longer(limit, s.request.minWait)
 	for c.sleep(s.ctx, monitorInterval) {
 		if s.paused.Load() {
 			continue
 		}
 		silence := time.Duration(s.silence.Add(int64(monitorInterval)))
-		if silence >= limit && !silenceIsNormal {
+		if silence >= limit {
 			c.pool.failOver(s.conn)
 		}
-		if silence < wait {
-			continue
+		if silence >= wait {
+			s.silent.Store(true)
+			return
 		}
-		if silenceIsNormal {
-			c.pool.closeIdle() // The next attempt gets a newly probed connection.
-			// An idle watch stays on an old member that works, because its revision may have been compacted.
-			if r.path == "watch" && c.probe(s.conn.endpoint, limit) == nil {
-				s.silence.Store(0)
-				continue
-			}
-		}
-		s.silent.Store(true)
-		return
 	}
 }
 
@@ -226,9 +209,6 @@ func (s *stream) refusal(line []byte) *Error {
 	}
 	err := newError(code, found.Message)
 	err.reason = found.Reason
-	if !s.conn.heartbeats {
-		err.reason = reasonFromText(found.Message)
-	}
 	switch err.Code {
 	case CodeCanceled, CodeUnknown, CodeDeadlineExceeded, CodeInternal, CodeUnavailable:
 		err.MayHaveHappened = found.MayHaveHappened == nil || *found.MayHaveHappened
@@ -243,9 +223,7 @@ func (s *stream) broken(cause error, sent bool) *Error {
 		s.client.pool.failOver(s.conn)
 	}
 	if s.silent.Load() {
-		if s.conn.heartbeats || s.request.effect != longPoll {
-			s.request.silenceLimit = shorter(2*s.request.silenceLimit, maxSilenceLimit)
-		}
+		s.request.silenceLimit = shorter(2*s.request.silenceLimit, maxSilenceLimit)
 		return &Error{Code: CodeUnavailable, Message: s.url + " does not answer", MayHaveHappened: sent}
 	}
 	message := s.url + ": " + cause.Error()

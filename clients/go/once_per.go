@@ -93,9 +93,6 @@ func (j periodicJob) readPeriod(ctx context.Context) (period, *Error) {
 	if err := j.client.call(ctx, repeatable, "locks/check", object{"name": j.name, "token": 1}, &clock); err != nil {
 		return period{}, err
 	}
-	if clock.Now == 0 { // Members up to version 0.8.0 do not tell their time.
-		clock.Now = time.Now().UnixMilli()
-	}
 
 	elapsed := ((clock.Now-j.offset)%j.period + j.period) % j.period
 	p := period{start: clock.Now - elapsed, left: time.Duration(j.period-elapsed) * time.Millisecond, due: true}

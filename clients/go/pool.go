@@ -25,7 +25,6 @@ type connection struct {
 	transport  *http.Transport
 	endpoint   int
 	dialed     atomic.Bool
-	heartbeats bool
 	generation int // Zero until the connection first enters the pool. The pool's mutex guards it.
 }
 

@@ -75,7 +75,7 @@ func (c *Client) retry(ctx context.Context, r *request, attempt func() *Error) *
 			return last
 		}
 		loggedInAgain = false
-		if bootTime()-r.sentAt >= oldSilenceLimit { // The attempt itself was a long pause.
+		if bootTime()-r.sentAt >= minSilenceLimit { // The attempt itself was a long pause.
 			pauses.reset()
 		}
 		c.sleep(ctx, pauses.next())

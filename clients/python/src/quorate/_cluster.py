@@ -16,7 +16,6 @@ from ._values import Json
 
 SILENCE_SECONDS, SILENCE_SECONDS_MAX = 2.5, 20.0
 SILENCE_SECONDS_OF_WRITE = 8.0
-SILENCE_SECONDS_WITHOUT_HEARTBEATS = 10.0
 LOGIN_SECONDS = 60.0
 Credentials = Callable[[], tuple[str, str]]  # Returns a user and a password.
 
@@ -166,15 +165,12 @@ class Cluster:
         return response
 
     def _limit_silence(self, request: Request, connection: Connection) -> None:
-        async def tolerates_silence() -> bool:
-            if request.on_stream and not connection.has_heartbeats and request.connection is None:
-                return await self.pool.passes_probe(connection.endpoint)
+        def tolerates_silence() -> bool:
             self.pool.fail_over(connection.generation)
             request.silence_seconds = min(2 * request.silence_seconds, SILENCE_SECONDS_MAX)
             return request.effect is Effect.WRITE and time.monotonic() < sent_at + SILENCE_SECONDS_OF_WRITE
         sent_at = time.monotonic()
-        may_be_silent = not connection.has_heartbeats and (request.is_long_poll or request.on_stream is not None)
-        connection.silence_seconds = SILENCE_SECONDS_WITHOUT_HEARTBEATS if may_be_silent else request.silence_seconds
+        connection.silence_seconds = request.silence_seconds
         connection.tolerates_silence = tolerates_silence
 
     # Login

@@ -6,7 +6,7 @@ import math
 import socket
 import ssl
 import urllib.parse
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from ._errors import FROM_PROXY, Code
@@ -15,15 +15,11 @@ from ._receive_buffer import ReceiveBuffer
 from ._threads import original
 from ._values import Json
 
-HEARTBEAT_HEADER = "quorate-heartbeat-ms"
-COMMON_HEADERS = f"Grpc-Metadata-Hasleader: true\r\n{HEARTBEAT_HEADER}: 1000\r\n"
+COMMON_HEADERS = "Grpc-Metadata-Hasleader: true\r\nquorate-heartbeat-ms: 1000\r\n"
 HEAD_BYTES_MAX = 1 << 16
 REFUSAL_STATUSES = (404, 405, 413, 414, 421, 431)  # They concern the target or the size. A proxy may send others after forwarding a request.
 SLOWEST_BYTES_PER_SECOND = 1 << 15
 UNCERTAIN_CODES = (Code.CANCELLED, Code.UNKNOWN, Code.DEADLINE_EXCEEDED, Code.INTERNAL, Code.UNAVAILABLE)
-# Members up to version 0.7.3 send no reasons.
-REASONS_BY_TEXT = {"quorate: fenced": "FENCED", "etcdserver: invalid auth token": "STALE_LOGIN", "etcdserver: user name is empty": "STALE_LOGIN",
-                   "etcdserver: revision of auth store is old": "STALE_LOGIN"}
 
 
 class AttemptFailed(Exception):
@@ -71,9 +67,8 @@ class Connection:
     def __init__(self, endpoint: Endpoint, received: ReceiveBuffer) -> None:
         self.endpoint, self._received, self._transport = endpoint, received, received.transport
         self.generation = -1  # See ConnectionPool.
-        self.has_heartbeats = False
         self.silence_seconds = math.inf
-        self.tolerates_silence: Callable[[], Awaitable[bool]] | None = None  # Decides whether to wait that long again.
+        self.tolerates_silence: Callable[[], bool] | None = None  # Decides whether to wait that long again.
         self._upload_seconds = 0.0
         self._is_reusable = True
 
@@ -126,10 +121,8 @@ class Connection:
         return result
 
     def _failure(self, error: Json) -> AttemptFailed:
-        code, reason = Code(error.get("code") or error["grpc_code"]), error.get("reason", "")
-        if not self.has_heartbeats:
-            reason = next((name for text, name in REASONS_BY_TEXT.items() if text in error["message"]), reason)
-        return AttemptFailed(code, error["message"], error.get("may_have_happened", code in UNCERTAIN_CODES), reason)
+        code = Code(error.get("code") or error["grpc_code"])
+        return AttemptFailed(code, error["message"], error.get("may_have_happened", code in UNCERTAIN_CODES), error.get("reason", ""))
 
     def _take_message(self, whole: bool) -> bytes | None:
         """Returns the next line of the body, or None if more data is needed. It leaves out empty lines, which are heartbeats."""
@@ -156,7 +149,7 @@ class Connection:
         headers = {name: value.strip() for name, _, value in [line.partition(":") for line in lines]}
         version, status, *_ = status_line.split()
 
-        self._status, self.has_heartbeats = int(status), HEARTBEAT_HEADER in headers
+        self._status = int(status)
         self._keeps_alive = version == "http/1.1" and "close" not in headers.get("connection", "")
         self._is_chunked, self._is_in_trailers = headers.get("transfer-encoding") == "chunked", False
         self._bytes_left = 0 if self._is_chunked else int(headers["content-length"]) if "content-length" in headers else math.inf
@@ -190,5 +183,5 @@ class Connection:
 
     async def _wait_for_data(self) -> None:
         while not await self._received.wait(self.silence_seconds + self._upload_seconds):
-            if not (self.tolerates_silence and await self.tolerates_silence()):
+            if not (self.tolerates_silence and self.tolerates_silence()):
                 raise TimeoutError("the member did not answer")

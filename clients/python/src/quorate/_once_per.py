@@ -3,7 +3,6 @@ import asyncio
 import dataclasses
 import math
 import re
-import time
 
 from ._cluster import Effect, Request
 from ._core import Core
@@ -62,7 +61,7 @@ class OncePer(LockRecipe):
         name = self._options.name
         item = await self._core.get(name)
         clock = await self._core.cluster.call("locks/check", {"name": name, "token": 1})
-        now_ms = int(clock.get("now_ms", time.time_ns() // 1_000_000))  # Members up to version 0.8.0 do not tell their time.
+        now_ms = int(clock["now_ms"])
         elapsed_ms = (now_ms - self._offset_ms) % self._period_ms
         period = Period(now_ms - elapsed_ms, (self._period_ms - elapsed_ms) / 1000)
         if item is None:

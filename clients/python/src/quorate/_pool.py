@@ -19,13 +19,11 @@ class ConnectionPool:
 
     def __init__(self, endpoints: Sequence[Endpoint], probe_headers: Mapping[str, str]) -> None:
         self.last_failure = ""
-        self.has_heartbeats = False  # As of the last probe.
         self.keeps_idle = True
         self._endpoints, self._probe_headers = endpoints, probe_headers
         self._generation = 0
         self._dial_seconds = DIAL_SECONDS_MIN
         self._dialer: asyncio.Task[None] | None = None
-        self._probing = asyncio.Lock()
         self._idle: list[Connection] = []
         self._waiting: list[collections.deque[asyncio.Future[Connection]]] = [collections.deque(), collections.deque()]  # By priority.
 
@@ -50,7 +48,7 @@ class ConnectionPool:
         endpoint, generation = self._endpoint(attempt), self._generation
         endpoint.failures += attempt > 0
         connection = await endpoint.connect()
-        connection.generation, connection.has_heartbeats = generation, self.has_heartbeats
+        connection.generation = generation
         return connection
 
     def put_back(self, connection: Connection) -> None:
@@ -72,12 +70,6 @@ class ConnectionPool:
     def close_idle(self) -> None:
         while self._idle:
             self._idle.pop().close()
-
-    async def passes_probe(self, endpoint: Endpoint) -> bool:
-        connection = await self._open_probed(endpoint)
-        if connection:
-            connection.close()
-        return connection is not None
 
     def _endpoint(self, offset: int = 0) -> Endpoint:
         return self._endpoints[(self._generation + offset) % len(self._endpoints)]
@@ -112,11 +104,10 @@ class ConnectionPool:
     async def _open_probed(self, endpoint: Endpoint) -> Connection | None:
         connection = None
         try:
-            async with self._probing, asyncio.timeout(self._dial_seconds):
+            async with asyncio.timeout(self._dial_seconds):
                 started_at = time.monotonic()
                 connection = await endpoint.connect()
                 await self._probe(connection)
-                self.has_heartbeats = connection.has_heartbeats
                 if not connection.is_usable():  # Some proxies allow one request per connection.
                     connection.close()
                     connection = await endpoint.connect()

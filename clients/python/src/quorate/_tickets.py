@@ -126,14 +126,14 @@ class Tickets:
             await asyncio.sleep(AWAIT_END_REFRESH_SECONDS)
             return
         for ticket in tickets:
-            if ticket.id == int(ended.get("ticket", tickets[0].id)):
+            if ticket.id == int(ended["ticket"]):
                 ticket.lose(QuorateError(Code.NOT_FOUND, ended.get("why", "")))
 
     async def _poll(self, session: Session, held: dict[int, "Ticket"]) -> None:
-        """Checks the locks that await-end does not cover. Members without heartbeats await only its first ticket."""
+        """Checks the locks that await-end does not cover."""
         while True:
             await asyncio.sleep(RENEW_AFTER * session.ttl)
-            for ticket in list(held.values())[AWAITED_TICKETS_MAX if self.cluster.pool.has_heartbeats else 1:]:
+            for ticket in list(held.values())[AWAITED_TICKETS_MAX:]:
                 with contextlib.suppress(QuorateError):
                     if not (await self.cluster.call("locks/check", {"name": ticket.token.lock, "token": ticket.token.number})).get("holds"):
                         ticket.lose(QuorateError(Code.NOT_FOUND, "its ticket has ended"))

@@ -53,7 +53,7 @@ class WatchStream:
         return self._connection is not None
 
     def is_current(self) -> bool:
-        return self._connection is not None and (self.next_revision > self._opened_at_revision or not self._connection.has_heartbeats)
+        return self._connection is not None and self.next_revision > self._opened_at_revision
 
     async def open(self, deadline: float | None = None) -> None:
         body = {"create_request": {**self._keys, "start_revision": self.next_revision, "progress_notify": True}}

@@ -44,12 +44,11 @@ final class BreakDetector {
     replaceAt = now + REPLACE_NANOS;
   }
 
-  /** Checks the locks that the poll omits. A member without heartbeats polls only the first. */
+  /** Checks the locks that the poll omits. */
   void checkUncovered() {
     List<FencedLock> uncovered;
     synchronized (session) {
-      boolean coversAll = covered.isEmpty() || poll.heartbeats;
-      Set<FencedLock> polled = Set.copyOf(coversAll ? covered : covered.subList(0, 1));
+      Set<FencedLock> polled = Set.copyOf(covered);
       uncovered = heldSince(Long.MAX_VALUE).filter(lock -> !polled.contains(lock)).toList();
     }
     if (checking.getAndSet(true)) {
@@ -76,7 +75,7 @@ final class BreakDetector {
     JsonObject first = others.remove(0).getAsJsonObject();
     try {
       JsonObject end = call.send("locks/await-end", Json.add(first, "others", others));
-      String ticket = Json.text(end.has("ticket") ? end : first, "ticket");
+      String ticket = Json.text(end, "ticket");
       locks.stream().filter(lock -> lock.ticket.equals(ticket))
           .forEach(lock -> lock.endedByCluster(Json.text(end, "why")));
     } catch (QuorateException e) {

@@ -27,7 +27,6 @@ final class Call {
       new HashMap<>(Map.of("Grpc-Metadata-Hasleader", "true", "quorate-heartbeat-ms", "1000"));
   int silentAttempts; // Only the timer uses it.
   long sentAt; // When the last attempt was sent, by BootClock.
-  volatile boolean heartbeats; // Whether the last attempt's member sends them.
   private final Cluster cluster;
   private final Map<SharedResult<String>, String> carriedTokens = new HashMap<>();
   private int staleLogins;
@@ -114,7 +113,6 @@ final class Call {
 
   private Exchange openOn(HttpConnection connection, String path, JsonObject body) {
     sentAt = BootClock.nanos();
-    heartbeats = connection.heartbeats;
     return new Exchange(cluster, this, connection, path, body);
   }
 }

@@ -94,17 +94,6 @@ final class ConnectionPool {
     }
   }
 
-  /** Returns whether the address of a connection answers on a new one. */
-  boolean passesProbe(HttpConnection connection) {
-    Call probe = new Call(cluster, Call.Kind.PROBE, cluster.limit(cluster.timeout));
-    try {
-      probe.probe(new HttpConnection(connection.endpoint, tls, connection.generation));
-      return true;
-    } catch (IOException | QuorateException e) {
-      return false;
-    }
-  }
-
   synchronized void closeIdle() {
     idle.forEach(HttpConnection::close);
     idle.clear();

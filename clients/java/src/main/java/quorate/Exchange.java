@@ -19,7 +19,6 @@ final class Exchange implements AutoCloseable {
   private static final long SILENCE_MILLIS = 2_500;
   private static final long MISSED_HEARTBEAT_MILLIS = 1_500;
   private static final long WRITE_SILENCE_MILLIS = 8_000;
-  private static final long SILENCE_WITHOUT_HEARTBEATS_MILLIS = 10_000;
   private static final int MAX_DOUBLINGS = 3;
 
   private final Cluster cluster;
@@ -28,7 +27,6 @@ final class Exchange implements AutoCloseable {
   private final BufferedReader lines;
   private final Runnable tick = this::supervise;
   private volatile boolean waiting = true; // A stream that nobody reads does not count as silent.
-  private volatile boolean streaming; // The first message of a watch has arrived.
   private boolean ended;
 
   /** Sends the request. */
@@ -61,7 +59,6 @@ final class Exchange implements AutoCloseable {
       throw broken(e);
     }
     waiting = false;
-    streaming = !isLast;
     try {
       return decode(Objects.toString(line, "without a message"));
     } catch (QuorateException e) {
@@ -99,28 +96,14 @@ final class Exchange implements AutoCloseable {
   /** Counts silence in ticks, so that a pause of this JVM is not blamed on the member. */
   private synchronized void supervise() {
     long silence = waiting && !ended ? connection.silentMillis.addAndGet(Workers.TICK_MILLIS) : 0;
-    boolean mayBeSilent = call.kind == Call.Kind.LONG_POLL && !connection.heartbeats;
-    long allowed = mayBeSilent
-        ? SILENCE_WITHOUT_HEARTBEATS_MILLIS
-        : SILENCE_MILLIS << Math.min(call.silentAttempts, MAX_DOUBLINGS);
+    long allowed = SILENCE_MILLIS << Math.min(call.silentAttempts, MAX_DOUBLINGS);
     if (call.limit.hasEnded()) {
       // A client with a short timeout must also leave a silent member.
       boolean timedOut = call.limit.remainingNanos() <= 0 && call.kind != Call.Kind.LONG_POLL;
-      boolean suspect = timedOut || (silence >= MISSED_HEARTBEAT_MILLIS && !mayBeSilent);
+      boolean suspect = timedOut || silence >= MISSED_HEARTBEAT_MILLIS;
       if (!ended && (suspect || call.kind == Call.Kind.PROBE)) {
         fail();
       }
-      close();
-    } else if (silence >= allowed && mayBeSilent && streaming) {
-      // A quiet watch stays on a member that works, because its revision may have been compacted.
-      connection.silentMillis.set(0);
-      cluster.workers.execute(() -> {
-        if (!cluster.pool.passesProbe(connection)) {
-          close();
-        }
-      });
-    } else if (silence >= allowed && mayBeSilent) {
-      cluster.pool.closeIdle(); // The probe of a new connection then tests the member.
       close();
     } else if (silence >= allowed && call.kind != Call.Kind.PROBE) {
       fail();
@@ -172,7 +155,7 @@ final class Exchange implements AutoCloseable {
       return error; // A refusal also shows that the member works.
     }
     String text = Json.text(error, "message");
-    String reason = connection.heartbeats ? Json.text(error, "reason") : reasonOf(code, text);
+    String reason = Json.text(error, "reason");
     if (reason.equals("FENCED")) {
       throw new FencedException(code, text);
     }
@@ -185,16 +168,5 @@ final class Exchange implements AutoCloseable {
       default -> false;
     };
     throw QuorateException.of(code, text, uncertain);
-  }
-
-  /** Members up to version 0.7.3 state the reason of an error only in its text. */
-  private static String reasonOf(Code code, String text) {
-    if (code == Code.FAILED_PRECONDITION && text.contains("quorate: fenced")) {
-      return "FENCED";
-    }
-    boolean stale = text.contains("etcdserver: invalid auth token")
-        || text.contains("etcdserver: revision of auth store is old")
-        || text.contains("etcdserver: user name is empty");
-    return stale ? "STALE_LOGIN" : "";
   }
 }

@@ -30,7 +30,6 @@ final class HttpConnection extends InputStream {
   final URI endpoint;
   final long generation; // See ConnectionPool.
   final AtomicLong silentMillis = new AtomicLong(); // Exchange counts, and each read resets.
-  volatile boolean heartbeats;
   volatile boolean keepAlive;
   int status;
   private final SSLContext tls;
@@ -133,7 +132,6 @@ final class HttpConnection extends InputStream {
     String[] start = readLine().split(" ");
     status = Integer.parseInt(start[1]);
     Map<String, String> fields = readFields();
-    heartbeats = fields.containsKey("quorate-heartbeat-ms");
     keepAlive = start[0].equals("HTTP/1.1") && !"close".equalsIgnoreCase(fields.get("Connection"));
     moreChunks = "chunked".equalsIgnoreCase(fields.get("Transfer-Encoding"));
     String length = fields.getOrDefault("Content-Length", String.valueOf(Long.MAX_VALUE));

@@ -102,9 +102,6 @@ final class PeriodicJob extends Recipe {
   private Period readPeriod() {
     Optional<KeyValue> item = read(name);
     long now = Json.number(ask("locks/check", Json.token(new Token(name, 1))), "now_ms");
-    if (now == 0) { // Members up to version 0.8.0 do not tell their time.
-      now = System.currentTimeMillis();
-    }
     long length = schedule.period().toMillis();
     long elapsed = Math.floorMod(now - schedule.offset().toMillis(), length);
     long start = now - elapsed;

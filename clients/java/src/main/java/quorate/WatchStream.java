@@ -76,7 +76,7 @@ final class WatchStream implements AutoCloseable {
       if (e.code() == Code.OUT_OF_RANGE || e.code() == Code.PERMISSION_DENIED) {
         throw e;
       }
-      failures = call.heartbeats ? failures + 1 : 1; // Without heartbeats, silence is normal.
+      failures++;
       return List.of();
     }
   }
@@ -98,10 +98,9 @@ final class WatchStream implements AutoCloseable {
     Json.add(keys, "start_revision", nextRevision, "progress_notify", true);
     stream = call.open("watch", Json.object("create_request", keys));
     JsonObject message = receive();
-    long created = Json.revision(message);
-    catchUpTo = call.heartbeats ? created : 0; // Older members report their progress too rarely.
+    catchUpTo = Json.revision(message);
     if (nextRevision == 0) {
-      nextRevision = created + 1;
+      nextRevision = catchUpTo + 1;
     }
     return message;
   }
