@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -28,8 +27,8 @@ type Watcher struct {
 	nextRevision int64
 	stream       *stream        // Nil while the watcher is disconnected.
 	createdAt    int64          // The member's revision when the stream was opened.
-	seen         responseHeader // The history that the watch has followed, and its highest known revision.
-	lastEvent    *Event
+	seen         responseHeader // The cluster that the watch has followed, and its highest known revision.
+	historyID    uint64         // Zero until a member has reported one.
 	events       []Event
 	forwarding   sync.Once
 	channel      chan Event
@@ -38,6 +37,7 @@ type Watcher struct {
 
 type watchResponse struct {
 	Header          responseHeader
+	HistoryID       uint64 `json:"history_id,string"`
 	Canceled        bool
 	CancelReason    string `json:"cancel_reason"`
 	CompactRevision int64  `json:"compact_revision,string"`
@@ -157,7 +157,7 @@ func (w *Watcher) awaitEvents() *Error {
 
 func (w *Watcher) connect() *Error {
 	c := w.client
-	w.keys["start_revision"], w.keys["progress_notify"] = w.nextRevision, true
+	w.keys["start_revision"], w.keys["progress_notify"], w.keys["report_history"] = w.nextRevision, true, true
 	r := c.newRequest(longPoll, "watch", object{"create_request": w.keys})
 	var created watchResponse
 	err := c.retry(w.ctx, r, func() (err *Error) {
@@ -174,7 +174,7 @@ func (w *Watcher) connect() *Error {
 		return err
 	}
 
-	if err := w.checkHistory(created.Header); err != nil {
+	if err := w.checkHistory(created); err != nil {
 		w.stream.close()
 		w.stream = nil
 		return err
@@ -186,38 +186,29 @@ func (w *Watcher) connect() *Error {
 	return nil
 }
 
-// checkHistory notices a restore. The cluster can keep its id, and then the restore shows in a revision that has gone
-// back, or in a last event that has not happened.
-func (w *Watcher) checkHistory(created responseHeader) *Error {
+// checkHistory notices a restore or an empty disk. If the history has no id of its own, that shows only in the
+// cluster's id, or in a revision that has gone back.
+func (w *Watcher) checkHistory(created watchResponse) *Error {
 	c, replaced := w.client, newError(CodeOutOfRange, "the store has another history now, as after a restore").as(ErrCompacted)
-	if w.seen.ClusterID != "" && w.seen.ClusterID != created.ClusterID {
+	isOtherCluster := w.seen.ClusterID != "" && w.seen.ClusterID != created.Header.ClusterID
+	isOtherHistory := w.historyID != 0 && created.HistoryID != 0 && w.historyID != created.HistoryID
+	if isOtherCluster || isOtherHistory {
 		return replaced
 	}
-	if created.Revision < w.seen.Revision { // The member may only lag behind, but a read does not.
-		var current rangeResponse
-		if err := c.do(w.ctx, c.newRequest(repeatable, "kv/range", object{"key": w.keys["key"], "count_only": true}), &current); err != nil {
-			return err
-		}
-		if current.Header.Revision < w.seen.Revision {
-			return replaced
-		}
-	} else {
-		w.seen = created
+	if created.HistoryID != 0 {
+		w.historyID = created.HistoryID
+	}
+	if created.Header.Revision >= w.seen.Revision {
+		w.seen = created.Header
+		return nil
 	}
 
-	event := w.lastEvent
-	if event == nil {
-		return nil
-	}
-	var then rangeResponse
-	err := c.do(w.ctx, c.newRequest(repeatable, "kv/range", object{"key": []byte(event.Key), "revision": event.Revision}), &then)
-	if err != nil && err.Code == CodeOutOfRange { // It has been compacted, which proves nothing.
-		return nil
-	}
-	if err != nil || event.Deleted && len(then.Kvs) == 0 {
+	// The member may only lag behind, but a read does not.
+	var current rangeResponse
+	if err := c.do(w.ctx, c.newRequest(repeatable, "kv/range", object{"key": w.keys["key"], "count_only": true}), &current); err != nil {
 		return err
 	}
-	if event.Deleted || len(then.Kvs) == 0 || then.Kvs[0].ModRevision != event.Revision || !bytes.Equal(then.Kvs[0].Value, event.Value) {
+	if current.Header.Revision < w.seen.Revision {
 		return replaced
 	}
 	return nil
@@ -233,11 +224,6 @@ func (w *Watcher) read() *Error {
 	for _, event := range response.Events {
 		seen = event.Kv.ModRevision
 		w.events = append(w.events, Event{string(event.Kv.Key), event.Kv.Value, event.Type == "DELETE", seen})
-	}
-	if len(response.Events) > 0 {
-		last := w.events[len(w.events)-1]
-		last.Value = copyOf(last.Value) // The application may change its own.
-		w.lastEvent = &last
 	}
 	if response.Header.Revision > w.seen.Revision {
 		w.seen.Revision = response.Header.Revision

@@ -300,11 +300,51 @@ def caches_and_watches_notice_another_history():
         for_each_library(follow, cluster, GATEWAY_LANGUAGES)
 
 
+def a_watch_notices_an_empty_disk_that_was_written_past_its_revision():
+    def start_empty():
+        member.kill()
+        shutil.rmtree(member.data_dir)
+        member.start()
+        cluster.wait_healthy()
+        for number in range(9):
+            cluster.put(None, "k/a", f"new{number}")
+
+    def restart():
+        member.kill()
+        member.start()
+        cluster.wait_healthy()
+        cluster.put(None, "k/a", "restarted")
+
+    def follow(library):
+        network = library.proxy()
+        client = library.start(network.address)
+
+        def while_disconnected(action):
+            network.silent = True
+            library.once_for_all(action)
+            network.silent = False
+            network.cut()
+
+        # Some drivers return before their watch has started.
+        client("watch", "k/", first_revision)
+        assert client("next").startswith("k/a old")
+        while_disconnected(restart)
+        assert client("next").startswith("k/a restarted")
+        while_disconnected(start_empty)
+        assert client.error("next") == "compacted"
+
+    with SpacesCluster(1) as cluster:
+        (member,) = cluster.members
+        first_revision = cluster.put(None, "k/a", "old")["header"]["revision"]
+        for_each_library(follow, cluster)
+
+
 if __name__ == "__main__":
     run([each_login_asks_for_the_current_password, a_leader_that_was_paused_beyond_its_ttl_takes_no_further_step,
          a_job_needs_permission_only_for_its_own_key, periods_follow_the_clusters_clock_and_a_claim_from_the_future_is_reported,
          a_registration_knows_whether_it_owns_its_key_and_can_change_its_value, a_registration_never_replaces_a_permanent_key,
          a_paused_process_leaves_the_key_to_its_successor,
          a_delayed_change_of_a_registration_leaves_the_key_to_its_new_owner, gos_mutex_reports_both_the_loss_and_the_functions_error,
+         a_watch_notices_an_empty_disk_that_was_written_past_its_revision,
          caches_and_watches_notice_another_history, the_end_of_a_run_is_recorded_and_only_an_interrupted_one_is_repeated],
         slow=[recipes_outlast_a_refusal_unless_it_comes_at_their_start])

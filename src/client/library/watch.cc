@@ -54,6 +54,7 @@ class RunningWatch final : public Client::Core::Operation,
     WatchMessage message;
     if (!Decode(bytes, &message)) return End({ErrorCode::kInternal, "an event cannot be read"});
     if (message.canceled) return OnCanceled(message);
+    if (message.created && !FollowHistory(message)) return;
     core().cluster().ResetBackoff();
     reauthenticated_ = false;
     const Changes& changes = message.changes;
@@ -66,6 +67,20 @@ class RunningWatch final : public Client::Core::Operation,
     if (!message.created || request_.from_revision == 0) {
       request_.from_revision = std::max(request_.from_revision, changes.revision + 1);
     }
+  }
+
+  // If the store has another history than before, ends the watch as a compaction would, and returns false.
+  bool FollowHistory(const WatchMessage& created) {
+    const auto differ = [](std::uint64_t known, std::uint64_t now) { return known != 0 && now != 0 && known != now; };
+    if (differ(cluster_id_, created.cluster) || differ(history_id_, created.history)) {
+      Error error{ErrorCode::kOutOfRange, "the store has another history now, as after a restore"};
+      error.compacted_revision = created.changes.revision;
+      End(error);
+      return false;
+    }
+    cluster_id_ = created.cluster;
+    if (created.history != 0) history_id_ = created.history;
+    return true;
   }
 
   void OnCanceled(const WatchMessage& message) {
@@ -106,6 +121,8 @@ class RunningWatch final : public Client::Core::Operation,
 
   Watch request_;                                  // from_revision advances to the resume revision.
   std::shared_ptr<Callback<Changes>> on_changes_;  // Null after the watch has ended.
+  std::uint64_t cluster_id_ = 0;                   // Zero until a member has reported it, like history_id_.
+  std::uint64_t history_id_ = 0;
   std::uint64_t connection_id_ = 0;
   net::ClientCall* call_ = nullptr;
   bool reauthenticated_ = false;

@@ -149,13 +149,15 @@ std::string Encode(const LookUpLease& look_up) {
 }
 
 std::string Encode(const Watch& watch) {
+  constexpr int kReportHistoryField = 1000;
   constexpr int kNoPuts = 0;
   constexpr int kNoDeletes = 1;
   MessageWriter create;
   create.Bytes(1, watch.keys.first).Bytes(2, watch.keys.end).Number(3, watch.from_revision).Number(4, true);
   if (watch.without_puts) create.ExplicitNumber(5, kNoPuts);
   if (watch.without_deletes) create.ExplicitNumber(5, kNoDeletes);
-  return MessageWriter().ExplicitBytes(1, create.Number(6, watch.previous).Take()).Take();
+  create.Number(6, watch.previous).Number(kReportHistoryField, true);
+  return MessageWriter().ExplicitBytes(1, create.Take()).Take();
 }
 
 std::string EncodeAuthenticateRequest(std::string_view user, std::string_view password) {
@@ -210,15 +212,18 @@ bool Decode(std::string_view bytes, LeaseLife* lease) {
 }
 
 bool Decode(std::string_view bytes, WatchMessage* message) {
-  return ForEachField(bytes, [message](const Field& field) {
+  constexpr std::uint64_t kHistoryIdField = 1000;
+  const bool is_valid = ForEachField(bytes, [message](const Field& field) {
     if (field.number == 1) return ReadHeader(field.bytes, &message->changes.revision);
     if (field.number == 3) message->created = field.value != 0;
     if (field.number == 4) message->canceled = field.value != 0;
     if (field.number == 5) message->compacted_revision = field.value;
     if (field.number == 6) message->reason = field.bytes;
     if (field.number == 11) return ReadEvent(field.bytes, &message->changes.events.emplace_back());
+    if (field.number == kHistoryIdField) message->history = static_cast<std::uint64_t>(field.value);
     return true;
   });
+  return is_valid && (!message->created || DecodeCluster(bytes, &message->cluster));
 }
 
 bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster) {

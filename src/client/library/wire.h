@@ -34,6 +34,9 @@ struct WatchMessage {
   bool canceled = false;
   std::int64_t compacted_revision = 0;
   std::string reason;
+  // These are set only if `created` is. `history` is zero if the space has no history id.
+  std::uint64_t cluster = 0;
+  std::uint64_t history = 0;
 };
 
 // Each Decode returns false if `bytes` is malformed.

@@ -6,10 +6,10 @@ import re
 import weakref
 
 from ._cluster import Cluster, Request
-from ._errors import Code, Compacted, QuorateError, error_for
+from ._errors import Code, Compacted, error_for
 from ._http import AttemptFailed, Connection
 from ._loop import Backoff, call_soon, run, spawn
-from ._values import Event, Json, decode_item, decode_listing, key_range, revision_of
+from ._values import Event, Json, decode_item, revision_of
 
 CODES_BY_NAME = {code.name.title().replace("_", ""): code for code in Code}
 
@@ -46,7 +46,7 @@ class WatchStream:
         # What the watch has seen of the history.
         self._cluster_id: str | None = read["header"].get("cluster_id") if read else None
         self._seen_revision = revision_of(read) if read else 0
-        self._last_event: Event | None = None
+        self._history_id = 0  # Zero until a member has reported one.
 
     @property
     def is_connected(self) -> bool:
@@ -56,10 +56,10 @@ class WatchStream:
         return self._connection is not None and self.next_revision > self._opened_at_revision
 
     async def open(self, deadline: float | None = None) -> None:
-        body = {"create_request": {**self._keys, "start_revision": self.next_revision, "progress_notify": True}}
+        body = {"create_request": {**self._keys, "start_revision": self.next_revision, "progress_notify": True, "report_history": True}}
         await self.cluster.send(Request("watch", body, deadline=deadline, is_long_poll=deadline is not None, on_stream=self._on_created))
         try:
-            await self._check_history(deadline)
+            await self._check_revision(deadline)
         except BaseException:
             self.disconnect()
             raise
@@ -90,7 +90,6 @@ class WatchStream:
         # A message without events reports progress.
         self.next_revision = max(self.next_revision, (events[-1].revision if events else revision_of(message)) + 1)
         self._seen_revision = max(self._seen_revision, revision_of(message))
-        self._last_event = events[-1] if events else self._last_event
         return events
 
     async def wait_for_events(self) -> None:
@@ -121,30 +120,21 @@ class WatchStream:
         while not self.events and not self.is_closed:
             self.events.extend(await self.step())
 
-    async def _check_history(self, deadline: float | None) -> None:
-        """A restore can keep the cluster's id. It shows in a revision that has gone back, or in a last event that has not happened."""
+    async def _check_revision(self, deadline: float | None) -> None:
+        """Notices a history that has no id of its own, if its revision has gone back."""
         if self._opened_at_revision < self._seen_revision:  # The member may only lag behind, but a read does not.
             current = await self.cluster.call("kv/range", {"key": self._keys["key"], "count_only": True}, deadline=deadline)
             if revision_of(current) < self._seen_revision:
                 raise another_history()
         self._seen_revision = max(self._seen_revision, self._opened_at_revision)
 
-        if event := self._last_event:
-            try:
-                then = await self.cluster.call("kv/range", {**key_range(event.key, False), "revision": event.revision}, deadline=deadline)
-            except QuorateError as error:
-                if error.code == Code.OUT_OF_RANGE:  # It has been compacted, which proves nothing.
-                    return
-                raise
-            expected = [] if event.value is None else [(event.value, event.revision)]
-            if [(item.value, item.mod_revision) for item in decode_listing(then).items] != expected:
-                raise another_history()
-
     def _on_created(self, connection: Connection, created: Json) -> None:
         check_cancellation(created)
-        if self._cluster_id not in (None, created["header"].get("cluster_id")):
+        cluster_id, history_id = created["header"].get("cluster_id"), int(created.get("history_id", 0))
+        if self._cluster_id not in (None, cluster_id) or (history_id and self._history_id not in (0, history_id)):
             raise another_history()
-        self._cluster_id = created["header"].get("cluster_id")
+        self._cluster_id, self._history_id = cluster_id, history_id or self._history_id
+
         self._connection, self._opened_at_revision = connection, revision_of(created)
         self.next_revision = self.next_revision or revision_of(created) + 1
         self.cluster.on_close.add(self.disconnect)

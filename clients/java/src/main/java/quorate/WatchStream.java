@@ -22,7 +22,7 @@ final class WatchStream implements AutoCloseable {
   // What the watch has seen of the history.
   private String clusterId;
   private long seenRevision;
-  private JsonObject lastEvent;
+  private String historyId = ""; // Empty until a member has reported one.
 
   WatchStream(Cluster cluster, JsonObject keys, long fromRevision, Limit outer) {
     this.cluster = cluster;
@@ -95,7 +95,7 @@ final class WatchStream implements AutoCloseable {
   }
 
   private JsonObject connect() {
-    Json.add(keys, "start_revision", nextRevision, "progress_notify", true);
+    Json.add(keys, "start_revision", nextRevision, "progress_notify", true, "report_history", true);
     stream = call.open("watch", Json.object("create_request", keys));
     JsonObject message = receive();
     catchUpTo = Json.revision(message);
@@ -115,46 +115,26 @@ final class WatchStream implements AutoCloseable {
   }
 
   /**
-   * Notices a restore. The cluster can keep its id, and then the restore shows in a revision that
-   * has gone back, or in a last event that has not happened.
+   * Notices a restore or an empty disk. If the history has no id of its own, that shows only in the
+   * cluster's id, or in a revision that has gone back.
    */
   private void checkHistory(JsonObject created) {
-    boolean isSame = clusterId == null || clusterId.equals(clusterIdOf(created));
+    String reported = Json.text(created, "history_id");
+    boolean hasId = !reported.isEmpty() && !reported.equals("0");
+    boolean isSame = (clusterId == null || clusterId.equals(clusterIdOf(created)))
+        && (!hasId || historyId.isEmpty() || historyId.equals(reported));
     if (isSame && Json.revision(created) < seenRevision) { // A member may lag, but a read does not.
-      JsonObject current = read(Json.object("key", keys.get("key"), "count_only", true));
+      JsonObject request = Json.object("key", keys.get("key"), "count_only", true);
+      JsonObject current = cluster.call("kv/range", request, Call.Kind.REPEATABLE, limit);
       isSame = Json.revision(current) >= seenRevision;
     }
-    if (!isSame || !hasLastEventHappened()) {
+    if (!isSame) {
       throw new CompactedException(
           Code.OUT_OF_RANGE, "the store has another history now, as after a restore");
     }
     clusterId = clusterIdOf(created);
+    historyId = hasId ? reported : historyId;
     seenRevision = Math.max(seenRevision, Json.revision(created));
-  }
-
-  private boolean hasLastEventHappened() {
-    if (lastEvent == null) {
-      return true;
-    }
-    JsonObject written = lastEvent.getAsJsonObject("kv");
-    try {
-      List<KeyValue> then = Json.items(
-          read(Json.object("key", written.get("key"), "revision", written.get("mod_revision"))));
-      return then.equals(isDeletion(lastEvent) ? List.of() : List.of(Json.item(written)));
-    } catch (QuorateException e) {
-      if (e.code() != Code.OUT_OF_RANGE) {
-        throw e;
-      }
-      return true; // It has been compacted, which proves nothing.
-    }
-  }
-
-  private JsonObject read(JsonObject request) {
-    return cluster.call("kv/range", request, Call.Kind.REPEATABLE, limit);
-  }
-
-  private static boolean isDeletion(JsonObject event) {
-    return Json.text(event, "type").equals("DELETE");
   }
 
   private List<Event> eventsOf(JsonObject message) {
@@ -162,9 +142,8 @@ final class WatchStream implements AutoCloseable {
     long seen = Json.revision(message); // A message without events reports progress.
     for (JsonObject event : Json.objects(message, "events")) {
       KeyValue item = Json.item(event.getAsJsonObject("kv"));
-      events.add(new Event(item, isDeletion(event)));
+      events.add(new Event(item, Json.text(event, "type").equals("DELETE")));
       seen = item.modRevision();
-      lastEvent = event;
     }
     seenRevision = Math.max(seenRevision, Json.revision(message));
     nextRevision = Math.max(nextRevision, seen + 1);
