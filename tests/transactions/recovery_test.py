@@ -139,6 +139,11 @@ def a_caller_that_recovers_itself_is_not_reported():
         assert member.metric("quorate_transactions_unrecovered_branches") == 1
         assert [line.split()[0] for line in shop.dtx("ls").stdout.splitlines()] == [other]
 
+        shop.databases.write_text(shop.orders.table())
+        shop.recover()
+        wait_for("recovery to miss the other database", lambda: "database=other" in shop.report())
+        assert "database=stock" not in shop.report()
+
 
 def a_member_recovers_every_space_but_not_the_copy_of_one():
     with Shop(recovers=True) as shop:

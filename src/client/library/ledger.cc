@@ -276,7 +276,7 @@ std::optional<Error> CheckRecovery(Client::Core& core, const std::vector<std::st
   if (databases.empty() || core.ledger.HasPassed(check)) return std::nullopt;
 
   const txn::LedgerHooks store = MakeLedgerHooks(core);
-  const Status status = recovers_itself ? txn::RecordRecovery(txn::kRecoveredByCallerPrefix, databases, store)
+  const Status status = recovers_itself ? txn::RecordRecovery(txn::kRecoveredByCallerPrefix, databases, store).status()
                                         : txn::RequireRecovery(databases, "TransactionOptions::recovers_itself", store);
   if (!status.ok()) return AsError(status);
   core.ledger.SetPassed(std::move(check));

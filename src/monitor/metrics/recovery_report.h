@@ -27,7 +27,7 @@ class RecoveryReport {
   // if the key does not exist. `done` is not called if the read fails.
   using ReadFunction = std::function<void(std::function<void(std::string_view value)> done)>;
   explicit RecoveryReport(ReadFunction read) : read_(std::move(read)) {}
-  // Reads this member's state. If no recovery runs, the report names the databases of an abandoned transaction.
+  // Reads this member's state. If no recovery runs, the report names the databases of the ledger's transactions.
   static ReadFunction MakeLocalReader(coord::Machine& machine);
 
   // Declares that this process runs quorate-drivers. `drivers_problem` returns why that program is not running.

@@ -337,6 +337,34 @@ class ProblemLogger {
   std::uint64_t last_repeat_ms_ = 0;
 };
 
+// SetupRecorder tells clients which databases this recovery knows (txn/sql/recovery_setup.h).
+class SetupRecorder {
+ public:
+  SetupRecorder(client::LedgerClient& ledger, std::vector<std::string> databases)
+      : store_(ledger.Hooks()), databases_(std::move(databases)) {}
+
+  // Call this regularly, because an operator may delete the ledger's keys.
+  void RecordIfDue() {
+    if (env::MonotonicMs() < due_ms_) return;
+    const Result<txn::RecoverySetup> found = txn::RecordRecovery(txn::kRecoveredPrefix, databases_, store_);
+    if (found.ok()) setup_ = *found;
+    due_ms_ = env::MonotonicMs() + (found.ok() ? txn::RecoveryOptions().interval_ms : kReportIntervalMs);
+  }
+
+  // A database that this recovery lacks is no problem if its callers recover by themselves.
+  std::map<std::string, txn::DatabaseReport> WithoutCallersDatabases(
+      std::map<std::string, txn::DatabaseReport> reports) const {
+    std::erase_if(reports, [this](const auto& report) { return setup_.IsLeftToCallers(report.first); });
+    return reports;
+  }
+
+ private:
+  const txn::LedgerHooks store_;
+  const std::vector<std::string> databases_;
+  txn::RecoverySetup setup_;
+  std::uint64_t due_ms_ = 0;
+};
+
 using DatabaseWorkers = std::map<std::string, std::unique_ptr<DatabaseWorker>>;
 
 // The ids of the ledgers of all spaces. Thread-safe.
@@ -392,19 +420,16 @@ void RecoverLedger(client::EtcdClient& store, const std::string& name, const Dat
   RecoveryLock recovery_lock(store, name, run->log_prefix);
   ProblemLogger problem_logger;
   client::LedgerClient ledger(store);
+  SetupRecorder recorder(ledger, names);
   std::optional<txn::Recovery> recovery;
   std::uint64_t last_identify_ms = 0;
   std::uint64_t last_report_ms = 0;
-  std::uint64_t next_record_ms = 0;
   while (!stop) {
     if (name.ends_with(kForAllSpaces) && env::MonotonicMs() >= next_owner_check_ms) {
       if (HasOwnRecovery(store)) return;
       next_owner_check_ms = env::MonotonicMs() + kLockRenewIntervalMs;
     }
-    if (env::MonotonicMs() >= next_record_ms) {  // It is repeated, because an operator may delete the ledger.
-      const Status recorded = txn::RecordRecovery(txn::kRecoveredPrefix, names, ledger.Hooks());
-      next_record_ms = env::MonotonicMs() + (recorded.ok() ? options.interval_ms : kReportIntervalMs);
-    }
+    recorder.RecordIfDue();
     run->holds_lock = recovery_lock.AcquireOrRenew();
     if (!run->holds_lock) {
       std::this_thread::sleep_for(milliseconds(500));
@@ -437,8 +462,9 @@ void RecoverLedger(client::EtcdClient& store, const std::string& name, const Dat
     }
     if (env::MonotonicMs() < last_report_ms + kReportIntervalMs) continue;
     last_report_ms = env::MonotonicMs();
-    problem_logger.LogProblems(run->log_prefix, recovery->reports());
-    txn::RecoveryReport report = txn::MakeReport(name, recovery->reports());
+    const std::map<std::string, txn::DatabaseReport> reports = recorder.WithoutCallersDatabases(recovery->reports());
+    problem_logger.LogProblems(run->log_prefix, reports);
+    txn::RecoveryReport report = txn::MakeReport(name, reports);
     for (txn::DatabaseSummary& line : report.databases) {
       if (line.problem.empty()) line.problem = workers.at(line.name)->config_problem();
     }

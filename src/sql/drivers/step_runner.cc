@@ -184,7 +184,7 @@ class StepRunner {
 
   Status CheckRecovery() {
     if (options_.recovers_itself)
-      return txn::RecordRecovery(txn::kRecoveredByCallerPrefix, database_names_, ledger_.Hooks());
+      return txn::RecordRecovery(txn::kRecoveredByCallerPrefix, database_names_, ledger_.Hooks()).status();
     RETURN_IF_ERROR(ledger_.Identify().status());
     return txn::RequireRecovery(database_names_, "--recovers-itself", ledger_.Hooks());
   }

@@ -42,6 +42,7 @@ class RecoverySetup {
     return {prefix, PrefixEnd(prefix)};
   }
 
+  RecoverySetup() = default;
   // `values` is the result of reading Range().
   explicit RecoverySetup(const std::vector<StoredValue>& values) {
     for (const StoredValue& stored : values) {
@@ -79,8 +80,9 @@ struct LedgerHooks {
 };
 
 // Writes the missing keys of `databases` below `prefix`, which is kRecoveredPrefix or kRecoveredByCallerPrefix.
-inline Status RecordRecovery(std::string_view prefix, const std::vector<std::string>& databases,
-                             const LedgerHooks& store) {
+// Returns the setup from before that.
+inline Result<RecoverySetup> RecordRecovery(std::string_view prefix, const std::vector<std::string>& databases,
+                                            const LedgerHooks& store) {
   ASSIGN_OR_RETURN(const std::vector<StoredValue> found, store.read(RecoverySetup::Range()));
 
   // A client that sees one key does not wait for the others, so they are written together.
@@ -93,7 +95,15 @@ inline Status RecordRecovery(std::string_view prefix, const std::vector<std::str
     RETURN_IF_ERROR(store.write(record));
     record.writes.clear();
   }
-  return record.writes.empty() ? Status::Ok() : store.write(record);
+  if (!record.writes.empty()) RETURN_IF_ERROR(store.write(record));
+  return RecoverySetup(found);
+}
+
+inline Status NoRecoveryError(const std::string& database, std::string_view option) {
+  return Status::FailedPrecondition(
+      "no recovery was ever set up for the database " + database +
+      ", so a crash could leave half a commit: list it in the members' --databases file, or use " +
+      std::string(option) + " if you end its prepared branches yourself");
 }
 
 // Fails with FAILED_PRECONDITION if no recovery was ever set up for one of `databases`. The ledger must exist. The
@@ -109,12 +119,7 @@ inline Status RequireRecovery(const std::vector<std::string>& databases, std::st
         std::ranges::find_if(databases, [&setup](const std::string& name) { return !setup.HasRecovery(name); });
     if (missing == databases.end()) return Status::Ok();
 
-    if (setup.HasAnyRecovery() || waited_ms >= kWaitMaxMs) {
-      return Status::FailedPrecondition(
-          "no recovery was ever set up for the database " + *missing +
-          ", so a crash could leave half a commit: list it in the members' --databases file, or use " +
-          std::string(option) + " if you end its prepared branches yourself");
-    }
+    if (setup.HasAnyRecovery() || waited_ms >= kWaitMaxMs) return NoRecoveryError(*missing, option);
     store.sleep(kPollIntervalMs);
   }
 }
