@@ -93,11 +93,11 @@ std::string EtcdDirectory::DescribeRecord(store::RecordKey at) const {
   return text;
 }
 
-// The database may be ahead of the log, if a crash lost entries that other members had already committed.
 Status EtcdDirectory::RequireNoVersion2Keys(const std::string& how_to_accept) const {
   return etcd_file::RequireNoVersion2Keys(*log_, path_ + "/member/snap", how_to_accept);
 }
 
+// The database may be ahead of the log, if a crash lost entries that other members had already committed.
 LogEnd EtcdDirectory::end() const {
   LogEnd end = log_->end();
   end.index = std::max(end.index, applied_);
