@@ -246,7 +246,7 @@ def backup_digest_and_printed_command_of_another_history_are_refused():
 
         def live(name):
             """Both histories get the same cluster id, addresses and revisions."""
-            revision = cluster.put("default", "k", name)["header"]["revision"]
+            revision = int(cluster.put("default", "k", name)["header"]["revision"])
             cluster.quorate("snapshot", "save", backups / f"{name}.snap")
             cluster.quorate("del", "k")
             digest = re.search(r"Digest: (\w+)", cluster.quorate("config", "apply", "/app", files).stdout)[1]
