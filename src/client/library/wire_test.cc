@@ -49,7 +49,7 @@ TEST(Wire, EncodedRequestsParseWithProtobuf) {
             "name: \"a\" password: \"b\"");
   EXPECT_EQ(ParseToDebugString<etcdserverpb::WatchRequest>(Encode(Watch{"k", 3, true, true, true})),
             "create_request { key: \"k\" start_revision: 3 progress_notify: true filters: NOPUT filters: NODELETE "
-            "prev_kv: true }");
+            "prev_kv: true report_history: true }");
 }
 
 // The ledger stores a digest of this encoding, so every client must produce the same bytes.
@@ -145,6 +145,17 @@ TEST(Wire, DecodesWatchResponseWrittenByProtobuf) {
   EXPECT_TRUE(news.canceled);
   EXPECT_EQ(news.compacted_revision, 6);
   EXPECT_EQ(news.reason, "why");
+}
+
+TEST(Wire, CreatedWatchResponseNamesItsClusterAndHistory) {
+  etcdserverpb::WatchResponse response;
+  response.set_created(true);
+  response.mutable_header()->set_cluster_id(7);
+  response.set_history_id(UINT64_MAX);
+  WatchMessage created;
+  ASSERT_TRUE(Decode(response.SerializeAsString(), &created));
+  EXPECT_EQ(created.cluster, 7u);
+  EXPECT_EQ(created.history, UINT64_MAX);
 }
 
 TEST(Wire, TruncatedOrTooDeeplyNestedMessageIsRejected) {
