@@ -104,7 +104,7 @@ struct FakeGroup final : coord::Backend, FastPath {
 
   std::string calls;
   Status status;
-  coord::ClusterView view{ClusterId(7), {}, {}, 0, {}, {}};
+  coord::ClusterView view{ClusterId(7), 0, {}, {}, 0, {}, {}};
   Result<std::uint64_t> command_bytes = std::uint64_t{0};
   coord::CommandBody estimated_command;
   bool confirms_watches = true;
