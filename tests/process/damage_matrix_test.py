@@ -203,13 +203,13 @@ def files_of_the_member():
 
 
 def files_of_the_keyspace():
-    cases = [(find, damage, Ground.is_rebuilt, ())
-             for find in (manifest, largest_table, smallest_table)
-             for damage in (missing, truncated, emptied, flipped) if (find, damage) != (manifest, truncated)]
+    # These leave an older state that is whole. The smallest table is the first one, which has the id of the history.
+    harmless = [(manifest, truncated), (largest_table, missing)]
+    cases = [(find, damage, Ground.is_whole if (find, damage) in harmless else Ground.is_rebuilt, ())
+             for find in (manifest, largest_table, smallest_table) for damage in (missing, truncated, emptied, flipped)]
     # Which manifest is the newest is seen without it.
     cases += [(current, damage, Ground.is_ignored, ()) for damage in (missing, truncated, emptied, flipped)]
-    judged(cases + [(manifest, truncated, Ground.is_whole, ()), (manifest, foreign, Ground.is_rebuilt, ()),
-                    (largest_table, foreign, Ground.is_rebuilt, ())])
+    judged(cases + [(manifest, foreign, Ground.is_rebuilt, ()), (largest_table, foreign, Ground.is_rebuilt, ())])
 
 
 def what_lies_in_snapshots_is_not_believed():

@@ -90,16 +90,19 @@ def another_clusters_directory_is_refused():
 
 
 def a_whole_directory_of_another_cluster_is_refused_by_the_members_it_calls():
-    with Cluster(3) as cluster, Cluster(3, start=False) as other:
+    with Cluster(3, start=False) as cluster, Cluster(3, start=False) as other:
         other.flags = ["--cluster-token", "other"]
         for member in other.members:
             member.peer = next(same.peer for same in cluster.members if same.name == member.name)
         stranger, member = other.members[2], cluster.members[2]
-        cluster.etcdctl("put", "a", "b")
-        member.kill(signal.SIGTERM)
         stranger.start()  # with the addresses of the first cluster, and another token
         wait_for("its directory to be made", (stranger.data_dir / "wal/identity").exists)
         stranger.kill(signal.SIGTERM)
+        for founder in cluster.members:
+            founder.start()
+        cluster.wait_healthy()
+        cluster.etcdctl("put", "a", "b")
+        member.kill(signal.SIGTERM)
         shutil.rmtree(member.data_dir)
         copy_data_dir(stranger.data_dir, member.data_dir)
         member.start()
