@@ -108,8 +108,9 @@ void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::Reque
   ProposeWhenReady(context.deadline_ns, std::move(command), std::move(done));
 }
 
-std::uint64_t GroupBackend::DeadlineOrDefault(std::uint64_t deadline_ns) const {
-  return deadline_ns != 0 ? deadline_ns : clock_.MonotonicNs() + request_timeout_ns_;
+std::uint64_t GroupBackend::CapDeadline(std::uint64_t deadline_ns) const {
+  const std::uint64_t latest_ns = clock_.MonotonicNs() + request_timeout_ns_;
+  return deadline_ns != 0 ? std::min(deadline_ns, latest_ns) : latest_ns;
 }
 
 void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
@@ -119,7 +120,7 @@ void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& 
   }
 
   if (!initializer_.initialized()) {
-    deadline_ns = DeadlineOrDefault(deadline_ns);
+    deadline_ns = CapDeadline(deadline_ns);
     initializer_.WhenInitialized(deadline_ns, [this, deadline_ns, command = std::move(command),
                                                done = std::move(done)](const Status& status) mutable {
       if (status.ok()) {
@@ -136,8 +137,7 @@ void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& 
     return;
   }
   // The quorum guards need a current member table. If the barrier fails, they still explain best what is wrong.
-  const std::uint64_t wait_until_ns =
-      std::min(DeadlineOrDefault(deadline_ns), clock_.MonotonicNs() + kMemberTableWaitNs);
+  const std::uint64_t wait_until_ns = std::min(CapDeadline(deadline_ns), clock_.MonotonicNs() + kMemberTableWaitNs);
   group_.ReadBarrier(wait_until_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
                                      alive = lifetime_.token()](replica::Fate) mutable {
     if (alive.expired() || initializer_.stopped()) {
@@ -353,7 +353,7 @@ void GroupBackend::ReadBarrier(const coord::RequestContext& context, std::functi
       return;
     }
     coord::RequestContext bounded = context;
-    bounded.deadline_ns = DeadlineOrDefault(context.deadline_ns);
+    bounded.deadline_ns = CapDeadline(context.deadline_ns);
     initializer_.WhenInitialized(bounded.deadline_ns, [this, bounded, done = std::move(done)](const Status& status) {
       if (status.ok()) {
         ReadBarrier(bounded, done);

@@ -90,7 +90,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::vector<coord::MemberInfo> KnownMembers() const;  // As published to the cluster.
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  std::uint64_t DeadlineOrDefault(std::uint64_t deadline_ns) const;
+  std::uint64_t CapDeadline(std::uint64_t deadline_ns) const;
   void RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void SubmitIfRetry(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void Submit(SubmitOptions options, coord::Command&& command, Done&& done);

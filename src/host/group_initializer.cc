@@ -49,7 +49,8 @@ void GroupInitializer::WhenInitialized(std::uint64_t deadline_ns, std::function<
   }
 
   group_.Wake();
-  if (waiting_.size() == 1) executor_.Post(lifetime_.Guard([this] { Poll(); }));
+  if (!problem_.ok()) FailRequestsDueBy(UINT64_MAX);  // A client that gave up first would never learn the cause.
+  if (waiting_.size() <= 1) executor_.Post(lifetime_.Guard([this] { Poll(); }));
 }
 
 void GroupInitializer::Stop() {

@@ -398,6 +398,15 @@ class Node {
 
   // Which of two directories that both hold something is the right one, only a person can say.
   void OnForgotten() {
+    // Restored data has no members and no history id before its first leader. A peer that knows another directory is
+    // then of an earlier restore, which must not undo this one.
+    if (host_ && machine().applied() && machine().members().empty()) {
+      if (std::exchange(has_met_earlier_restore_, true)) return;
+      LogWarn("this cluster was founded or restored twice: a peer knows member " + config_.name +
+              " with another data directory. Restore that peer from the same file. To join its history instead, "
+              "start this member with an empty directory");
+      return;
+    }
     if (BeganInVain()) return Return("began with an empty data directory, and the cluster knew it with another");
     Fail(Status::FailedPrecondition("the cluster knows member " + config_.name + " with another data directory than " +
                                     config_.data_dir +
@@ -783,6 +792,7 @@ class Node {
   bool log_was_cut_ = false;
   std::uint64_t flush_deadline_ns_ = UINT64_MAX;  // A stopping node waits this long for free disk space.
   bool returns_ = false;
+  bool has_met_earlier_restore_ = false;
   bool stopping_ = false;
   bool restarts_ = false;
   bool signalled_ = false;

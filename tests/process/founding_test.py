@@ -245,6 +245,25 @@ def nodes_of_two_restores_refuse_each_other():
         assert old.process.poll() is None and not list(old.data_dir.glob("set-back-*")), "its data is the operator's to judge"
 
 
+def a_second_restore_is_not_undone_by_running_nodes_of_the_first():
+    with SpacesCluster(3) as cluster:
+        file = cluster.directory / "backup.snap"
+        cluster.quorate("snapshot", "save", file)
+        restore(cluster, file)
+        start(cluster)
+        cluster.wait_healthy()
+        cluster.put("default", "k", "of the first restore")
+
+        for member in cluster.members:
+            restore(cluster, file, [member])
+            member.start()
+            if member is cluster.members[0]:
+                wait_for_log(member, "founded or restored twice")
+        cluster.wait_healthy()
+        for member in cluster.members:
+            assert cluster.get("default", "k", member) is None and not list(member.data_dir.glob("set-back-*"))
+
+
 def empty_nodes_rejoin_a_cluster_that_was_restored_without_its_token():
     with SpacesCluster(3, flags=("--cluster-token", "production")) as cluster:
         (survivor, second, third), file = cluster.members, cluster.directory / "backup.snap"
