@@ -253,11 +253,14 @@ def spaces_without_users_admit_only_the_administrator():
         # Nobody who names another user may act as the owner of root's certificate.
         (cluster.directory / "files").mkdir()
         (cluster.directory / "files/by-app").write_text("v")
-        for command in (["put", "by-app", "v"], ["put", "by-app", "v", "--space", "tenant"], ["locks", "run", "by-app", "--", "true"],
+        steps = cluster.directory / "steps.toml"
+        steps.write_text('[[put]]\nspace = "tenant"\nkey = "by-app"\nvalue = "v"\n')
+        for command in (["dtx", "run", steps], ["put", "by-app", "v"], ["put", "by-app", "v", "--space", "tenant"],
+                        ["locks", "run", "by-app", "--", "true"],
                         ["config", "apply", "", cluster.directory / "files", "--yes", "--consul", cluster.at["consul", "default"]]):
-            for user in ("app:secret", ""):
+            for user in ("app:secret", "", ":secret"):
                 done = program(*command[:2], "--user", user, *cluster.client_flags("root"), *command[2:], check=False)
-                assert done.returncode != 0 and ("root" if user else "it is empty") in done.stderr, done
+                assert done.returncode != 0 and ("root" if user.startswith("app") else "it is empty") in done.stderr, done
         done = program("alarm", "disarm", "--user", "app:secret", "--data-dir", cluster.first.data_dir, check=False)
         assert done.returncode != 0 and "acts as root" in done.stderr, done
         assert cluster.quorate("get", "by-app", "--user", "root:unused").stdout == ""
@@ -326,6 +329,12 @@ def users_and_tokens_admit_clients_without_certificates():
         # A user of one space cannot reach a new space through a transaction.
         assert KEY in run_across(cluster, ["default"], "app")
         assert outcome(200, run_across(cluster, ["default", "fresh"], "app")) == DENIED
+
+        # Nor does root's certificate act there for a caller who has logged in.
+        cluster.quorate("user", "add", "guest:password")
+        login = cluster.request("etcd", "POST", "/v3/auth/authenticate", {"name": "guest", "password": "password"})[1]
+        assert KEY in run_across(cluster, ["tenant"], "root")
+        assert outcome(200, run_across(cluster, ["tenant"], "root", {"Authorization": json.loads(login)["token"]})) == DENIED
 
 
 @contextlib.contextmanager

@@ -3,6 +3,9 @@
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
+#include "env/posix/certificate_names.h"
+#include "env/posix/pem_file.h"
+
 namespace quorate::cli {
 namespace {
 
@@ -28,6 +31,14 @@ bool IsOrdinaryUser(const std::string& user) {
   return !user.empty() && user.substr(0, user.find(':')) != "root";
 }
 
+// If the file cannot be read, opening the connection reports that.
+bool IsRootsCertificate(const std::string& path) {
+  const auto chain = env::ReadCertificates("the certificate", path);
+  if (!chain.ok() || chain->empty()) return false;
+  const std::string name = env::CommonName(chain->front().get());
+  return name == "root" || name.starts_with("root@");
+}
+
 void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {
   const std::string to = "--" + of;
   command.add_option(to + "cacert", arguments->cacert, "PEM CA certificates used to verify the members");
@@ -39,7 +50,8 @@ void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArgu
       .add_option(to + "user", arguments->user,
                   "user to log in as: NAME:PASSWORD, or NAME to be prompted for the password")
       ->check([cert](const std::string& user) {
-        return std::string(user.empty() && cert->count() > 0 ? "it is empty, so the certificate's user would act" : "");
+        const bool lacks_name = (user.empty() || user.starts_with(':')) && cert->count() > 0;
+        return std::string(lacks_name ? "it is empty, so the certificate's user would act" : "");
       });
   command.add_flag(to + "insecure-transport", arguments->insecure_transport)->group("");
   command.add_option(to + "password", arguments->password,

@@ -39,5 +39,6 @@ inline constexpr char kMomentType[] = "WHEN";  // The same for a point in time.
 
 // Returns true if `user`, which is NAME or NAME:PASSWORD, names somebody other than root.
 bool IsOrdinaryUser(const std::string& user);
+bool IsRootsCertificate(const std::string& path);
 
 }  // namespace quorate::cli

@@ -10,8 +10,6 @@
 #include "base/hex.h"
 #include "cli/common/connection_flags.h"
 #include "coord/space/types.h"
-#include "env/posix/certificate_names.h"
-#include "env/posix/pem_file.h"
 
 namespace quorate::cli {
 namespace {
@@ -22,14 +20,6 @@ Result<bool> ServesDefaultSpace(const ConnectionArguments& arguments, client::En
   endpoint.space = coord::kDefaultSpace;
   const Result<etcdserverpb::MemberListResponse> members = client::EtcdClient({endpoint}, options).MemberList({});
   return members.ok() && members->header().cluster_id() == id;
-}
-
-// If the file cannot be read, opening the connection reports that.
-bool IsRootsCertificate(const std::string& path) {
-  const auto chain = env::ReadCertificates("the certificate", path);
-  if (!chain.ok() || chain->empty()) return false;
-  const std::string name = env::CommonName(chain->front().get());
-  return name == "root" || name.starts_with("root@");
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "cli/common/connection_flags.h"
 #include "cli/data/endpoint_print.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
@@ -39,6 +40,17 @@ void MoveCredentialsToSteps(const std::string& selected_space, client::StoreAcce
     space.password = store->options.password;
   }
   store->options.user.clear();
+}
+
+// The certificate acts in each space whose steps have no user.
+Status RefuseRootBesideUser(const DtxRunArguments& arguments, const dtx::Steps& steps) {
+  if (!IsOrdinaryUser(arguments.user) || !IsRootsCertificate(arguments.cert)) return Status::Ok();
+  for (const dtx::Steps::SpaceSteps& space : steps.spaces) {
+    if (!space.user.empty()) continue;
+    return Status::InvalidArgument("--user does not apply to the space " + Printable(space.part.space()) +
+                                   ", so root's certificate would act there. Name its user in [[space]]");
+  }
+  return Status::Ok();
 }
 
 int PrintTransactionOutcome(const std::string& id, int exit, bool json) {
@@ -121,7 +133,11 @@ int RunCrossSpaceTransaction(DtxRunArguments arguments) {
   }
   Result<client::StoreAccess> store = MakeStoreAccess(arguments);
   if (!store.ok()) return FailToRun("dtx run", store.status().message());
-  if (!arguments.space.empty()) MoveCredentialsToSteps(arguments.space, &*store, &*steps);
+  if (!arguments.space.empty()) {
+    MoveCredentialsToSteps(arguments.space, &*store, &*steps);
+    const Status allowed = RefuseRootBesideUser(arguments, *steps);
+    if (!allowed.ok()) return FailToRun("dtx run", allowed.message());
+  }
   client::SpaceTxnClient spaces(*store, steps->spaces, NsToMs(*limit_ns));
   return RunSpaceSteps(spaces, arguments);
 }

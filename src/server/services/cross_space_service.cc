@@ -224,6 +224,10 @@ class CrossSpaceService::Impl {
       return !token_group || token_group == part.group ? who : coord::InvalidToken();
     }
     if (part.group == call.own_space.group) return call.context.who;
+
+    // A password takes precedence, so a caller who has logged in does not become the administrator in other spaces.
+    const bool has_logged_in = !std::holds_alternative<coord::UserCredential>(call.context.who);
+    if (has_logged_in && call.certificate == coord::kRootName) return {};
     return frontend::etcd::CredentialOfCertificate(wiring_.options.auth, call.certificate, part.space);
   }
 
