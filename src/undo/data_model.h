@@ -23,6 +23,7 @@ struct Item {
   std::int64_t acl_version = 0;
   bool has_session = false;  // It has a lease, is ephemeral, or is held as a lock. List also sets it for a job's claim.
   Revision deleted_at = 0;   // Set if the model knows when the key was deleted afterwards.
+  bool is_claim = false;     // Its value is like that of a periodic job's claim. Only List sets it.
 };
 
 enum class Decision : std::uint8_t {

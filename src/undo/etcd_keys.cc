@@ -168,7 +168,8 @@ class EtcdKeys final : public DataModel {
       ASSIGN_OR_RETURN(const mvccpb::KeyValue* kv, cursor.Peek());
       if (kv == nullptr) break;
       items.push_back(ItemOf(*kv));
-      if (IsOfPeriodicJob(*kv)) items.back().has_session = true;
+      items.back().is_claim = IsOfPeriodicJob(*kv);
+      if (items.back().is_claim) items.back().has_session = true;
     }
 
     // The keys of sessions and of the ledger come and go, which must not keep the others from being written.

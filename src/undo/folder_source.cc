@@ -32,9 +32,23 @@ Result<FolderSource> FolderSource::Make(const Options& options, const Folder& fo
   }
 
   for (auto& [path, bytes] : contents.files) RETURN_IF_ERROR(source.AddFile(path, std::move(bytes)));
-  source.ignored_paths_ = std::move(contents.ignored);
-  for (const std::string& path : source.ignored_paths_) source.ignored_keys_.insert(source.KeyOf(path));
+  for (const std::string& path : contents.ignored) source.Ignore(path);
   return source;
+}
+
+void FolderSource::Ignore(const std::string& path) {
+  ignored_paths_.insert(path);
+  ignored_keys_.insert(KeyOf(path));
+}
+
+std::vector<std::string> FolderSource::PathsOfKeysWithoutFile() const {
+  const std::string prefix = base();
+  std::vector<std::string> paths;
+  for (const auto& [key, item] : keys_) {
+    if (!key.starts_with(prefix) || !IsPulled(item) || files_.contains(key) || ignored_keys_.contains(key)) continue;
+    paths.push_back(PathOfKey(key.substr(prefix.size())));
+  }
+  return paths;
 }
 
 std::string FolderSource::base() const {

@@ -36,6 +36,8 @@ class FolderSource {
   bool has_keys() const;   // Counts only those that are pulled.
   bool has_only_ignored_files() const;
   const std::set<std::string>& ignored_paths() const { return ignored_paths_; }
+  std::vector<std::string> PathsOfKeysWithoutFile() const;
+  void Ignore(const std::string& path);  // The file need not exist, unless a pull follows.
 
   // Passes all keys to `plan`. A parent znode is created before its children, and removed after them.
   Status Compare(Plan* plan) const;

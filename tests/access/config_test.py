@@ -244,6 +244,13 @@ def ignored_files_are_neither_published_nor_pruned():
         cluster.quorate("config", "pull", "/app", folder, "--prune", "--yes")
         assert set(files_of(folder)) >= by_git | by_editors and (folder / "debug.log").read_text() == "the store's"
 
+        # A fresh checkout lacks the ignored files, and must not prune their keys.
+        (folder / "debug.log").unlink()
+        for name in ("other/local/password", ":odd.log", "obsolete"):
+            cluster.put("default", f"/app/{name}", "v")
+        cluster.quorate("config", "apply", "/app", folder, "--yes", "--prune")
+        assert keys_of(cluster, "/app/") == wanted | {"debug.log", "other/local/password", ":odd.log"}
+
         # Neither a folder that is ignored as a whole nor a failure of git passes silently.
         (folder / "local/python").unlink()
         (folder / "module/.git/config").write_text("[broken")
@@ -260,7 +267,7 @@ def claim_of_a_periodic_job_is_neither_pulled_nor_pruned():
         job = [QUORATE, "locks", "run", "/app/report", "--once-per", "365d", "--endpoints", cluster.endpoints, "--", "true"]
         wait_for("the job", lambda: subprocess.run(job, check=True, capture_output=True, timeout=PATIENCE_SECONDS))
         cluster.put("default", "/app/size", "1920 1080")
-        cluster.quorate("config", "pull", "/app", folder)
+        assert re.search(r"claim +/app/report\n", cluster.quorate("config", "pull", "/app", folder).stdout)
         assert list(files_of(folder)) == ["size"]
 
         (folder / "size").rename(folder / "other")

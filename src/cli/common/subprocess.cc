@@ -7,7 +7,9 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
+#include <cstdio>
 #include <cstring>
+#include <memory>
 
 namespace quorate::cli {
 
@@ -29,12 +31,20 @@ Subprocess::Subprocess(const std::vector<std::string>& command, const Background
   posix_spawn_file_actions_destroy(&files);
 }
 
-Result<std::string> Subprocess::OutputOf(const std::vector<std::string>& command) {
+Result<std::string> Subprocess::OutputOf(const std::vector<std::string>& command, std::string_view input,
+                                         int status_max) {
+  // Unlike a pipe, a file cannot fill up while the command's output is unread.
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> source(std::tmpfile(), std::fclose);
+  if (!source || std::fwrite(input.data(), 1, input.size(), source.get()) != input.size() ||
+      std::fseek(source.get(), 0, SEEK_SET) != 0)
+    return Status::Internal(std::strerror(errno));
+
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return Status::Internal(std::strerror(errno));
   const auto [reading, writing] = ends;
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_adddup2(&files, ::fileno(source.get()), STDIN_FILENO);
   posix_spawn_file_actions_adddup2(&files, writing, STDOUT_FILENO);
   Subprocess process;
   process.Spawn(command, {}, &files, nullptr);
@@ -52,7 +62,7 @@ Result<std::string> Subprocess::OutputOf(const std::vector<std::string>& command
 
   if (!process.error().empty()) return Status::FailedPrecondition(process.error());
   const int status = process.WaitForEnd();
-  if (status != 0) return Status::FailedPrecondition("its exit status is " + std::to_string(status));
+  if (status > status_max) return Status::FailedPrecondition("its exit status is " + std::to_string(status));
   if (count < 0) return Status::Internal("its output cannot be read");
   return output;
 }

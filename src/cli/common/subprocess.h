@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -21,8 +22,9 @@ class Subprocess {
   };
   Subprocess(const std::vector<std::string>& command, const Background& background);
 
-  // Runs a command to its end, and returns its standard output. Fails unless its exit status is 0.
-  static Result<std::string> OutputOf(const std::vector<std::string>& command);
+  // Runs a command with `input` to its end, and returns its standard output. Fails if its exit status is higher than
+  // `status_max`.
+  static Result<std::string> OutputOf(const std::vector<std::string>& command, std::string_view input, int status_max);
 
   const std::string& error() const { return error_; }  // why it could not be started; empty when it was
   bool Ended();

@@ -54,19 +54,27 @@ bool IsInWorkingCopy(const std::string& directory) {
   }
 }
 
-Result<std::vector<std::string>> AskGitForIgnoredFiles(const std::string& directory) {
+// Returns the paths that a git command prints about ignored files, or none outside a working copy.
+Result<std::vector<std::string>> AskGit(const std::string& directory, const std::vector<std::string>& question,
+                                        const std::string& input, int status_max) {
   if (!IsInWorkingCopy(directory)) return std::vector<std::string>();
 
   // In a hook, git's variables would name another directory. A repository's fsmonitor setting would run a program.
-  const Result<std::string> output = Subprocess::OutputOf(
-      {"env", "-u", "GIT_DIR", "-u", "GIT_WORK_TREE", "-u", "GIT_INDEX_FILE", "git", "-c", "core.fsmonitor=", "-C",
-       directory, "ls-files", "-z", "--others", "--ignored", "--exclude-standard"});
+  std::vector<std::string> command{"env", "-u", "GIT_DIR", "-u", "GIT_WORK_TREE", "-u", "GIT_INDEX_FILE"};
+  command.insert(command.end(), {"git", "-c", "core.fsmonitor=", "-C", directory});
+  command.insert(command.end(), question.begin(), question.end());
+  const Result<std::string> output = Subprocess::OutputOf(command, input, status_max);
   if (!output.ok()) {
     return Status::FailedPrecondition("git cannot say which files it ignores in " + directory + ": " +
-                                      output.status().message() + ". To use every file, add --include-ignored");
+                                      output.status().message() +
+                                      ". Correct that. --include-ignored needs no git, but also uses ignored secrets");
   }
   std::vector<std::string> paths = absl::StrSplit(*output, '\0', absl::SkipEmpty());
   return paths;
+}
+
+Result<std::vector<std::string>> AskGitForIgnoredFiles(const std::string& directory) {
+  return AskGit(directory, {"ls-files", "-z", "--others", "--ignored", "--exclude-standard"}, "", 0);
 }
 
 class ConfigRun {
@@ -85,7 +93,7 @@ class ConfigRun {
       for (const std::string& path : pull.unsaved) printer_.ListKey("unsaved", path);
       return Status::FailedPrecondition(
           "the contents of these files may never have been applied, and would be lost. Nothing was written. "
-          "`quorate config diff` shows them. To replace or remove them, add --yes");
+          "`quorate config diff --include-ignored` shows them. To replace or remove them, add --yes");
     }
 
     for (const std::string& path : pull.stale) printer_.ListKey(arguments_.prune ? "remove" : "stale", path);
@@ -165,12 +173,31 @@ class ConfigRun {
       ASSIGN_OR_RETURN(folder_, undo::Folder::Open(arguments_.folder, /*creates=*/true));
     }
 
+    for (const undo::Item& item : keys) {
+      if (creates_folder && item.is_claim) printer_.ListKey("claim", item.key);
+    }
+
     ASSIGN_OR_RETURN(undo::Folder::Contents contents,
                      folder_->ReadAll(arguments_.include_ignored ? nullptr : AskGitForIgnoredFiles));
     ASSIGN_OR_RETURN(
         undo::FolderSource source,
         undo::FolderSource::Make(arguments_.options, *folder_, std::move(contents), store_.space_id, std::move(keys)));
     source_.emplace(std::move(source));
+    return creates_folder || arguments_.include_ignored ? Status::Ok() : IgnoreAbsentFiles();
+  }
+
+  // A fresh checkout lacks the files that git ignores. That must not make their keys look deleted.
+  Status IgnoreAbsentFiles() {
+    constexpr std::string_view kHere = "./";  // It keeps git from reading a leading colon as an instruction.
+    constexpr int kStatusIfNoneIsIgnored = 1;
+    std::string paths;
+    for (const std::string& path : source_->PathsOfKeysWithoutFile()) paths.append(kHere).append(path).push_back('\0');
+    if (paths.empty()) return Status::Ok();
+
+    ASSIGN_OR_RETURN(
+        const std::vector<std::string> ignored,
+        AskGit(arguments_.folder, {"check-ignore", "-z", "--stdin", "--no-index"}, paths, kStatusIfNoneIsIgnored));
+    for (const std::string& path : ignored) source_->Ignore(path.substr(kHere.size()));
     return Status::Ok();
   }
 
