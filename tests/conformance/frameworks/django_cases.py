@@ -97,6 +97,18 @@ class Cases(unittest.TestCase):
                 found = (client.get(f"django/{row}").value, Account.objects.using(alias).filter(id=row).exists())
                 self.assertEqual(found, (b"inside", True) if block is released else (b"before", False))
 
+    def test_a_block_of_default_takes_back_its_keys_if_default_takes_no_part(self):
+        for is_savepoint, fails in itertools.product((False, True), repeat=2):
+            key = f"django/{next(rows)}"
+            with self.subTest(is_savepoint=is_savepoint, fails=fails):
+                with transaction.atomic() if is_savepoint else contextlib.nullcontext(), atomic(client, ["stock"]) as sale:
+                    sale.put(key, "before")
+                    with contextlib.suppress(KeyError), transaction.atomic():
+                        sale.put(key, "inside")
+                        if fails:
+                            raise KeyError
+                self.assertEqual(client.get(key).value, b"before" if fails else b"inside")
+
     def test_hooks_wait_for_the_outcome_if_default_takes_no_part(self):
         def add_hook(name):
             transaction.on_commit(lambda: self.hooks.append(name))

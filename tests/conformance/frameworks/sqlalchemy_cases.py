@@ -4,6 +4,7 @@ import sys
 import time
 import unittest
 import unittest.mock
+import warnings
 
 from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import IntegrityError
@@ -113,6 +114,18 @@ class Cases(unittest.TestCase):
             sale.put(f"{self.key}/open", "inside")
             expected[f"{self.key}/open".encode()] = b"inside"
         self.assertEqual({item.key: item.value for item in client.get_prefix(self.key + "/").items}, expected)
+        self.check(committed=True)
+
+    def test_an_outer_savepoint_of_the_connection_takes_an_open_inner_one_with_it(self):
+        with self.begin() as sale, warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # SQLAlchemy warns about the order.
+            connection = self.orders.connection()
+            outer = connection.begin_nested()
+            sale.put(f"{self.key}/outer", "1")
+            connection.begin_nested()
+            sale.put(f"{self.key}/inner", "1")
+            outer.rollback()
+        self.assertEqual(list(client.get_prefix(self.key + "/").items), [])
         self.check(committed=True)
 
     def test_overlapping_savepoints_of_two_sessions_bring_no_key_back(self):

@@ -106,7 +106,10 @@ def _outermost(client: Client, databases: Mapping[str, Any], id: str | None, lim
                 connection.quorate_transaction = block
                 _follow_savepoints(connection, block._keys, blocks)
             if DEFAULT_DB_ALIAS not in [connection.alias for connection in databases.values()]:
-                _defer_hooks(connections[DEFAULT_DB_ALIAS], list(databases.values()), blocks)
+                outsider = connections[DEFAULT_DB_ALIAS]
+                _defer_hooks(outsider, list(databases.values()), blocks)
+                _follow_savepoints(outsider, block._keys, blocks)
+                _follow_outermost_blocks(outsider, block._keys, blocks)
             yield block
 
         with contextlib.suppress(Exception):  # The outcome stands, even if a connection has broken since.
@@ -146,6 +149,25 @@ def _follow_savepoints(connection: Any, keys: KeyChanges, until: contextlib.Exit
 
     _override(connection, savepoint, until)
     _override(connection, savepoint_rollback, until)
+
+
+def _follow_outermost_blocks(outsider: Any, keys: KeyChanges, until: contextlib.ExitStack) -> None:
+    """On a connection that takes no part, atomic() can be a transaction instead of a savepoint. Its rollback takes back keys too."""
+    switch, roll_back = outsider.set_autocommit, outsider.rollback
+    start: int | None = None
+
+    def set_autocommit(autocommit: bool, force_begin_transaction_with_broken_autocommit: bool = False) -> None:
+        nonlocal start
+        switch(autocommit, force_begin_transaction_with_broken_autocommit)
+        start = keys.savepoint() if force_begin_transaction_with_broken_autocommit else None  # Only atomic() sets it.
+
+    def rollback() -> None:
+        if start is not None:
+            keys.roll_back_to(start)
+        roll_back()
+
+    _override(outsider, set_autocommit, until)
+    _override(outsider, rollback, until)
 
 
 def _defer_hooks(outsider: Any, participants: Sequence[Any], until: contextlib.ExitStack) -> None:

@@ -4,6 +4,7 @@
         orders_session.add(Order(id=1))
         sale.put("last-order", "1")
 """
+import re
 from typing import Any
 
 from sqlalchemy import event
@@ -13,6 +14,8 @@ from ._databases import Branch, BufferingDatabase, Database, participant_for
 from ._key_changes import KeyChanges
 
 __all__ = ["Participant"]
+
+SAVEPOINT_STATEMENT = re.compile(r"(ROLLBACK TO )?SAVEPOINT (\S+)")
 
 
 class _Savepoints:
@@ -24,12 +27,11 @@ class _Savepoints:
     def __init__(self, keys: KeyChanges) -> None:
         self._keys = keys
         self._of_session: dict[Any, int] = {}  # By nested transaction, until it commits.
-        self._of_connection: list[int] = []
+        self._of_connection: dict[str, int] = {}  # By name.
 
     def listeners(self, session: Any, connection: Any) -> list[tuple[Any, str, Any]]:
         return [(session, "after_transaction_create", self._on_begin), (session, "after_commit", self._on_commit),
-                (session, "after_transaction_end", self._on_end), (connection, "savepoint", self._on_savepoint),
-                (connection, "release_savepoint", self._on_release), (connection, "rollback_savepoint", self._on_rollback)]
+                (session, "after_transaction_end", self._on_end), (connection, "after_cursor_execute", self._on_statement)]
 
     def _on_begin(self, session: Any, transaction: Any) -> None:
         if transaction.nested:
@@ -42,14 +44,16 @@ class _Savepoints:
         if transaction in self._of_session:
             self._keys.roll_back_to(self._of_session.pop(transaction))
 
-    def _on_savepoint(self, connection: Any, name: str | None) -> None:
-        self._of_connection.append(self._keys.savepoint())
-
-    def _on_release(self, connection: Any, name: str, context: Any) -> None:
-        self._of_connection.pop()
-
-    def _on_rollback(self, connection: Any, name: str, context: Any) -> None:
-        self._keys.roll_back_to(self._of_connection.pop())
+    def _on_statement(self, connection: Any, cursor: Any, statement: str, *_: object) -> None:
+        """Reads the statements, because the event for a new savepoint does not have its name."""
+        match = SAVEPOINT_STATEMENT.fullmatch(statement)
+        if not match:
+            return
+        is_rollback, name = match.groups()
+        if not is_rollback:
+            self._of_connection[name] = self._keys.savepoint()
+        elif name in self._of_connection:
+            self._keys.roll_back_to(self._of_connection[name])
 
 
 class Participant(BufferingDatabase):
