@@ -210,7 +210,7 @@ class Caller:
                 "incarnation": self.incarnation, "attempt": 1, "protocol": self.protocol, "directory": self.directory, **other}
         return (bytes(said["versions"]) + struct.pack("<Q", said["cluster"]) + varint(said["sender"]) + varint(said["receiver"]) +
                 varint(said["incarnation"]) + varint(said["attempt"]) + prefixed(said["protocol"].encode()) + struct.pack("<Q", said["directory"]) +
-                varint(2))
+                varint(12))
 
     def refused(self, reason):
         return self.target.metric(f'quorate_peer_refused_connections_total{{reason="{reason}"}}')

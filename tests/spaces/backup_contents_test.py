@@ -188,6 +188,10 @@ def a_save_holds_all_spaces_unless_one_is_selected_and_verify_refuses_a_part():
                 refused("--accept-data-loss", done)
                 offline("snapshot", "verify", file, "--accept-data-loss")
 
+        folder = cluster.directory / "only a"
+        cluster.quorate("snapshot", "save", "--to", folder, "--space", "a")
+        refused("name that file", offline("snapshot", "restore", folder, "--data-dir", cluster.directory / "new", check=False))
+
 
 def a_save_replaces_only_a_backup_unless_it_is_forced():
     with SpacesCluster(1) as cluster:

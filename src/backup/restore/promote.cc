@@ -167,7 +167,7 @@ std::string PromotionText(const v1::PromotionReport& report) {
   if (!report.joining_nodes().empty())
     text += "Standbys that join it as voters: " + ListOf(report.joining_nodes()) + "\n";
   text += "Leases and sessions ended: " + std::to_string(report.sessions_ended()) +
-          ". Locks that were held stay blocked for one TTL.\n";
+          ". Locks that are built on them are free at once. Those of `quorate locks` stay blocked for one TTL.\n";
   text += report.transactions().empty() ? "Every transaction across spaces is whole, or absent from all spaces.\n"
                                         : "These transactions may have been acknowledged, and are not whole:\n";
   for (const auto& transaction : report.transactions()) text += TransactionLine(transaction);

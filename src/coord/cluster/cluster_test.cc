@@ -243,7 +243,7 @@ TEST_F(ClusterTest, ACorruptClusterChangesNothing) {
 TEST(FeatureLevelTest, ALevelThisBuildDoesNotKnowIsRefusedInWords) {
   constexpr const char* kWhy =
       "the cluster is at feature level 2, and this build knows levels up to 1: start this member with the build that "
-      "the others run, or a newer one";
+      "the others run, or a newer one, and no lower --feature-level-max";
   MachineOptions old;
   old.feature_level_max = 1;
   MachineHarness m(old);

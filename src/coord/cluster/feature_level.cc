@@ -31,9 +31,11 @@ std::string FeatureLevel::Encode(std::uint32_t level) {
 
 Status FeatureLevel::CheckKnown(std::uint64_t level, std::uint32_t known_max) {
   if (level <= known_max) return {};
-  return {StatusCode::kUnimplemented, "the cluster is at feature level " + std::to_string(level) +
-                                          ", and this build knows levels up to " + std::to_string(known_max) +
-                                          ": start this member with the build that the others run, or a newer one"};
+  return {
+      StatusCode::kUnimplemented,
+      "the cluster is at feature level " + std::to_string(level) + ", and this build knows levels up to " +
+          std::to_string(known_max) +
+          ": start this member with the build that the others run, or a newer one, and no lower --feature-level-max"};
 }
 
 Status FeatureLevel::CheckRecord(std::string_view record, std::uint32_t known_max) {

@@ -10,6 +10,7 @@
 #include <system_error>
 #include <vector>
 
+#include "backup/restore/backup_identity.h"
 #include "backup/restore/point_in_time.h"
 #include "backup/restore/progress.h"
 #include "backup/restore/restore.h"
@@ -107,7 +108,8 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
   if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::AbbreviateNames(report.spaces).c_str());
-  if (report.raises_at_start) std::puts("The first leader raises the revision again, by its clock.");
+  if (report.raises_at_start)
+    std::puts("The first leader raises the revision again, by its clock, except under --feature-level-max 12.");
   if (report.lock_holders != 0)
     std::puts("Locks that were held stay blocked for one TTL after the start. `quorate locks break` frees one sooner.");
   std::puts(commands.size() == 1 ? "Start it, with your other settings:"
@@ -133,6 +135,11 @@ Status ReadSources(const RestoreArguments& arguments, server::RestoreOptions* op
     }
     if (IsBackupFolder(source)) {
       ASSIGN_OR_RETURN(options->file, server::ChooseBackup(source));
+      ASSIGN_OR_RETURN(const server::BackupIdentity chosen, server::ReadBackupIdentity(options->file));
+      if (!chosen.has_default()) {
+        return Status::FailedPrecondition("the newest backup, " + options->file + ", holds only " + chosen.ToString() +
+                                          ". To make a cluster of it, name that file");
+      }
       std::fprintf(stderr, "Using %s. Every member must use this file.\n", options->file.c_str());
       continue;
     }
