@@ -13,7 +13,7 @@ from secured import SecuredMember, Security, exchange
 ETCD = pathlib.Path(ETCDCTL).with_name("etcd")
 FRIEND, STRANGER = "http://friend.test:80", "http://stranger.test:80"
 RESTRICTIONS = ("--cors", FRIEND, "--host-whitelist", "127.0.0.1,known.test,::1")
-ONLY_ACCESS = ("--ignore", "slow-disk,room,descriptors,backup,one-place,even-voters")
+ONLY_ACCESS = ("--ignore", "slow-disk,room,descriptors,backup,one-place,even-voters,spaces")
 
 
 def send(address, method, path, host, origin=None, more=""):

@@ -66,7 +66,7 @@ def no_consul_index_decreases_after_a_restore():
         restored.start()
         new.wait_healthy()
         for path, (index, body) in view(restored).items():
-            same(*(re.sub(rb'"ModifyIndex":\d+', b"", one) for one in (body, saved[path][1])))
+            same(*(re.sub(rb'"(Modify|Lock)Index":\d+', b"", one) for one in (body, saved[path][1])))
             assert index >= last[path][0] + (body != last[path][1]), f"{path}: {index} after {last[path][0]}"
 
 

@@ -233,7 +233,8 @@ def long_work_shows_progress_on_standard_error():
         os.close(terminal)
         as_etcdutl = launch_on_leased_copy("etcdutl snapshot restore", "one.snap", "--data-dir", folder / "etcdutl")
         plain = [(launch_on_leased_copy("snapshot verify", "all.snap", "--scratch", folder), "Checking space default"),
-                 (launch_on_leased_copy("snapshot restore", "one.snap", "--data-dir", folder / "restored"), "Checking the snapshot"),
+                 (launch_on_leased_copy("snapshot restore", "one.snap", "--data-dir", folder / "restored", "--accept-data-loss"),
+                  "Checking the snapshot"),
                  (launch_on_leased_copy("space restore copy --of eu", "all.snap", *at), "Checking space eu")]
         member.process.send_signal(signal.SIGSTOP)
         proxy = Proxy(member.etcd)

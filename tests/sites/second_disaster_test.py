@@ -68,7 +68,8 @@ def a_second_promotion_repeats_no_token_and_notices_the_first():
             assert warning in warnings and "0.8.0" not in warnings, warnings
             for space in spaces:
                 cluster.put(space, "ready", "v", standby)
-            tokens = {"consul": lock_index(standby)} | {space: acquire(cluster, space, standby) for space in spaces}
+            # The old site's last writes may have arrived after the cut. Its lock then stays blocked.
+            tokens = {"consul": lock_index(standby)} | {space: acquire(cluster, space, standby, "another") for space in spaces}
             assert all(highest[name] < token < 10**14 for name, token in tokens.items()), (highest, tokens)
             highest = tokens
             wait_until_web_fails(standby.consul)

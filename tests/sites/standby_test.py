@@ -16,11 +16,11 @@ from harness.zookeeper import wire as zk
 PATIENT = ("--election-timeout", "1s")
 
 
-def acquire(cluster, space, at):
-    """Takes the lock `l` under a new lease, which also holds the key `leased`. Returns the fencing token."""
+def acquire(cluster, space, at, lock="l"):
+    """Takes a lock under a new lease, which also holds the key `leased`. Returns the fencing token."""
     lease = cluster.call("lease/grant", {"TTL": 600}, space, at)["ID"]
     cluster.call("kv/put", {"key": b64("leased"), "lease": lease}, space, at)
-    return int(cluster.call("locks/acquire", {"name": "l", "session": lease, "no_wait": True}, space, at)["ticket"]["token"])
+    return int(cluster.call("locks/acquire", {"name": lock, "session": lease, "no_wait": True}, space, at)["ticket"]["token"])
 
 
 def put_parts(key, *spaces):
