@@ -330,11 +330,11 @@ def gap_in_the_journal_is_a_warning_but_stops_a_selection_by_caller():
 
 def backup_of_another_lone_server_is_refused_without_history_ids():
     def write_and_save(cluster, values, backup):
-        # The third entry of a new log publishes the server's address, which the backup must have.
-        wait_for("the address to be published", lambda: cluster.members[0].metric("quorate_applied_index") >= 3)
         for value in values:
             cluster.put("default", "k", value)
-        cluster.quorate("snapshot", "save", backup)
+        # A server publishes its address shortly after it has started to serve.
+        address = cluster.members[0].etcd.encode()
+        wait_for("a backup with the address", lambda: cluster.quorate("snapshot", "save", backup) and address in backup.read_bytes())
 
     def undo_from(cluster, backup, *flags):
         return cluster.quorate("undo", "k", "--from", backup, "--yes", *flags, check=False)

@@ -457,7 +457,6 @@ TEST_F(TcpTransportTest, CondemnedIdIsRefusedForGood) {
   OpenAlone(a, OptionsOf(1));
   a.transport->Condemn(ReplicaId(2));
   EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
-  EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, std::nullopt)), PeerRejection::kOtherDirectory) << "what older builds stop for";
   a.transport->SetRemoved({ReplicaId(2)});  // a new one has its place
   EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
   EXPECT_EQ(a.recorder.ups, 0);

@@ -454,13 +454,15 @@ TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
 // Below kLinkedTagsLevel, a log entry stores the tags once for each check. Applying the entry must not need much more
 // memory than those rows.
 TEST_F(ConsulCostTest, EntryBelowLinkedTagsLevelUsesMemoryProportionalToItsRows) {
-  TestApi server(kLinkedTagsLevel - 1);
+  host::TestMember member(kLinkedTagsLevel - 1);  // It replays an old log. With an API, it would raise the level.
   const Strings tags(15'000);
   Operations all{Op(Verb::kSet, Node{"n1"}), Op(Verb::kSet, Service{"n1", "fat", "fat", tags})};
   for (const std::string& id : Numbered(40, "c#"))
     all.push_back(Op(Verb::kRedefine, Check{.node = "n1", .id = id, .service_id = "fat"}));
-  const Cost cost = MeasureCost([&] { EXPECT_TRUE(server.Apply(all).failures.empty()); });
-  EXPECT_EQ(server.store().Find<Check>(NodeScopedKey("n1", "c39"))->service_tags, PackedStrings(tags));
+  const Cost cost = MeasureCost([&] { member.group.ApplyCommand(coord::EncodeCommand({{}, EncodeOperations(all)})); });
+  const auto check = member.machine->consul().store().Find<Check>(NodeScopedKey("n1", "c39"));
+  ASSERT_TRUE(check);
+  EXPECT_EQ(check->service_tags, PackedStrings(tags));
   EXPECT_LT(cost.peak_bytes, 12 * 40 * 15'000);
 }
 
