@@ -196,7 +196,7 @@ def postdate(file, seconds):
 
 def a_clock_that_is_behind_the_backup_is_an_error_unless_a_bump_is_given():
     with SpacesCluster(1) as cluster:
-        member, file = cluster.members[0], cluster.directory / "backup.snap"
+        file = cluster.directory / "backup.snap"
         revision = int(cluster.put("default", "k", "v")["header"]["revision"])
         cluster.quorate("snapshot", "save", file, "--space", "default")
         postdate(file, 86_400)
@@ -266,7 +266,7 @@ def a_second_restore_is_not_undone_by_running_nodes_of_the_first():
 
 def empty_nodes_rejoin_a_cluster_that_was_restored_without_its_token():
     with SpacesCluster(3, flags=("--cluster-token", "production")) as cluster:
-        (survivor, second, third), file = cluster.members, cluster.directory / "backup.snap"
+        (_, second, third), file = cluster.members, cluster.directory / "backup.snap"
         cluster.put("default", "k", "v")
         cluster.quorate("snapshot", "save", file)
         restore(cluster, file)
