@@ -173,8 +173,9 @@ def rows(snapshot):
 
 
 def feature_level(state: dict[tuple[int, bytes], bytes]) -> int:
-    """Returns the feature level that is stored in `state`, a result of rows()."""
-    return int.from_bytes(state[TABLE_META, b"feature_level"][1:], "little")
+    """Returns the feature level that is stored in `state`, a result of rows(). A state without that row is at level 1."""
+    row = state.get((TABLE_META, b"feature_level"))
+    return int.from_bytes(row[1:], "little") if row else 1
 
 
 def newest_level() -> int:
