@@ -81,8 +81,10 @@ def one_old_and_two_new_members_serve_together_and_the_old_one_is_upgraded(commi
     with Cluster(3, protocol=protocol, start=False) as cluster:
         old = cluster.members[0]
         old.binary = binary_of(commit)
-        for member in cluster.members:
+        for member in cluster.members[:2]:  # Without the old member, the two new ones would begin at their own level.
             member.start()
+        wait_for("the cluster to begin", old.healthy)
+        cluster.members[2].start()
         cluster.wait_healthy()
         load(cluster)
         wait_equal(cluster)

@@ -454,7 +454,8 @@ TEST_F(ConsulCostTest, DeletingATreeWakesManyPrefixQueriesInLinearTime) {
 // Below kLinkedTagsLevel, a log entry stores the tags once for each check. Applying the entry must not need much more
 // memory than those rows.
 TEST_F(ConsulCostTest, EntryBelowLinkedTagsLevelUsesMemoryProportionalToItsRows) {
-  host::TestMember member(kLinkedTagsLevel - 1);  // It replays an old log. With an API, it would raise the level.
+  host::TestMember member(coord::kFeatureLevelMin);
+  member.RaiseLevel(kLinkedTagsLevel - 1);  // As if it replayed an old log.
   const Strings tags(15'000);
   Operations all{Op(Verb::kSet, Node{"n1"}), Op(Verb::kSet, Service{"n1", "fat", "fat", tags})};
   for (const std::string& id : Numbered(40, "c#"))
