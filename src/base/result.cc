@@ -2,7 +2,7 @@
 
 namespace quorate {
 
-Status::Status(StatusCode code, std::string message, std::uint16_t reason) : code_(code), reason_(reason) {
+Status::Status(StatusCode code, std::string message, Reason reason) : code_(code), reason_(reason) {
   if (!message.empty()) message_ = new std::string(std::move(message));
 }
 

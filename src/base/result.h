@@ -36,11 +36,12 @@ enum class StatusCode : int {  // the numbers are gRPC's
   kUnauthenticated = 16,
 };
 
+enum class Reason : std::uint16_t;  // See base/reason.h.
+
 class [[nodiscard]] Status {
  public:
   Status() = default;
-  // `reason` names the error to programs, which compare no texts: one of coord::Reason, or 0.
-  Status(StatusCode code, std::string message, std::uint16_t reason = 0);
+  Status(StatusCode code, std::string message, Reason reason = {});
   Status(const Status& other) : code_(other.code_), reason_(other.reason_) {
     if (other.message_ != nullptr) message_ = CopyMessage(other.message_);
   }
@@ -74,7 +75,7 @@ class [[nodiscard]] Status {
   bool ok() const { return code_ == StatusCode::kOk; }
   StatusCode code() const { return code_; }
   const std::string& message() const;
-  std::uint16_t reason() const { return reason_; }
+  Reason reason() const { return reason_; }
 
   // What a client gets of it; the reason follows from that.
   friend bool operator==(const Status& a, const Status& b) { return a.code_ == b.code_ && a.message() == b.message(); }
@@ -84,7 +85,7 @@ class [[nodiscard]] Status {
   static void FreeMessage(const std::string* message);
 
   StatusCode code_ = StatusCode::kOk;
-  std::uint16_t reason_ = 0;
+  Reason reason_ = {};
   const std::string* message_ = nullptr;  // Owned. Null if it is empty, so that a success costs nothing to pass on.
 };
 

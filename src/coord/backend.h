@@ -3,7 +3,7 @@
 //
 // Every call is answered exactly once, on the caller's executor thread. A proposal or a barrier is never answered from
 // inside the call; a read may be, when all that it needs is in memory. Errors are Status values with etcd's texts;
-// programs ask for their Reason (coord/errors.h).
+// programs ask for their Reason (base/reason.h).
 #pragma once
 
 #include <cstdint>

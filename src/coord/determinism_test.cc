@@ -107,7 +107,7 @@ TEST(DeterminismTest, ARefusedCommandOfAnyKindLeavesTheStateHashAlone) {
       const bool plants = std::holds_alternative<ImportZnodes>(body) && m->znodes().tree().size() == 0;
       const CommandOutcome outcome = m.Apply(body);
       if (outcome.status.ok()) continue;
-      const bool turned_away = ReasonOf(outcome.status) == Reason::kHeld;
+      const bool turned_away = outcome.status.reason() == Reason::kHeld;
       claims |= turned_away;
       RC_ASSERT(m->revision() == revision);
       if (!claims && !plants) RC_ASSERT(m->StateHash() == before);

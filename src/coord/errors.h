@@ -9,92 +9,14 @@
 #include <utility>
 
 #include "base/ids.h"
+#include "base/reason.h"
 #include "base/result.h"
 
 namespace quorate::coord {
 
-// What a program asks for where people read the text. Nodes send each other these numbers: new ones go last.
-enum class Reason : std::uint16_t {
-  kNone,  // an error that is not of this list
-  kEmptyKey,
-  kKeyNotFound,
-  kValueProvided,
-  kLeaseProvided,
-  kTooManyOps,
-  kDuplicateKey,
-  kInvalidSortOption,
-  kCompacted,
-  kFutureRevision,
-  kLeaseNotFound,
-  kLeaseExists,
-  kLeaseTtlTooLarge,
-  kReadsTooMuch,
-  kSessionNotFound,
-  kSessionExists,
-  kSessionTtlOutOfRange,
-  kSessionTurnTaken,
-  kSessionGap,
-  kAnswerTooLarge,
-  kNoSpace,
-  kCorrupt,
-  kNotCapable,
-  kMemberExists,
-  kPeerUrlExists,
-  kMemberNotFound,
-  kBadMemberUrls,
-  kNotEnoughStarted,
-  kNotALearner,
-  kLearnerNotReady,
-  kTooManyLearners,
-  kAuthNotEnabled,
-  kAuthRevisionOld,
-  kInvalidAuthToken,
-  kAuthFailed,
-  kInvalidAuthManagement,
-  kPermissionDenied,
-  kPermissionNotGranted,
-  kRootUserMissing,
-  kRootRoleMissing,
-  kUserNameEmpty,
-  kUserExists,
-  kUserNotFound,
-  kRoleNameEmpty,
-  kRoleExists,
-  kRoleNotFound,
-  kRoleNotGranted,
-  kTimedOut,
-  kNoLeader,
-  kLeaderLost,
-  kTooManyRequests,
-  kDiskFull,
-  kNotReady,
-  kChangeNotPossible,
-  kAnotherExecuted,
-  kUnhealthyCluster,
-  kNotLeader,
-  kBadTransferee,
-  kTransferTimedOut,
-  // coord/lock/errors.h
-  kLockBusy,
-  kDeadlock,
-  kTicketEnded,
-  kTicketOfAnother,
-  kLockLimit,
-  kFenced,
-  // coord/space/errors.h
-  kSpaceUnknown,
-  kSpaceDeleted,
-  kFleetChanged,
-  // coord/txn/errors.h
-  kHeld,
-};
-inline Reason ReasonOf(const Status& status) {
-  return static_cast<Reason>(status.reason());
-}
-
 // Of a command that was refused or not answered: false says that it was not executed, and never will be.
 inline bool MayHaveHappened(const Status& status) {
-  const Reason reason = ReasonOf(status);
+  const Reason reason = status.reason();
   return reason == Reason::kTimedOut || reason == Reason::kLeaderLost || reason == Reason::kAnotherExecuted;
 }
 
@@ -103,7 +25,7 @@ inline bool MayHaveHappened(const Status& status) {
 namespace quorate::coord::errors {
 
 inline Status Make(Reason reason, StatusCode code, std::string text) {
-  return {code, std::move(text), static_cast<std::uint16_t>(reason)};
+  return {code, std::move(text), reason};
 }
 
 inline Status EmptyKey() {

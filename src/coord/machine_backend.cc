@@ -168,7 +168,7 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
   if (attempts > 1 && FollowsAuthRevision(context.who) && machine().auth().enabled()) {
     done = [this, context, retry = std::make_shared<Command>(command), attempts, done = std::move(done),
             alive = lifetime_.token()](Result<CommandOutcome> outcome) mutable {
-      const bool auth_revision_old = outcome.ok() && ReasonOf(outcome->status) == Reason::kAuthRevisionOld;
+      const bool auth_revision_old = outcome.ok() && outcome->status.reason() == Reason::kAuthRevisionOld;
       if (!auth_revision_old || alive.expired()) return done(std::move(outcome));
       ProposeWithRetry(context, std::move(*retry), attempts - 1, /*caught_up=*/false, std::move(done));
     };

@@ -201,7 +201,7 @@ TEST(RequestCostTest, TxnThatRevisitsKeysTooOftenIsRefusedInLinearTime) {
       return DeleteRangeRequest{NthKey(i), NthKey(i + 1), false};
     });
     return MeasureCost([&] {
-      EXPECT_EQ(ReasonOf(CheckTxnCost(m.machine(), overlapping, /*spare_visits=*/0)), Reason::kTooManyOps);
+      EXPECT_EQ(CheckTxnCost(m.machine(), overlapping, /*spare_visits=*/0).reason(), Reason::kTooManyOps);
       EXPECT_TRUE(CheckTxnCost(m.machine(), disjoint, /*spare_visits=*/0).ok());
     });
   }));
@@ -222,7 +222,7 @@ TEST(RequestCostTest, WriteThatRereadsOwnLargeValueIsRefusedBeforeProposal) {
   txn.success.insert(txn.success.end(), 60, RangeRequest{.key = "a", .end = {}});
   EXPECT_TRUE(CheckTxnCost(m.machine(), txn).ok());
   txn.success.insert(txn.success.end(), 10, RangeRequest{.key = "a", .end = {}});
-  EXPECT_EQ(ReasonOf(CheckTxnCost(m.machine(), txn)), Reason::kReadsTooMuch);
+  EXPECT_EQ(CheckTxnCost(m.machine(), txn).reason(), Reason::kReadsTooMuch);
 }
 
 TEST(RequestCostTest, WriteWithGigabyteOfResponseKeysIsAppliedInBoundedMemory) {
@@ -231,7 +231,7 @@ TEST(RequestCostTest, WriteWithGigabyteOfResponseKeysIsAppliedInBoundedMemory) {
   TxnRequest txn =
       MakeTxn(1'000, [](std::size_t) { return RangeRequest{.key = "k/", .end = "k0", .keys_only = true}; });
   txn.success.emplace_back(MachineHarness::MakePut("written", "yes"));
-  EXPECT_EQ(ReasonOf(CheckTxnCost(m.machine(), txn)), Reason::kReadsTooMuch);
+  EXPECT_EQ(CheckTxnCost(m.machine(), txn).reason(), Reason::kReadsTooMuch);
   CommandOutcome outcome;
   EXPECT_LT(MeasureCost([&] { outcome = m.ApplyOk(txn); }).peak_bytes, 300 << 20);
   EXPECT_EQ(m.Value("written"), "yes");

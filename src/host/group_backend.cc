@@ -271,7 +271,7 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                    // A faulty leader may have logged another command under this proposal's id.
                    if (outcome->kind != kind) return done(coord::errors::AnotherExecuted());
                    // Callers treat a command that came too late (cluster_time.h) like any lost proposal.
-                   if (coord::ReasonOf(outcome->status) == coord::Reason::kLeaderLost) return done(outcome->status);
+                   if (outcome->status.reason() == Reason::kLeaderLost) return done(outcome->status);
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
                      return ResubmitWhenUnlocked(options, *outcome, done);
                    }

@@ -141,7 +141,8 @@ class Node {
     if (disk_->Exists(kRolledBackMarker))
       return StepDownAfterLoss(config_.data_dir + " is older than what this member had promised the others");
     const Status log_opened = OpenLog();
-    if (wal::IsTruncation(log_opened)) return StepDownAfterLoss(config_.data_dir + "/" + log_opened.message());
+    if (log_opened.reason() == Reason::kLogTruncated)
+      return StepDownAfterLoss(config_.data_dir + "/" + log_opened.message());
     RETURN_IF_ERROR(log_opened);
     RETURN_IF_ERROR(directory_->LogOpened(log_->fresh()));
     RETURN_IF_ERROR(OpenTransport());

@@ -96,14 +96,14 @@ TEST_F(SpaceBackendsTest, UnansweredWriteFailsWithAnErrorThatSaysWhetherItWasSen
   const GroupId b = CreateSpace("b", {"n2"});
   ASSERT_EQ(Put(4, b, "k", "v"), "ok");
   const auto failure = [&](std::uint64_t timeout_ns) {
-    return coord::ReasonOf(Propose(4, b, PutOf("k", "w"), Within(timeout_ns)).status());
+    return Propose(4, b, PutOf("k", "w"), Within(timeout_ns)).status().reason();
   };
   world_.stalled = {{4, 2}};
-  EXPECT_EQ(failure(100 * kMillisecond), coord::Reason::kTimedOut);
+  EXPECT_EQ(failure(100 * kMillisecond), Reason::kTimedOut);
   world_.stalled = {{2, 4}};
-  EXPECT_EQ(failure(5 * kSecond), coord::Reason::kLeaderLost);
+  EXPECT_EQ(failure(5 * kSecond), Reason::kLeaderLost);
   const std::uint64_t start_ns = world_.now_ns;
-  EXPECT_EQ(failure(300 * kMillisecond), coord::Reason::kNoLeader);
+  EXPECT_EQ(failure(300 * kMillisecond), Reason::kNoLeader);
   EXPECT_NEAR(world_.now_ns - start_ns, 350 * kMillisecond, 50 * kMillisecond);
 }
 
@@ -137,7 +137,7 @@ TEST_F(SpaceBackendsTest, FastPathExecutesOnlyRequestsWithSmallResponses) {
   for (const std::uint64_t n : {1, 4}) {
     EXPECT_TRUE(std::get<0>(ProposeIfSmall(n, PutOf("small", "v")))->status.ok());
     EXPECT_GE(std::get<1>(ProposeIfSmall(n, coord::DeleteRangeRequest{"k", "", true})).bytes, 5'000u);
-    EXPECT_EQ(coord::ReasonOf(std::get<0>(ProposeIfSmall(n, reads_too_much)).status()), coord::Reason::kReadsTooMuch);
+    EXPECT_EQ(std::get<0>(ProposeIfSmall(n, reads_too_much)).status().reason(), Reason::kReadsTooMuch);
     const auto read = [&](const std::string& key) {
       return Call<FastPath::SmallReadResult>(fast_path(n), &FastPath::ReadIfSmall, Within(kSecond), false,
                                              RangeOf(key));
@@ -320,7 +320,7 @@ TEST_F(SpaceBackendsTest, NameIsResolvedAtOnceOnlyIfTheLocalTableHasIt) {
   EXPECT_EQ(*Resolve(4, "a"), a_);
   EXPECT_EQ(*Resolve(2, "a"), a_);
   EXPECT_EQ(world_.now_ns, start_ns);
-  EXPECT_EQ(coord::ReasonOf(Resolve(4, "b").status()), coord::Reason::kSpaceUnknown);
+  EXPECT_EQ(Resolve(4, "b").status().reason(), Reason::kSpaceUnknown);
   world_.stalled = {{1, 4}};
   const GroupId b = *Call<Result<GroupId>>(admin(), &SpaceAdmin::Create, SpaceOn("b", {"n2"}));
   world_.stalled.clear();
@@ -354,7 +354,7 @@ TEST_F(SpaceBackendsTest, RouteReactsToALostLinkAndAnErasedRowAtOnce) {
   backend(4, a_).ReadBarrier({}, barrier);
   world_.executor.RunDue();
   ASSERT_TRUE(barrier.ready());
-  EXPECT_EQ(coord::ReasonOf(Wait(barrier)), coord::Reason::kSpaceDeleted);
+  EXPECT_EQ(Wait(barrier).reason(), Reason::kSpaceDeleted);
 }
 
 TEST_F(SpaceBackendsTest, NameOfADeletedSpaceIsNotResolved) {
@@ -363,9 +363,9 @@ TEST_F(SpaceBackendsTest, NameOfADeletedSpaceIsNotResolved) {
   ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Delete, "a", true)), "ok");
   RunFor(5 * kMillisecond);
   EXPECT_FALSE(node(4).backends->ServedBy(a_));
-  EXPECT_EQ(coord::ReasonOf(Resolve(4, "a").status()), coord::Reason::kSpaceDeleted);
+  EXPECT_EQ(Resolve(4, "a").status().reason(), Reason::kSpaceDeleted);
   node(2).manager->replicas().Withdraw(a_, Replica::Withdrawal::kDeleted);
-  EXPECT_EQ(coord::ReasonOf(Resolve(2, "a").status()), coord::Reason::kNoLeader);
+  EXPECT_EQ(Resolve(2, "a").status().reason(), Reason::kNoLeader);
 }
 
 TEST_F(SpaceBackendsTest, RequestsAboutTheWholeClusterAreRefused) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/reason.h"
 #include "base/time_units.h"
 #include "wal/archive.h"
 #include "wal/format.h"
@@ -133,7 +134,7 @@ TEST(Damage, TruncatedSegmentIsRefusedAndLeftUnchanged) {
 
     const Status status = Log::Open(disk, executor, TestOptions()).status();
 
-    ASSERT_TRUE(IsTruncation(status)) << size << ": " << status.message();
+    ASSERT_EQ(status.reason(), Reason::kLogTruncated) << size << ": " << status.message();
     ASSERT_EQ(FilesOf(disk), files) << size;
   }
 }

@@ -8,15 +8,15 @@
 #include "base/bug.h"
 #include "base/log.h"
 #include "base/probe.h"
+#include "base/reason.h"
 #include "wal/segment_scan.h"
 
 namespace quorate::wal {
 namespace {
 
-constexpr std::string_view kTruncated = ": the file is cut short, so acknowledged writes may be missing";
-
 Status Truncation(const SegmentContent& segment) {
-  return Status::DataLoss(segment.path + std::string(kTruncated));
+  return {StatusCode::kDataLoss, segment.path + ": the file is cut short, so acknowledged writes may be missing",
+          Reason::kLogTruncated};
 }
 
 // A group while it is replayed. Entries come in any order: those that were rewritten forward come late.
@@ -353,10 +353,6 @@ Status Recovery::Finish(const std::vector<SegmentNumber>& numbers) {
 Result<RecoveredLog> Recover(env::Disk& disk, const RecoveryOptions& options,
                              const std::vector<SegmentNumber>& segments) {
   return Recovery(disk, options).Run(segments);
-}
-
-bool IsTruncation(const Status& status) {
-  return status.code() == StatusCode::kDataLoss && status.message().ends_with(kTruncated);
 }
 
 Status Damage(const std::string& what, const std::string& directory, bool alone) {

@@ -51,14 +51,12 @@ struct RecoveredLog {
   std::vector<Cut> cuts;  // torn tails: zeros are wanted there
 };
 
-// `segments`: the numbers that the directory holds, ascending, not empty.
+// `segments`: the numbers that the directory holds, ascending, not empty. If the log lacks its end, fails with
+// Reason::kLogTruncated.
 Result<RecoveredLog> Recover(env::Disk& disk, const RecoveryOptions& options,
                              const std::vector<SegmentNumber>& segments);
 
 // DATA_LOSS with what to do, for a member or for a server that is alone.
 Status Damage(const std::string& what, const std::string& directory, bool alone);
-
-// Returns whether Log::Open has refused the log because a file was truncated. The files are then unchanged.
-bool IsTruncation(const Status& status);
 
 }  // namespace quorate::wal

@@ -50,8 +50,7 @@ bool ExceedsOpLimit(coord::Backend& group, const coord::RequestContext& context,
       combined.success.emplace_back(coord::RangeRequest{.key = range.key, .end = range.end, .count_only = true});
   }
   if (combined.success.size() <= coord::kKeyspacePassesMax) return false;
-  return coord::ReasonOf(EstimateResponseBytes(group, context, std::move(combined)).status()) ==
-         coord::Reason::kTooManyOps;
+  return EstimateResponseBytes(group, context, std::move(combined)).status().reason() == Reason::kTooManyOps;
 }
 
 }  // namespace

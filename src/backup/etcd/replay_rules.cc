@@ -11,8 +11,6 @@
 namespace quorate::server::etcd_file {
 namespace {
 
-using coord::Reason;
-
 // etcd makes its other checks before it logs a request.
 constexpr std::array kRefusalsAtApply = {Reason::kKeyNotFound,      Reason::kCompacted,
                                          Reason::kFutureRevision,   Reason::kLeaseNotFound,
@@ -79,7 +77,7 @@ Status ApplyAsEtcd(coord::Command command, host::OfflineMachine& state) {
   entry.payload = Bytes(coord::EncodeCommand(command));
   ASSIGN_OR_RETURN(const std::unique_ptr<replica::Outcome> outcome, state.ApplyEntry(entry));
   const Status& status = dynamic_cast<const coord::CommandOutcome&>(*outcome).status;
-  if (status.ok() || EveryEtcdRefuses(command, coord::ReasonOf(status), machine)) return Status::Ok();
+  if (status.ok() || EveryEtcdRefuses(command, status.reason(), machine)) return Status::Ok();
   return {StatusCode::kUnimplemented,
           "etcd may have applied this request, but Quorate refuses it (" + status.message() + ")"};
 }

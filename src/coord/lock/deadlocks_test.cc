@@ -43,7 +43,7 @@ TEST_F(DeadlocksTest, CycleIsDetectedByThreadRatherThanBySession) {
   EXPECT_TRUE(List().incidents.empty());
   const Ticket closing = acquire("a", 3, 21);
   RunLeaderTick();
-  EXPECT_EQ(ReasonOf(PollTicket(closing).end_status), Reason::kDeadlock);
+  EXPECT_EQ(PollTicket(closing).end_status.reason(), Reason::kDeadlock);
 }
 
 TEST_F(DeadlocksTest, StaleCycleEndsNoTicket) {

@@ -72,7 +72,7 @@ TEST_F(LocksTest, RetriedAcquireReturnsOriginalTicketOrFails) {
   EXPECT_TRUE(Release(held));
   EXPECT_FALSE(Release(held));
   m_.Reopen();
-  EXPECT_EQ(ReasonOf(TryAcquire(second).end_status), Reason::kTicketEnded);
+  EXPECT_EQ(TryAcquire(second).end_status.reason(), Reason::kTicketEnded);
   EXPECT_EQ(Refusal(RenewLock{RefOf(held)}), Reason::kTicketEnded);
   EXPECT_EQ(QueueString("l"), "1|");
   first.lock = "other";
@@ -86,9 +86,9 @@ TEST_F(LocksTest, FailedOrCancelledCallIsNotGrantedOnRetry) {
   attempt.call = 1;
   EXPECT_EQ(TryAcquire(attempt).end_status.message(), "quorate: lock \"l\" is held by ticket 2 of \"o1\"");
   Release(held);
-  EXPECT_EQ(ReasonOf(TryAcquire(attempt).end_status), Reason::kTicketEnded);
+  EXPECT_EQ(TryAcquire(attempt).end_status.reason(), Reason::kTicketEnded);
   Apply(ReleaseLock{{"l", 2, 0, ++attempt.call}});
-  EXPECT_EQ(ReasonOf(TryAcquire(attempt).end_status), Reason::kTicketEnded);
+  EXPECT_EQ(TryAcquire(attempt).end_status.reason(), Reason::kTicketEnded);
   EXPECT_EQ(QueueString("l"), "|");
 }
 
@@ -102,13 +102,13 @@ TEST_F(LocksTest, ExpiredWaiterIsNotGranted) {
   with_timeout.wait_ms = UINT64_MAX;
   TryAcquire(with_timeout);
   RunLeaderTick();
-  EXPECT_EQ(ReasonOf(PollTicket(soon).end_status), Reason::kLockBusy);
+  EXPECT_EQ(PollTicket(soon).end_status.reason(), Reason::kLockBusy);
   EXPECT_EQ(QueueString("l"), "1|233");
   Apply(RenewLock{RefOf(later)});
   m_.time_ns = 10 * kSecond;
   Release(held);  // The leader has not proposed the expiries yet.
   EXPECT_THAT(PollTicket(dead).end_status.message(), testing::EndsWith("its session is over"));
-  EXPECT_EQ(ReasonOf(PollTicket(later).end_status), Reason::kLockBusy);
+  EXPECT_EQ(PollTicket(later).end_status.reason(), Reason::kLockBusy);
   EXPECT_EQ(QueueString("l"), "3|");
 }
 

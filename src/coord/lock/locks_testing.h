@@ -35,7 +35,7 @@ class LockFixture : public testing::Test {
     return outcome;
   }
   Reason Refusal(CommandBody body, Envelope envelope = {}) {
-    return ReasonOf(Apply(std::move(body), std::move(envelope)).status);
+    return Apply(std::move(body), std::move(envelope)).status.reason();
   }
   static AcquireLock MakeAcquire(std::string lock, std::int64_t session, LockMode mode = LockMode::kExclusive) {
     return {.lock = std::move(lock),

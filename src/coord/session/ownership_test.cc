@@ -25,14 +25,14 @@ TEST(SessionOwnershipTest, TheEtcdAndLockApisTreatAZooKeeperSessionAsMissing) {
   MachineWithZooKeeperSession m(kPrivateSessionsLevel);
   const PutRequest put = MachineHarness::MakePut("k", "v", kZooKeeperId);
   const auto nested = std::make_shared<const TxnRequest>(TxnRequest{{}, {put}, {}});
-  EXPECT_EQ(ReasonOf(m.Apply(put).status), Reason::kLeaseNotFound);
-  EXPECT_EQ(ReasonOf(m.Apply(TxnRequest{{}, {nested}, {}}).status), Reason::kLeaseNotFound);
+  EXPECT_EQ(m.Apply(put).status.reason(), Reason::kLeaseNotFound);
+  EXPECT_EQ(m.Apply(TxnRequest{{}, {nested}, {}}).status.reason(), Reason::kLeaseNotFound);
   EXPECT_TRUE(m.Apply(TxnRequest{{}, {}, {put}}).status.ok()) << "the branch is not taken";
-  EXPECT_EQ(ReasonOf(m.Acquire(kZooKeeperId).status), Reason::kSessionNotFound);
+  EXPECT_EQ(m.Acquire(kZooKeeperId).status.reason(), Reason::kSessionNotFound);
   EXPECT_FALSE(
       m.Apply(AcquireLock{.lock = "lock", .owner = "o", .session = kZooKeeperId, .ttl_ms = 1'000}).status.ok());
   EXPECT_EQ(std::get<LeaseRenewResponse>(m.Apply(LeaseRenewRequest{kZooKeeperId}).body).ttl, 0);
-  EXPECT_EQ(ReasonOf(m.Apply(LeaseRevokeRequest{kZooKeeperId}).status), Reason::kLeaseNotFound);
+  EXPECT_EQ(m.Apply(LeaseRevokeRequest{kZooKeeperId}).status.reason(), Reason::kLeaseNotFound);
   EXPECT_FALSE(m->Lease(kZooKeeperId, true).has_value());
   EXPECT_TRUE(m->Leases().empty());
   const std::uint64_t hash = m->StateHash();

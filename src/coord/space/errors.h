@@ -1,4 +1,4 @@
-// Builds the errors about spaces that callers distinguish by their Reason (coord/errors.h). The functions may be called
+// Builds the errors about spaces that callers distinguish by their Reason (base/reason.h). The functions may be called
 // from any thread.
 #pragma once
 

@@ -128,7 +128,7 @@ TEST(TransactionCostTest, RefusalForMissingPermissionVisitsNoKey) {
     space.Apply(GrantRole{"root", "root"});
     space.Apply(AuthEnable{});
     const PartQuery query = MakePrecheckQuery({{}, std::vector<RequestOp>(100, RangeRequest{"k", "l"}), {}}, {});
-    return MeasureCost([&] { EXPECT_EQ(ReasonOf(space.RunQuery(query, Identity())), Reason::kUserNameEmpty); });
+    return MeasureCost([&] { EXPECT_EQ(space.RunQuery(query, Identity()).reason(), Reason::kUserNameEmpty); });
   }));
 }
 

@@ -75,7 +75,7 @@ class ParticipantTest : public LockFixture {
   // Expects that `body` is refused, and returns the attempt or reservation that it may wait for.
   std::optional<AttemptId> BlockerOf(const CommandBody& body) {
     const CommandOutcome outcome = Apply(body);
-    EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);
+    EXPECT_EQ(outcome.status.reason(), Reason::kHeld);
     const auto* reply = std::get_if<PartReply>(&outcome.body);
     return reply == nullptr ? std::nullopt : std::optional(Decode<BlockedCommand>(reply->bytes).value().blocker);
   }
@@ -246,7 +246,7 @@ TEST_F(ParticipantTest, GuardedWriteNeedsTokenAndPinsLockUntilPartFinishes) {
 TEST_F(ParticipantTest, BlockedWriteKeepsSessionSequenceAndIsNotStarved) {
   m_.OpenSession(SessionId(20));
   Prepare(1, {MakePut("hot")});
-  EXPECT_EQ(ReasonOf(m_.ApplyIn(SessionId(20), 1, MakePut("hot")).status), Reason::kHeld);
+  EXPECT_EQ(m_.ApplyIn(SessionId(20), 1, MakePut("hot")).status.reason(), Reason::kHeld);
   m_.time_ns += kSecond / 10;
   ApplyAction(1);
   EXPECT_EQ(Refusal(MakePart(MakeSpec(2), MakeTxn({MakePut("hot")}))), Reason::kHeld);
@@ -272,7 +272,7 @@ TEST_F(ParticipantTest, OnlyTheSpaceThatIsAcquiredFirstLetsAPartWaitAtTheGate) {
   spec.may_wait = true;
   const auto waits = [&] {
     const CommandOutcome outcome = Apply(MakePart(spec, {}));
-    EXPECT_EQ(ReasonOf(outcome.status), Reason::kHeld);
+    EXPECT_EQ(outcome.status.reason(), Reason::kHeld);
     return std::holds_alternative<PartReply>(outcome.body);
   };
   Apply(RaiseFeatureLevel{kDefaultLastLevel - 1, {}});
@@ -293,7 +293,7 @@ TEST_F(ParticipantTest, PrecheckChecksPermissionsWithoutWaitingForLockedKeys) {
     const PartQuery query = MakePrecheckQuery(request, ranges);
     EXPECT_FALSE(Decode<PartReadRequest>(query.bytes).has_value());
     EXPECT_THAT(m_->participant().BlockersOf(identity, query), testing::IsEmpty());
-    return ReasonOf(m_->participant().AnswerQuery(identity, query, nullptr).status());
+    return m_->participant().AnswerQuery(identity, query, nullptr).status().reason();
   };
   EXPECT_EQ(precheck("ann", MakeTxn({MakePut("a")}), {}), Reason::kNone);
   EXPECT_EQ(precheck("", {}, {}), Reason::kUserNameEmpty);
@@ -567,7 +567,7 @@ TEST_F(ParticipantTest, UnauthorizedReadDoesNotWaitForLockedKeys) {
 TEST_F(ParticipantTest, ListingNeedsRootAndReadNeedsPermissionForEveryRange) {
   EnableAuth();
   const auto refusal = [this](const char* user, const PartQuery& query) {
-    return ReasonOf(m_->participant().AnswerQuery(User(user), query, nullptr).status());
+    return m_->participant().AnswerQuery(User(user), query, nullptr).status().reason();
   };
   const PartQuery listing{Encode(PartReadRequest())};
   EXPECT_TRUE(m_->participant().AnswerQuery(User("root"), listing, nullptr).ok());

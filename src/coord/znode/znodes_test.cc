@@ -99,7 +99,7 @@ TEST(ZnodesTest, WriteFromPreviousConnectionIsRefused) {
   ZnodeHarness znodes;
   znodes.Apply(AttachZnodeSession{kOwner, 10'000});
   znodes.Reopen();
-  EXPECT_EQ(ReasonOf(znodes.ApplyIn(kOwner, 1, WriteZnodes{{CreateOp("/old")}}).status), Reason::kSessionTurnTaken);
+  EXPECT_EQ(znodes.ApplyIn(kOwner, 1, WriteZnodes{{CreateOp("/old")}}).status.reason(), Reason::kSessionTurnTaken);
   znodes.Write({CreateOp("/new")});
   EXPECT_EQ(znodes.Paths(), "/new ");
 }

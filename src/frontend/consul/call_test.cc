@@ -298,7 +298,7 @@ TEST_F(ConsulCallTest, ValidFencesReachTheProposalAndOthersAreRefused) {
     EXPECT_EQ(Serve(Put(WriteKey, Route::kLocal), query), "400 quorate: ?fence= takes the token of a lock");
   Start(Put(WriteKey, Route::kLocal), "fence=1&fence=9223372036854775807");
   EXPECT_EQ(backend.proposals.at(0).first.envelope.fences, (std::vector<coord::Fence>{{0, "", 1}, {0, "", INT64_MAX}}));
-  backend.CompleteProposal({}, coord::errors::Make(coord::Reason::kFenced, StatusCode::kFailedPrecondition, "fenced"));
+  backend.CompleteProposal({}, coord::errors::Make(Reason::kFenced, StatusCode::kFailedPrecondition, "fenced"));
   EXPECT_EQ(Steps(), "409 fenced");
 }
 

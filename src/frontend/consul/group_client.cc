@@ -9,24 +9,24 @@ namespace quorate::frontend::consul {
 namespace {
 
 Status ToConsulError(const Status& status) {
-  switch (coord::ReasonOf(status)) {
-    case coord::Reason::kNoLeader:
-    case coord::Reason::kNotReady:
+  switch (status.reason()) {
+    case Reason::kNoLeader:
+    case Reason::kNotReady:
       return Error(kNoLeaderMessage);
-    case coord::Reason::kTimedOut:
-    case coord::Reason::kLeaderLost:
+    case Reason::kTimedOut:
+    case Reason::kLeaderLost:
       return Error(kLeaderLostMessage);
-    case coord::Reason::kTooManyRequests:
+    case Reason::kTooManyRequests:
       return Status::ResourceExhausted("Rate limit reached, try again later");
-    case coord::Reason::kFenced:
+    case Reason::kFenced:
       return {StatusCode::kAborted, status.message()};
-    case coord::Reason::kNoSpace:
+    case Reason::kNoSpace:
       CountRefusal(Limit::kStorage, {});
       return Error("quorate: database space exceeded: `quorate doctor` shows which data fills the quota");
-    case coord::Reason::kDiskFull:
+    case Reason::kDiskFull:
       CountRefusal(Limit::kStorage, {});
       return Error(status.message());
-    case coord::Reason::kNotCapable:
+    case Reason::kNotCapable:
       return Error("quorate: not all members know Consul's API yet: see `quorate upgrade`");
     default:
       return status.ok() ? status : Error(status.message());
@@ -64,7 +64,7 @@ void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>&
   for (const Revision token : fences) command.envelope.fences.push_back({.lock = {}, .granted = token});
 
   auto on_outcome = [retry = std::move(retry), done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
-    if (retry != nullptr && coord::ReasonOf(outcome.status()) == coord::Reason::kLeaderLost) {
+    if (retry != nullptr && outcome.status().reason() == Reason::kLeaderLost) {
       (*retry)(done);
     } else if (const Status status = StatusOf(outcome); !status.ok()) {
       done(status);

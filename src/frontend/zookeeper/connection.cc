@@ -223,7 +223,7 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
   const QueuedRequest write = Dequeue();
   const auto* written = std::get_if<coord::ZnodesWritten>(&outcome.body);
   const coord::ZnodesWritten quota_exceeded{{}, Code::kQuotaExceeded};
-  if (coord::ReasonOf(outcome.status) == coord::Reason::kNoSpace) {
+  if (outcome.status.reason() == Reason::kNoSpace) {
     service_.traffic_.over_quota_bytes.Add(write.bytes);
     written = &quota_exceeded;
   }
@@ -239,8 +239,8 @@ void Connection::OnApplied(std::uint64_t sequence, const coord::CommandOutcome& 
 }
 
 void Connection::CloseAfterFailedWrite(const Status& status) {
-  if (coord::ReasonOf(status) == coord::Reason::kTooManyRequests) CountRefusal(Limit::kPendingRequests, peer_);
-  if (coord::ReasonOf(status) == coord::Reason::kDiskFull) CountRefusal(Limit::kStorage, peer_);
+  if (status.reason() == Reason::kTooManyRequests) CountRefusal(Limit::kPendingRequests, peer_);
+  if (status.reason() == Reason::kDiskFull) CountRefusal(Limit::kStorage, peer_);
   Close("a write failed: " + status.message());
 }
 

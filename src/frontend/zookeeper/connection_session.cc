@@ -108,7 +108,7 @@ void Connection::EstablishSession(const ConnectRequest& handshake, bool caught_u
 
 void Connection::OnAttached(const ConnectRequest& handshake, const Result<coord::CommandOutcome>& outcome) {
   const Status status = outcome.ok() ? outcome->status : outcome.status();
-  if (coord::ReasonOf(status) == coord::Reason::kSessionNotFound) return SendSessionExpired(handshake);
+  if (status.reason() == Reason::kSessionNotFound) return SendSessionExpired(handshake);
   if (!status.ok()) return Close("its session could not be opened: " + status.message());
   sequence_ = std::get<coord::ZnodeSessionAttached>(outcome->body).sequence;
   if (service_.context_.feed.LastSequence(session_) != sequence_) return Close();  // Already moved or ended.

@@ -15,7 +15,7 @@ namespace {
 constexpr int kSweepsForOutcomes = 4;
 
 Status DeletedWhileInFlight() {
-  return coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
+  return coord::errors::Make(Reason::kTimedOut, StatusCode::kUnavailable,
                              "quorate: the space was deleted while this request was in flight: it may have happened");
 }
 

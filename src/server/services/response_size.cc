@@ -49,7 +49,7 @@ struct RangeCollector {
 
 std::uint64_t StoredBytesIn(const Result<coord::Answer>& answer) {
   if (answer.ok()) return std::get<std::uint64_t>(answer->body);
-  return coord::ReasonOf(answer.status()) == coord::Reason::kReadsTooMuch ? kVoteBytesMax : 0;
+  return answer.status().reason() == Reason::kReadsTooMuch ? kVoteBytesMax : 0;
 }
 
 struct SizeEstimate {
@@ -80,8 +80,7 @@ void EstimateResponseBytes(coord::SpaceProvider& spaces, const std::vector<txn::
     space->Read({deadline_ns, coord::ServerIdentity()},
                 coord::SizeQuery{std::make_shared<const coord::CommandBody>(std::move(ranges.request))},
                 [space, estimate, own_write_bytes](const Result<coord::Answer>& answer) {
-                  if (coord::ReasonOf(answer.status()) == coord::Reason::kTooManyOps)
-                    estimate->refusal = answer.status();
+                  if (answer.status().reason() == Reason::kTooManyOps) estimate->refusal = answer.status();
                   estimate->Add(own_write_bytes + StoredBytesIn(answer));
                 });
   }

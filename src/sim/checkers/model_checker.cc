@@ -47,8 +47,8 @@ Verdict ModelChecker::OnExecuted(ReplicaId member, const consensus::Entry& entry
       const Result<coord::Command> command = coord::DecodeCommand(entry.payload);
       CHECK(command.ok()) << command.status().message();
       const std::map<std::int64_t, Model::Lease> before = model_.leases();
-      const bool across = coord::RulesOf(command->body).level == coord::kTransactionsLevel ||
-                          coord::ReasonOf(outcome.status) == coord::Reason::kHeld;
+      const bool across =
+          coord::RulesOf(command->body).level == coord::kTransactionsLevel || outcome.status.reason() == Reason::kHeld;
       right = across ? FollowTransaction(*command, outcome) : model_.Execute(*command);
       of_members = across || coord::NeedsMembers(command->body) ||
                    std::holds_alternative<coord::PublishMember>(command->body) ||

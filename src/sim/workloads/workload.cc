@@ -20,7 +20,7 @@ std::optional<SeenValue> SeenIn(const std::vector<store::KeyValue>& kvs) {
 }
 
 bool IsOfADeletedSpace(const Status& status) {
-  return coord::ReasonOf(status) == coord::Reason::kSpaceDeleted;
+  return status.reason() == Reason::kSpaceDeleted;
 }
 
 coord::RangeRequest RangeOf(const std::string& key) {
@@ -235,7 +235,7 @@ void Workload::AnswerWrite(std::size_t position, const Result<coord::CommandOutc
   if (!answer.ok()) {
     return Answer(position, coord::MayHaveHappened(answer.status()) ? OperationFate::kUnknown : OperationFate::kFailed);
   }
-  if (coord::ReasonOf(answer->status) == coord::Reason::kNoSpace || IsOfADeletedSpace(answer->status))
+  if (answer->status.reason() == Reason::kNoSpace || IsOfADeletedSpace(answer->status))
     return Answer(position, OperationFate::kFailed);
   if (!answer->status.ok()) {
     cluster_.monitor().Report("answered", "a plain write was refused: " + answer->status.message());

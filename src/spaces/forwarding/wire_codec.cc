@@ -46,11 +46,11 @@ void Serialize(WireCodec& wire, Status& status) {
   auto code = static_cast<std::uint32_t>(status.code());
   wire(code);
   if (code == 0) return;
-  std::uint32_t reason = status.reason();
+  auto reason = static_cast<std::uint32_t>(status.reason());
   std::string message = status.message();
   wire(reason, message);
   wire.Require(code <= static_cast<std::uint32_t>(StatusCode::kUnauthenticated) && reason <= UINT16_MAX);
-  if (wire.decoding()) status = {static_cast<StatusCode>(code), std::move(message), static_cast<std::uint16_t>(reason)};
+  if (wire.decoding()) status = {static_cast<StatusCode>(code), std::move(message), static_cast<Reason>(reason)};
 }
 
 // ---- credentials and cluster views

@@ -141,9 +141,9 @@ TEST(WireCodecTest, ValuesAreAcceptedUpToTheirLimits) {
 }
 
 TEST(WireCodecTest, ReasonsKeepTheirNumbers) {
-  EXPECT_EQ(static_cast<int>(coord::Reason::kTimedOut), 47);
-  EXPECT_EQ(static_cast<int>(coord::Reason::kFenced), 64);
-  EXPECT_EQ(static_cast<int>(coord::Reason::kFleetChanged), 67);
+  EXPECT_EQ(static_cast<int>(Reason::kTimedOut), 47);
+  EXPECT_EQ(static_cast<int>(Reason::kFenced), 64);
+  EXPECT_EQ(static_cast<int>(Reason::kFleetChanged), 67);
 }
 
 TEST(WireCodecTest, RejectsInvalidQueriesAndDeepNesting) {

@@ -66,7 +66,7 @@ void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done
     if (alive.expired()) return;
     if (!barrier_status.ok()) return done(barrier_status);
     attempt([done, retry, attempts](const Status& status) {
-      const bool table_has_changed = coord::ReasonOf(status) == coord::Reason::kFleetChanged;
+      const bool table_has_changed = status.reason() == Reason::kFleetChanged;
       if (table_has_changed && attempts > 1) {
         retry();
       } else {

@@ -39,7 +39,7 @@ void VisitIntentLocks(TransactionContext& context, const std::set<GroupId>& spac
 }
 
 Status BackupBlockedBy(const PreparedPartInfo& part) {
-  return coord::errors::Make(coord::Reason::kHeld, StatusCode::kFailedPrecondition,
+  return coord::errors::Make(Reason::kHeld, StatusCode::kFailedPrecondition,
                              "quorate: the backup is blocked by transaction " + RecordNameOf(part.spec).id +
                                  ", which holds keys: see `quorate dtx ls`");
 }
@@ -59,8 +59,7 @@ class ExistingLocksWaiter final : public std::enable_shared_from_this<ExistingLo
     VisitIntentLocks(context_, pending_spaces_, /*deadline_ns=*/0,
                      std::bind_front(&ExistingLocksWaiter::OnIntentLocks, this),
                      [this, self = shared_from_this()](const Status& status) {
-                       if (coord::ReasonOf(status) != coord::Reason::kHeld || context_.now_ns() >= deadline_ns_)
-                         return done_(status);
+                       if (status.reason() != Reason::kHeld || context_.now_ns() >= deadline_ns_) return done_(status);
                        context_.After(kDrainPollNs, [self] { self->Poll(); });
                      });
   }
@@ -176,7 +175,7 @@ void CloseAndDrain(TransactionContext& context, const std::shared_ptr<const Gate
     if (drained.ok()) return request->done(gate);
     OpenGate(context, gate, [&context, request, drained](const Status&) {
       const bool disks_stay_full =
-          coord::ReasonOf(drained) == coord::Reason::kDiskFull && context.now_ns() >= request->full_disk_deadline_ns;
+          drained.reason() == Reason::kDiskFull && context.now_ns() >= request->full_disk_deadline_ns;
       if (disks_stay_full || context.now_ns() + 2 * kDrainBackoffNs >= request->deadline_ns)
         return request->done(drained);
       context.After(kDrainBackoffNs, [&context, request] { WaitThenClose(context, request); });

@@ -78,7 +78,7 @@ class CoordinatorDriver final : public AttemptDriver {
           Status::FailedPrecondition("quorate: transaction " + pending.id +
                                      " has run before, but one of its spaces was restored or made anew since"));
     }
-    pending.terms.may_wait = repeated_votes_ == 0 && coord::ReasonOf(error_) == coord::Reason::kHeld;
+    pending.terms.may_wait = repeated_votes_ == 0 && error_.reason() == Reason::kHeld;
     pending.Retry(error_.ok() ? coord::errors::AttemptTimedOut() : error_,
                   [retried = pending_] { StartAttempt(retried); });
   }

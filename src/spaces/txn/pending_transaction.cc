@@ -49,7 +49,7 @@ std::uint64_t ComputeDeadlineNs(const txn::Transaction& transaction, std::uint64
 
 // The text speaks only of this try, because an earlier request with the same id may have committed.
 Status SpaceUnreachableError(const Status& cause) {
-  return coord::errors::Make(coord::Reason::kNoLeader, StatusCode::kUnavailable,
+  return coord::errors::Make(Reason::kNoLeader, StatusCode::kUnavailable,
                              "quorate: a space does not answer, and this try has changed nothing: " + cause.message());
 }
 
@@ -119,7 +119,7 @@ void PendingTransaction::Prepare(std::size_t part_index, const AttemptSpec& atte
 }
 
 void PendingTransaction::Retry(const Status& reason, std::function<void()> retry) {
-  const bool transient = IsUnreachable(reason) || coord::ReasonOf(reason) == coord::Reason::kHeld;
+  const bool transient = IsUnreachable(reason) || reason.reason() == Reason::kHeld;
   if (!transient || context.now_ns() + (retries == 0 ? 0 : kMarginNs) >= deadline_ns) return Fail(reason);
   ++context.counts.retries;
   context.After(retries++ == 0 ? 0 : kRetryPauseNs, std::move(retry));
@@ -147,7 +147,7 @@ void PendingTransaction::Reply(const std::vector<Vote>& votes) {
 void PendingTransaction::Fail(const Status& reason) {
   Status error = reason;
   if (in_doubt) {
-    error = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable,
+    error = coord::errors::Make(Reason::kTimedOut, StatusCode::kUnavailable,
                                 "quorate: what became of transaction " + id + " is not known yet: " + reason.message());
   } else if (IsUnreachable(reason)) {
     error = SpaceUnreachableError(reason);

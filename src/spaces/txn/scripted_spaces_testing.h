@@ -143,7 +143,7 @@ class ScriptedSpacesTest : public ClusterTest, public coord::SpaceProvider {
 
   const Status held_ = coord::errors::Blocked("held"), denied_ = Status::FailedPrecondition("denied"),
                down_ = Status::Unavailable("down"), deleted_ = coord::errors::SpaceDeleted(),
-               lost_ = coord::errors::Make(coord::Reason::kTimedOut, StatusCode::kUnavailable, "lost");
+               lost_ = coord::errors::Make(Reason::kTimedOut, StatusCode::kUnavailable, "lost");
   const std::string ok_ = "as by default", no_ = VoteOf({Stage::kPrepared, false, false, true});
   const std::string id_ = "1700000000000-x", entry_key_ = "quorate/dtx/t/" + id_ + "/02";
   Script script_;

@@ -95,17 +95,16 @@ std::string TransactionContext::SpaceName(GroupId group) const {
 
 bool IsUnreachable(const Status& status) {
   return coord::MayHaveHappened(status) ||
-         (status.code() == StatusCode::kUnavailable && coord::ReasonOf(status) != coord::Reason::kHeld);
+         (status.code() == StatusCode::kUnavailable && status.reason() != Reason::kHeld);
 }
 
 bool IsDeleted(const Status& status) {
-  return coord::ReasonOf(status) == coord::Reason::kSpaceDeleted;
+  return status.reason() == Reason::kSpaceDeleted;
 }
 
 Status WithSpaceName(const Status& status, const std::string& name) {
   // Clients match the exact text of these errors to decide when to authenticate again.
-  if (status.ok() || status.code() == StatusCode::kUnauthenticated ||
-      coord::ReasonOf(status) == coord::Reason::kAuthRevisionOld)
+  if (status.ok() || status.code() == StatusCode::kUnauthenticated || status.reason() == Reason::kAuthRevisionOld)
     return status;
   return {status.code(), status.message() + " (space " + name + ")", status.reason()};
 }

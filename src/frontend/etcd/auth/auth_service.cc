@@ -15,8 +15,7 @@ constexpr int kAttemptsMax = 10;
 // If a client is told that authentication is not enabled, it goes on without a login. Under --require-auth, it would
 // then act as the owner of its certificate, who may be root.
 Status LoginFailure(const Status& cause, const std::string& name, const AuthOptions& options) {
-  if (coord::ReasonOf(cause) != coord::Reason::kAuthNotEnabled || !options.required || name == coord::kRootName)
-    return cause;
+  if (cause.reason() != Reason::kAuthNotEnabled || !options.required || name == coord::kRootName) return cause;
   return {
       StatusCode::kPermissionDenied,
       "quorate: permission denied: users are not enabled in this space, so only root can use it, with its certificate"};
@@ -116,7 +115,7 @@ void AuthService::GiveToken(const std::string& name, const std::string& password
   tokens_.Assign(reply.context(), name, checked_at,
                  [this, reply, name, password, attempt](const Result<std::string>& token) {
                    if (!reply.live()) return;
-                   if (coord::ReasonOf(token.status()) == coord::Reason::kAuthRevisionOld && attempt < kAttemptsMax) {
+                   if (token.status().reason() == Reason::kAuthRevisionOld && attempt < kAttemptsMax) {
                      return ShowPassword(name, password, attempt + 1, reply);
                    }
                    if (!token.ok()) return reply.Fail(token.status());

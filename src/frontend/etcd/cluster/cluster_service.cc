@@ -113,8 +113,7 @@ void ProposeLearner(const Wiring& wiring, const coord::AddMember& add, const Rep
   };
   const auto on_outcome = [&wiring, command, reply, finish,
                            if_below_limit](const Result<coord::CommandOutcome>& outcome) {
-    if (!reply.live() || !outcome.ok() || coord::ReasonOf(outcome->status) != coord::Reason::kTooManyLearners)
-      return finish(outcome);
+    if (!reply.live() || !outcome.ok() || outcome->status.reason() != Reason::kTooManyLearners) return finish(outcome);
     if_below_limit([&wiring, command, finish] {
       wiring.backend.Propose({.who = coord::ServerIdentity()}, coord::Command(command), finish);
     });

@@ -10,14 +10,14 @@ namespace quorate::frontend::etcd {
 namespace {
 
 std::optional<Limit> LimitThatRefused(const Status& status) {
-  switch (coord::ReasonOf(status)) {
-    case coord::Reason::kTooManyOps:
-    case coord::Reason::kReadsTooMuch:
+  switch (status.reason()) {
+    case Reason::kTooManyOps:
+    case Reason::kReadsTooMuch:
       return Limit::kTransactionSize;
-    case coord::Reason::kAnswerTooLarge:
+    case Reason::kAnswerTooLarge:
       return Limit::kResponseSize;
-    case coord::Reason::kNoSpace:
-    case coord::Reason::kDiskFull:
+    case Reason::kNoSpace:
+    case Reason::kDiskFull:
       return Limit::kStorage;
     default:
       break;
@@ -33,8 +33,8 @@ std::optional<Limit> LimitThatRefused(const Status& status) {
 void FinishCall(net::ServerCall& call, const Status& status) {
   const std::optional<Limit> limit = status.ok() ? std::nullopt : LimitThatRefused(status);
   if (limit) CountRefusal(*limit, call.peer());
-  const coord::Reason reason = coord::ReasonOf(status);
-  const bool is_denied = reason == coord::Reason::kUserNameEmpty || reason == coord::Reason::kAuthFailed ||
+  const Reason reason = status.reason();
+  const bool is_denied = reason == Reason::kUserNameEmpty || reason == Reason::kAuthFailed ||
                          status.message() == UserWithoutPassword().message();
   if (is_denied && call.request() != nullptr) call.request()->denied = true;  // Their status codes do not say so.
   call.Finish(status);
@@ -103,14 +103,14 @@ Status NotAvailable(std::string_view what) {
 }
 
 Status WithoutEffect(const Status& refusal) {
-  return coord::errors::Make(coord::Reason::kNoLeader, refusal.code(), refusal.message());
+  return coord::errors::Make(Reason::kNoLeader, refusal.code(), refusal.message());
 }
 
 std::optional<bool> MayHaveRun(const Status& failed) {
   const bool leaves_open = failed.code() == StatusCode::kUnavailable || failed.code() == StatusCode::kInternal;
-  if (!leaves_open || coord::ReasonOf(failed) == coord::Reason::kNone) return std::nullopt;
+  if (!leaves_open || failed.reason() == Reason::kNone) return std::nullopt;
   // A leadership transfer is not a command, so MayHaveHappened does not cover it. The target may still become leader.
-  return coord::MayHaveHappened(failed) || coord::ReasonOf(failed) == coord::Reason::kTransferTimedOut;
+  return coord::MayHaveHappened(failed) || failed.reason() == Reason::kTransferTimedOut;
 }
 
 }  // namespace quorate::frontend::etcd

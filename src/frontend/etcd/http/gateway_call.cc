@@ -76,10 +76,10 @@ std::string ReasonField(const Status& status) {
   // The vote of a space in a transaction keeps only the code and the text of a refusal.
   if (status.code() == StatusCode::kFailedPrecondition && status.message().starts_with("quorate: fenced"))
     return R"(,"reason":"FENCED")";
-  switch (coord::ReasonOf(status)) {
-    case coord::Reason::kInvalidAuthToken:
-    case coord::Reason::kAuthRevisionOld:
-    case coord::Reason::kUserNameEmpty:
+  switch (status.reason()) {
+    case Reason::kInvalidAuthToken:
+    case Reason::kAuthRevisionOld:
+    case Reason::kUserNameEmpty:
       return R"(,"reason":"STALE_LOGIN")";
     default:
       return "";

@@ -75,7 +75,7 @@ void LongRanges::OnPart(const TaskPtr& task, const Result<RangeReader::Part>& pa
   if (!reply.live()) return End();
   if (!part.ok()) {
     const bool asked_for_newest = task->request.revision <= 0;
-    if (asked_for_newest && coord::ReasonOf(part.status()) == coord::Reason::kCompacted) {
+    if (asked_for_newest && part.status().reason() == Reason::kCompacted) {
       // The pin was lost, or another replica serves now. The newest revision will do as well.
       steps_.Add([this, reply, request = task->request] { Answer(reply, request); });
     } else {
@@ -99,7 +99,7 @@ Status LongRanges::AddPart(const std::vector<store::KeyValue>& kvs, Task* task) 
   if (task->bytes + part_bytes + kHeaderAndTrailerBytes > wiring_.options.max_response_bytes) {
     // A client that has set a limit expects to continue after the last key.
     if (task->request.limit <= 0 || task->keys == 0) {
-      return coord::errors::Make(coord::Reason::kAnswerTooLarge, StatusCode::kResourceExhausted,
+      return coord::errors::Make(Reason::kAnswerTooLarge, StatusCode::kResourceExhausted,
                                  "quorate: the answer has more than the 2 GiB that gRPC can carry: ask with a limit");
     }
     task->reader->Truncate();
@@ -160,7 +160,7 @@ void LongRanges::StreamPart(const TaskPtr& task, const Result<RangeReader::Part>
   if (!part.ok() || piece.size() > task->bytes || (part->last && piece.size() < task->bytes)) {
     const Status failure = part.ok() ? Status::Internal("the range has changed between two reads") : part.status();
     const std::string client = task->reply.call().peer();
-    if (coord::ReasonOf(failure) == coord::Reason::kCompacted) CountRefusal(Limit::kResponseSize, client);
+    if (failure.reason() == Reason::kCompacted) CountRefusal(Limit::kResponseSize, client);
     LogWarn("reset a call of " + client + " in the middle of a large range: " + failure.message());
     task->reply.Fail(failure);
     return;

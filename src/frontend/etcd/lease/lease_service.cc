@@ -115,7 +115,7 @@ void LeaseService::GrantAs(std::int64_t wanted, std::int64_t ttl, const Reply& r
   const auto answer = [this, reply, wanted, ttl](const Result<coord::CommandOutcome>& outcome) {
     if (!reply.live()) return;
     if (!outcome.ok()) return reply.Fail(outcome.status());
-    if (wanted == 0 && coord::ReasonOf(outcome->status) == coord::Reason::kLeaseExists) {
+    if (wanted == 0 && outcome->status.reason() == Reason::kLeaseExists) {
       return GrantAs(wanted, ttl, reply);
     }
     if (!outcome->status.ok()) return reply.Fail(outcome->status);

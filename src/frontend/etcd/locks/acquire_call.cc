@@ -74,7 +74,7 @@ void AcquireCall::OnTicketUpdate(const coord::TicketState& state, Revision revis
 // UNAVAILABLE without a reason leaves the outcome open. If the space was deleted, the ticket is gone too.
 void AcquireCall::OnAwaitFailed(const Status& status) {
   if (grant_sent_) ticket_.reset();  // Not released, because the holder relies on its TTL or lease.
-  Finish(coord::ReasonOf(status) == coord::Reason::kSpaceDeleted ? status : Status::Unavailable(status.message()));
+  Finish(status.reason() == Reason::kSpaceDeleted ? status : Status::Unavailable(status.message()));
 }
 
 void AcquireCall::SendState(Revision revision, bool in_doubt) {

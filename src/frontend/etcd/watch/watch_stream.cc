@@ -145,7 +145,7 @@ void WatchStream::OnCreated(std::int64_t id, const Result<Revision>& began) {
     const requests::Request* request = call_->request();
     const bool is_denied = began.status().code() == StatusCode::kPermissionDenied ||
                            began.status().code() == StatusCode::kUnauthenticated ||
-                           coord::ReasonOf(began.status()) == coord::Reason::kUserNameEmpty;
+                           began.status().reason() == Reason::kUserNameEmpty;
     if (is_denied && request != nullptr && request->active() && ReserveLogLine(LogTopic::kPermissionDenied))
       WriteLogLine(LogTopic::kPermissionDenied, request->ToString());
     return RefuseCreate(InFull(began.status()));
