@@ -83,6 +83,23 @@ enum class Reason : std::uint16_t {
   kHeld,
   // wal/recovery.h
   kLogTruncated,
+  // net/client/ and client/
+  kConnectFailed,       // No connection was made, so nothing was sent.
+  kDeadlineExceeded,    // The caller's own time limit has passed.
+  kHttpTimedOut,        // An HTTP request has got no response in time.
+  kMessageTooLarge,     // A request or a response exceeds a limit of gRPC.
+  kUnknownEtcdService,  // The port does not serve etcd's API.
+  kOverloaded,          // "Too many requests" with further words. Clients wait for a limit only after kTooManyRequests.
+  // frontend/etcd/common/errors.h
+  kRequestTooLarge,
+  // coord/space/errors.h
+  kTooManyMoves,
+  // coord/consul/acl_condition.h
+  kAclsChanged,
+  // backup/restore/restore.cc
+  kEndOfWalk,
+  // server/etcd_switch/etcd_switch.cc
+  kEtcdWritesWouldBeLost,
 };
 
 }  // namespace quorate

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "client/error_reasons.h"
 #include "client/outcome.h"
 #include "net/client/grpc_client.h"
 #include "net/reactor.h"
@@ -29,7 +30,7 @@ struct Collector : net::ClientCallHandler {
     ++messages;
   }
   void OnDone(const net::CallEnd& ended) override {
-    end = ended;
+    end = WithReason(ended);
     done = true;
   }
   std::string answer;
@@ -45,7 +46,7 @@ struct WatchCollector : net::ClientCallHandler {
     on_message(message);
   }
   void OnDone(const net::CallEnd& ended) override {
-    end = ended;
+    end = WithReason(ended);
     done = true;
   }
   std::function<void(std::string_view)> on_message;
@@ -61,15 +62,13 @@ std::string ProgressRequest() {
 }
 
 Status Unknown(const Status& status) {
-  return {status.code(), status.message() + kEffectUnknown};
+  return Annotate("", status, kEffectUnknown);
 }
 
-// Callers compare the texts of deadlines and of etcd's refusals, so these get no suffix while the connection works.
+// Scripts compare the texts of deadlines and of etcd's refusals, so these get no suffix while the connection works.
 bool KeepsItsText(const net::CallEnd& end) {
-  const std::string& text = end.status.message();
-  const bool from_etcd =
-      text.starts_with("etcdserver:") || (end.has_grpc_status && end.status.code() == StatusCode::kUnknown);
-  const bool refusal = from_etcd && !text.starts_with("etcdserver: request timed out");
+  const bool refusal = HasEtcdText(end.status) ? end.status.reason() != Reason::kTimedOut
+                                               : end.has_grpc_status && end.status.code() == StatusCode::kUnknown;
   return !end.told && (refusal || end.status.code() == StatusCode::kDeadlineExceeded);
 }
 
@@ -95,8 +94,8 @@ std::optional<Status> DeliverWatchResponse(std::string_view message, const Endpo
   AdvanceStartRevision(response, create);
   if (!on_response(response)) return Status::Ok();
   if (!response.canceled()) return std::nullopt;
-  return response.compact_revision() != 0 ? Status::OutOfRange("etcdserver: mvcc: required revision has been compacted")
-                                          : Status(StatusCode::kCancelled, response.cancel_reason());
+  if (response.compact_revision() == 0) return WithReason(Status(StatusCode::kCancelled, response.cancel_reason()));
+  return Status(StatusCode::kOutOfRange, "etcdserver: mvcc: required revision has been compacted", Reason::kCompacted);
 }
 
 // Returns false for the requests that a member may be able to serve alone, such as those of `status` and `doctor`.
@@ -185,7 +184,7 @@ class EtcdClient::Impl {
 
   // A ready channel to some member, each tried at most once; the last failure otherwise.
   Status Connect(std::uint64_t limit_ns) {
-    Status last = Status::Unavailable("no time left to connect to " + current().ToString());
+    Status last;
     met_silent_member_ = false;
     for (std::size_t tried = 0; tried < endpoints_.size(); ++tried) {
       if (channel_ != nullptr && channel_->state() == ChannelState::kReady) return Status::Ok();
@@ -213,7 +212,7 @@ class EtcdClient::Impl {
   Status SignInHere(std::uint64_t limit_ns, bool require_leader) {
     if (options_.user.empty() || signed_in_) return Status::Ok();
     const std::uint64_t now = Reactor::NowNs();
-    if (now >= limit_ns) return {StatusCode::kDeadlineExceeded, "context deadline exceeded"};
+    if (now >= limit_ns) return net::DeadlineError();
     etcdserverpb::AuthenticateRequest request;
     request.set_name(options_.user);
     request.set_password(options_.password);
@@ -221,11 +220,11 @@ class EtcdClient::Impl {
     net::CallMetadata headers;
     if (require_leader) headers.emplace_back(kRequireLeaderMetadata, "true");
     if (channel_->Unary(path::kAuthenticate, request.SerializeAsString(), &call, limit_ns - now, &headers) == nullptr) {
-      return Status::Unavailable("connect: " + current().ToString() + ": lost");
+      return net::ConnectError(current().ToString() + ": lost");
     }
     RunUntil(kNoLimit, [&] { return call.done; });
     metadata_ = options_.metadata;
-    const bool off = call.end.status.message() == "etcdserver: authentication is not enabled";
+    const bool off = call.end.status.reason() == Reason::kAuthNotEnabled;
     if (!off && !call.end.status.ok()) return call.end.status;
     if (!off) {
       etcdserverpb::AuthenticateResponse answer;
@@ -239,8 +238,7 @@ class EtcdClient::Impl {
   }
   // Whether `refusal` is of the token, so that another may help; once in a call.
   bool SignInAgain(const Status& refusal, bool* again) {
-    const bool old = refusal.message() == "etcdserver: invalid auth token" ||
-                     refusal.message() == "etcdserver: revision of auth store is old";
+    const bool old = refusal.reason() == Reason::kInvalidAuthToken || refusal.reason() == Reason::kAuthRevisionOld;
     if (!old || options_.user.empty() || *again) return false;
     *again = true;
     signed_in_ = false;
@@ -254,7 +252,7 @@ class EtcdClient::Impl {
 
   // Returns true, after a pause, if `status` is the refusal by a limit and the call may go on waiting.
   bool WaitForLimit(const Status& status, std::uint64_t began_ns) {
-    if (status.message() != "etcdserver: too many requests" || !Pause(began_ns + options_.limit_wait_ns)) return false;
+    if (status.reason() != Reason::kTooManyRequests || !Pause(began_ns + options_.limit_wait_ns)) return false;
     return !options_.on_limit_wait || options_.on_limit_wait();
   }
 
@@ -269,7 +267,7 @@ class EtcdClient::Impl {
  private:
   Status ConnectOne(std::uint64_t limit_ns) {
     const std::uint64_t now = Reactor::NowNs();
-    if (now >= limit_ns) return Status::Unavailable("connect: " + current().ToString() + ": timed out");
+    if (now >= limit_ns) return net::ConnectError(current().ToString() + ": timed out");
     net::ChannelOptions options;
     options.connect_timeout_ns = std::min(options_.connect_timeout_ns, limit_ns - now);
     if (options_.max_response_bytes != 0) options.max_message_bytes = options_.max_response_bytes;
@@ -281,8 +279,7 @@ class EtcdClient::Impl {
     const bool settled = RunUntil(limit_ns, [&] { return channel_->state() != ChannelState::kConnecting; });
     if (channel_->state() == ChannelState::kReady) return Status::Ok();
     if (Reactor::NowNs() - now >= options.connect_timeout_ns) met_silent_member_ = true;
-    return settled && !closed_because_.ok() ? closed_because_
-                                            : Status::Unavailable("connect: " + current().ToString() + ": timed out");
+    return settled && !closed_because_.ok() ? closed_because_ : net::ConnectError(current().ToString() + ": timed out");
   }
 
   const std::vector<Endpoint> endpoints_;
@@ -308,12 +305,15 @@ const Endpoint& EtcdClient::current() const {
 
 Status EtcdClient::Invoke(std::string_view path, const google::protobuf::MessageLite& request,
                           google::protobuf::MessageLite* response, Effect effect) {
+  effect_unknown_ = false;
   const std::uint64_t began_ns = Reactor::NowNs();
   std::uint64_t limit = began_ns + impl_->options().timeout_ns;
   const std::string bytes = request.SerializeAsString();
   if (const std::size_t max = impl_->options().max_request_bytes; max != 0 && bytes.size() > max) {
-    return Status::ResourceExhausted("trying to send message larger than max (" + std::to_string(bytes.size()) +
-                                     " vs. " + std::to_string(max) + ")");
+    return {
+        StatusCode::kResourceExhausted,
+        "trying to send message larger than max (" + std::to_string(bytes.size()) + " vs. " + std::to_string(max) + ")",
+        Reason::kMessageTooLarge};
   }
   const bool needs_leader = NeedsLeader(path, request, effect);
   impl_->StartSearch();
@@ -329,7 +329,7 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
     RETURN_IF_ERROR(impl_->SignIn(limit));
     Collector call;
     const std::uint64_t now = Reactor::NowNs();
-    if (now >= limit) return {StatusCode::kDeadlineExceeded, "context deadline exceeded"};
+    if (now >= limit) return net::DeadlineError();
     const bool require_leader = needs_leader && impl_->ShouldRequireLeader();
     const net::CallMetadata metadata = impl_->metadata(require_leader);
     if (impl_->channel().Unary(path, bytes, &call, limit - now, &metadata) == nullptr) {
@@ -357,17 +357,18 @@ Status EtcdClient::Invoke(std::string_view path, const google::protobuf::Message
     const bool lost = impl_->channel().state() != ChannelState::kReady;
     if (!lost) {
       const bool unavailable = call.end.status.code() == StatusCode::kUnavailable;
-      const bool not_run = effect == Effect::kRead || call.end.status.message().starts_with("etcdserver: not ready");
+      const bool not_run = effect == Effect::kRead || call.end.status.reason() == Reason::kNotReady;
       const bool had_no_effect = not_run || (call.end.told && !call.end.may_have_run);
       if (unavailable && had_no_effect) refusal = call.end.status;
       if (unavailable && had_no_effect && impl_->TryAnotherMember(&refusals)) continue;
       if (impl_->options().patient && unavailable && not_run && impl_->Pause(limit)) continue;
-      const bool warn = effect == Effect::kWrite && IsOutcomeUnknown(call.end) && !KeepsItsText(call.end);
-      return warn ? Unknown(call.end.status) : call.end.status;
+      effect_unknown_ = effect == Effect::kWrite && IsOutcomeUnknown(call.end) && !KeepsItsText(call.end);
+      return effect_unknown_ ? Unknown(call.end.status) : call.end.status;
     }
     impl_->NextEndpoint();
     if (!call.end.may_have_run || effect == Effect::kRead) continue;
-    return IsOutcomeUnknown(call.end) ? Unknown(call.end.status) : call.end.status;
+    effect_unknown_ = IsOutcomeUnknown(call.end);
+    return effect_unknown_ ? Unknown(call.end.status) : call.end.status;
   }
 }
 

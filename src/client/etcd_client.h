@@ -104,11 +104,14 @@ class EtcdClient {
 
   // The member that answered last, or is tried next.
   const Endpoint& current() const;
+  // Whether the last Invoke failed with an error that ends in kEffectUnknown.
+  bool effect_unknown() const { return effect_unknown_; }
 
  private:
   class Impl;
   std::unique_ptr<Impl> impl_;
   std::atomic<bool> progress_wanted_ = false;
+  bool effect_unknown_ = false;
 };
 
 }  // namespace quorate::client

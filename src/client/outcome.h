@@ -2,7 +2,9 @@
 #pragma once
 
 #include <string_view>
+#include <utility>
 
+#include "client/error_reasons.h"
 #include "net/client/grpc_client.h"
 
 namespace quorate::client {
@@ -10,9 +12,15 @@ namespace quorate::client {
 // With this metadata set to "true", a member that has no leader refuses the call at once.
 inline constexpr char kRequireLeaderMetadata[] = "hasleader";
 
+inline net::CallEnd WithReason(net::CallEnd end) {
+  end.status = WithReason(std::move(end.status));
+  return end;
+}
+
 // Returns whether a call with that metadata was refused in this way, and so had no effect. etcd sends no trailer.
+// `end` must come from WithReason.
 inline bool IsRefusedWithoutLeader(std::string_view path, const net::CallEnd& end) {
-  if (end.status.message() != "etcdserver: no leader") return false;
+  if (end.status.reason() != Reason::kNoLeader) return false;
   return end.told ? !end.may_have_run : path.starts_with("/etcdserverpb.");
 }
 

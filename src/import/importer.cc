@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/prefix.h"
+#include "client/error_reasons.h"
 #include "import/access_rules.h"
 #include "toolkit/interrupt.h"
 #include "toolkit/json.h"
@@ -130,9 +131,9 @@ Status Importer::CheckSides() {
   count.set_range_end(range_.end);
   count.set_count_only(true);
   const auto there = from_.Range(count);
-  if (!there.ok()) return Status(there.status().code(), "the source: " + there.status().message());
+  if (!there.ok()) return client::Annotate("the source: ", there.status());
   const auto here = to_.Range(count);
-  if (!here.ok()) return Status(here.status().code(), "the destination: " + here.status().message());
+  if (!here.ok()) return client::Annotate("the destination: ", here.status());
   source_cluster_ = there->header().cluster_id();
   if (source_cluster_ == here->header().cluster_id()) {
     return Status::FailedPrecondition("source and destination are the same cluster");

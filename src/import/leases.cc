@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/reason.h"
+
 namespace quorate::cli {
 
 using std::chrono::steady_clock;
@@ -45,7 +47,7 @@ Result<bool> LeaseCopies::Copy(std::int64_t lease) {
   const auto granted = TryAgain(patience_, [&] { return to_.LeaseGrant(request); });
   // It is there from an earlier attempt, whose answer was lost or which was interrupted: made to last as long as it
   // can.
-  const bool there = !granted.ok() && granted.status().message().find("lease already exists") != std::string::npos;
+  const bool there = granted.status().reason() == Reason::kLeaseExists;
   if (!granted.ok() && !there) return granted.status();
   std::int64_t ttl = there ? 0 : granted->ttl();
   if (there) {

@@ -77,7 +77,7 @@ class WriteRun {
     const Status last_failure = connections_.front()->link.last_failure();
     connections_.clear();
     if (fault_pid_ > 0) ::waitpid(fault_pid_, nullptr, 0);
-    if (!reached) return last_failure.ok() ? Status::Unavailable("connect: timed out") : last_failure;
+    if (!reached) return last_failure.ok() ? net::ConnectError("timed out") : last_failure;
     Conclude();
     return std::move(report_);
   }

@@ -13,6 +13,7 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "client/error_reasons.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "load/call_pump.h"
@@ -67,7 +68,7 @@ class DtxLoad {
     for (const std::string& space : spaces_) request.parts.push_back({space, {{}, {step}, {}}});
     const auto answer = clients_.front().Do(request, {std::chrono::minutes(1)});
     if (answer.ok()) return *answer;
-    return Status(static_cast<StatusCode>(answer.error().code), answer.error().text);
+    return client::WithReason(Status(static_cast<StatusCode>(answer.error().code), answer.error().text));
   }
 
   bool IsConsistent(const CommittedAcross& final_state) const {

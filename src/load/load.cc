@@ -149,7 +149,7 @@ class LoadRun {
         });
       }
     }
-    Fail(connections_.front()->link.last_failure().ok() ? Status::Unavailable("connect: timed out")
+    Fail(connections_.front()->link.last_failure().ok() ? net::ConnectError("timed out")
                                                         : connections_.front()->link.last_failure());
   }
 

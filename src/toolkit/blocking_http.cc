@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/reason.h"
 #include "base/time_units.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/tcp_dial.h"
@@ -35,9 +36,9 @@ Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpReque
 
   if (const std::string_view received = call->first_bytes(); !received.empty())
     return Status::DataLoss(std::string(received.substr(0, received.find('\r'))));
-  const std::string reason = reply->status().message();
-  const bool tls_failed = *tls != nullptr && call->connected() && reason != net::kHttpTimeoutMessage;
-  return Status(tls_failed ? StatusCode::kUnauthenticated : StatusCode::kUnavailable, reason);
+  const Status failure = reply->status();
+  const bool tls_failed = *tls != nullptr && call->connected() && failure.reason() != Reason::kHttpTimedOut;
+  return Status(tls_failed ? StatusCode::kUnauthenticated : StatusCode::kUnavailable, failure.message());
 }
 
 std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "client/error_reasons.h"
 #include "node/config/zoo_cfg.h"
 #include "node/directory/admin_socket_path.h"
 #include "toolkit/connection_report.h"
@@ -55,9 +56,9 @@ bool SpeaksAsEtcdctl() {
 }
 
 std::string EtcdctlWords(const Status& status) {
-  if (status.message().starts_with("etcdserver:")) return status.message();
+  if (client::HasEtcdText(status)) return status.message();
   if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded) {
-    if (status.message() != kTimeIsOver) {
+    if (status.reason() != Reason::kDeadlineExceeded) {
       std::fflush(stdout);
       std::fprintf(stderr, "%s\n", JsonObject().Add("level", "warn").Add("error", status.message()).Line().c_str());
     }
@@ -162,7 +163,7 @@ Status LogIn(const ConnectionArguments& arguments, std::vector<client::Endpoint>
     etcdserverpb::AuthenticateResponse response;
     Status status =
         client::EtcdClient(members, {.timeout_ns = options->timeout_ns}).Auth("Authenticate", request, &response, true);
-    if (!status.ok() && status.message() != "etcdserver: authentication is not enabled") return status;
+    if (!status.ok() && status.reason() != Reason::kAuthNotEnabled) return status;
     tokens[space] = response.token();
   }
   for (client::Endpoint& endpoint : *endpoints) endpoint.token = tokens[endpoint.space];
@@ -170,14 +171,13 @@ Status LogIn(const ConnectionArguments& arguments, std::vector<client::Endpoint>
 }
 
 bool IsNobodyThere(const Status& status) {
-  return status.code() == StatusCode::kUnavailable &&
-         (status.message().starts_with("connect:") || status.message().starts_with("no time left to connect"));
+  return status.code() == StatusCode::kUnavailable && status.reason() == Reason::kConnectFailed;
 }
 
 bool IsAway(const Status& status) {
+  const bool is_busy = status.reason() == Reason::kTooManyRequests || status.reason() == Reason::kOverloaded;
   return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded ||
-         (status.code() == StatusCode::kResourceExhausted &&
-          status.message().find("too many requests") != std::string::npos);
+         (status.code() == StatusCode::kResourceExhausted && is_busy);
 }
 
 int Fail(const std::string& command, const Status& status) {

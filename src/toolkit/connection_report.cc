@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/reason.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/json.h"
 
@@ -62,7 +63,7 @@ EndpointProbe InterpretFailedProbe(const client::Endpoint& endpoint, const Statu
   const std::string address = endpoint.ToString();
   const std::string redundant_prefix = "connect: " + address + ": ";
   std::string error = failure.message();
-  if (error.starts_with(redundant_prefix)) {
+  if (failure.reason() == Reason::kConnectFailed) {
     error.erase(0, redundant_prefix.size());
     if (ContainsText(error, "TLS") || ContainsText(error, "certificate"))
       return {address, ProbeState::kTlsFails, "is running, but TLS fails: " + error};
@@ -177,18 +178,18 @@ std::string DiagnoseConnectionFailure(const std::vector<ConnectionArguments>& co
 }
 
 std::string AdviceForError(const Status& error, const std::vector<ConnectionArguments>& connections) {
-  const std::string& message = error.message();
-  if (ContainsText(message, "etcdserver: not capable"))
+  const Reason reason = error.reason();
+  if (reason == Reason::kNotCapable)
     return "The cluster's feature level is too low for this. After an upgrade: quorate upgrade finish\n";
-  if (ContainsText(message, "database space exceeded"))
+  if (reason == Reason::kNoSpace)
     return "Keys, znodes and Consul's data share the space's quota. `quorate doctor` shows which of them fills it.\n";
-  if (ContainsText(message, "unknown service etcdserverpb."))
+  if (reason == Reason::kUnknownEtcdService)
     return "This command needs an etcd port (--listen-etcd), not a Consul or admin port.\n";
   const bool in_space = std::ranges::any_of(connections, [](const auto& one) { return !one.space.empty(); });
-  if (in_space && ContainsText(message, "authentication failed"))
+  if (in_space && reason == Reason::kAuthFailed)
     return "Each space has its own users. Those of the space default are unknown in the others.\n";
   const bool has_certificate = std::ranges::any_of(connections, [](const auto& one) { return !one.cert.empty(); });
-  if (has_certificate && ContainsText(message, "user name is empty"))
+  if (has_certificate && reason == Reason::kUserNameEmpty)
     return "The certificate names no user of this space. Outside default, its name must be USER@SPACE, unless the "
            "space's own CA issued it.\n";
   return "";

@@ -5,6 +5,7 @@
 
 #include "base/prefix.h"
 #include "base/quantities.h"
+#include "base/reason.h"
 #include "txn/sql/ledger.h"
 #include "undo/data_models.h"
 #include "undo/kubernetes_object.h"
@@ -69,10 +70,9 @@ void AddToTransaction(const Step& step, etcdserverpb::TxnRequest* request) {
 
 // Turns the refusal of a transaction that is too large into OUT_OF_RANGE.
 Status NameLimit(const Status& refusal) {
-  const auto says = [&refusal](const char* words) { return refusal.message().find(words) != std::string::npos; };
-  if (says("too many operations"))
+  if (refusal.reason() == Reason::kTooManyOps)
     return Status::OutOfRange("it has more operations than the server's --max-txn-ops, which is 128 by default");
-  if (says("request is too large") || says("larger than max"))
+  if (refusal.reason() == Reason::kRequestTooLarge || refusal.reason() == Reason::kMessageTooLarge)
     return Status::OutOfRange("it is larger than the server's --max-request-bytes, which is 1.5 MiB by default");
   return refusal;
 }

@@ -107,10 +107,8 @@ Status PrepareRecovery(env::Disk& disk, const RecoverOptions& options, RecoverRe
     std::string peer_list;
     for (const std::string& name : report->reachable_peers)
       peer_list.append(peer_list.empty() ? " with " : " and ").append(name);
-    return Status::FailedPrecondition(
-        "no majority is lost: " + report->self.name + " has a majority" +
-        (peer_list.empty() ? " on its own" : peer_list) +
-        ". Start it, and no data is lost. Nothing was changed; use --force to abandon the old cluster anyway");
+    return Status::FailedPrecondition("no majority is lost: " + report->self.name + " has a majority" +
+                                      (peer_list.empty() ? " on its own" : peer_list) + ". " + options.majority_advice);
   }
   restore.config.name = report->self.name;
   restore.config.protocol = report->protocol;

@@ -27,6 +27,9 @@ struct RecoverOptions {
   bool skip_sole_voter = false;  // If the member is its cluster's only voter, succeed without changing anything.
   bool accept_loss = false;      // See rebuild_report.h.
   std::optional<Revision> bump;  // The default comes from the clock.
+  // Ends the error if a majority is reachable.
+  std::string majority_advice =
+      "Start it, and no data is lost. Nothing was changed; use --force to abandon the old cluster anyway";
 };
 
 struct RecoverReport {

@@ -25,6 +25,7 @@
 #include "base/codec.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/reason.h"
 #include "base/sha256.h"
 #include "coord/consul/restore.h"
 #include "env/posix/asio_executor.h"
@@ -66,11 +67,11 @@ bool ReachesEtcdRecords(const std::vector<SnapshotRow>& rows) {
 }
 
 Status EndWalk() {
-  return {StatusCode::kCancelled, "the remaining rows are not needed"};
+  return {StatusCode::kCancelled, "the remaining rows are not needed", Reason::kEndOfWalk};
 }
 
 Status IgnoreEndWalk(const Status& walked) {
-  return walked.message() == EndWalk().message() ? Status() : walked;
+  return walked.reason() == Reason::kEndOfWalk ? Status() : walked;
 }
 
 // A snapshot file, read from its beginning as often as it is wanted.

@@ -1,7 +1,6 @@
 // `quorate member`: who belongs to the cluster.
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <chrono>
 #include <cstdint>
@@ -17,6 +16,7 @@
 #include "cli/admin/commands.h"
 #include "cli/common/connection_flags.h"
 #include "cli/common/start_command.h"
+#include "coord/errors.h"
 #include "coord/space/types.h"
 #include "monitor/health/health_report.h"
 #include "quorate/spaces.pb.h"
@@ -131,7 +131,7 @@ Status Inherit(client::EtcdClient& client, std::uint64_t id, MemberArguments* ar
     return Status::FailedPrecondition("member " + Hex(id) +
                                       " has never started and has no name: say the new one's name");
   }
-  return Status::NotFound("etcdserver: member not found");
+  return coord::errors::MemberNotFound();
 }
 
 // A new member must have --require-auth if the others have it, because it would otherwise serve their data to anyone.
@@ -194,32 +194,27 @@ int PrintDone(const MemberArguments& arguments, std::uint64_t id, const char* do
 
 // The server's words are etcd's, which clients know; what to do about it is said here.
 std::string_view Advice(const Status& status) {
-  struct Line {
-    std::string_view words;
-    std::string_view advice;
-  };
-  static constexpr std::array<Line, 7> kLines{{
-      {"Peer URLs already exists",
-       "A member has this peer address: see quorate member list. If that one has lost its disk: quorate member "
-       "replace."},
-      {"unhealthy cluster",
-       "A member cannot be reached, or those that are left would have no quorum: see quorate status. Start what is "
-       "down "
-       "first; if a member is lost for good, it is the one to remove or to replace."},
-      {"not enough started members",
-       "Members that were added have not been started yet: see quorate member list. Start or remove them first."},
-      {"member not found", "See quorate member list."},
-      {"in sync with leader", "It is still being taught: see quorate status, and try again when it has caught up."},
-      {"too many learner members", "Promote or remove the learner that there is: see quorate member list."},
-      {"request timed out",
-       "Is there a leader and a quorum? See quorate status. Without a quorum the members cannot change: start those "
-       "that "
-       "are down; if most are lost for good: quorate recover makes a new cluster of a survivor."},
-  }};
-  for (const Line& line : kLines) {
-    if (status.message().find(line.words) != std::string_view::npos) return line.advice;
+  switch (status.reason()) {
+    case Reason::kPeerUrlExists:
+      return "A member has this peer address: see quorate member list. If that one has lost its disk: quorate member "
+             "replace.";
+    case Reason::kUnhealthyCluster:
+      return "A member cannot be reached, or those that are left would have no quorum: see quorate status. Start what "
+             "is down first; if a member is lost for good, it is the one to remove or to replace.";
+    case Reason::kNotEnoughStarted:
+      return "Members that were added have not been started yet: see quorate member list. Start or remove them first.";
+    case Reason::kMemberNotFound:
+      return "See quorate member list.";
+    case Reason::kLearnerNotReady:
+      return "It is still being taught: see quorate status, and try again when it has caught up.";
+    case Reason::kTooManyLearners:
+      return "Promote or remove the learner that there is: see quorate member list.";
+    case Reason::kTimedOut:
+      return "Is there a leader and a quorum? See quorate status. Without a quorum the members cannot change: start "
+             "those that are down; if most are lost for good: quorate recover makes a new cluster of a survivor.";
+    default:
+      return {};
   }
-  return {};
 }
 
 int FailMember(const std::string& command, const Status& status) {
@@ -265,8 +260,7 @@ Result<etcdserverpb::MemberAddResponse> AddWhenReady(client::EtcdClient& client,
   const auto has_started = [](const etcdserverpb::Member& member) { return !member.name().empty(); };
   for (int attempt = 1;; ++attempt) {
     Result<etcdserverpb::MemberAddResponse> response = client.MemberAdd(request);
-    if (response.ok() || attempt == kAttempts || !response.status().message().ends_with("not enough started members"))
-      return response;
+    if (attempt == kAttempts || response.status().reason() != Reason::kNotEnoughStarted) return response;
     const Result<etcdserverpb::MemberListResponse> list = AskMembers(client);
     if (!list.ok() || !std::all_of(list->members().begin(), list->members().end(), has_started)) return response;
     std::this_thread::sleep_for(kPause);

@@ -43,9 +43,10 @@ class Call final : public Client::Core::Operation, public net::ClientCallHandler
 
   void OnMessage(std::string_view message) override { response_ = message; }
 
-  void OnDone(const net::CallEnd& end) override {
+  void OnDone(const net::CallEnd& received) override {
     call_ = nullptr;
     if (ended()) return Unregister();
+    const net::CallEnd end = WithReason(received);
     const Status& status = end.status;
     ClusterConnection& cluster = core().cluster();
     if (status.ok()) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "client/error_reasons.h"
 #include "client/library/wire.h"
 #include "client/outcome.h"
 #include "client/paths.h"
@@ -33,7 +34,7 @@ struct ClusterConnection::InternalCall : net::ClientCallHandler {
   void OnDone(const net::CallEnd& end) override {
     const auto callback = std::move(then);  // The callback may destroy this object.
     const std::string body = std::move(response);
-    if (callback) callback(end.status, body);
+    if (callback) callback(WithReason(end.status), body);
   }
   std::function<void(const Status&, std::string_view)> then;
   std::string response;
@@ -172,7 +173,7 @@ void ClusterConnection::Authenticate() {
 void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Status& status, std::string_view response) {
   auth_call_ = nullptr;
   login_timeouts_ = status.code() == StatusCode::kDeadlineExceeded ? login_timeouts_ + 1 : 0;
-  const bool auth_disabled = status.message() == "etcdserver: authentication is not enabled";
+  const bool auth_disabled = status.reason() == Reason::kAuthNotEnabled;
   std::string token;
   if (status.ok() && DecodeToken(response, &token)) metadata_ = {{"token", token}};
   if (auth_disabled) metadata_.clear();
@@ -194,8 +195,8 @@ void ClusterConnection::OnAuthenticated(std::uint64_t connection_id, const Statu
 }
 
 bool ClusterConnection::ReauthenticateIfExpired(const Status& refusal) {
-  const bool token_expired = refusal.message() == "etcdserver: invalid auth token" ||
-                             refusal.message() == "etcdserver: revision of auth store is old";
+  const bool token_expired =
+      refusal.reason() == Reason::kInvalidAuthToken || refusal.reason() == Reason::kAuthRevisionOld;
   if (!token_expired || user_.empty()) return false;
   authenticated_ = false;
   return true;

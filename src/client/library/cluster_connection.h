@@ -66,7 +66,7 @@ class ClusterConnection {
   // open calls can be retried elsewhere.
   void ProbeAndFailOver(std::uint64_t connection_id);
   // Returns true if `refusal` means that the auth token has expired and the client has credentials. The caller should
-  // then use AddWaiter, which fetches a new token.
+  // then use AddWaiter, which fetches a new token. `refusal` must come from WithReason.
   bool ReauthenticateIfExpired(const Status& refusal);
   // Returns the most recent reason why no member is connected.
   const Status& last_error() const { return last_error_; }

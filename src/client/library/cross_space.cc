@@ -6,6 +6,7 @@
 #include <random>
 #include <utility>
 
+#include "client/error_reasons.h"
 #include "client/fence_metadata.h"
 #include "client/library/call.h"
 #include "client/library/wire_fields.h"
@@ -52,8 +53,7 @@ bool DecodeCrossSpaceResponse(std::string_view bytes, CommittedAcross* result) {
 }
 
 bool IsExpiredTokenError(const Error& error) {
-  return error.text.find("etcdserver: invalid auth token") != std::string::npos ||
-         error.text.find("etcdserver: revision of auth store is old") != std::string::npos;
+  return QuotesError(error.text, Reason::kInvalidAuthToken) || QuotesError(error.text, Reason::kAuthRevisionOld);
 }
 
 // Sends one Across request. If an auth token has expired, it reauthenticates in each space and retries once.
@@ -142,7 +142,7 @@ void SignInTo::Begin(Client::Core& core, Callback<Result> then, CallOptions call
     return true;
   };
   const auto on_error = [store_token, then = std::move(then)](Error error) {
-    if (error.text != "etcdserver: authentication is not enabled") return then(std::move(error));
+    if (client::ReasonOfText(error.text) != Reason::kAuthNotEnabled) return then(std::move(error));
     store_token({});
   };
   net::CallMetadata metadata;

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <utility>
 
+#include "client/error_reasons.h"
 #include "client/library/wire.h"
 #include "client/paths.h"
 
@@ -92,11 +93,12 @@ class RunningWatch final : public Client::Core::Operation,
     // The reason wraps the error: "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
     const std::string reason =
         message.reason.substr(std::min(message.reason.find("etcdserver: "), message.reason.size()));
-    if (!reauthenticated_ && core().cluster().ReauthenticateIfExpired({StatusCode::kUnauthenticated, reason})) {
+    const Status refusal = WithReason(Status(StatusCode::kCancelled, reason));
+    if (!reauthenticated_ && core().cluster().ReauthenticateIfExpired(refusal)) {
       reauthenticated_ = true;
       return call_->Cancel();  // OnDone then retries.
     }
-    const bool denied = reason.find("permission denied") != std::string::npos;
+    const bool denied = refusal.reason() == Reason::kPermissionDenied;
     End({denied ? ErrorCode::kPermissionDenied : ErrorCode::kCancelled, reason.empty() ? message.reason : reason});
   }
 
@@ -104,7 +106,7 @@ class RunningWatch final : public Client::Core::Operation,
     call_ = nullptr;
     if (ended()) return Unregister();
     ClusterConnection& cluster = core().cluster();
-    const bool reauthenticating = !reauthenticated_ && cluster.ReauthenticateIfExpired(end.status);
+    const bool reauthenticating = !reauthenticated_ && cluster.ReauthenticateIfExpired(WithReason(end.status));
     reauthenticated_ = reauthenticated_ || reauthenticating;
     if (!reauthenticating && IsPermanentError(end.status.code())) return OnAuthFailed(end.status);
     if (!reauthenticating && end.status.code() != StatusCode::kCancelled) cluster.FailOver(connection_id_);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/reason.h"
 #include "coord/consul/indexes.h"
 #include "coord/consul/store.h"
 
@@ -50,7 +51,8 @@ Status TakeAclConditions(const Store& store, Operations* operations) {
     if (it->verb != Verb::kCheckAcls) continue;
     const std::optional<Note> expected = Unpack<Note>(it->record);
     if (!expected || expected->text != AuthorizationInputs(store, {first, it}))
-      return Status::FailedPrecondition(std::string(kAclsChangedMessage));
+      return {StatusCode::kFailedPrecondition, "quorate: the ACLs have changed since the authorization",
+              Reason::kAclsChanged};
     first = it + 1;
   }
   std::erase_if(*operations, [](const Operation& operation) { return operation.verb == Verb::kCheckAcls; });

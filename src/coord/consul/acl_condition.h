@@ -10,7 +10,6 @@
 #pragma once
 
 #include <cstdint>
-#include <string_view>
 
 #include "base/result.h"
 #include "coord/consul/operations.h"
@@ -18,11 +17,10 @@
 namespace quorate::coord::consul {
 
 inline constexpr std::uint32_t kAclConditionLevel = 12;
-inline constexpr std::string_view kAclsChangedMessage = "quorate: the ACLs have changed since the authorization";
 
 // Appends the condition for `operations`. Several such lists may be joined into one command.
 void AppendAclCondition(const Store& store, Operations* operations);
-// Checks all conditions, and removes them. Fails with kAclsChangedMessage.
+// Checks all conditions, and removes them. Fails with Reason::kAclsChanged.
 Status TakeAclConditions(const Store& store, Operations* operations);
 
 }  // namespace quorate::coord::consul

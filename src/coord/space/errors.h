@@ -22,6 +22,10 @@ inline Status DefaultSpaceIsFixed() {
 inline Status SpaceDeleted() {
   return Make(Reason::kSpaceDeleted, StatusCode::kFailedPrecondition, "quorate: the space was deleted");
 }
+inline Status TooManyMoves() {
+  return Make(Reason::kTooManyMoves, StatusCode::kResourceExhausted,
+              "quorate: other copies are moving: try again when they have arrived");
+}
 inline Status VersionConflict() {
   return Make(Reason::kFleetChanged, StatusCode::kAborted, "quorate: it was changed by another meanwhile: try again");
 }

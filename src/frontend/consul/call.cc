@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "base/limits/refusals.h"
+#include "base/reason.h"
 #include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/consul/acl_condition.h"
@@ -20,7 +21,8 @@ constexpr std::size_t kSmallBodyBytesMax = 16 << 10;
 constexpr std::size_t kLoopBudget = 2 << 20;  // Allows a few milliseconds of rendering.
 
 Status ResponseTooLarge() {
-  return Error("quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=");
+  return {StatusCode::kInternal,
+          "quorate: the answer has more than 256 MiB: ask with ?limit= or ?filter=", Reason::kAnswerTooLarge};
 }
 
 int HttpStatusOf(StatusCode code) {
@@ -297,7 +299,7 @@ void Call::ExpireWait() {
 void Call::OnWoken() {
   // After a barrier, the handler no longer runs within the time slice of the waker, so it needs one of its own.
   if (MayBeStale()) return Finish(StalenessBoundNs() == 0 ? RunHandler() : RunWhenFresh());
-  Finish(api.isolated() ? Error("No cluster leader") : RunHandler());
+  Finish(api.isolated() ? NoClusterLeader() : RunHandler());
 }
 
 // ---- Writes
@@ -528,7 +530,7 @@ void Call::Finish(const Status& status) {
     Finish(RunAfterBarrier());
     return;
   }
-  if (status.message() == kAclsChangedMessage && !std::exchange(condition_failed_, true)) {
+  if (status.reason() == Reason::kAclsChanged && !std::exchange(condition_failed_, true)) {
     barrier_requested_ = true;  // The refused command has served as the barrier.
     proposed_ = false;
     Finish(Run());
@@ -542,7 +544,7 @@ void Call::Finish(const Status& status) {
   SetOutcome(code == 404 ? StatusCode::kOk : status.code());
   if (code == 413) CountRefusal(Limit::kRequestSize, exchange_.peer());
   if (code == 429) CountRefusal(Limit::kPendingRequests, exchange_.peer());
-  if (status.message() == ResponseTooLarge().message()) CountRefusal(Limit::kResponseSize, exchange_.peer());
+  if (status.reason() == Reason::kAnswerTooLarge) CountRefusal(Limit::kResponseSize, exchange_.peer());
   api.counts().denied += code == 403 ? 1 : 0;
   api.counts().failed += code == 500 ? 1 : 0;
   AddHeader("X-Content-Type-Options", "nosniff");

@@ -12,14 +12,16 @@ Status ToConsulError(const Status& status) {
   switch (status.reason()) {
     case Reason::kNoLeader:
     case Reason::kNotReady:
-      return Error(kNoLeaderMessage);
+      return NoClusterLeader();
     case Reason::kTimedOut:
     case Reason::kLeaderLost:
-      return Error(kLeaderLostMessage);
+      return {StatusCode::kInternal, "leadership lost while committing log", Reason::kLeaderLost};
     case Reason::kTooManyRequests:
       return Status::ResourceExhausted("Rate limit reached, try again later");
     case Reason::kFenced:
       return {StatusCode::kAborted, status.message()};
+    case Reason::kAclsChanged:
+      return {StatusCode::kInternal, status.message(), Reason::kAclsChanged};
     case Reason::kNoSpace:
       CountRefusal(Limit::kStorage, {});
       return Error("quorate: database space exceeded: `quorate doctor` shows which data fills the quota");
@@ -38,6 +40,10 @@ Status StatusOf(const Result<coord::CommandOutcome>& outcome) {
 }
 
 }  // namespace
+
+Status NoClusterLeader() {
+  return {StatusCode::kInternal, "No cluster leader", Reason::kNoLeader};
+}
 
 GroupClient::View GroupClient::view() const {
   const coord::ClusterView cluster = backend.cluster();

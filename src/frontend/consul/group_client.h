@@ -28,8 +28,7 @@ class Backend;
 
 namespace quorate::frontend::consul {
 
-inline constexpr char kNoLeaderMessage[] = "No cluster leader";
-inline constexpr char kLeaderLostMessage[] = "leadership lost while committing log";
+Status NoClusterLeader();
 
 struct Member {
   ReplicaId id;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "client/error_reasons.h"
 #include "frontend/consul/migration/import_checks.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/rights.h"
@@ -304,7 +305,9 @@ int RunImport(const ImportArguments& arguments) {
   ConsulImporter importer(arguments);
   if (const Status ready = importer.Prepare(); !ready.ok()) return FailToRun(kImportConsul, Printable(ready.message()));
   const Status imported = importer.Run();
-  return imported.ok() ? kExitGood : Fail(kImportConsul, Status::FailedPrecondition(Printable(imported.message())));
+  if (imported.ok()) return kExitGood;
+  // The errors of Consul's API arrive as text.
+  return Fail(kImportConsul, client::WithReason(Status::FailedPrecondition(Printable(imported.message()))));
 }
 
 }  // namespace quorate::cli::consul

@@ -51,7 +51,7 @@ class ZooKeeperImporter {
     Status status = live ? FollowUntilSwitch() : ReadFiles();
     const std::uint64_t changes_before_switch = writer_.changes();
     if (status.ok()) status = writer_.Finish(image_, election_.next_epoch);
-    if (!status.ok()) return Fail(kImportCommand, {status.code(), Printable(status.message())});
+    if (!status.ok()) return Fail(kImportCommand, {status.code(), Printable(status.message()), status.reason()});
     PrintSummary(writer_.changes() - changes_before_switch);
     return kExitGood;
   }

@@ -3,6 +3,7 @@
 #include <thread>
 #include <utility>
 
+#include "client/error_reasons.h"
 #include "coord/znode/digest.h"
 #include "toolkit/connection.h"
 
@@ -96,8 +97,9 @@ Status TreeWriter::Flush() {
   if (status_.ok() && batch_bytes_ != 0) {
     status_ = Send(batch_, &response);
     if (!status_.ok() && batch_bytes_ > kBatchBytes && batch_.put_size() == 1) {
-      status_ = {status_.code(), status_.message() + " (" + batch_.put(0).path() + " needs --max-request-bytes above " +
-                                     std::to_string(batch_.ByteSizeLong()) + ")"};
+      status_ = client::Annotate("", status_,
+                                 " (" + batch_.put(0).path() + " needs --max-request-bytes above " +
+                                     std::to_string(batch_.ByteSizeLong()) + ")");
     }
   }
   batch_.Clear();
@@ -146,8 +148,8 @@ Status TreeWriter::CommitImport(const Image& image, Revision zxid) {
   const Status status = Send(request, &response);
   if (status.ok()) return Status::Ok();
   if (status.code() != StatusCode::kFailedPrecondition) {
-    return {status.code(),
-            status.message() + "; the import may have completed: check whether the cluster opens its ZooKeeper port"};
+    return client::Annotate("", status,
+                            "; the import may have completed: check whether the cluster opens its ZooKeeper port");
   }
   // A retry of a successful commit is also refused. The cluster's revision shows whether the commit took effect.
   etcdserverpb::RangeRequest probe;

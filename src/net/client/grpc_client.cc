@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/reason.h"
 #include "env/posix/host_port.h"
 #include "net/client/h2_client_session.h"
 #include "net/tcp_stream.h"
@@ -18,6 +19,14 @@ namespace quorate::net {
 
 using boost::asio::ip::tcp;
 using Local = boost::asio::local::stream_protocol;
+
+Status ConnectError(const std::string& detail) {
+  return {StatusCode::kUnavailable, "connect: " + detail, Reason::kConnectFailed};
+}
+
+Status DeadlineError() {
+  return {StatusCode::kDeadlineExceeded, "context deadline exceeded", Reason::kDeadlineExceeded};
+}
 
 class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>, private Timer {
  public:
@@ -117,7 +126,7 @@ class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>
     Disarm();
     const bool was_ready = state != ChannelState::kConnecting;
     session = nullptr;
-    Become(ChannelState::kClosed, Status::Unavailable((was_ready ? "" : "connect: " + where_ + ": ") + why));
+    Become(ChannelState::kClosed, was_ready ? Status::Unavailable(why) : ConnectError(where_ + ": " + why));
   }
 
   void ConnectFailed(const std::string& why) {
@@ -125,7 +134,7 @@ class GrpcChannel::Impl : public std::enable_shared_from_this<GrpcChannel::Impl>
     ++attempt_;
     resolver_.cancel();
     socket_ = nullptr;
-    Become(ChannelState::kClosed, Status::Unavailable("connect: " + where_ + ": " + why));
+    Become(ChannelState::kClosed, ConnectError(where_ + ": " + why));
   }
 
   void Become(ChannelState next, const Status& why) {

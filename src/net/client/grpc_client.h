@@ -22,6 +22,9 @@
 
 namespace quorate::net {
 
+Status ConnectError(const std::string& detail);  // Has Reason::kConnectFailed.
+Status DeadlineError();                          // Has Reason::kDeadlineExceeded.
+
 // How a call ended. `may_have_run`: the server may have executed the request, or may still do so. Only if not, sending
 // it again elsewhere is safe for a write.
 struct CallEnd {

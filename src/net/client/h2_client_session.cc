@@ -120,8 +120,8 @@ class ClientCallImpl final : public ClientCall, private Timer {
  private:
   void OnTimer() override {
     // The handler hears it now; the stream goes when its RST_STREAM is out.
-    Abandon(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
-    Done({Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"), sent});
+    Abandon(DeadlineError());
+    Done({DeadlineError(), sent});
   }
   void Push(std::string message) {
     output_.Push(MessagePrefix(message.size()));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/reason.h"
 #include "base/time_units.h"
 #include "env/posix/tcp_dial.h"
 #include "env/scoped_timer.h"
@@ -105,7 +106,7 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
 
  private:
   void RestartTimeout() {
-    deadline_.Set(timeout_ns_, [this] { Fail(kHttpTimeoutMessage); });
+    deadline_.Set(timeout_ns_, [this] { Fail(kHttpTimeoutMessage, Reason::kHttpTimedOut); });
   }
 
   void ConnectToUnixSocket(const std::string& path) {
@@ -175,9 +176,9 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
     Finish(std::move(parser_.reply()));
   }
 
-  void Fail(const std::string& reason) {
+  void Fail(const std::string& message, Reason reason = Reason::kNone) {
     if (parser_.has_head()) return Finish(std::move(parser_.reply()));
-    Finish(has_sent_ ? Status::Unavailable(reason) : Status::FailedPrecondition(reason));
+    Finish(Status(has_sent_ ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition, message, reason));
   }
 
   void Finish(Result<HttpReply> reply) {

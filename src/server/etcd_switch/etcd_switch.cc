@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/quantities.h"
+#include "base/reason.h"
 #include "env/posix/posix_disk.h"
 #include "env/posix/tcp_dial.h"
 #include "monitor/health/finding.h"
@@ -67,16 +68,12 @@ Status RecoverUnlessSoleVoter(const ServeConfig& config, env::Disk& disk) {
   RecoverOptions options;
   options.data_dir = config.data_dir;
   options.skip_sole_voter = true;
+  options.majority_advice = "Start it without the flag. Nothing was changed";
   ASSIGN_OR_RETURN(options.accept_loss, IsLossAccepted());
   const bool is_alone = cluster.ok() && cluster->members.size() == 1;
   if (is_alone && !options.accept_loss) return Status::Ok();  // This saves loading the state. The start checks it.
   const Result<RecoverReport> report = Recover(options);
-  if (!report.ok()) {
-    std::string message = report.status().message();
-    if (const std::size_t advice = message.find("Start it, and"); advice != std::string::npos)
-      message.replace(advice, std::string::npos, "Start it without the flag. Nothing was changed");
-    return {report.status().code(), "--force-new-cluster: " + message};
-  }
+  if (!report.ok()) return {report.status().code(), "--force-new-cluster: " + report.status().message()};
   if (!report->refusal.ok())
     return Status::DataLoss("--force-new-cluster: " + report->refusal.message() +
                             " (the flag belongs to quorate recover)");
@@ -109,7 +106,7 @@ Status EtcdSwitch::PrepareDirectory() {
   trial_files_.reset();
   comparison_.reset();
   if (!prepared.ok()) {
-    if (prepared.message().ends_with(kSeeWayBack)) return prepared;
+    if (prepared.reason() == Reason::kEtcdWritesWouldBeLost) return prepared;  // It has its own advice.
     std::string advice = "Nothing was changed";
     if (exchange_ == nullptr || !SeesConvertedMember()) advice += ", and etcd can be started again";
     if (exchange_ == nullptr) advice += " unless a majority has switched";
@@ -341,9 +338,11 @@ Status EtcdSwitch::Save(env::Disk& disk, const SwitchState& next) {
 Status EtcdSwitch::CheckNothingIsLost(const LogEnd& chosen) const {
   const LogEnd committed = etcd_->committed();
   if (committed.index <= chosen.index && committed.term <= chosen.term) return Status::Ok();
-  return Status::FailedPrecondition(
+  return {
+      StatusCode::kFailedPrecondition,
       Concat("this member refuses to join, because writes would be lost: etcd has committed ", DescribeEnd(committed),
-             " here, but the other members chose a log that ends with ", DescribeEnd(chosen), ". ", kSeeWayBack));
+             " here, but the other members chose a log that ends with ", DescribeEnd(chosen), ". ", kSeeWayBack),
+      Reason::kEtcdWritesWouldBeLost};
 }
 
 std::string EtcdSwitch::DescribeWait(const std::vector<SwitchState>& states, const Contacts& contacts) const {

@@ -78,7 +78,11 @@ void TopService::Storage(const v1::TopRequest& request, const CallReply& reply) 
         std::ranges::find_if(space->voters, [this](ReplicaId id) { return context_.router.IsReachable(id); });
     node = voter == space->voters.end() ? NodeId() : context_.NodeOf(*voter);
   }
-  relay_.SendRequest(node, kStorage, request.SerializeAsString(), reply);
+  relay_.SendRequest(node, kStorage, request.SerializeAsString(), [reply](Result<std::string> scanned) {
+    // The relay carries no reason. Only the limit on running scans refuses with this code.
+    if (scanned.status().code() == StatusCode::kResourceExhausted) scanned = coord::errors::TooManyRequests();
+    reply(std::move(scanned));
+  });
 }
 
 void TopService::Disconnect(const v1::DisconnectRequest& request, const CallReply& reply) {

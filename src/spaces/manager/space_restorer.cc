@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/reason.h"
 #include "base/time_units.h"
 #include "coord/txn/participant.h"
 #include "replica/snapshot_file.h"
@@ -162,7 +163,8 @@ void SpaceRestorer::AddChunk(GroupId group, std::string_view bytes, Done done) {
 }
 
 Status SpaceRestorer::ParseChunk(Restore& restore, std::string_view bytes) const {
-  if (context_.node.log.low_on_room()) return Status::ResourceExhausted("quorate: this node's disk is full");
+  if (context_.node.log.low_on_room())
+    return {StatusCode::kResourceExhausted, "quorate: this node's disk is full", Reason::kDiskFull};
   RETURN_IF_ERROR(restore.reader.Add(bytes));
   const std::optional<replica::SnapshotHeader>& header = restore.reader.header();
   if (restore.sink != nullptr || !header) return {};

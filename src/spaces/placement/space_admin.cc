@@ -183,7 +183,7 @@ void SpaceAdmin::MoveReplica(const std::string& name, const std::string& from, c
                                         " cannot move without the nodes that are away (quorate space describe)");
     }
     if (space.moving() || repairer_.CountActiveMoves(nodes) >= context_.table().policy().moves_at_once) {
-      return Status::ResourceExhausted("quorate: other copies are moving: try again when they have arrived");
+      return coord::errors::TooManyMoves();
     }
     RETURN_IF_ERROR(CheckEligible(space, *target, replica, nodes));
     spaces::MoveReplica(space, replica, target->id);

@@ -132,8 +132,12 @@ void PendingTransaction::Reply(const std::vector<Vote>& votes) {
   for (std::size_t part_index = 0; part_index < votes.size(); ++part_index) {
     const Vote& vote = votes[part_index];
     const BranchResult& branch = answer.succeeded ? vote.success : vote.failure;
-    if (branch.code != 0)
-      return Fail(WithSpaceName({static_cast<StatusCode>(branch.code), branch.refusal}, parts[part_index].space));
+    if (branch.code != 0) {
+      // A vote carries no reason. Of the refusals of a dry run, only fencing has this code.
+      const auto code = static_cast<StatusCode>(branch.code);
+      const Reason reason = code == StatusCode::kFailedPrecondition ? Reason::kFenced : Reason::kNone;
+      return Fail(WithSpaceName({code, branch.refusal, reason}, parts[part_index].space));
+    }
     std::optional<std::vector<coord::ResponseOp>> responses = DecodeResponses(branch.responses, vote.revision);
     txn::PartResult& part = answer.parts[parts[part_index].request_index];
     part = {vote.revision, vote.state.compares_hold, {}, !responses};

@@ -106,7 +106,8 @@ Status WithSpaceName(const Status& status, const std::string& name) {
   // Clients match the exact text of these errors to decide when to authenticate again.
   if (status.ok() || status.code() == StatusCode::kUnauthenticated || status.reason() == Reason::kAuthRevisionOld)
     return status;
-  return {status.code(), status.message() + " (space " + name + ")", status.reason()};
+  const Reason reason = status.reason() == Reason::kTooManyRequests ? Reason::kOverloaded : status.reason();
+  return {status.code(), status.message() + " (space " + name + ")", reason};
 }
 
 Result<std::string> ReplyBytes(const Result<coord::Answer>& answer) {

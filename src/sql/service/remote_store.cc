@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "client/error_reasons.h"
 #include "frontend/etcd/common/call_auth.h"
 
 namespace quorate::server {
@@ -52,7 +53,7 @@ class RemoteStore::Request final : public net::ClientCallHandler, public std::en
     const std::shared_ptr<Request> self = std::exchange(self_, nullptr);
     const bool retryable = end.status.code() == StatusCode::kUnavailable && !end.may_have_run && !abandoned();
     if (retryable && !RecordConnectFailure()) return store_.Send(self);
-    Finish(end.status);
+    Finish(client::WithReason(end.status));
   }
 
  private:

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "client/error_reasons.h"
 
 namespace quorate::client {
 namespace {
@@ -52,7 +53,7 @@ Status SpaceTxnClient::AddParts(google::protobuf::RepeatedPtrField<v1::Part>* pa
     v1::Part& part = *parts->Add() = space.part;
     if (space.user.empty()) continue;
     const Result<std::string> token = Authenticate(space);
-    if (!token.ok()) return {token.status().code(), part.space() + ": " + token.status().message()};
+    if (!token.ok()) return Annotate(part.space() + ": ", token.status());
     part.set_token(*token);
   }
   return Status::Ok();
@@ -66,7 +67,7 @@ Result<std::string> SpaceTxnClient::Authenticate(const dtx::Steps::SpaceSteps& s
   const Status status = RetryAcrossMembers(space.part.space(), {}, [&](EtcdClient& member) {
     return member.Auth("Authenticate", request, &response, true);
   });
-  if (!status.ok() && status.message() != "etcdserver: authentication is not enabled") return status;
+  if (!status.ok() && status.reason() != Reason::kAuthNotEnabled) return status;
   return response.token();
 }
 
@@ -75,7 +76,7 @@ Result<v1::RunResponse> SpaceTxnClient::Send(std::string_view path, const google
   const auto call = [&](EtcdClient& member) {
     Status status = member.Invoke(path, request, &response, EtcdClient::Effect::kWrite);
     may_have_run_ = may_have_run_ || status.code() == StatusCode::kDeadlineExceeded ||
-                    status.code() == StatusCode::kInternal || status.message().ends_with(kEffectUnknown);
+                    status.code() == StatusCode::kInternal || member.effect_unknown();
     return status;
   };
   RETURN_IF_ERROR(RetryAcrossMembers(store_.endpoints.front().space, store_.options, call));
@@ -91,7 +92,7 @@ Status SpaceTxnClient::RetryAcrossMembers(const std::string& space, ClientOption
     EtcdClient member(std::move(members), options);
     Status status = call(member);
     const bool retryable = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
-    const bool connect_failed = first && status.message().starts_with("connect:");
+    const bool connect_failed = first && status.reason() == Reason::kConnectFailed;
     if (!retryable || connect_failed || SteadyNs() + 10 * kRetryDelayNs >= deadline_ns_) return status;
     std::ranges::rotate(store_.endpoints, store_.endpoints.begin() + 1);
     std::this_thread::sleep_for(std::chrono::nanoseconds(kRetryDelayNs));

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "base/reason.h"
 #include "cli/admin/auth/auth_call.h"
 #include "cli/admin/commands.h"
 #include "cli/common/connection_flags.h"
@@ -29,11 +30,11 @@ Status EnableAuth(client::EtcdClient& client) {
     return ask("AuthEnable", etcdserverpb::AuthEnableRequest(), etcdserverpb::AuthEnableResponse());
   };
   Status enabled = enable();
-  if (enabled.message() != "etcdserver: root user does not have root role") return enabled;
+  if (enabled.reason() != Reason::kRootRoleMissing) return enabled;
   etcdserverpb::AuthRoleAddRequest role;
   role.set_name("root");
   Status added = ask("RoleAdd", role, etcdserverpb::AuthRoleAddResponse());
-  if (!added.ok() && added.message() != "etcdserver: role name already exists") return added;
+  if (!added.ok() && added.reason() != Reason::kRoleExists) return added;
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user("root");
   grant.set_role("root");

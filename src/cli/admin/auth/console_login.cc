@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "base/reason.h"
 #include "cli/admin/auth/auth_call.h"
 #include "toolkit/json.h"
 
@@ -20,7 +21,8 @@ template <class Response>
 Status ChangeAuth(client::EtcdClient& client, const char* method, const google::protobuf::MessageLite& request) {
   Response response;
   const Status status = client.Auth(method, request, &response, false);
-  return status.message().ends_with("name already exists") ? Status::Ok() : status;
+  const bool exists = status.reason() == Reason::kUserExists || status.reason() == Reason::kRoleExists;
+  return exists ? Status::Ok() : status;
 }
 
 // Reads a key without credentials, as a browser would.
@@ -33,8 +35,9 @@ Result<bool> NeedsLogin(ConnectionArguments arguments, const std::string& url) {
   request.set_key("health");
   const Status read = client->Range(request).status();
   if (read.ok()) return false;
-  if (read.code() == StatusCode::kPermissionDenied || read.message().ends_with("user name is empty")) return true;
-  return Status::FailedPrecondition("a browser without a client certificate cannot use this port: " + read.message());
+  if (read.code() == StatusCode::kPermissionDenied || read.reason() == Reason::kUserNameEmpty) return true;
+  return Status(StatusCode::kFailedPrecondition,
+                "a browser without a client certificate cannot use this port: " + read.message(), read.reason());
 }
 
 // Enabling users locks nobody out only if every node already refuses all callers but root.
@@ -56,8 +59,10 @@ Status CheckAllNodesRequireAuth(const ConnectionArguments& arguments) {
 
 Status EnableUsers(const ConnectionArguments& arguments, client::EtcdClient& client) {
   if (const Status closed = CheckAllNodesRequireAuth(arguments); !closed.ok()) {
-    return Status::FailedPrecondition("enabling users might lock out clients (" + closed.message() +
-                                      "). To go on, run `quorate user add root` and `quorate auth enable`");
+    return {StatusCode::kFailedPrecondition,
+            "enabling users might lock out clients (" + closed.message() +
+                "). To go on, run `quorate user add root` and `quorate auth enable`",
+            closed.reason()};
   }
   etcdserverpb::AuthUserAddRequest root;
   root.set_name("root");

@@ -8,6 +8,7 @@
 #include "cli/admin/config/config_run.h"
 #include "cli/common/plan_printer.h"
 #include "cli/common/subprocess.h"
+#include "client/error_reasons.h"
 #include "env/posix/posix_disk.h"
 #include "toolkit/interrupt.h"
 #include "txn/sql/ledger.h"
@@ -71,10 +72,9 @@ class EditRun {
                                      : Write(step);
     if (!written.ok()) {
       keeps_draft_ = true;
-      const bool is_conflict = written.code() == StatusCode::kAborted;
-      return {written.code(),
-              (is_conflict ? "someone else has changed the key meanwhile, so nothing was written" : written.message()) +
-                  ". Your version is in " + directory_ + "/" + DraftNameOf(key_)};
+      const Status conflict(StatusCode::kAborted, "someone else has changed the key meanwhile, so nothing was written");
+      return client::Annotate("", written.code() == StatusCode::kAborted ? conflict : written,
+                              ". Your version is in " + directory_ + "/" + DraftNameOf(key_));
     }
     printer_.ListStep(now_ ? "update" : "create", step, now_);
     printer_.Say("Wrote " + arguments_.CountKeys(1) + ".");

@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "cli/common/plan_printer.h"
 #include "cli/common/subprocess.h"
+#include "client/error_reasons.h"
 #include "frontend/json/scanner.h"
 #include "requests/request.h"
 #include "toolkit/json.h"
@@ -276,9 +277,9 @@ class ConfigRun {
 
     PrintWritten(done, " in several transactions.");
     if (status.ok()) return status;
-    return {status.code(), "the part that begins with " + requests::EscapeText(writes_[done].item.key) +
-                               " has failed: " + status.message() +
-                               ". The configuration is incomplete until you apply it again"};
+    return client::Annotate(
+        "the part that begins with " + requests::EscapeText(writes_[done].item.key) + " has failed: ", status,
+        ". The configuration is incomplete until you apply it again");
   }
 
   const ConfigArguments& arguments_;

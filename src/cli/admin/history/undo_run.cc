@@ -15,6 +15,7 @@
 #include "base/time_units.h"
 #include "cli/common/plan_printer.h"
 #include "cli/common/time_argument.h"
+#include "client/error_reasons.h"
 #include "env/posix/posix_clock.h"
 #include "requests/request.h"
 #include "toolkit/json.h"
@@ -163,7 +164,7 @@ class UndoRun {
     if (IsAway(revision.status()) || needs_login) return revision.status();
     const std::string problem = "the revision at " + time + " is unknown: " + revision.status().message();
     if (!has_backup() || options_.selects_changes() || arguments_.until_ns)
-      return Status::FailedPrecondition(problem + ". Choose one with --to-revision");
+      return {StatusCode::kFailedPrecondition, problem + ". Choose one with --to-revision", revision.status().reason()};
     printer_.Say("The backup's own times are used, because " + problem + ".");
     return Status::Ok();
   }
@@ -173,8 +174,8 @@ class UndoRun {
       const std::string time = FormatLocalTime(NsToMs(*arguments_.until_ns));
       const Result<Revision> revision = RevisionAt(NsToMs(*arguments_.until_ns), /*is_end=*/true);
       if (!revision.ok()) {
-        return {revision.status().code(), "the revision at " + time + " is unknown: " + revision.status().message() +
-                                              ". Choose one with --until-revision"};
+        return client::Annotate("the revision at " + time + " is unknown: ", revision.status(),
+                                ". Choose one with --until-revision");
       }
       options_.until = *revision;
       printer_.Say(absl::StrCat("The end, ", time, ", stands for revision ", *revision, "."));
@@ -195,7 +196,7 @@ class UndoRun {
         model_ = undo::OpenEtcdKeys(options_, client_, nullptr, revision);
         return Status::Ok();
       }
-      if (!readable.message().ends_with("has been compacted")) return readable;
+      if (readable.reason() != Reason::kCompacted) return readable;
       if (!has_backup())
         return Status::OutOfRange("that revision has been compacted: choose a later one, or name a backup with --from");
     }
@@ -343,7 +344,7 @@ class UndoRun {
         absl::StrAppend(&advice, ", with --to-revision ", *request_.revision, " instead of --to");
       if (finished.code() == StatusCode::kResourceExhausted && backup_.state == nullptr)
         advice += ". Compaction would remove the old values, so save a snapshot for --from before you make room";
-      return {finished.code(), finished.message() + advice};
+      return client::Annotate("", finished, advice);
     }
     if (written == plan.writes()) return Status::Ok();
     return Status::FailedPrecondition(arguments_.CountKeys(plan.writes() - written) + " could not be written");

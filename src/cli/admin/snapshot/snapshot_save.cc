@@ -21,6 +21,7 @@
 #include "cli/common/connection_flags.h"
 #include "cli/common/incoming_file.h"
 #include "cli/common/rebuild_output.h"
+#include "client/error_reasons.h"
 #include "coord/space/rows.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
@@ -108,10 +109,11 @@ void ReportSingleSpace(const std::string& path, const replica::SnapshotReader& s
 // Adds the way to rescue a member's data to the failure of a read barrier, unless no member could be reached at all.
 Status WithRescueAdvice(const Status& barrier) {
   if (!IsAway(barrier) || IsNobodyThere(barrier)) return barrier;
-  return {barrier.code(), barrier.message() +
-                              ". The member is not in contact with a majority, and may lack acknowledged writes. To "
-                              "rescue what it has of one space, save to a FILE with " +
-                              server::kAcceptLossFlag};
+  return client::Annotate(
+      "", barrier,
+      std::string(". The member is not in contact with a majority, and may lack acknowledged writes. To "
+                  "rescue what it has of one space, save to a FILE with ") +
+          server::kAcceptLossFlag);
 }
 
 // The rules for a save that begins with the snapshot of a single space.

@@ -5,6 +5,7 @@
 #include <memory>
 #include <thread>
 
+#include "base/reason.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/space_print.h"
 #include "cli/admin/space/spaces_client.h"
@@ -19,9 +20,8 @@ Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   v1::SpaceResponse response;
   for (;; std::this_thread::sleep_for(kMovePollInterval)) {
     Status begin_status = spaces.Write("Move", move, &response);
-    // Retry while other moves are in progress. Match the message, because a full disk has the same status code and is
-    // not transient.
-    if (begin_status.message().find("other copies are moving") == std::string::npos) return begin_status;
+    // Retry while other moves are in progress. A full disk has the same status code, but is not transient.
+    if (begin_status.reason() != Reason::kTooManyMoves) return begin_status;
   }
 }
 

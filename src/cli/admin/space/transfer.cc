@@ -12,6 +12,7 @@
 #include "backup/restore/progress.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/incoming_file.h"
+#include "client/error_reasons.h"
 #include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
 
@@ -95,7 +96,7 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
     *request.mutable_part() = part;
     for (v1::PartPiece chunk; !chunk.last(); request.set_offset(request.offset() + chunk.data().size())) {
       const Status read = CallBackupsService(client, "Read", request, &chunk);
-      if (!read.ok()) return {read.code(), "space " + part.name() + ": " + read.message()};
+      if (!read.ok()) return client::Annotate("space " + part.name() + ": ", read);
       const bool ends_file = chunk.last() && number == parts.parts_size() && !chunk.data().empty();
       if (ends_file && parts.inconsistent()) chunk.mutable_data()->back() = server::kInconsistentVersion;
       RETURN_IF_ERROR(file.Append(chunk.data()));

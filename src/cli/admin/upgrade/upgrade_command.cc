@@ -16,6 +16,7 @@
 #include "cli/common/connection_flags.h"
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
+#include "client/error_reasons.h"
 #include "env/posix/posix_clock.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -134,7 +135,7 @@ int RunUpgrade(const UpgradeArguments& arguments) {
   if (arguments.command->empty())
     return FailToRun("upgrade run", "after --, give the command that upgrades and restarts one member");
   const auto stop = [](const Status& reason) {
-    return Fail("upgrade run", {reason.code(), reason.message() + "; no more members will be upgraded"});
+    return Fail("upgrade run", client::Annotate("", reason, "; no more members will be upgraded"));
   };
   std::vector<std::string> upgraded;
   for (Result<Rollout> rollout = FetchRollout(arguments);;) {

@@ -18,6 +18,7 @@
 #include "cli/data/locks/periodic_job.h"
 #include "cli/data/locks/supervisor.h"
 #include "client/boot_time.h"
+#include "client/error_reasons.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli {
@@ -146,7 +147,8 @@ bool MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaite
 }
 
 int ReportRunFailure(const quorate::Error& error) {
-  return ReportLockFailure(kLocksRunCommand, {static_cast<StatusCode>(error.code), error.text});
+  return ReportLockFailure(kLocksRunCommand,
+                           client::WithReason(Status(static_cast<StatusCode>(error.code), error.text)));
 }
 
 int ReportClaimedPeriod(const std::string& name) {
@@ -160,7 +162,7 @@ auto RetryUnderLimit(EventWaiter& waiter, const Attempt& attempt) {
   const auto give_up_at = std::chrono::steady_clock::now() + std::chrono::nanoseconds(kLimitWaitNs);
   for (;;) {
     auto reply = attempt();
-    const bool is_limited = !reply.ok() && reply.error().text == "etcdserver: too many requests";
+    const bool is_limited = !reply.ok() && client::ReasonOfText(reply.error().text) == Reason::kTooManyRequests;
     if (!is_limited || std::chrono::steady_clock::now() >= give_up_at) return reply;
 
     ReportWaitForLimit();
@@ -246,7 +248,7 @@ int AcquireLockAndRun(const ConnectionArguments& connection, const quorate::Clie
 }  // namespace
 
 int ReportLockFailure(const std::string& command, const Status& status) {
-  const int default_exit = Fail(command, {status.code(), Printable(status.message())});
+  const int default_exit = Fail(command, {status.code(), Printable(status.message()), status.reason()});
   if (status.code() == StatusCode::kAlreadyExists) return kExitLockBusy;
   return status.code() == StatusCode::kAborted ? kExitDeadlock : default_exit;
 }

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "base/quantities.h"
+#include "base/reason.h"
 #include "toolkit/fields.h"
 #include "toolkit/password.h"
 
@@ -71,7 +72,7 @@ int FailUnsupportedFormat(const std::string& format) {
 
 int ReportRpcError(const Status& status, int exit, const std::string& error_prefix) {
   const std::string message = EtcdctlWords(status);
-  if (message.find("authentication failed") != std::string::npos) return ReportError(kExitBadConnection, message);
+  if (status.reason() == Reason::kAuthFailed) return ReportError(kExitBadConnection, message);
   return ReportError(exit, error_prefix.empty() ? message : error_prefix + " (" + message + ")");
 }
 

@@ -180,7 +180,7 @@ Status AcceptHeartbeat(Call& call) {
   if (Status refusal = AuthorizeHeartbeat(call); !refusal.ok()) return call.WaitForBarrier() ? Status() : refusal;
   const auto accept = call.BindCallback([](Call& resumed) { return resumed.Send(200); });
   const auto retry =
-      call.BindCallback([](Call& resumed) { return resumed.WaitForBarrier() ? Status() : Error("No cluster leader"); });
+      call.BindCallback([](Call& resumed) { return resumed.WaitForBarrier() ? Status() : NoClusterLeader(); });
   call.api.deliver_heartbeat(Lower(call.request.node), [accept, retry](bool delivered) {
     const auto& resume = delivered ? accept : retry;
     resume({});

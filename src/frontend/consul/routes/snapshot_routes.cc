@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/codec.h"
+#include "base/reason.h"
 #include "coord/rows.h"
 #include "frontend/consul/builtin_registrar.h"
 #include "frontend/consul/call.h"
@@ -200,7 +201,7 @@ class SnapshotRestore final : public Call::Transfer {
   bool ShouldRetry(const Status& error) override {
     if (!is_staging_ || retries_left_ == 0) return false;
     --retries_left_;
-    return HasTakenEffect() || error.message() == kNoLeaderMessage || error.message() == kLeaderLostMessage;
+    return HasTakenEffect() || error.reason() == Reason::kNoLeader || error.reason() == Reason::kLeaderLost;
   }
 
  private:

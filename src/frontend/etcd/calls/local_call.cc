@@ -2,6 +2,7 @@
 
 #include <google/protobuf/message_lite.h>
 
+#include "base/reason.h"
 #include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/common/errors.h"
 
@@ -55,8 +56,12 @@ void LocalCall::Send(std::string message) {
 
 void LocalCall::Finish(const Status& status) {
   if (end_.has_value()) return;
-  // Without its reason: this was one step, and those before it may have been executed.
-  end_.emplace(status.code(), status.message());
+  // Most reasons are dropped: this was one step, and those before it may have been executed. The outer call needs
+  // these three to name or to count its refusal.
+  const Reason reason = status.reason();
+  const bool keeps_reason =
+      reason == Reason::kFenced || reason == Reason::kRequestTooLarge || reason == Reason::kTooManyRequests;
+  end_.emplace(status.code(), status.message(), keeps_reason ? reason : Reason::kNone);
   Schedule();
 }
 

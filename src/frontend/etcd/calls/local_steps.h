@@ -42,7 +42,7 @@ class LocalSteps {
 
  private:
   // A status of the lock and election services is UNKNOWN, whatever it was inside: etcd's are a client's errors.
-  static Status Concealed(const Status& status) { return {StatusCode::kUnknown, status.message()}; }
+  static Status Concealed(const Status& status) { return {StatusCode::kUnknown, status.message(), status.reason()}; }
   void Begin(std::string_view path, LocalCall::Events events);
 
   env::Executor& executor_;

@@ -14,6 +14,8 @@ std::optional<Limit> LimitThatRefused(const Status& status) {
     case Reason::kTooManyOps:
     case Reason::kReadsTooMuch:
       return Limit::kTransactionSize;
+    case Reason::kRequestTooLarge:
+      return Limit::kRequestSize;
     case Reason::kAnswerTooLarge:
       return Limit::kResponseSize;
     case Reason::kNoSpace:
@@ -22,10 +24,8 @@ std::optional<Limit> LimitThatRefused(const Status& status) {
     default:
       break;
   }
-  if (status.message() == RequestTooLarge().message()) return Limit::kRequestSize;
   if (status.code() != StatusCode::kResourceExhausted) return std::nullopt;
-  if (status.message().ends_with("disk is full")) return Limit::kStorage;
-  return status.message() == TooManyRequests().message() ? Limit::kPendingRequests : Limit::kObjects;
+  return status.reason() == Reason::kTooManyRequests ? Limit::kPendingRequests : Limit::kObjects;
 }
 
 }  // namespace
@@ -34,18 +34,17 @@ void FinishCall(net::ServerCall& call, const Status& status) {
   const std::optional<Limit> limit = status.ok() ? std::nullopt : LimitThatRefused(status);
   if (limit) CountRefusal(*limit, call.peer());
   const Reason reason = status.reason();
-  const bool is_denied = reason == Reason::kUserNameEmpty || reason == Reason::kAuthFailed ||
-                         status.message() == UserWithoutPassword().message();
+  const bool is_denied = reason == Reason::kUserNameEmpty || reason == Reason::kAuthFailed;
   if (is_denied && call.request() != nullptr) call.request()->denied = true;  // Their status codes do not say so.
   call.Finish(status);
 }
 
 Status RequestTooLarge() {
-  return Status::InvalidArgument("etcdserver: request is too large");
+  return {StatusCode::kInvalidArgument, "etcdserver: request is too large", Reason::kRequestTooLarge};
 }
 
 Status TooManyRequests() {
-  return Status::ResourceExhausted("etcdserver: too many requests");
+  return coord::errors::TooManyRequests();
 }
 
 Status NoLeader() {
@@ -73,7 +72,8 @@ Status PermissionNotGiven() {
 }
 
 Status UserWithoutPassword() {
-  return {StatusCode::kUnknown, "auth: authentication failed, password was given for no password user"};
+  return {StatusCode::kUnknown, "auth: authentication failed, password was given for no password user",
+          Reason::kAuthFailed};
 }
 
 Status CheckPassword(std::string_view password) {

@@ -73,8 +73,8 @@ std::string OutcomeField(const Status& status) {
 
 // Names the failures that clients must recognize, and that share their status code with others.
 std::string ReasonField(const Status& status) {
-  // The vote of a space in a transaction keeps only the code and the text of a refusal.
-  if (status.code() == StatusCode::kFailedPrecondition && status.message().starts_with("quorate: fenced"))
+  // The lock and election services report every error as UNKNOWN, and do not name it.
+  if (status.code() == StatusCode::kFailedPrecondition && status.reason() == Reason::kFenced)
     return R"(,"reason":"FENCED")";
   switch (status.reason()) {
     case Reason::kInvalidAuthToken:
