@@ -37,7 +37,13 @@ class File {
   // write may be made again, as a whole. (The sync alone must not: it would say ok without the bytes.) At most one in
   // flight per file; REQUIRES that no other call is made on this file until then.
   using Written = std::function<void(Status status, std::string data)>;
-  virtual void WriteAndSync(std::uint64_t offset, std::string data, Written done) = 0;
+  void WriteAndSync(std::uint64_t offset, std::string data, Written done) {
+    RunThenWriteAndSync(nullptr, offset, std::move(data), std::move(done));
+  }
+  // Like WriteAndSync, but the writing thread first runs `prelude`, unless it is empty. The prelude may block, and may
+  // use other files. It is for a small write that must neither block the caller nor wake a thread of its own.
+  virtual void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
+                                   Written done) = 0;
 };
 
 class Disk {

@@ -51,15 +51,17 @@ class CutFile final : public env::File {
     if (now.ok() && size > *now) parts_->cut.NoteSize(*parts_->tracked, size);
     return parts_->real->Preallocate(size);
   }
-  void WriteAndSync(std::uint64_t offset, std::string data, Written done) override {
-    thread_.Add(
-        [parts = parts_, &executor = executor_, offset, data = std::move(data), done = std::move(done)]() mutable {
-          Status status = parts->Write(offset, data);
-          if (status.ok()) status = parts->Sync();
-          executor.Post([done = std::move(done), status = std::move(status), data = std::move(data)]() mutable {
-            done(std::move(status), std::move(data));
-          });
-        });
+  void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
+                           Written done) override {
+    thread_.Add([parts = parts_, &executor = executor_, prelude = std::move(prelude), offset, data = std::move(data),
+                 done = std::move(done)]() mutable {
+      if (prelude) prelude();
+      Status status = parts->Write(offset, data);
+      if (status.ok()) status = parts->Sync();
+      executor.Post([done = std::move(done), status = std::move(status), data = std::move(data)]() mutable {
+        done(std::move(status), std::move(data));
+      });
+    });
   }
 
  private:

@@ -154,11 +154,13 @@ class PosixFile final : public File {
     return allocated && mean_write_bytes_ >= kLargeWriteBytes ? Status::Ok() : WriteZeros(size);
   }
 
-  void WriteAndSync(std::uint64_t offset, std::string data, Written done) override {
+  void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
+                           Written done) override {
     constexpr std::uint64_t kAveragedWrites = 16;
     if (!is_bulk_) mean_write_bytes_ = (mean_write_bytes_ * (kAveragedWrites - 1) + data.size()) / kAveragedWrites;
     log_thread_.Add([path = path_, file = file_, is_bulk = is_bulk_, &executor = executor_, offset,
-                     data = std::move(data), done = std::move(done)]() mutable {
+                     prelude = std::move(prelude), data = std::move(data), done = std::move(done)]() mutable {
+      if (prelude) prelude();
       Status status = WriteFully(file->fd(), path, offset, data);
       if (status.ok()) {
         const auto began = std::chrono::steady_clock::now();
