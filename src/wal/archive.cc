@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "wal/durable_file.h"
 #include "wal/group_log.h"
 #include "wal/segment_jobs.h"
 #include "wal/segment_scan.h"
@@ -61,7 +62,7 @@ class ArchiveReaderImpl final : public ArchiveReader {
   bool ReplayRecord(RecordPlace place, const Record& record);
   void NoteDamage(const std::string& what);
   void NoteEnd(const SegmentContent& segment, const WritePlace& place, const ParsedWrite& write);
-  void CheckLastWrite(Incarnation last_start);
+  void CheckLastWrite(Incarnation last_start, std::uint64_t durable);
   Result<std::vector<consensus::Entry>> ReadFrom(const GroupLogs& groups, GroupId group, LogIndex first,
                                                  std::uint64_t bytes_max);
   Result<std::string> ReadAt(SegmentNumber segment, std::uint32_t offset, std::uint64_t length);
@@ -108,6 +109,8 @@ Status ArchiveReaderImpl::Start() {
   Result<IdentityFile> identity = ReadIdentity(disk_, directory_);
   if (!identity.ok()) return identity.status();
   identity_ = identity->identity;
+  // This precedes the segments, so that the number is not ahead of them if a server is still writing.
+  const Result<std::uint64_t> durable = ReadDurableNumber(disk_, directory_, identity_);
   Result<std::map<SegmentNumber, std::string>> paths = Look();
   if (!paths.ok()) return paths.status();
   if (paths->empty()) return Status::NotFound(directory_ + ": there are no log segments");
@@ -120,7 +123,7 @@ Status ArchiveReaderImpl::Start() {
   }
   if (last_write_.number == 0)
     return Status::DataLoss(damage_.empty() ? directory_ + ": no write in the log can be read" : damage_);
-  CheckLastWrite(identity->incarnation);
+  CheckLastWrite(identity->incarnation, durable.ok() ? *durable : 0);
   if (!damage_.empty()) LogWarn(damage_ + ". The rest of the log is skipped, and may hold acknowledged writes");
   ranges_ = RangesOf(groups_);
   return Status::Ok();
@@ -142,7 +145,7 @@ void ArchiveReaderImpl::NoteEnd(const SegmentContent& segment, const WritePlace&
 }
 
 // Looks for evidence that the log went on after the last write that can be read.
-void ArchiveReaderImpl::CheckLastWrite(Incarnation last_start) {
+void ArchiveReaderImpl::CheckLastWrite(Incarnation last_start, std::uint64_t durable) {
   const SegmentNumber newest = paths_.rbegin()->first;
   if (cut_short_) NoteDamage(*cut_short_);
   if (disk_.Exists(directory_ + "/" + std::string(kCutShortName)))
@@ -153,6 +156,9 @@ void ArchiveReaderImpl::CheckLastWrite(Incarnation last_start) {
     NoteDamage(directory_ + "/" + SegmentName(last_segment_ + 1) + ": the segment's writes are missing");
   if (last_write_.incarnation < last_start)
     NoteDamage(paths_[last_segment_] + ": the log ends before the member's last start");
+  if (last_write_.number < durable)
+    NoteDamage(paths_[last_segment_] + ": the log ends before write " + std::to_string(durable) +
+               ", which had been synced");
 }
 
 // A file that cannot be read is as good as missing, unless it is of a newer build.

@@ -283,7 +283,7 @@ TEST(Damage, EveryMissingFileIsNamed) {
   const Left left = Leave(std::vector<std::size_t>(40, 1'000), /*marked=*/true);
   ASSERT_GE(left.files.size(), 4u);
   for (const auto& [path, content] : left.files) {
-    if (path == "wal/reserve") continue;  // it is made again
+    if (path == "wal/reserve" || path == "wal/durable") continue;  // They are made again.
     Files files = left.files;
     files.erase(path);
     const Outcome outcome = OpenWith(files);
@@ -504,6 +504,7 @@ TEST(Damage, NoBytesCrashTheDecoders) {
     DecodeWriteHeader(body, {});
     EXPECT_FALSE(DecodeIdentityFile(body).ok());
     EXPECT_FALSE(DecodeSegmentHeader(body).ok());
+    EXPECT_FALSE(DecodeDurableRecord(body).ok());
   }
 }
 

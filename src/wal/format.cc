@@ -10,6 +10,7 @@ namespace quorate::wal {
 namespace {
 
 constexpr std::string_view kIdentityMagic = "QUORATEI";
+constexpr std::string_view kDurableMagic = "QUORATED";
 constexpr std::string_view kSegmentMagic = "QUORATES";
 constexpr std::string_view kRecordMagic = "Qr";
 constexpr std::string_view kSegmentSuffix = ".segment";
@@ -29,7 +30,7 @@ void Store64(char* out, std::uint64_t v) {
   std::memcpy(out, &v, sizeof v);
 }
 
-// Both small files begin alike in every format version: magic, version, length of the header; its last four bytes are
+// All kinds of file begin alike in every format version: magic, version, length of the header; its last four bytes are
 // the checksum of the rest. So a newer version is told from damage.
 void BeginHeader(std::string_view magic, std::uint32_t bytes, Writer* out) {
   out->PutRaw(magic);
@@ -155,6 +156,25 @@ Result<IdentityFile> DecodeIdentityFile(std::string_view content) {
   if (!reader.ok() || protocol < 1 || protocol > 3) return Status::DataLoss("the quorate identity does not decode");
   file.identity.protocol = static_cast<consensus::Protocol>(protocol);
   return file;
+}
+
+std::string EncodeDurableRecord(const DurableRecord& record) {
+  Writer out;
+  BeginHeader(kDurableMagic, kDurableRecordBytes, &out);
+  out.Put64(record.cluster.value);
+  out.Put64(record.self.value);
+  out.Put64(record.number);
+  return EndHeader(kDurableRecordBytes, std::move(out));
+}
+
+Result<DurableRecord> DecodeDurableRecord(std::string_view content) {
+  ASSIGN_OR_RETURN(Reader reader, OpenHeader(kDurableMagic, "quorate durable record", content));
+  DurableRecord record;
+  record.cluster = ClusterId(reader.Get64());
+  record.self = ReplicaId(reader.Get64());
+  record.number = reader.Get64();
+  if (!reader.ok()) return Status::DataLoss("the quorate durable record is cut short");
+  return record;
 }
 
 std::string EncodeSegmentHeader(const SegmentHeader& header) {

@@ -2,6 +2,7 @@
 // here is a change there, and raises kFormatVersion.
 //
 //   identity            who the directory belongs to and its incarnation
+//   durable             the number of a write that is durable
 //   NNNNNNNNNN.segment  header, then writes one after another, then zeros
 //   write               header (number, durable mark, checksum that covers where it stands), then its records
 //   record              header (type, length, checksum), then its body: a batch, a group's state at a segment's start,
@@ -39,6 +40,17 @@ struct IdentityFile {
 std::string EncodeIdentityFile(const IdentityFile& identity);
 // DATA_LOSS: damaged; UNIMPLEMENTED: of a newer format. The messages do not name the file: the caller does.
 Result<IdentityFile> DecodeIdentityFile(std::string_view content);
+
+// ---- durable: overwritten in place (wal/durable_file.h)
+
+struct DurableRecord {
+  ClusterId cluster;
+  ReplicaId self;
+  std::uint64_t number = 0;  // Every write up to this one has been synced.
+};
+inline constexpr std::uint32_t kDurableRecordBytes = 64;
+std::string EncodeDurableRecord(const DurableRecord& record);
+Result<DurableRecord> DecodeDurableRecord(std::string_view content);  // Fails like DecodeIdentityFile.
 
 // ---- segments
 

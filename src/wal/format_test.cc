@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
+#include <iterator>
+
 #include "base/hex.h"
 #include "wal/log_testing.h"
 
@@ -18,6 +21,18 @@ TEST(Format, IdentityFile) {
             "88776655443322110300000000000000"
             "02090000000000000000000000000000"
             "00000000000000000000000080dc9b06");
+}
+
+TEST(Format, DurableRecord) {
+  std::ifstream file("tests/formats/durable-1", std::ios::binary);
+  const std::string golden(std::istreambuf_iterator<char>(file), {});
+
+  EXPECT_EQ(HexBytes(EncodeDurableRecord({ClusterId(0x1122334455667788), ReplicaId(3), 1000})), HexBytes(golden));
+  const Result<DurableRecord> record = DecodeDurableRecord(golden);
+  ASSERT_TRUE(record.ok()) << record.status().message();
+  EXPECT_EQ(record->cluster, ClusterId(0x1122334455667788));
+  EXPECT_EQ(record->self, ReplicaId(3));
+  EXPECT_EQ(record->number, 1000u);
 }
 
 TEST(Format, SegmentHeader) {

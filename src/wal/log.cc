@@ -12,6 +12,7 @@
 
 #include "base/bug.h"
 #include "base/log.h"
+#include "wal/durable_file.h"
 #include "wal/format.h"
 #include "wal/recovery.h"
 #include "wal/rewriter.h"
@@ -44,7 +45,8 @@ class LogImpl final : public Log {
         options_(std::move(options)),
         segments_(disk, {options_.directory, options_.identity, options_.segment_bytes, options_.retention_ns,
                          options_.clock}),
-        rewriter_(disk, options_.segment_bytes) {
+        rewriter_(disk, options_.segment_bytes),
+        durable_file_(disk, executor, options_.directory, options_.identity) {
     queue_.push_back(EmptyWrite(0));
   }
   ~LogImpl() override {
@@ -87,7 +89,6 @@ class LogImpl final : public Log {
   };
 
   Result<Found> Look(env::Disk& disk) const;
-  Status CheckIdentity(const Identity& found) const;
   Status StartFresh(env::Disk& disk, const Found& found);
   Status StartAgain(env::Disk& disk, const IdentityFile& identity, const Found& found);
   Status WriteIdentityNow(env::Disk& disk);
@@ -143,6 +144,7 @@ class LogImpl final : public Log {
   LogOptions options_;
   Segments segments_;
   Rewriter rewriter_;
+  DurableFile durable_file_;
   Incarnation incarnation_;
   bool fresh_ = false;
   std::map<GroupId, GroupLog> groups_;
@@ -193,30 +195,6 @@ Result<LogImpl::Found> LogImpl::Look(env::Disk& disk) const {
   return found;
 }
 
-Status LogImpl::CheckIdentity(const Identity& found) const {
-  const Identity& wanted = options_.identity;
-  const std::string path = Path(kIdentityName);
-  if (found.cluster != wanted.cluster) {
-    return Status::FailedPrecondition(path + ": this directory belongs to cluster " +
-                                      std::to_string(found.cluster.value) + ", and this server to cluster " +
-                                      std::to_string(wanted.cluster.value) +
-                                      ": use another data directory, or the cluster's own members and token");
-  }
-  if (found.self != wanted.self) {
-    return Status::FailedPrecondition(path + ": this directory belongs to member " + std::to_string(found.self.value) +
-                                      ", and this server is member " + std::to_string(wanted.self.value) +
-                                      ": use that member's name, or another data directory");
-  }
-  if (found.protocol != wanted.protocol) {
-    return Status::FailedPrecondition(
-        path + ": this directory was written by protocol " + std::string(consensus::ProtocolName(found.protocol)) +
-        ", and this server was started with " + std::string(consensus::ProtocolName(wanted.protocol)) +
-        ": start it with --protocol " + std::string(consensus::ProtocolName(found.protocol)) +
-        ", or name another data directory");
-  }
-  return Status::Ok();
-}
-
 Status LogImpl::Start(env::Disk& disk) {
   const std::string& directory = options_.directory;
   if (!disk.Exists(directory)) {
@@ -229,7 +207,7 @@ Status LogImpl::Start(env::Disk& disk) {
   if (!found.ok()) return found.status();
   const Result<IdentityFile> identity = ReadIdentity(disk, directory);
   if (identity.ok()) {
-    RETURN_IF_ERROR(CheckIdentity(identity->identity));
+    RETURN_IF_ERROR(CheckIdentity(directory, identity->identity, options_.identity));
     RETURN_IF_ERROR(StartAgain(disk, *identity, *found));
   } else if (identity.status().code() == StatusCode::kNotFound) {
     RETURN_IF_ERROR(StartFresh(disk, *found));
@@ -238,6 +216,8 @@ Status LogImpl::Start(env::Disk& disk) {
   } else {
     return identity.status();
   }
+  // This comes last, because on a full disk the identity needs the space more.
+  durable_file_.WriteAndSyncNow(number_ - 1);
   stats_ = {};
   if (fresh_) {
     MakeReserve();
@@ -264,6 +244,8 @@ Status LogImpl::StartFresh(env::Disk& disk, const Found& found) {
     RETURN_IF_ERROR(disk.Remove(Path(SegmentName(1))));
   }
   for (const std::string& name : found.unfinished) RETURN_IF_ERROR(disk.Remove(Path(name)));
+  // The number of an earlier log would make the new log look truncated.
+  if (disk.Exists(Path(kDurableName))) RETURN_IF_ERROR(disk.Remove(Path(kDurableName)));
   fresh_ = true;
   incarnation_ = Incarnation(1 + options_.incarnation_leap);
   RETURN_IF_ERROR(segments_.CreateFirst());
@@ -275,8 +257,9 @@ Status LogImpl::StartAgain(env::Disk& disk, const IdentityFile& identity, const 
   if (found.segments.empty()) {
     return Damage(Path(SegmentName(1)) + ": the segment is missing", options_.directory, options_.alone);
   }
-  const RecoveryOptions recovery{options_.directory, options_.identity, identity.incarnation, options_.alone,
-                                 options_.segment_bytes};
+  ASSIGN_OR_RETURN(const std::uint64_t durable, ReadDurableNumber(disk, options_.directory, options_.identity));
+  const RecoveryOptions recovery{options_.directory, options_.identity,      identity.incarnation,
+                                 options_.alone,     options_.segment_bytes, durable};
   Result<RecoveredLog> log = Recover(disk, recovery, found.segments);
   if (!log.ok()) return log.status();
   for (const std::string& name : found.unfinished) RETURN_IF_ERROR(disk.Remove(Path(name)));
@@ -638,7 +621,8 @@ void LogImpl::PutDown(std::string bytes, bool announces, SegmentNumber needed) {
     executor_.Post([done = std::move(done), written = std::move(written)]() mutable { done(written, ""); });
     return;
   }
-  segments_.file().WriteAndSync(write_offset_, std::move(bytes), std::move(done));
+  segments_.file().RunThenWriteAndSync(durable_file_.WriteJob(number_ - 1), write_offset_, std::move(bytes),
+                                       std::move(done));
 }
 
 void LogImpl::OnWritten(Status status) {
@@ -648,6 +632,7 @@ void LogImpl::OnWritten(Status status) {
     return;
   }
   position_ = number_;
+  durable_file_.SyncSoon();
   const Write written = std::move(in_flight_);
   in_flight_ = {};
   Apply(written);
@@ -957,10 +942,13 @@ Status LogImpl::Close() {
   CancelTimer();
   // A write under way carries the mark of the one before it, and needs none itself: nobody was told of it.
   if (state_.failed || state_.writing) return Status::Ok();
-  if (!state_.unmarked && queue_.back().members.empty()) return Status::Ok();
-  do {
-    RETURN_IF_ERROR(WriteNow(TakeFirst()));
-  } while (!queue_.front().members.empty());
+  const bool needs_write = state_.unmarked || !queue_.back().members.empty();
+  if (needs_write) {
+    do {
+      RETURN_IF_ERROR(WriteNow(TakeFirst()));
+    } while (!queue_.front().members.empty());
+  }
+  if (needs_write || durable_file_.needs_sync()) durable_file_.WriteAndSyncNow(number_ - 1);
   return Status::Ok();
 }
 

@@ -11,7 +11,8 @@
 //  2. A batch's `done` runs only after the sync that began after its last byte was written.
 //  3. Write N+1 begins after the sync of N returned, and carries a durable mark for N; a lone mark follows within
 //     100 ms and at Close. So a bad batch whose mark exists is damage, and one without a mark is torn and may be cut:
-//     it was never acknowledged.
+//     it was never acknowledged. The mark is also kept outside the segments (wal/durable_file.h), so a log that has
+//     lost its end together with the marks is refused too.
 //  4. After a write or sync that failed, but for want of room, the log accepts nothing more and calls `on_failure` once
 //     (a sync that failed may have dropped the dirty pages: to repeat it alone would lie).
 //  5. What a group released, and only that, is missing after a start: recovered.snapshot is the last release's meta,

@@ -14,9 +14,12 @@
 namespace quorate::wal {
 namespace {
 
+Status LostEnd(const std::string& what) {
+  return {StatusCode::kDataLoss, what + ", so acknowledged writes may be missing", Reason::kLogTruncated};
+}
+
 Status Truncation(const SegmentContent& segment) {
-  return {StatusCode::kDataLoss, segment.path + ": the file is cut short, so acknowledged writes may be missing",
-          Reason::kLogTruncated};
+  return LostEnd(segment.path + ": the file is cut short");
 }
 
 // A group while it is replayed. Entries come in any order: those that were rewritten forward come late.
@@ -51,11 +54,13 @@ class Recovery {
   void ReplayRelease(const Release& release);
   void ReplayRewritten(const SegmentContent& segment, std::uint32_t offset, Rewritten rewritten);
   SegmentNumber FindBegin(const std::vector<SegmentNumber>& numbers);
+  Status CheckNothingIsMissing(const std::vector<SegmentNumber>& numbers) const;
   Status Finish(const std::vector<SegmentNumber>& numbers);
 
   WritePlace PlaceOf(const SegmentContent& segment, std::size_t offset) const {
     return {options_.identity.cluster, options_.identity.self, segment.number, static_cast<std::uint32_t>(offset)};
   }
+  std::string PathOf(SegmentNumber number) const { return options_.directory + "/" + SegmentName(number); }
   Status DamageAt(const std::string& path, std::uint64_t offset, const std::string& what) const {
     return Damage(path + ": offset " + std::to_string(offset) + ": " + what, options_.directory, options_.alone);
   }
@@ -65,7 +70,8 @@ class Recovery {
   RecoveredLog out_;
   std::map<GroupId, Replayed> groups_;
   std::optional<Bad> bad_;
-  Status truncation_;  // Set if a file is cut short, and no write has followed so far.
+  Status truncation_;              // Set if a file is cut short, and no write has followed so far.
+  std::optional<Bad> bad_header_;  // The first segment that has neither a header nor a write. No write may follow it.
   SegmentNumber expected_newest_ = 0;
   SegmentNumber expected_oldest_ = 0;
   bool first_segment_ = true;
@@ -73,12 +79,7 @@ class Recovery {
 
 Status Recovery::CheckHeader(const SegmentContent& segment) const {
   const Result<SegmentHeader> header = HeaderOf(segment);
-  if (!header.ok()) {
-    if (header.status().code() == StatusCode::kUnimplemented) {
-      return {StatusCode::kUnimplemented, segment.path + ": " + header.status().message()};
-    }
-    return DamageAt(segment.path, 0, header.status().message());
-  }
+  if (!header.ok()) return {header.status().code(), segment.path + ": " + header.status().message()};
   if (header->cluster != options_.identity.cluster || header->self != options_.identity.self) {
     return Status::FailedPrecondition(
         segment.path + ": this segment belongs to member " + std::to_string(header->self.value) + " of cluster " +
@@ -95,6 +96,17 @@ Status Recovery::CheckHeader(const SegmentContent& segment) const {
 Status Recovery::ScanSegment(SegmentContent& segment) {
   const bool is_short = segment.size < options_.segment_bytes && !QUORATE_BUG(wal_truncation_tolerated);
   if (is_short && segment.size < kSegmentHeaderBytes) return Truncation(segment);
+
+  // If the log's end was overwritten, the headers of its last segments may be gone too.
+  const Status header = HeaderOf(segment).status();
+  if (!bad_header_ && header.code() == StatusCode::kDataLoss) {
+    bad_header_ = Bad{{segment.number, 0}, segment.path, header.message()};
+  }
+  if (bad_header_) {
+    if (!HasLaterWrite(segment, PlaceOf(segment, 0), out_.number)) return Status::Ok();
+    return DamageAt(bad_header_->path, 0, bad_header_->reason);
+  }
+
   RETURN_IF_ERROR(CheckHeader(segment));
   std::uint32_t offset = kSegmentHeaderBytes;
   for (;;) {
@@ -317,27 +329,39 @@ Result<RecoveredLog> Recovery::Run(const std::vector<SegmentNumber>& numbers) {
   return std::move(out_);
 }
 
-Status Recovery::Finish(const std::vector<SegmentNumber>& numbers) {
+Status Recovery::CheckNothingIsMissing(const std::vector<SegmentNumber>& numbers) const {
   RETURN_IF_ERROR(truncation_);
-  if (out_.begin > std::max<SegmentNumber>(expected_oldest_, 1)) {
-    return Damage(options_.directory + "/" + SegmentName(out_.begin - 1) + ": the segment is missing",
-                  options_.directory, options_.alone);
+  if (bad_header_) return LostEnd(bad_header_->path + ": offset 0: " + bad_header_->reason);
+
+  const bool trusts_segments = QUORATE_BUG(wal_zeroed_end_tolerated) || QUORATE_BUG(wal_truncation_tolerated);
+  const bool ends_early = out_.number < options_.durable && !trusts_segments;
+  // If all writes are lost, nothing says which segments had been released.
+  const bool lost_all_writes = ends_early && out_.number == 0 && out_.begin == numbers.front();
+  const bool lacks_older = out_.begin > std::max<SegmentNumber>(expected_oldest_, 1) && !lost_all_writes;
+  if (lacks_older || expected_newest_ > numbers.back()) {
+    const std::string what = PathOf(lacks_older ? out_.begin - 1 : numbers.back() + 1) + ": the segment is missing";
+    return ends_early ? LostEnd(what) : Damage(what, options_.directory, options_.alone);
   }
-  if (expected_newest_ > numbers.back()) {
-    return Damage(options_.directory + "/" + SegmentName(numbers.back() + 1) + ": the segment is missing",
-                  options_.directory, options_.alone);
+
+  const std::string end = PathOf(out_.current) + ": offset " + std::to_string(out_.end);
+  if (ends_early) {
+    return LostEnd(end + ": the log ends before write " + std::to_string(options_.durable) +
+                   ", which had been synced: its end is missing");
   }
   if (options_.incarnation > out_.incarnation) {
-    return Damage(options_.directory + "/" + SegmentName(out_.current) + ": offset " + std::to_string(out_.end) +
-                      ": the log ends in start " + std::to_string(out_.incarnation.value) + " of this member, and " +
-                      "start " + std::to_string(options_.incarnation.value) + " had completed: its end is missing",
-                  options_.directory, options_.alone);
+    return LostEnd(end + ": the log ends in start " + std::to_string(out_.incarnation.value) +
+                   " of this member, and start " + std::to_string(options_.incarnation.value) +
+                   " had completed: its end is missing");
   }
   if (numbers.back() > out_.current + 1 && out_.number > 0) {
-    return Damage(options_.directory + "/" + SegmentName(out_.current + 1) + ": offset " +
-                      std::to_string(kSegmentHeaderBytes) + ": the segment's writes are missing, and it was full",
-                  options_.directory, options_.alone);
+    return LostEnd(PathOf(out_.current + 1) + ": offset " + std::to_string(kSegmentHeaderBytes) +
+                   ": the segment is empty, although it has a successor");
   }
+  return Status::Ok();
+}
+
+Status Recovery::Finish(const std::vector<SegmentNumber>& numbers) {
+  RETURN_IF_ERROR(CheckNothingIsMissing(numbers));
   if (bad_) {
     QUORATE_PROBE(wal_torn_write_cut);
     LogWarn(bad_->path + ": offset " + std::to_string(bad_->place.offset) + ": torn write cut (" + bad_->reason +

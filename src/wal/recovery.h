@@ -6,7 +6,8 @@
 //
 // Called by Log::Open. The rule (docs/dev/disk-format.md, "Damage"): write N+1 began after the sync of N
 // returned, so a bad write that anything later follows was durable, and is damage; a bad one at the very end is torn,
-// was never acknowledged, and is cut. Blocking; thread rule: the owner's thread.
+// was never acknowledged, and is cut, unless the file `durable` shows that it had been synced. Blocking; thread rule:
+// the owner's thread.
 #pragma once
 
 #include <cstdint>
@@ -30,6 +31,7 @@ struct RecoveryOptions {
   Incarnation incarnation;  // the identity file's
   bool alone = false;
   std::uint64_t segment_bytes = 0;  // A shorter file that ends where a write may have been was truncated.
+  std::uint64_t durable = 0;  // The number in the file `durable`. A log that ends before this write has lost its end.
 };
 
 struct RecoveredLog {

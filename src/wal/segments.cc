@@ -210,6 +210,29 @@ Result<IdentityFile> ReadIdentity(env::Disk& disk, const std::string& directory)
   return Status{identity.status().code(), path + ": offset 0: " + identity.status().message()};
 }
 
+Status CheckIdentity(const std::string& directory, const Identity& found, const Identity& wanted) {
+  const std::string path = directory + "/" + std::string(kIdentityName);
+  if (found.cluster != wanted.cluster) {
+    return Status::FailedPrecondition(path + ": this directory belongs to cluster " +
+                                      std::to_string(found.cluster.value) + ", and this server to cluster " +
+                                      std::to_string(wanted.cluster.value) +
+                                      ": use another data directory, or the cluster's own members and token");
+  }
+  if (found.self != wanted.self) {
+    return Status::FailedPrecondition(path + ": this directory belongs to member " + std::to_string(found.self.value) +
+                                      ", and this server is member " + std::to_string(wanted.self.value) +
+                                      ": use that member's name, or another data directory");
+  }
+  if (found.protocol != wanted.protocol) {
+    return Status::FailedPrecondition(
+        path + ": this directory was written by protocol " + std::string(consensus::ProtocolName(found.protocol)) +
+        ", and this server was started with " + std::string(consensus::ProtocolName(wanted.protocol)) +
+        ": start it with --protocol " + std::string(consensus::ProtocolName(found.protocol)) +
+        ", or name another data directory");
+  }
+  return Status::Ok();
+}
+
 Status WriteIdentity(env::Disk& disk, const std::string& directory, const IdentityFile& identity) {
   const std::string path = directory + "/" + std::string(kIdentityName);
   const std::string unfinished = path + std::string(kUnfinishedSuffix);

@@ -111,6 +111,8 @@ class Segments {
 
 // The identity file of a directory.
 Result<IdentityFile> ReadIdentity(env::Disk& disk, const std::string& directory);  // NOT_FOUND if absent
+// Fails with FAILED_PRECONDITION if the directory belongs to another cluster, member or protocol.
+Status CheckIdentity(const std::string& directory, const Identity& found, const Identity& wanted);
 Status WriteIdentity(env::Disk& disk, const std::string& directory, const IdentityFile& identity);
 
 inline constexpr std::string_view kIdentityName = "identity";
