@@ -81,10 +81,6 @@ DurableFile::DurableFile(env::Disk& disk, env::Executor& executor, const std::st
                          const Identity& identity)
     : disk_(disk), executor_(executor), io_(std::make_shared<BlockingIo>(disk, directory, identity)) {}
 
-DurableFile::~DurableFile() {
-  if (timer_ != 0) executor_.Cancel(timer_);
-}
-
 std::function<void()> DurableFile::WriteJob(std::uint64_t number) const {
   return [weak_io = std::weak_ptr(io_), number] {
     if (const std::shared_ptr<BlockingIo> io = weak_io.lock()) io->Write(number);
@@ -93,15 +89,20 @@ std::function<void()> DurableFile::WriteJob(std::uint64_t number) const {
 
 void DurableFile::SyncSoon() {
   is_dirty_ = true;
-  if (timer_ != 0 || is_syncing_) return;
+  if (timer_ != 0 || is_syncing_ || is_stopped_) return;
   timer_ = executor_.After(kDurableSyncIntervalNs, [this, alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) StartSync();
   });
 }
 
+void DurableFile::StopSyncing() {
+  is_stopped_ = true;
+  if (timer_ != 0) executor_.Cancel(timer_);
+  timer_ = 0;
+}
+
 void DurableFile::StartSync() {
   timer_ = 0;
-  if (!is_dirty_) return;
   is_dirty_ = false;
   is_syncing_ = true;
 
@@ -119,7 +120,6 @@ void DurableFile::StartSync() {
 void DurableFile::WriteAndSyncNow(std::uint64_t number) {
   io_->Write(number);
   io_->Sync();
-  is_dirty_ = false;
 }
 
 }  // namespace quorate::wal

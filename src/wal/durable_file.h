@@ -32,7 +32,7 @@ Result<std::uint64_t> ReadDurableNumber(env::Disk& disk, const std::string& dire
 class DurableFile {
  public:
   DurableFile(env::Disk& disk, env::Executor& executor, const std::string& directory, const Identity& identity);
-  ~DurableFile();
+  ~DurableFile() { StopSyncing(); }
   DurableFile(const DurableFile&) = delete;
   DurableFile& operator=(const DurableFile&) = delete;
 
@@ -40,9 +40,11 @@ class DurableFile {
   std::function<void()> WriteJob(std::uint64_t number) const;
   // Schedules a sync in the background. Call it after a job has run.
   void SyncSoon();
+  // Cancels the scheduled sync, and schedules no more.
+  void StopSyncing();
   // Returns whether a job has run that no finished sync covers.
   bool needs_sync() const { return is_dirty_ || is_syncing_; }
-  // Writes `number` and syncs it. Blocks. REQUIRES that no job is in flight.
+  // Writes `number` and syncs it, at a start or after StopSyncing. Blocks. REQUIRES that no job is in flight.
   void WriteAndSyncNow(std::uint64_t number);
 
  private:
@@ -55,6 +57,7 @@ class DurableFile {
   // Jobs hold this weakly, because the directory may belong to another log by the time they run.
   std::shared_ptr<BlockingIo> io_;
   env::TimerId timer_ = 0;
+  bool is_stopped_ = false;
   bool is_syncing_ = false;
   bool is_dirty_ = false;  // A job has run since the last sync began.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -932,6 +932,7 @@ void LogImpl::Fail(Status status) {
   if (state_.failed) return;
   state_.failed = true;
   CancelTimer();
+  durable_file_.StopSyncing();
   LogError("the log has failed and takes no more: " + status.message());
   if (options_.on_failure) options_.on_failure(std::move(status));
 }
@@ -940,6 +941,7 @@ Status LogImpl::Close() {
   if (state_.closed) return Status::Ok();
   state_.closed = true;
   CancelTimer();
+  durable_file_.StopSyncing();
   // A write under way carries the mark of the one before it, and needs none itself: nobody was told of it.
   if (state_.failed || state_.writing) return Status::Ok();
   const bool needs_write = state_.unmarked || !queue_.back().members.empty();
