@@ -25,8 +25,10 @@ struct ModelGroup {
   consensus::SnapshotMeta snapshot;
   std::map<LogIndex, consensus::Entry> log;
   LogIndex last;
+  // A truncation into a hole moves the end without changing an entry, and the end decides whether a release counts.
+  LogIndex end() const { return std::max(snapshot.last, last); }
   friend bool operator==(const ModelGroup& a, const ModelGroup& b) {
-    return a.hard_state == b.hard_state && a.snapshot == b.snapshot && a.log == b.log;
+    return a.hard_state == b.hard_state && a.snapshot == b.snapshot && a.log == b.log && a.end() == b.end();
   }
 };
 using Model = std::map<GroupId, ModelGroup>;
@@ -201,7 +203,7 @@ class Scenario {
     Model found;
     for (std::uint64_t g = 1; g <= 3; ++g) {
       consensus::Recovered recovered = log.TakeRecovered(GroupId(g));
-      ModelGroup group{recovered.hard_state, recovered.snapshot, {}, {}};
+      ModelGroup group{recovered.hard_state, recovered.snapshot, {}, log.last(GroupId(g))};
       for (consensus::Entry& entry : recovered.log) {
         const LogIndex index = entry.index;
         group.log[index] = std::move(entry);
