@@ -1,6 +1,7 @@
 // Tests the order in which files are made durable, and that no failed step of the way goes unreported.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <functional>
@@ -34,8 +35,16 @@ class DurabilityTest : public testing::Test {
     env::FailingDisk failing(*disk_, executor_, faults_);
     return job(failing);
   }
+  // Returns whether the last run made all the steps of a `complete` run that precede the file `durable`.
+  bool FailedOnlyAtDurableFile(const std::vector<env::DiskRecord>& complete) const {
+    const auto first = std::ranges::find(complete, "a/wal/durable", &env::DiskRecord::path);
+    return first != complete.end() && std::ssize(disk_->journal()) >= first - complete.begin();
+  }
   // Expects `job` to return the error of whichever disk call fails. Then returns the steps of a run without faults.
   std::string Steps(const Job& job) {
+    faults_.Heal();
+    EXPECT_EQ(RunOnNewDisk(job).message(), "");
+    const std::vector<env::DiskRecord> complete = disk_->journal();
     for (const auto& [call, name] : env::kDiskCalls) {
       // Exists cannot report an error, and recovery tolerates one while it looks for the first segment to read.
       const bool may_succeed =
@@ -44,6 +53,7 @@ class DurabilityTest : public testing::Test {
         faults_.Fail(call, EIO, 1, "", skip);
         const Status status = RunOnNewDisk(job);
         if (faults_.hits() == 0) break;
+        if (status.ok() && FailedOnlyAtDurableFile(complete)) continue;  // A start does not depend on that file.
         if (may_succeed && (status.ok() || status.code() == StatusCode::kAlreadyExists)) continue;
         EXPECT_EQ(status.code(), env::FileFailure("", "", EIO).code())
             << name << " " << skip << ": " << status.message();
@@ -69,10 +79,12 @@ class DurabilityTest : public testing::Test {
   RestoredLog restored_;
   const Job open_ = [this](env::Disk& disk) { return Log::Open(disk, executor_, options_).status(); };
   const std::string identity_steps_ = " create write sync rename sync:a/wal";
+  const std::string durable_steps_ = " create write sync sync:a/wal";
 };
 
-TEST_F(DurabilityTest, NewLogGetsItsIdentityLast) {
-  const std::string creation = "create allocate write sync rename sync:a/wal write sync" + identity_steps_;
+TEST_F(DurabilityTest, NewLogGetsItsIdentityAfterItsFirstWrite) {
+  const std::string creation =
+      "create allocate write sync rename sync:a/wal write sync" + identity_steps_ + durable_steps_;
   EXPECT_EQ(Steps(open_), "mkdir sync:a " + creation);
   files_ = {{SegmentName(1), disk_->Content("a/wal/" + SegmentName(1))}, {"identity.new", ""}};
   EXPECT_EQ(Steps(open_), "remove remove " + creation);
@@ -87,7 +99,8 @@ TEST_F(DurabilityTest, StartErasesATornTailAndSyncsTheLastWriteAgainBeforeItWrit
             {"identity", disk_->Content("a/wal/identity")},
             {"reserve", ""},
             {"reserve.new", ""}};
-  EXPECT_EQ(Steps(open_), "remove write sync allocate write sync sync:a/wal write sync" + identity_steps_);
+  EXPECT_EQ(Steps(open_),
+            "remove write sync allocate write sync sync:a/wal write sync" + identity_steps_ + durable_steps_);
   EXPECT_EQ(disk_->Content(path).find("torn"), std::string::npos);
   faults_.Fail(env::DiskCall::kAllocate, ENOSPC);
   EXPECT_TRUE(RunOnNewDisk(open_).ok());

@@ -122,7 +122,8 @@ TEST_F(RecoveryTest, SegmentThatDoesNotContinueThePreviousOneIsDamage) {
   }
   Segment(2, 2, {});
   Segment(3, 2, {});
-  EXPECT_THAT(Recovered({1, 2, 3}), HasSubstr("2.segment: offset 64: the segment's writes are missing"));
+  EXPECT_THAT(Recovered({1, 2, 3}),
+              HasSubstr("2.segment: offset 64: the segment is empty, although it has a successor"));
 }
 
 TEST_F(RecoveryTest, GarbageAfterASegmentIsBlamedOnlyIfTheNextWriteIsMissing) {
