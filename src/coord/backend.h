@@ -19,6 +19,7 @@
 #include "coord/auth/credential.h"
 #include "coord/command.h"
 #include "coord/query.h"
+#include "coord/serving_state.h"
 #include "coord/watch.h"
 
 namespace quorate::coord {
@@ -46,10 +47,9 @@ struct ClusterView {
   LogIndex commit;
   LogIndex applied;
   bool self_is_learner = false;  // False for a read replica, which is never promoted.
-  bool is_joining = false;  // This learner has yet to catch up for the first time, so its clients must go elsewhere.
-  // This node is degraded or needs a snapshot, and other members can serve (replica/step_aside.h). `leader` is then 0,
-  // and clients are sent away without the grace period that an election gets.
-  bool stepped_aside = false;
+  // Of the local replica. While it has stepped aside, `leader` is 0. The clients of a space other than `default` always
+  // see kServing, because their route moves to another replica.
+  ServingState serving_state = ServingState::kServing;
   std::uint64_t state_age_ns = 0;  // While it has stepped aside, the age of its last applied write, if that is known.
   std::size_t read_replicas = 0;   // Also counts standbys, and names that have such a role but are no members yet.
   Revision revision = 0;
