@@ -86,7 +86,7 @@ Status PodController::Reconcile(const MembershipState& state) {
 
 Status PodController::Resize(const MembershipState& state, const ClusterRecord& record, int replicas) {
   Status last_error;
-  for (const MemberChange& change : SafeMemberChanges(state, pod_.names, replicas, record.pods)) {
+  for (const MemberChange& change : DueMemberChanges(state, pod_.names, replicas, record.pods)) {
     // Recheck the state: the API calls may have been slow, and a change that timed out may have been committed.
     if (member_.WaitForState() != state) return Status::Ok();
     const std::string description = DescribeMemberChange(change, pod_.names);
@@ -108,7 +108,7 @@ Status PodController::CheckMajority(const MembershipState& state, const ClusterR
   int replicas_needed = 0;
   for (const auto& [id, peer] : members) {
     const int ordinal = pod_.names.OrdinalOfAddress(peer).value_or(0);
-    if (ordinal >= replicas && !state.reachable.contains(id)) ++scaled_away;
+    if (ordinal >= replicas && !state.connected.contains(id)) ++scaled_away;
     replicas_needed = std::max(replicas_needed, ordinal + 1);
   }
   if (state.has_leader || replicas <= 0 || members.empty() || 2 * scaled_away < members.size()) return Status::Ok();

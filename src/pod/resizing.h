@@ -2,7 +2,8 @@
 // may run on any thread. Invariants:
 //  1. A member is removed only if its ordinal is at least `replicas` or its pod has lost its data. Being unreachable is
 //     not enough.
-//  2. Voters are removed one at a time, and only if a majority of the remaining voters is reachable.
+//  2. Members change one at a time. The cluster's guard (host/quorum_guards.h) refuses a change that would cost the
+//     quorum.
 //  3. Zero replicas means that the cluster is switched off, so nothing changes.
 //  4. Members that are not pods of the StatefulSet are never changed.
 #pragma once
@@ -23,7 +24,7 @@ struct MembershipState {  // The cluster as one member sees it.
   std::map<ReplicaId, env::HostPort> members;
   std::set<ReplicaId> removed;
   std::set<ReplicaId> voters;
-  std::set<ReplicaId> reachable;  // Includes this member.
+  std::set<ReplicaId> connected;  // Includes this member.
 
   // Returns true if no change of voters is in progress, so that the vote of a removed member no longer counts.
   bool IsStable() const;
@@ -36,10 +37,10 @@ struct MemberChange {
   friend bool operator==(const MemberChange&, const MemberChange&) = default;
 };
 
-// Returns the changes that are safe now, most urgent first. The caller must apply at most one of them. `pods` is
+// Returns the changes that are due, most urgent first. The caller must apply at most one of them. `pods` is
 // ClusterRecord::pods, and must be read after `state`. An outdated change then names a member that is gone or an
 // address that is taken, so the cluster rejects it.
-std::vector<MemberChange> SafeMemberChanges(const MembershipState& state, const PodNames& names, int replicas,
-                                            const std::map<int, ReplicaId>& pods);
+std::vector<MemberChange> DueMemberChanges(const MembershipState& state, const PodNames& names, int replicas,
+                                           const std::map<int, ReplicaId>& pods);
 
 }  // namespace quorate::cli::kubernetes

@@ -16,10 +16,10 @@ struct ResizingTest : ::testing::Test {
       pods[ordinal] = IdOf(ordinal);
       state.members[IdOf(ordinal)] = names.PeerAddress(ordinal);
       state.voters.insert(IdOf(ordinal));
-      if (!unreachable.contains(ordinal)) state.reachable.insert(IdOf(ordinal));
+      if (!unreachable.contains(ordinal)) state.connected.insert(IdOf(ordinal));
     }
   }
-  Changes ChangesForReplicas(int replicas) const { return SafeMemberChanges(state, names, replicas, pods); }
+  Changes ChangesForReplicas(int replicas) const { return DueMemberChanges(state, names, replicas, pods); }
 
   PodNames names = *PodNames::Parse("my-set-0", {"my-set-0.peers.svc", 2380});
   MembershipState state;
@@ -40,11 +40,6 @@ TEST_F(ResizingTest, ScaleDownRemovesUnreachableFirstAndOneAtATime) {
   EXPECT_EQ(ChangesForReplicas(3), Changes());
   state.voters.erase(IdOf(3));
   EXPECT_EQ(ChangesForReplicas(3), Changes{Removal(4)});
-}
-
-TEST_F(ResizingTest, MemberNeededForQuorumIsNotRemoved) {
-  AddMembers(3, {0});
-  EXPECT_EQ(ChangesForReplicas(1), Changes());
 }
 
 TEST_F(ResizingTest, LastVoterIsNotRemovedWhileLearnerCatchesUp) {

@@ -1,13 +1,9 @@
 #include "pod/running_member.h"
 
-#include <algorithm>
-#include <csignal>
 #include <utility>
 
 #include "base/log.h"
-#include "coord/auth/types.h"
 #include "coord/command.h"
-#include "coord/space/space_table.h"
 #include "host/group_host.h"
 #include "node/membership/join.h"
 
@@ -16,7 +12,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kAddressUpdateInterval(300);
 
-MembershipState ReadMembershipState(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
+MembershipState ReadMembershipState(host::GroupHost& host) {
   const coord::ClusterView view = host.backend().cluster();
   const consensus::Membership& membership = host.group().membership();
   MembershipState state;
@@ -27,8 +23,8 @@ MembershipState ReadMembershipState(host::GroupHost& host, const std::set<Replic
     state.members[member.id] = member.peer;
   for (const ReplicaId id : host.machine().removed_members()) state.removed.insert(id);
   state.voters = {membership.voters.begin(), membership.voters.end()};
-  state.reachable = connected_peers;
-  state.reachable.insert(view.self);
+  state.connected = host.peers().Linked();
+  state.connected.insert(view.self);
   return state;
 }
 
@@ -38,51 +34,45 @@ coord::CommandBody CommandFor(const MemberChange& change, const std::string& url
   return coord::ReplaceMember{change.to_remove, change.to_add, {url}};
 }
 
-bool HasSpaceReplicas(const coord::SpaceTable& table, ReplicaId member) {
-  return std::ranges::any_of(
-      table.all(), [member](const auto& entry) { return bool(coord::ReplicaOnNode(member, entry.second.placed())); });
-}
-
 }  // namespace
 
 Status RunningMember::Run() {
   server::ServeConfig config = pod_.config;
   config.data_dir = pod_.volume.Path(Volume::kMember);
-  server::NodeParts parts;
-  parts.on_chores = [this](host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
-    OnPeriodicTasks(host, connected_peers);
-  };
-  parts.while_awaiting_replacement = [this] {
-    const std::lock_guard lock(mutex_);
-    state_.emplace();  // The member knows nothing, but the controller must keep running to handle signals.
-    state_changed_.notify_all();
-    return !stop_requested_;
-  };
-  parts.redirect_peer = [this](const env::HostPort& peer) {
+  const auto redirect_peer = [this](const env::HostPort& peer) {
     const std::optional<int> ordinal = OrdinalAmong(former_owners_, peer);
     return ordinal ? pod_.names.PeerAddress(*ordinal) : peer;
   };
-  parts.on_dismissed = [this] { removed_ = true; };
-  Status result = server::RunNode(config, std::move(parts));
+  server::Node node(std::move(config), {.caller_readmits = true, .redirect_peer = redirect_peer});
+  while (node.Advance()) ServeController(node);
+  removed_ = node.lifecycle().exit() == server::NodeExit::kDismissed;
+
   const std::lock_guard lock(mutex_);
   exited_ = true;
   state_changed_.notify_all();
-  return result;
+  return node.lifecycle().result();
 }
 
-void RunningMember::OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers) {
-  CompleteAdoption(host);
+// A member whose groups do not run knows nothing, but the controller must keep running to handle signals.
+void RunningMember::ServeController(server::Node& node) {
+  host::GroupHost* const host = node.system_group();
+  if (host != nullptr) CompleteAdoption(*host);
+
   std::unique_lock lock(mutex_);
-  if (std::exchange(stop_requested_, false)) std::raise(SIGINT);  // Raised here, where the node's handler is installed.
+  const bool stops = stop_requested_ || node.events().signal != 0;
   if (!state_) {
-    state_ = ReadMembershipState(host, connected_peers);
+    state_ = host == nullptr ? MembershipState() : ReadMembershipState(*host);
     // The controller must not publish old addresses, or take their members for ones that are not pods.
     if (!former_owners_.empty()) state_->is_leader = false;
   }
   const std::optional<MemberChange> change = std::exchange(pending_change_, std::nullopt);
+  // A node that restarts drops its callbacks.
+  if (host == nullptr && !outcome_) outcome_ = Status::Unavailable("this member is starting again");
   lock.unlock();
   state_changed_.notify_all();
-  if (change) Submit(host, *change);
+
+  if (change && host != nullptr) Submit(*host, *change);
+  if (stops) node.Stop();
 }
 
 // Each member corrects its own address when it starts. The leader also corrects those of members that do not start,
@@ -98,40 +88,20 @@ void RunningMember::CompleteAdoption(host::GroupHost& host) {
 
     next_address_update_ = now + kAddressUpdateInterval;
     const std::string url = server::PeerUrl(pod_.config, pod_.names.PeerAddress(*ordinal));
-    coord::RequestContext context;
-    context.who = coord::ServerIdentity();
     // After a failure, a later call proposes the update again.
-    host.backend().Propose(context, coord::Command{{}, coord::UpdateMember{member.id, {url}}},
-                           [](const Result<coord::CommandOutcome>&) {});
+    host.backend().ChangeMembers(coord::UpdateMember{member.id, {url}}, [](const Status&) {});
     return;
   }
   former_owners_.clear();
   LogInfo("the adoption is complete: all members have their new addresses");
 }
 
-// Proposes directly to the group. Like etcd, the backend refuses to add a member while another is unreachable, so two
-// pods of five that lost their volumes would block each other. The exception is the removal of a member that holds
-// space replicas, which goes through the backend so that the member is drained first.
 void RunningMember::Submit(host::GroupHost& host, const MemberChange& change) {
-  coord::Command command{{}, CommandFor(change, server::PeerUrl(pod_.config, pod_.names.PeerAddress(change.ordinal)))};
-  const auto set_outcome = [this](const Status& status) {
+  const std::string url = server::PeerUrl(pod_.config, pod_.names.PeerAddress(change.ordinal));
+  host.backend().ChangeMembers(CommandFor(change, url), [this](const Status& status) {
     const std::lock_guard lock(mutex_);
     outcome_ = status;
     state_changed_.notify_all();
-  };
-  if (!change.to_add && HasSpaceReplicas(host.machine().spaces(), change.to_remove)) {
-    coord::RequestContext context;
-    context.who = coord::ServerIdentity();
-    return host.backend().Propose(context, std::move(command),
-                                  [set_outcome](const Result<coord::CommandOutcome>& outcome) {
-                                    set_outcome(outcome.ok() ? outcome->status : outcome.status());
-                                  });
-  }
-  command.envelope.auth_revision = coord::kServerAuthRevision;
-  std::string encoded = coord::EncodeCommand(command);
-  host.group().Propose(std::move(encoded), 0, [set_outcome](const replica::ProposeResult& result) {
-    const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
-    set_outcome(outcome != nullptr ? outcome->status : Status::Unavailable("no majority has answered"));
   });
 }
 

@@ -2,14 +2,13 @@
 // thread makes the calls to the Kubernetes API server, so a slow call never delays the log.
 //
 // The thread that calls Run becomes the node's main thread. WaitForState, Propose and Stop are for the PodController's
-// thread, and take effect in the node's next periodic tasks, which run about every 100 ms.
+// thread, and take effect after the node's next turn, which lasts about 100 ms.
 #pragma once
 
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "base/result.h"
@@ -24,7 +23,7 @@ class RunningMember {
  public:
   RunningMember(const Pod& pod, FormerOwners former_owners) : pod_(pod), former_owners_(std::move(former_owners)) {}
 
-  // Runs server::RunNode on the volume's member/ directory, and returns its result.
+  // Runs a server::Node on the volume's member/ directory, and returns its result.
   Status Run();
   // Valid after Run. True if the member was removed from the cluster or its data directory was rolled back.
   bool removed() const { return removed_; }
@@ -37,7 +36,7 @@ class RunningMember {
   void Stop();
 
  private:
-  void OnPeriodicTasks(host::GroupHost& host, const std::set<ReplicaId>& connected_peers);
+  void ServeController(server::Node& node);
   void CompleteAdoption(host::GroupHost& host);
   void Submit(host::GroupHost& host, const MemberChange& change);
 

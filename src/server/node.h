@@ -1,16 +1,17 @@
-// Node: one member, wired. With server/ports/client_endpoints.h it names the concrete parts; see
-// docs/dev/architecture.md for the picture.
+// Node runs one member in this process, from its data directory to its ports, and starts it again when its Lifecycle
+// says so. A program that manages the member, such as the pod or the Consul server, calls Advance in a loop. Between
+// the calls, it reads the member's state and makes its own decisions. Other programs call RunNode.
 //
-// Called by cli/. Thread rule: RunNode owns the calling thread, which becomes the home reactor; the log and the edges
-// have threads of their own.
+// The calling thread becomes the main thread. The log and the workers have threads of their own.
 #pragma once
 
 #include <functional>
 #include <memory>
-#include <set>
 #include <vector>
 
 #include "base/result.h"
+#include "lifecycle/join_messages.h"
+#include "lifecycle/lifecycle.h"
 #include "node/config/config.h"
 
 namespace rocksdb {
@@ -36,10 +37,8 @@ class GroupHost;
 
 namespace quorate::server {
 
-struct JoinRequest;
-
-// Parts and amounts of a node that a program may choose; the server leaves all of them empty.
-struct NodeParts {
+// Lets a test inject faults and shrink the sizes.
+struct NodeOverrides {
   std::function<std::unique_ptr<env::Disk>(std::unique_ptr<env::Disk> real, env::Executor&)> wrap_disk;
   // Between the group and the peers' links; `real` outlives it.
   std::function<std::unique_ptr<env::Transport>(env::Transport& real, env::Executor&)> wrap_transport;
@@ -47,26 +46,49 @@ struct NodeParts {
   std::function<void(wal::LogOptions*)> adjust_log;
   std::function<void(coord::MachineOptions*)> adjust_machine;
   std::function<void(replica::GroupOptions*)> adjust_group;
-  std::function<void(int)> on_signal;  // the number of the one that ends it
-  bool log_is_set_up = false;          // The caller has called SetUpLog, and may have its own handler for SIGHUP.
-  // Called first for SIGTERM and SIGINT, on the main thread. If it returns true, the node keeps serving.
-  std::function<bool(int)> intercept_signal;
-  // Called on the main thread for a node that asked to join, and that the member table has no place for.
-  std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked, const JoinRequest&)> on_join_refused;
-  // Polled on the main thread. Returns where members were seen, which finds those that have moved.
-  std::function<std::vector<Member>()> seen_members;
-  // Called on the main thread. Returns the address to dial in place of a member's stored peer address.
-  std::function<HostPort(const HostPort&)> redirect_peer;
-  // About every 100 ms while it serves, on the home thread.
-  std::function<void(host::GroupHost&, const std::set<ReplicaId>& linked)> on_chores;
-  // Called about every second instead, while the node waits to be replaced. If it returns false, RunNode returns OK.
-  std::function<bool()> while_awaiting_replacement;
-  // It has ended because it was removed or set back. Who listens sees to its return: RunNode does not.
-  std::function<void()> on_dismissed;
 };
 
-// Opens the data directory, joins the cluster, serves until SIGTERM or SIGINT, and closes the log cleanly. A Status
-// says why it could not start or had to stop: foreign or damaged directory, port in use (with the flag), failed disk.
-Status RunNode(const ServeConfig& config, NodeParts parts = {});
+struct NodeOptions {
+  bool log_is_set_up = false;    // The caller has called SetUpLog, and may have its own handler for SIGHUP.
+  bool caller_readmits = false;  // See Lifecycle::Options.
+  // Returns the address to dial in place of a member's stored peer address. May be empty.
+  std::function<HostPort(const HostPort&)> redirect_peer = {};
+  NodeOverrides overrides = {};
+};
+
+// What has happened during one call of Node::Advance.
+struct NodeEvents {
+  int signal = 0;                          // SIGTERM or SIGINT. The node stops only if the caller calls Stop.
+  std::vector<JoinRequest> refused_joins;  // Nodes that the member table has no place for.
+};
+
+class Node {
+ public:
+  explicit Node(ServeConfig config, NodeOptions options = {});
+  ~Node();
+  Node(const Node&) = delete;
+  Node& operator=(const Node&) = delete;
+
+  // Runs the node for about 100 ms, or for a second while it waits to be replaced. A start or a join takes one call,
+  // however long it lasts. Returns false when the node has ended.
+  bool Advance();
+  void Stop();  // Begins an orderly stop, which further calls of Advance complete.
+  // Tells the node where members were seen, so that it finds those that have moved.
+  void SetSeenMembers(std::vector<Member> members);
+
+  const NodeEvents& events() const;
+  // After the end, result() says why the node could not start or had to stop, and exit() whether it was dismissed.
+  const Lifecycle& lifecycle() const;
+  // Returns null unless the groups run. The result is valid until the next call of Advance.
+  host::GroupHost* system_group();
+
+ private:
+  class Impl;
+  const std::unique_ptr<Impl> impl_;
+};
+
+// Runs a node until SIGTERM or SIGINT, whose number it stores in `signal` if that is not null. A Status says why the
+// node could not start or had to stop: a foreign or damaged directory, a port in use, or a failed disk.
+Status RunNode(const ServeConfig& config, NodeOverrides overrides = {}, int* signal = nullptr);
 
 }  // namespace quorate::server

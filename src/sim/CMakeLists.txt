@@ -14,7 +14,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page})
 file(READ ${page} TRACE_PAGE)
 string(REPLACE "\n" ")page\"\nR\"page(\n" TRACE_PAGE "${TRACE_PAGE}")
 configure_file(trace/page.cc.in ${CMAKE_CURRENT_BINARY_DIR}/page.cc @ONLY)
-quorate_library(sim DEPS quorate_base quorate_env quorate_consensus quorate_wal quorate_replica quorate_store quorate_coord quorate_host quorate_spaces quorate_requests quorate_zookeeper quorate_consul quorate_journal)
+quorate_library(sim DEPS quorate_base quorate_env quorate_consensus quorate_wal quorate_replica quorate_store quorate_coord quorate_host quorate_lifecycle quorate_spaces quorate_requests quorate_zookeeper quorate_consul quorate_journal)
 target_sources(quorate_sim PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/scenario_texts.cc ${CMAKE_CURRENT_BINARY_DIR}/page.cc)
 add_subdirectory(main)
 

@@ -93,7 +93,7 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   cluster.spaces = scenario.has_spaces();
   cluster.reactors =
       SeededRandom::ForPurpose(options.seed, "reactors").Between(scenario.reactors.low, scenario.reactors.high);
-  cluster.by_table = scenario.by_table || cluster.spaces;
+  cluster.by_table = scenario.by_table || cluster.spaces || scenario.LosesDirectories();
   if (scenario.small_steps) DrawSmallSteps(random, cluster.storage);
   if (scenario.quota_kib) {
     cluster.storage.quota_bytes =
@@ -157,7 +157,6 @@ ClusterOptions DrawCluster(const RunOptions& options, SeededRandom& random) {
   cluster.storage.sync_max_ns =
       std::min(delay_max, random.Pick(std::vector{kMillisecond, 10 * kMillisecond, 100 * kMillisecond}));
   Override(options, cluster);
-  cluster.lives = options.scenario.faults.contains("set-back");
   return cluster;
 }
 

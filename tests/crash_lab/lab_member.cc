@@ -51,8 +51,8 @@ Address Decode(const std::string& text) {
           static_cast<std::uint16_t>(std::stoi(text.substr(second + 1)))};
 }
 
-server::NodeParts MakeParts(PowerCut& cut, rocksdb::Env* env, const server::ServeConfig& config) {
-  server::NodeParts parts;
+server::NodeOverrides MakeParts(PowerCut& cut, rocksdb::Env* env, const server::ServeConfig& config) {
+  server::NodeOverrides parts;
   parts.wrap_disk = [&cut](std::unique_ptr<env::Disk> real, env::Executor& executor) -> std::unique_ptr<env::Disk> {
     return std::make_unique<CutDisk>(std::move(real), executor, cut);
   };

@@ -77,7 +77,7 @@ set(parsers
     monitor/health/quota_advice.cc monitor/health/round_trip_checks.cc
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/x509_subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
-    node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc node/directory/lineage.cc
+    node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc lifecycle/lineage.cc
     node/membership/server_report.cc server/etcd_switch/log_election.cc monitor/health/switch_checks.cc node/process/lock_out.cc
     node/config/zookeeper/old_data.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)

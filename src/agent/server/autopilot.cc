@@ -6,7 +6,6 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
-#include "coord/auth/types.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/store.h"
 #include "node/config/consul_settings.h"
@@ -28,6 +27,14 @@ bool IsNameOfLiveClient(const coord::consul::Store& store, const server::JoinReq
          node->address != request.peer.host;
 }
 
+std::vector<server::Member> UnreachableVoters(host::GroupHost& host) {
+  std::vector<coord::MemberInfo> members = host.backend().members();
+  std::erase_if(members, [&host](const coord::MemberInfo& member) {
+    return member.id == host.backend().cluster().self || member.learner || host.peers().IsReachable(member.id);
+  });
+  return server::AddressesOf(members);
+}
+
 }  // namespace
 
 Autopilot::Autopilot(const server::ServeConfig& config, std::size_t bootstrap_expect, const env::Clock& clock,
@@ -36,38 +43,31 @@ Autopilot::Autopilot(const server::ServeConfig& config, std::size_t bootstrap_ex
 
 std::optional<server::Member> Autopilot::FindDeadMember(host::GroupHost& host) const {
   const frontend::consul::Options& options = config_.consul->api;
-  for (const server::Member& member : server::AddressesOf(host.backend().members())) {
-    const auto since = unreachable_since_ns_.find(member.id);
-    if (options.removes_dead_members && since != unreachable_since_ns_.end() &&
-        clock_.MonotonicNs() - since->second >= options.member_timeout_ns)
-      return member;
+  // After an outage, the last servers to start get the full timeout.
+  if (!options.removes_dead_members || clock_.MonotonicNs() - leaderless_ns_ < options.member_timeout_ns)
+    return std::nullopt;
+  for (const server::Member& member : UnreachableVoters(host)) {
+    if (host.peers().SilenceNs(member.id) >= options.member_timeout_ns) return member;
   }
   return std::nullopt;
 }
 
-void Autopilot::Tick(host::GroupHost& host, const std::set<ReplicaId>& linked) {
-  std::map<ReplicaId, std::uint64_t> unreachable;
-  for (const coord::MemberInfo& member : host.backend().members()) {
-    if (member.id == host.backend().cluster().self || member.learner || linked.contains(member.id)) continue;
-    const auto before = unreachable_since_ns_.find(member.id);
-    unreachable[member.id] = before == unreachable_since_ns_.end() ? clock_.MonotonicNs() : before->second;
-  }
-  unreachable_since_ns_ = std::move(unreachable);
+void Autopilot::Tick(host::GroupHost& host) {
   if (give_up_) ContinueLeaving(host);
   const coord::ClusterView view = host.backend().cluster();
-  if (!view.leader) unreachable_since_ns_.clear();  // After an outage, the last servers to start get the full timeout.
+  if (!view.leader) leaderless_ns_ = clock_.MonotonicNs();
   const std::ptrdiff_t voters = std::ranges::count(host.backend().members(), false, &coord::MemberInfo::learner);
   if (view.leader != view.self || leaving() || std::cmp_less_equal(voters, members_min_)) return;
   if (const std::optional<server::Member> dead = FindDeadMember(host))
     ProposeChange(host, coord::RemoveMember{dead->id}, "remove the dead server at " + Printable(dead->peer.ToString()));
 }
 
-void Autopilot::Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, const server::JoinRequest& request) {
+void Autopilot::Admit(host::GroupHost& host, const server::JoinRequest& request) {
   const coord::ClusterView view = host.backend().cluster();
   if (view.leader != view.self || leaving() || request.feature_level < host.machine().feature_level() ||
       request.protocol != consensus::ProtocolName(config_.protocol) || request.name.empty())
     return;
-  const ReplicaId id((random_.Next() >> 1) | 1);  // Some etcd clients print ids as signed numbers.
+  const ReplicaId id = server::RandomMemberId(random_);
   const std::vector<std::string> urls{server::PeerUrl(config_, request.peer)};
   const std::string newcomer = Printable("server " + request.name + " at " + request.peer.ToString());
   if (IsNameOfLiveClient(host.machine().consul().store(), request))
@@ -76,11 +76,11 @@ void Autopilot::Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, 
   auto same = std::ranges::find(members, request.name, &server::Member::name);
   if (same == members.end()) same = std::ranges::find(members, request.peer, &server::Member::peer);
   if (same != members.end()) {
-    if (same->id == view.self || linked.contains(same->id))
+    if (same->id == view.self || host.peers().IsLinked(same->id))
       return WarnOnce(newcomer + " cannot join, because a running member has its name or address");
     return ProposeChange(host, coord::ReplaceMember{same->id, id, urls}, "replace the former " + newcomer);
   }
-  if (!config_.consul->api.removes_dead_members || unreachable_since_ns_.empty())
+  if (!config_.consul->api.removes_dead_members || UnreachableVoters(host).empty())
     return ProposeChange(host, coord::AddMember{id, urls, false}, "add " + newcomer);
   if (const std::optional<server::Member> dead = FindDeadMember(host)) {
     ProposeChange(host, coord::ReplaceMember{dead->id, id, urls},
@@ -111,15 +111,14 @@ void Autopilot::ContinueLeaving(host::GroupHost& host) {
 void Autopilot::ProposeChange(host::GroupHost& host, coord::CommandBody change, const std::string& description) {
   if (clock_.MonotonicNs() < next_proposal_ns_) return;
   next_proposal_ns_ = clock_.MonotonicNs() + kProposalTimeoutNs;
-  coord::RequestContext context;
-  context.who = coord::ServerIdentity();
-  host.backend().Propose(context, coord::Command{{}, std::move(change)},
-                         [this, description](const Result<coord::CommandOutcome>& outcome) {
-                           next_proposal_ns_ = 0;
-                           const Status status = outcome.ok() ? outcome->status : outcome.status();
-                           status.ok() ? LogInfo("the cluster has agreed to " + description)
-                                       : WarnOnce("cannot " + description + " yet: " + status.message());
-                         });
+  host.backend().ChangeMembers(std::move(change), [this, description](const Status& status) {
+    next_proposal_ns_ = 0;
+    if (status.ok()) {
+      LogInfo("the cluster has agreed to " + description);
+    } else {
+      WarnOnce("cannot " + description + " yet: " + status.message());
+    }
+  });
 }
 
 void Autopilot::WarnOnce(const std::string& message) {

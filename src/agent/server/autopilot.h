@@ -1,7 +1,7 @@
 // Autopilot makes the membership changes that Consul makes automatically. On the leader, it adds each server that asks
 // to join. The peer port has authenticated that server. On any member, it removes the member itself when it leaves.
 //
-// A newcomer replaces the member that has its name or address, if that member is unreachable. Dead servers must not
+// A newcomer replaces the member that has its name or address, if that member has no link. Dead servers must not
 // pile up in the quorum, so a newcomer also replaces a member that has been unreachable for member_timeout. Such a
 // member is removed without a replacement if bootstrap_expect members, and at least three, remain. A removed server
 // that returns joins again as a newcomer.
@@ -11,8 +11,7 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
-#include <set>
+#include <optional>
 #include <string>
 
 #include "base/ids.h"
@@ -22,7 +21,6 @@
 #include "host/group_host.h"
 #include "node/config/config.h"
 #include "node/membership/join.h"
-#include "optional"
 
 namespace quorate::cli::consul {
 
@@ -31,8 +29,8 @@ class Autopilot {
   Autopilot(const server::ServeConfig& config, std::size_t bootstrap_expect, const env::Clock& clock,
             env::Random& random);
 
-  void Tick(host::GroupHost& host, const std::set<ReplicaId>& linked);  // Call about every 100 ms.
-  void Admit(host::GroupHost& host, const std::set<ReplicaId>& linked, const server::JoinRequest& request);
+  void Tick(host::GroupHost& host);  // Call about every 100 ms.
+  void Admit(host::GroupHost& host, const server::JoinRequest& request);
   // Tries to remove this member, after which the node stops. Calls `give_up` if this is the last member, or if it has
   // not been removed in time. The member then keeps its place and its data.
   void Leave(std::function<void()> give_up);
@@ -48,7 +46,7 @@ class Autopilot {
   const std::size_t members_min_;
   const env::Clock& clock_;
   env::Random& random_;
-  std::map<ReplicaId, std::uint64_t> unreachable_since_ns_;
+  std::uint64_t leaderless_ns_ = clock_.MonotonicNs();  // When this member last knew no leader.
   std::uint64_t next_proposal_ns_ = 0;  // A node that restarts drops its callbacks, so a flag might never be cleared.
   std::uint64_t leave_deadline_ns_ = 0;
   std::function<void()> give_up_;

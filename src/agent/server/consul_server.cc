@@ -21,10 +21,10 @@
 #include "coord/consul/store.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
+#include "lifecycle/lineage.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
 #include "node/directory/foreign_data.h"
-#include "node/directory/lineage.h"
 #include "node/process/lock_out.h"
 #include "node/process/service_manager.h"
 #include "server/node.h"
@@ -256,30 +256,36 @@ class ConsulServer {
 
   Status RunMember(const server::ServeConfig& member, const EmbeddedAgent& agent, bool* dismissed) {
     Autopilot autopilot(member, config_.bootstrap_expect, clock_, random_);
-    const auto leave = [&] {
-      stopping_ = true;
-      autopilot.Leave([] { std::raise(SIGINT); });
-    };
-    server::NodeParts parts;
-    parts.log_is_set_up = true;
-    parts.intercept_signal = [&](int signal) {
-      const bool leaves = signal == SIGTERM ? config_.agent.leave_on_terminate : config_.agent.leave_on_interrupt;
-      if (std::exchange(stopping_, true)) return false;
-      service_manager_.NotifyStopping();
-      if (leaves) leave();
-      return leaves;
-    };
-    parts.on_chores = [&](host::GroupHost& host, const std::set<ReplicaId>& linked) {
-      if (agent.leave_requested()) leave();
-      if (agent.exited() && !std::exchange(stopping_, true)) std::raise(SIGINT);
-      autopilot.Tick(host, linked);
-      if (!consul_locked_out_) LockOutConsul(host.machine().consul().store());
-      PublishMembership(host.backend().cluster().self, server::AddressesOf(host.backend().members()));
-    };
-    parts.on_join_refused = std::bind_front(&Autopilot::Admit, &autopilot);
-    parts.seen_members = [this] { return SeenMembers(); };
-    parts.on_dismissed = [dismissed] { *dismissed = true; };
-    return server::RunNode(member, std::move(parts));
+    server::Node node(member, {.log_is_set_up = true, .caller_readmits = true});
+    while (node.Advance()) {
+      node.SetSeenMembers(SeenMembers());
+      StopIfRequested(node, agent, autopilot);
+      host::GroupHost* const host = node.system_group();
+      if (host == nullptr) continue;
+
+      for (const server::JoinRequest& request : node.events().refused_joins) autopilot.Admit(*host, request);
+      autopilot.Tick(*host);
+      if (!consul_locked_out_) LockOutConsul(host->machine().consul().store());
+      PublishMembership(host->backend().cluster().self, server::AddressesOf(host->backend().members()));
+    }
+    *dismissed = node.lifecycle().exit() == server::NodeExit::kDismissed;
+    return node.lifecycle().result();
+  }
+
+  // A server that leaves keeps running until it has been removed. A second signal stops it at once.
+  void StopIfRequested(server::Node& node, const EmbeddedAgent& agent, Autopilot& autopilot) {
+    const int signal = node.events().signal;
+    if (signal == 0 && !agent.leave_requested() && (stopping_ || !agent.exited())) return;
+
+    const bool signal_leaves = signal == SIGTERM ? config_.agent.leave_on_terminate : config_.agent.leave_on_interrupt;
+    const bool leaves = signal == 0 ? agent.leave_requested() : signal_leaves && !stopping_;
+    if (signal != 0) service_manager_.NotifyStopping();
+    stopping_ = true;
+    if (leaves && node.system_group() != nullptr) {
+      autopilot.Leave([&node] { node.Stop(); });
+    } else {
+      node.Stop();
+    }
   }
 
   // Consul's own data stays in place until an import or a restore has raised the indexes, and Consul has stopped.

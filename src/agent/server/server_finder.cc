@@ -8,7 +8,7 @@
 #include "agent/server/status_codec.h"
 #include "base/log.h"
 #include "base/time_units.h"
-#include "node/directory/lineage.h"
+#include "lifecycle/lineage.h"
 #include "toolkit/consul/server_pool.h"
 #include "toolkit/output.h"
 

@@ -15,9 +15,9 @@
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
+#include "lifecycle/lineage.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
-#include "node/directory/lineage.h"
 #include "node/membership/join.h"
 #include "node/membership/member_revisions.h"
 

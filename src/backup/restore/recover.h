@@ -3,7 +3,7 @@
 // because any of them may have been acknowledged to a client.
 //
 // A recovery is an in-place restore (restore.h). The new cluster's token names the superseded cluster
-// (node/directory/lineage.h). The functions block.
+// (lifecycle/lineage.h). The functions block.
 //
 // Invariant: the old data is only read, and then moved into a subfolder (node/directory/data_archive.h). After a crash
 // at any point, the directory starts as either the old member or the new one.

@@ -10,7 +10,6 @@
 #include <set>
 #include <utility>
 
-#include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/log.h"
@@ -113,6 +112,22 @@ std::optional<PeerRejection> RejectionOf(PeerClose how) {
   return std::nullopt;
 }
 
+PeerGate::Options GateOptions(const TcpTransportOptions& options, std::uint64_t nonce) {
+  PeerHello hello;
+  hello.version_min = options.version_min;
+  hello.version_max = options.version_max;
+  hello.cluster = options.cluster;
+  hello.sender = options.self;
+  hello.incarnation = options.incarnation;
+  hello.protocol = options.protocol;
+  hello.directory = options.directory;
+  hello.feature_level = options.feature_level;
+  hello.found = options.found;
+  hello.start = options.found ? nonce : 0;
+  hello.starts = options.starts;
+  return {std::move(hello), options.history, options.known_directories, options.remember_directory};
+}
+
 }  // namespace
 
 class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable_shared_from_this<Impl> {
@@ -121,9 +136,8 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
       : executor_(executor),
         random_(random),
         options_(std::move(options)),
-        start_(random.Next()),
-        known_directories_(options_.known_directories),
         memory_(options_.memory == nullptr ? own_memory_ : *options_.memory),
+        gate_(GateOptions(options_, random.Next()), memory_),
         complaints_(clock_, options_.log_interval_ns) {}
 
   Status Bind(const std::string& address);
@@ -131,8 +145,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   Status Listen(const std::string& address);
   bool listening() const { return !acceptors_.empty(); }
   Status SetPeers(const std::map<ReplicaId, std::string>& peers);
-  void SetRemoved(std::set<ReplicaId> removed) { removed_ = std::move(removed); }
-  void AdmitUnknown(bool admit) { admit_unknown_ = admit; }
+  PeerGate& gate() { return gate_; }
   std::map<ReplicaId, TcpPeerState> peers() const;
   void Condemn(ReplicaId id);
   void CloseLink(ReplicaId id, std::string reason);
@@ -164,9 +177,6 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
     };
   }
 
-  PeerHello MyHello(const Peer* to) const;
-  std::optional<SeenPeer> SeenOf(ReplicaId member) const;
-  bool RememberDirectory(const Session& session);
   bool HasRoomForGuest();
   Peer& PeerOf(const Session& session, ReplicaId sender);
   std::optional<PeerRejection> CheckHello(const Peer* dialled, const PeerHello& theirs);
@@ -203,12 +213,9 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   AsioExecutor& executor_;
   Random& random_;
   const TcpTransportOptions options_;
-  const std::uint64_t start_;
-  std::map<ReplicaId, std::uint64_t> known_directories_;
   IncarnationTracker own_memory_;
   IncarnationTracker& memory_;
-  std::set<ReplicaId> removed_;
-  bool admit_unknown_ = false;
+  PeerGate gate_;
   PosixClock clock_;
   ComplaintLimiter complaints_;
   std::list<tcp::acceptor> acceptors_;
@@ -471,10 +478,7 @@ void TcpTransport::Impl::OnFrame(PeerConnection& connection, PeerFrame frame) {
     memory_.OnPosition(session.peer->id, Reader(frame.payload.view()).GetVarint());
   } else if (is(Stage::kUp, PeerFrameKind::kLives)) {
     Reader r(frame.payload.view());
-    if (std::optional<KnownPeers> known = GetKnownPeers(&r)) {
-      known->erase(options_.self);
-      memory_.Merge(*known);
-    }
+    if (std::optional<KnownPeers> known = GetKnownPeers(&r)) gate_.OnRecords(*std::move(known));
   } else if (is(Stage::kAwaitHello, PeerFrameKind::kHello)) {
     OnHello(session, frame);
   } else if (is(Stage::kAwaitHello, PeerFrameKind::kJoin) && options_.on_join) {
@@ -510,49 +514,6 @@ void TcpTransport::Impl::OnClosed(PeerConnection& connection, const std::string&
 
 // ---- The handshake
 
-PeerHello TcpTransport::Impl::MyHello(const Peer* to) const {
-  PeerHello hello;
-  hello.version_min = options_.version_min;
-  hello.version_max = options_.version_max;
-  hello.cluster = options_.cluster;
-  hello.sender = options_.self;
-  if (to != nullptr) hello.receiver = to->id;
-  hello.incarnation = options_.incarnation;
-  hello.protocol = options_.protocol;
-  hello.directory = options_.directory;
-  hello.feature_level = options_.feature_level;
-  hello.found = options_.found;
-  hello.start = options_.found ? start_ : 0;
-  hello.starts = options_.starts;
-  hello.history = options_.history ? options_.history() : 0;
-  return hello;
-}
-
-std::optional<SeenPeer> TcpTransport::Impl::SeenOf(ReplicaId member) const {
-  const auto found = peers_.find(member);
-  if (found == peers_.end()) {
-    if (removed_.contains(member)) return SeenPeer{{}, 0, true};
-    if (!admit_unknown_) return std::nullopt;
-  }
-  const auto known = known_directories_.find(member);
-  return SeenPeer{memory_.Get(member), known == known_directories_.end() ? 0 : known->second, false};
-}
-
-// Durably, before the first link: what such a peer promises over it, its id is bound to.
-bool TcpTransport::Impl::RememberDirectory(const Session& session) {
-  std::uint64_t& known = known_directories_[session.peer->id];
-  if (known == session.hello.directory || session.hello.directory == 0) return true;
-  if (options_.remember_directory) {
-    const Status written = options_.remember_directory(session.peer->id, session.hello.directory);
-    if (!written.ok()) {
-      LogError("cannot note the data directory of peer " + session.peer->address.ToString() + ": " + written.message());
-      return false;
-    }
-  }
-  known = session.hello.directory;
-  return true;
-}
-
 // Forgets the guests that have left.
 bool TcpTransport::Impl::HasRoomForGuest() {
   std::size_t guests = 0;
@@ -580,7 +541,7 @@ Status TcpTransport::Impl::CheckCertificate(const Session& session, ReplicaId se
   const X509* const shown = session.connection->certificate();
   if (shown == nullptr || options_.tls->options().hosts != TlsOptions::Hosts::kMembers) return Status::Ok();
   const auto found = peers_.find(sender);
-  if (found == peers_.end() && removed_.contains(sender)) return Status::Ok();  // it is only told so
+  if (found == peers_.end() && gate_.IsRemoved(sender)) return Status::Ok();  // it is only told so
   const bool listed = found != peers_.end() && !found->second.guest;
   for (const auto& [id, peer] : peers_) {
     if ((listed ? id == sender : !peer.guest) && MatchesHostOrCommonName(shown, peer.address.host)) return Status::Ok();
@@ -611,8 +572,7 @@ void TcpTransport::Impl::AnswerHello(Session& session, const PeerHello& hello) {
   if (!peers_.contains(hello.sender) && !HasRoomForGuest()) return Reject(session, PeerRejection::kTooMany, hello);
   Peer& peer = PeerOf(session, hello.sender);
   if (!YieldsTo(peer, hello)) return Reject(session, PeerRejection::kDuplicate, hello);
-  const bool is_new_process = hello.found && hello.incarnation != memory_.Get(peer.id).incarnation;
-  if (is_new_process && !peer.guest && session.probe == nullptr && !QUORATE_BUG(env_new_process_not_probed)) {
+  if (!peer.guest && session.probe == nullptr && gate_.NeedsProbe(hello)) {
     Probe(session, peer, hello);
     return;
   }
@@ -623,7 +583,7 @@ void TcpTransport::Impl::AnswerHello(Session& session, const PeerHello& hello) {
   session.stage = Stage::kAwaitConfirm;
   session.attempt = hello.attempt;
   session.hello = hello;
-  PeerHello mine = MyHello(&peer);
+  PeerHello mine = gate_.Hello(peer.id);
   session.version = CommonPeerVersion(mine, hello);
   mine.attempt = hello.attempt;
   peer.candidate = &session;
@@ -635,7 +595,7 @@ void TcpTransport::Impl::OnJoin(Session& session, const PeerFrame& frame) {
   const bool authenticated = session.connection->certificate() != nullptr && CheckCertificate(session, {}).ok();
   const bool is_probe = !options_.only_join && frame.payload.view() == EncodePeerProbe(options_.cluster, options_.self);
   std::string answer =
-      is_probe ? EncodePeerHello(MyHello(nullptr)) : options_.on_join(frame.payload.view(), authenticated);
+      is_probe ? EncodePeerHello(gate_.Hello({})) : options_.on_join(frame.payload.view(), authenticated);
   session.connection->Send(PeerFrameKind::kJoinAnswer, Bytes(std::move(answer)));
   session.connection->FinishSending();
 }
@@ -659,7 +619,7 @@ void TcpTransport::Impl::OnWelcome(Session& session, const PeerFrame& frame) {
     return Redial(peer);
   }
   session.hello = *hello;
-  session.version = CommonPeerVersion(MyHello(&peer), *hello);
+  session.version = CommonPeerVersion(gate_.Hello(peer.id), *hello);
   session.connection->Send(PeerFrameKind::kConfirm, Bytes());
   Promote(session);
 }
@@ -680,20 +640,16 @@ void TcpTransport::Impl::Complain(PeerRejection reason, const Session& session, 
   const std::string key = std::string(PeerRejectionName(reason)) + "/" + std::to_string(theirs.sender.value);
   if (!complaints_.Allow(key)) return;
   LogWarn("peer connection " + std::string(session.dialled ? "to " : "from ") +
-          std::string(session.connection->remote()) +
-          " closed: " + ExplainPeerRejection(reason, MyHello(nullptr), theirs) +
-          (reason == PeerRejection::kTls ? ": " + detail : ""));
+          std::string(session.connection->remote()) + " closed: " +
+          ExplainPeerRejection(reason, gate_.Hello({}), theirs) + (reason == PeerRejection::kTls ? ": " + detail : ""));
 }
 
 void TcpTransport::Impl::OnRejected(const Session& session, PeerRejection reason) {
   if (reason == PeerRejection::kDuplicate) return;
   ++counters_.rejected_by_peers;
-  if (session.peer != nullptr) {  // a caller that has not said who it is stops nobody
-    if (reason == PeerRejection::kOtherDirectory && options_.on_forgotten) options_.on_forgotten();
-    if (reason == PeerRejection::kRemoved && options_.on_removed) options_.on_removed();
-    if (reason == PeerRejection::kSetBack && options_.on_set_back) options_.on_set_back();
-    if (reason == PeerRejection::kSuperseded && session.dialled && options_.on_superseded) options_.on_superseded();
-  }
+  // A caller that has not said who it is stops nobody. Only a member that this node has dialled can supersede it.
+  const bool is_credible = session.peer != nullptr && (session.dialled || reason != PeerRejection::kSuperseded);
+  if (is_credible && options_.on_refused) options_.on_refused(reason);
   const std::string name(PeerRejectionName(reason));
   if (!complaints_.Allow("rejected/" + name + "/" + std::string(session.connection->remote()))) return;
   LogWarn("peer " + std::string(session.connection->remote()) + " refuses this node (" + name + "): " +
@@ -704,7 +660,8 @@ void TcpTransport::Impl::OnRejected(const Session& session, PeerRejection reason
 
 void TcpTransport::Impl::Promote(Session& session) {
   Peer& peer = *session.peer;
-  if (!RememberDirectory(session)) {
+  if (const Status bound = gate_.OnLinked(session.hello); !bound.ok()) {
+    LogError("cannot note the data directory of peer " + peer.address.ToString() + ": " + bound.message());
     Drop(session);
     return Redial(peer);
   }
@@ -717,7 +674,6 @@ void TcpTransport::Impl::Promote(Session& session) {
   const LinkId old = peer.link == nullptr ? LinkId() : peer.link->link;
   if (peer.link != nullptr) Drop(*peer.link);
   peer.feature_level = session.hello.feature_level;
-  memory_.OnConnected(peer.id, {session.hello.incarnation, session.hello.found, session.hello.start, {}});
   session.told = options_.found.value_or(0);
   if (session.hello.found && options_.found) {
     Writer w;
@@ -745,18 +701,11 @@ void TcpTransport::Impl::Promote(Session& session) {
 
 // ---- Who was set back
 
-// An outdated process is refused, but its id is not, because the process may run on a copy while the member is intact.
-// The process stops voting when it is told. If the hello is a late one from a process that has ended, nobody hears.
 std::optional<PeerRejection> TcpTransport::Impl::CheckHello(const Peer* dialled, const PeerHello& theirs) {
   const std::optional<PeerRejection> reason =
-      CheckPeerHello(MyHello(dialled), theirs, [this](ReplicaId member) { return SeenOf(member); });
-  // The member may have been replaced because of a rollback before it could be told.
-  const bool was_replaced = reason == PeerRejection::kRemoved && memory_.Get(theirs.sender).rolled_back;
-  const bool is_outdated = reason == PeerRejection::kStaleIncarnation || was_replaced;
-  if (reason != PeerRejection::kSetBack && !(is_outdated && theirs.found)) return reason;
+      gate_.Check(theirs, dialled == nullptr ? ReplicaId() : dialled->id, peers_.contains(theirs.sender));
+  if (reason != PeerRejection::kSetBack) return reason;
 
-  if (QUORATE_BUG(env_outdated_process_bans_id)) memory_.MarkRolledBack(theirs.sender);
-  memory_.PersistIfChanged();  // The same process must be refused after this node restarts.
   if (const auto peer = peers_.find(theirs.sender); peer != peers_.end() && peer->second.link != nullptr) {
     peer->second.link->told = 0;  // The link may be to a machine that was reverted. A message makes such a link fail.
     TellPosition(*peer->second.link);
@@ -764,17 +713,13 @@ std::optional<PeerRejection> TcpTransport::Impl::CheckHello(const Peer* dialled,
   return PeerRejection::kSetBack;
 }
 
-// A fresh copy of a member's directory looks like a restart. Only the member's own address can tell them apart.
 void TcpTransport::Impl::Probe(Session& session, const Peer& peer, const PeerHello& hello) {
   const auto done = [this, &session, hello](const PeerCall::Outcome& outcome) {
-    const std::optional<PeerHello> running = DecodePeerHello(outcome.answer);
-    if (!running || running->sender != hello.sender || running->start == hello.start) {
+    if (const std::optional<PeerRejection> reason = gate_.CheckProbe(hello, DecodePeerHello(outcome.answer))) {
+      Reject(session, *reason, hello);
+    } else {
       AnswerHello(session, hello);
-      return;
     }
-    // If both processes are new, the caller tries again after this node's own dial has judged the other one.
-    const bool is_copy = running->start == memory_.Get(hello.sender).nonce;
-    Reject(session, is_copy ? PeerRejection::kSetBack : PeerRejection::kDuplicate, hello);
   };
   session.stage = Stage::kProbing;
   session.probe = std::make_unique<PeerCall>(executor_, peer.address, options_.tls.get(),
@@ -868,7 +813,7 @@ void TcpTransport::Impl::OnDialled(Peer& peer, TcpDial::Outcome outcome, tcp::so
     session.dialled = true;
     session.attempt = ++last_attempt_;
     peer.candidate = &session;
-    PeerHello hello = MyHello(&peer);
+    PeerHello hello = gate_.Hello(peer.id);
     hello.attempt = session.attempt;
     session.connection->Send(PeerFrameKind::kHello, Bytes(EncodePeerHello(hello)));
     return;
@@ -911,11 +856,8 @@ TcpTransport::~TcpTransport() {
 Status TcpTransport::SetPeers(const std::map<ReplicaId, std::string>& peers) {
   return impl_->SetPeers(peers);
 }
-void TcpTransport::SetRemoved(std::set<ReplicaId> removed) {
-  impl_->SetRemoved(std::move(removed));
-}
-void TcpTransport::AdmitUnknown(bool admit) {
-  impl_->AdmitUnknown(admit);
+PeerGate& TcpTransport::gate() {
+  return impl_->gate();
 }
 void TcpTransport::Condemn(ReplicaId peer) {
   impl_->Condemn(peer);

@@ -42,7 +42,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "env/posix/host_port.h"
-#include "env/posix/peer_handshake.h"
+#include "env/posix/peer_gate.h"
 #include "env/posix/tls_context.h"
 #include "env/random.h"
 #include "env/transport.h"
@@ -64,10 +64,8 @@ struct TcpTransportOptions {
   std::uint64_t directory = 0;                           // this node's data directory, see PeerHello; 0 = none
   std::map<ReplicaId, std::uint64_t> known_directories;  // of the peers, from earlier lives
   std::function<Status(ReplicaId, std::uint64_t)> remember_directory;  // durably; may be empty
-  std::function<void()> on_forgotten;   // a peer knows this node's id with another data directory: stop
-  std::function<void()> on_removed;     // a peer says that this node is no member any more: stop
-  std::set<ClusterId> superseded;       // by this one: their members are told so
-  std::function<void()> on_superseded;  // a peer says that of this node's cluster: stop
+  std::function<void(PeerRejection)> on_refused;  // A member has refused this node in a handshake. May be empty.
+  std::set<ClusterId> superseded;                 // by this one: their members are told so
   // Where peers may have moved to. Dialled in turn with the address of SetPeers, until that one changes.
   std::map<ReplicaId, HostPort> other_addresses;
   // ---- who was set back (env/incarnation_tracker.h)
@@ -75,7 +73,6 @@ struct TcpTransportOptions {
   StartHistory starts;                      // with `found`
   std::function<std::uint64_t()> position;  // the last that is durable; with `found`
   IncarnationTracker* memory = nullptr;     // outlives the transport; null: it has one of its own
-  std::function<void()> on_set_back;        // a peer says that this node has forgotten what it promised: stop
   std::uint64_t position_interval_ns = 200'000'000;  // when a peer that is sent nothing else is told `position`
 
   std::uint32_t feature_level = kPeerFeatureLevelMin;  // the highest that this build knows
@@ -137,11 +134,8 @@ class TcpTransport final : public Transport {
   // Who is in the cluster, and "host:port" where each listens; this node may be among them. May be called again: links
   // to those who left go down. INVALID_ARGUMENT names the address that is none, and changes nothing.
   Status SetPeers(const std::map<ReplicaId, std::string>& peers);
-  // Who was in it and is not any more: when they call, they are told so.
-  void SetRemoved(std::set<ReplicaId> removed);
-  // While this node cannot say who belongs to the cluster now: who calls from the same cluster and is not known, is let
-  // in. Such a peer is not dialled, and SetPeers parts with it unless it names it.
-  void AdmitUnknown(bool admit);
+  // Decides who is admitted. An unknown peer that it admits is not dialled, and is dropped by the next SetPeers.
+  PeerGate& gate();
   // It has shown otherwise that it was set back: it is refused from now on.
   void Condemn(ReplicaId peer);
   // Closes the current link to `peer` after this call has returned, and logs `reason`. The nodes then reconnect.

@@ -457,7 +457,7 @@ TEST_F(TcpTransportTest, CondemnedIdIsRefusedForGood) {
   OpenAlone(a, OptionsOf(1));
   a.transport->Condemn(ReplicaId(2));
   EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
-  a.transport->SetRemoved({ReplicaId(2)});  // a new one has its place
+  a.transport->gate().SetRemoved({ReplicaId(2)});  // a new one has its place
   EXPECT_EQ(AnswerTo(a, HelloOfNode2(9, 1'000)), PeerRejection::kSetBack);
   EXPECT_EQ(a.recorder.ups, 0);
 }
@@ -535,7 +535,7 @@ TEST_F(TcpTransportTest, WhoWasSetBackIsTold) {
     two.incarnation = Incarnation(incarnation);
     two.found = 20;
     bool told = false;
-    two.on_set_back = [&] { told = true; };
+    two.on_refused = [&](PeerRejection reason) { told = told || reason == PeerRejection::kSetBack; };
     Node a;
     Node b;
     OpenPair(a, b, one, two);
@@ -761,7 +761,7 @@ TEST_F(TcpTransportTest, WhoDoesNotKnowTheMembersLetsInWhoeverCallsFromTheCluste
   Node a;
   OpenAlone(a, OptionsOf(1));
   ASSERT_TRUE(a.transport->SetPeers({}).ok());
-  a.transport->AdmitUnknown(true);
+  a.transport->gate().AdmitUnknown(true);
   RawClient caller(a.transport->port());
   LinkUp(a, caller, HelloOfNode2());
   a.Send(2, "welcome");
@@ -772,13 +772,13 @@ TEST_F(TcpTransportTest, WhoDoesNotKnowTheMembersLetsInWhoeverCallsFromTheCluste
   RawClient again(a.transport->port());
   LinkUp(a, again, HelloOfNode2());
   ASSERT_TRUE(a.transport->SetPeers({}).ok()) << "now they are known";
-  a.transport->AdmitUnknown(false);
+  a.transport->gate().AdmitUnknown(false);
   ASSERT_TRUE(Until([&] { return a.recorder.downs == 2; }));
   RawClient stranger(a.transport->port());
   stranger.SendFrame(PeerFrameKind::kHello, EncodePeerHello(HelloOfNode2()));
   EXPECT_TRUE(Until([&] { return a.rejected(PeerRejection::kUnknownSender) >= 1; }));
-  a.transport->AdmitUnknown(true);
-  a.transport->SetRemoved({ReplicaId(2)});
+  a.transport->gate().AdmitUnknown(true);
+  a.transport->gate().SetRemoved({ReplicaId(2)});
   RawClient removed(a.transport->port());
   removed.SendFrame(PeerFrameKind::kHello, EncodePeerHello(HelloOfNode2()));
   EXPECT_TRUE(Until([&] { return a.rejected(PeerRejection::kRemoved) >= 1; }));

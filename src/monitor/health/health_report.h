@@ -43,7 +43,7 @@ struct MemberStatus {
   std::int64_t round_trip_us = -1;  // From the reporter and back, or -1 if unknown.
   std::int64_t incarnation = 0;     // Of its current link. Zero if there is none.
   std::int64_t echo_us = -1;        // See ReportExchange.
-  // What a member that waits to be replaced has reported (node/membership/loss_report.h).
+  // What a member that waits to be replaced has reported (lifecycle/loss_report.h).
   std::int64_t log_term = 0;
   std::int64_t log_index = 0;
   std::string data_dir = {};

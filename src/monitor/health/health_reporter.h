@@ -17,12 +17,12 @@
 #include "env/disk.h"
 #include "env/posix/tcp_transport.h"
 #include "host/group_backend.h"
+#include "lifecycle/member_replacer.h"
 #include "monitor/health/lag_tracker.h"
 #include "monitor/health/report_exchange.h"
 #include "monitor/metrics/recovery_report.h"
 #include "monitor/metrics/thread_counters.h"
 #include "node/config/config.h"
-#include "node/membership/member_replacer.h"
 #include "replica/group.h"
 
 namespace quorate::server::health {

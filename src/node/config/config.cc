@@ -678,15 +678,6 @@ Status SetLog(const ServeFlags& flags, ServeConfig* config) {
 
 }  // namespace
 
-Result<HostPort> ParseAddress(std::string_view text) {
-  text = Trim(text);
-  for (const std::string_view scheme : {"http://", "https://", "tcp://"}) {
-    if (text.starts_with(scheme)) text.remove_prefix(scheme.size());
-  }
-  if (text.ends_with('/')) text.remove_suffix(1);
-  return env::ParseHostPort(text);
-}
-
 std::string ClientAddress::ToUrl() const {
   return (IsSocketFile(*this) ? "" : tls ? "https://" : "http://") + host_port.ToString();
 }

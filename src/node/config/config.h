@@ -25,6 +25,7 @@
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
 #include "host/auto_compaction.h"
+#include "lifecycle/member.h"
 #include "node/process/ignored_setting.h"
 
 namespace quorate::server {
@@ -35,10 +36,6 @@ struct Settings;
 namespace zookeeper {
 struct Settings;
 }
-
-using env::HostPort;
-// Parses "HOST:PORT", or an etcd-style URL such as "http://HOST:PORT" or "https://HOST:PORT".
-Result<HostPort> ParseAddress(std::string_view text);
 
 // An address that is served or advertised to clients: a TCP port or a socket file.
 struct ClientAddress {
@@ -66,13 +63,6 @@ struct HttpAccess {
 // Bounds on the age of the reads that may be stale, for the ports of each protocol. Zero means no bound.
 struct StalenessBounds {
   std::uint64_t etcd_ns = 0, zookeeper_ns = 0, consul_ns = 0;
-};
-
-struct Member {
-  ReplicaId id;
-  std::string name;
-  HostPort peer;
-  friend bool operator==(const Member&, const Member&) = default;
 };
 
 // The flags of `quorate serve`, as the user typed them. An empty string means that the flag was not given.

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "lifecycle/join_handler.h"
 #include "node/config/config_file.h"
 #include "node/directory/data_directory.h"
 #include "node/membership/join.h"

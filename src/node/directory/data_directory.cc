@@ -8,9 +8,9 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "lifecycle/lineage.h"
 #include "node/config/zookeeper/settings.h"
 #include "node/directory/data_archive.h"
-#include "node/directory/lineage.h"
 #include "node/directory/sealed_file.h"
 #include "node/directory/start_reserve.h"
 
@@ -205,6 +205,13 @@ Result<zookeeper::ServerListRecord> DecodeServerListFile(std::string_view conten
 
 Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, ServeConfig* config,
                                           const std::function<Status(ServeConfig*)>& join) {
+  ASSIGN_OR_RETURN(DataDirectory directory, BeginOpen(disk, config));
+  if (directory.NeedsIdentity(*config)) RETURN_IF_ERROR(join(config));
+  RETURN_IF_ERROR(directory.FinishOpen(random, config));
+  return directory;
+}
+
+Result<DataDirectory> DataDirectory::BeginOpen(env::Disk& disk, ServeConfig* config) {
   DataDirectory directory(disk);
   directory.path_ = config->data_dir;
   RETURN_IF_ERROR(disk.Lock("lock"));
@@ -213,18 +220,24 @@ Result<DataDirectory> DataDirectory::Open(env::Disk& disk, env::Random& random, 
   RETURN_IF_ERROR(directory.ArchiveIfCopied(*config));
   if (disk.Exists(kClusterName)) {
     RETURN_IF_ERROR(directory.Load(config));
-  } else {
-    RETURN_IF_ERROR(directory.PrepareEmpty(config));
-    RETURN_IF_ERROR(directory.CheckNew());
-    if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
-    if (config->join || config->members.size() > 1) RETURN_IF_ERROR(join(config));
-    RETURN_IF_ERROR(directory.Create(*config, random));
+    return directory;
   }
-  if (directory.server_list_ && !config->zookeeper->ensemble.rewritten)
-    RETURN_IF_ERROR(directory.RecordOriginalList(config->zookeeper->ensemble));
-  if (disk.Exists(kJoinOnlyName)) RETURN_IF_ERROR(disk.Remove(kJoinOnlyName));
-  RETURN_IF_ERROR(directory.MarkIfAlone(config));
+  RETURN_IF_ERROR(directory.PrepareEmpty(config));
+  RETURN_IF_ERROR(directory.CheckNew());
+  if (!config->join) RETURN_IF_ERROR(CheckSelf(*config));
   return directory;
+}
+
+bool DataDirectory::NeedsIdentity(const ServeConfig& config) const {
+  return !disk_->Exists(kClusterName) && (config.join || config.members.size() > 1);
+}
+
+Status DataDirectory::FinishOpen(env::Random& random, ServeConfig* config) {
+  if (!disk_->Exists(kClusterName)) RETURN_IF_ERROR(Create(*config, random));
+  if (server_list_ && !config->zookeeper->ensemble.rewritten)
+    RETURN_IF_ERROR(RecordOriginalList(config->zookeeper->ensemble));
+  if (disk_->Exists(kJoinOnlyName)) RETURN_IF_ERROR(disk_->Remove(kJoinOnlyName));
+  return MarkIfAlone(config);
 }
 
 // The operator confirms with the file "join-only" that the directory is a copy, and that myid is right.

@@ -67,6 +67,10 @@ class DataDirectory {
   // FAILED_PRECONDITION: it is another member's, or in use. A member may have another name than before.
   static Result<DataDirectory> Open(env::Disk& disk, env::Random& random, ServeConfig* config,
                                     const std::function<Status(ServeConfig*)>& join);
+  // The steps of Open, for a caller that joins between them.
+  static Result<DataDirectory> BeginOpen(env::Disk& disk, ServeConfig* config);
+  bool NeedsIdentity(const ServeConfig& config) const;
+  Status FinishOpen(env::Random& random, ServeConfig* config);
 
   // The log is open; `fresh`: it was made just now. DATA_LOSS when it had been there before.
   Status LogOpened(bool fresh);

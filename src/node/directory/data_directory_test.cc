@@ -18,8 +18,8 @@
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "env/posix/tls_testing.h"
+#include "lifecycle/lineage.h"
 #include "node/config/zookeeper/ensemble_settings.h"
-#include "node/directory/lineage.h"
 
 // Tests DataDirectory: the format of the file "lives", first starts, rejoining, and the directories that it refuses.
 namespace quorate::server {

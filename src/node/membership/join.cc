@@ -12,7 +12,6 @@
 #include <thread>
 #include <utility>
 
-#include "base/log.h"
 #include "env/posix/peer_frame.h"
 #include "env/posix/peer_handshake.h"
 #include "env/posix/socket_wire.h"
@@ -24,9 +23,6 @@ namespace {
 
 constexpr std::size_t kAnswerBytesMax = 1 << 20;
 constexpr auto kPatience = std::chrono::seconds(3);  // with one member
-constexpr auto kPause = std::chrono::milliseconds(500);
-constexpr int kRoundsBetweenWords = 60;
-constexpr int kRefusalRounds = 6;  // a member that has just been added is not known everywhere at the same moment
 
 // TLS over a connected socket, for one who may block until the deadline.
 class PatientTls {
@@ -145,6 +141,19 @@ class Question {
   bool got_empty_answer_ = false;
 };
 
+JoinRequest JoinRequestOf(const ServeConfig& config) {
+  return {config.name, config.advertise_peer, std::string(consensus::ProtocolName(config.protocol)),
+          config.feature_level_max};
+}
+
+std::vector<HostPort> OtherFounders(const ServeConfig& config) {
+  std::vector<HostPort> others;
+  for (const Member& member : config.members) {
+    if (member.id != config.self) others.push_back(member.peer);
+  }
+  return others;
+}
+
 void Accept(JoinAnswer answer, ServeConfig* config) {
   config->cluster = answer.cluster;
   config->token = std::move(answer.token);
@@ -177,118 +186,22 @@ bool CanListen(const HostPort& address) {
   return false;
 }
 
-namespace {
+Inquiry::Options InquiryOptionsOf(const ServeConfig& config, Inquiry::Goal goal) {
+  return {.goal = goal,
+          .who = JoinRequestOf(config),
+          .token = config.token,
+          .cluster = config.cluster,
+          .self = config.self,
+          .data_dir = config.data_dir,
+          .never_gives_up = config.rejoining,
+          .can_listen = [&config] { return CanListen(config.listen_peer); }};
+}
 
-class Newcomer {
- public:
-  Newcomer(ServeConfig* config, env::TlsContext* tls, std::function<Status()> wait_until_added)
-      : config_(*config),
-        tls_(tls),
-        wait_until_added_(std::move(wait_until_added)),
-        who_{config->name, config->advertise_peer, std::string(consensus::ProtocolName(config->protocol)),
-             config->feature_level_max} {}
-
-  Status FoundOrJoin() {
-    std::vector<HostPort> others;
-    for (const Member& member : config_.members) {
-      if (member.id != config_.self) others.push_back(member.peer);
-    }
-    for (int round = 0;; ++round) {
-      std::optional<HostPort> foreign;
-      for (const HostPort& member : others) {
-        const Standing standing = Ask(member, {who_, config_.token, config_.cluster, config_.self});
-        if (standing == Standing::kOtherCluster) foreign = member;
-        if (standing != Standing::kBegun) continue;
-        LogWarn("the data directory " + config_.data_dir + " is empty, and the cluster has begun already: member " +
-                config_.name + " asks to join it under a new id");
-        config_.join = others;
-        return Join(/*waits_to_be_added=*/true);
-      }
-      if (!foreign) return Status::Ok();
-
-      if (round % kRoundsBetweenWords == 0) {
-        LogWarn("member " + config_.name + " has no data, and founds no cluster while " + foreign->ToString() +
-                " has the data of another one. To join that cluster, use its --cluster-token, and add this node with "
-                "quorate member add if it is no member. To found a new cluster, stop that node or correct "
-                "--initial-cluster");
-      }
-      std::this_thread::sleep_for(kPause);
-    }
-  }
-
-  Status Join(bool waits_to_be_added) {
-    std::string said;
-    for (int round = 0, refusals = 0;; ++round) {
-      Round heard = AskAll();
-      if (heard.welcome) {
-        Accept(*std::move(heard.welcome), &config_);
-        return Status::Ok();
-      }
-      if (heard.unknown && wait_until_added_) {
-        RETURN_IF_ERROR(wait_until_added_());
-        who_.peer = config_.advertise_peer;
-        continue;
-      }
-      const bool waits = config_.rejoining || heard.replacing || (heard.unknown && waits_to_be_added);
-      if (!heard.refusal.empty() && !waits && ++refusals >= kRefusalRounds) {
-        return Status::FailedPrecondition("--join: " + heard.refusal);
-      }
-      const std::string words = Describe(heard);
-      if ((waits || heard.refusal.empty()) && (std::exchange(said, words) != words || round % kRoundsBetweenWords == 0))
-        LogWarn(words);
-      std::this_thread::sleep_for(kPause);
-    }
-  }
-
- private:
-  struct Round {
-    std::optional<JoinAnswer> welcome;
-    std::string refusal;
-    std::string silence;
-    bool unknown = false;
-    bool replacing = false;
-  };
-
-  Standing Ask(const HostPort& member, const Claim& claim) const {
-    const Result<Standing> standing = Question(member, tls_).Ask(EncodeClaim(claim), DecodeStanding);
-    return standing.ok() ? *standing : Standing::kNone;
-  }
-
-  Round AskAll() const {
-    Round heard;
-    for (const HostPort& member : *config_.join) {
-      Result<JoinAnswer> answer = Question(member, tls_).Ask(EncodeJoinRequest(who_), DecodeJoinAnswer);
-      if (!answer.ok()) {
-        heard.silence.append(heard.silence.empty() ? "" : "; ").append(answer.status().message());
-        continue;
-      }
-      if (answer->refusal.empty()) {
-        LogInfo("member " + config_.name + " joins, as " + member.ToString() + " says");
-        heard.welcome = *std::move(answer);
-        break;
-      }
-      heard.refusal = answer->refusal;
-      heard.unknown = answer->unknown;
-      // A node that cannot listen at the member's address must not replace that member.
-      if (heard.unknown || heard.replacing || !CanListen(config_.listen_peer)) continue;
-      heard.replacing = Ask(member, {who_, config_.token, {}, {}}) == Standing::kReplacing;
-    }
-    return heard;
-  }
-
-  std::string Describe(const Round& heard) const {
-    if (heard.refusal.empty()) return "joining: nobody answers yet (" + heard.silence + "); trying again";
-    return "member " + config_.name + " waits until the others have let it in under a new id" +
-           (heard.replacing ? "" : ": " + heard.refusal);
-  }
-
-  ServeConfig& config_;
-  env::TlsContext* const tls_;  // may be null
-  const std::function<Status()> wait_until_added_;
-  JoinRequest who_;
-};
-
-}  // namespace
+Inquiry::Step RunRound(Inquiry& inquiry, std::vector<HostPort> peers, env::TlsContext* tls) {
+  Inquiry::Step step = inquiry.BeginRound(std::move(peers));
+  while (step.kind == Inquiry::Step::Kind::kAsk) step = inquiry.OnAnswer(AskPeer(step.peer, tls, step.request));
+  return step;
+}
 
 std::vector<coord::MemberInfo> InfosOf(const ServeConfig& config) {
   std::vector<coord::MemberInfo> out;
@@ -297,53 +210,6 @@ std::vector<coord::MemberInfo> InfosOf(const ServeConfig& config) {
     out.push_back({member.id, member.name, {PeerUrl(config, member.peer)}, {}, false});
   }
   return out;
-}
-
-std::vector<Member> AddressesOf(const std::vector<coord::MemberInfo>& members) {
-  std::vector<Member> out;
-  for (const coord::MemberInfo& info : members) {
-    for (const std::string& url : info.peer_urls) {
-      const Result<HostPort> peer = ParseAddress(url);
-      if (!peer.ok()) continue;
-      out.push_back({info.id, info.name, *peer});
-      break;
-    }
-  }
-  return out;
-}
-
-JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
-  JoinAnswer answer;
-  if (request.protocol != host.protocol) {
-    answer.refusal = "the cluster runs " + host.protocol + ": start this member with --protocol " + host.protocol;
-    return answer;
-  }
-  if (request.feature_level < host.feature_level) {
-    answer.refusal = "the cluster is at feature level " + std::to_string(host.feature_level) + ", this build knows " +
-                     std::to_string(request.feature_level) +
-                     ": use the build that the others run, or a newer one, and no lower --feature-level-max";
-    return answer;
-  }
-  for (const coord::MemberInfo& member : host.members) {
-    const std::vector<Member> addresses = AddressesOf({member});
-    if (addresses.empty() || addresses.front().peer != request.peer) continue;
-    if (!member.name.empty()) {
-      answer.refusal = "member " + member.name + " at " + request.peer.ToString() +
-                       " has started before, with another data directory. Bring that directory back; or, if it is "
-                       "lost, replace the member: quorate member replace " +
-                       member.name;
-      return answer;
-    }
-    answer.cluster = host.cluster;
-    answer.token = host.token;
-    answer.self = member.id;
-    answer.members = AddressesOf(host.members);
-    return answer;
-  }
-  answer.unknown = true;
-  answer.refusal =
-      "you are not a member: run quorate member add " + request.name + " --peer " + request.peer.ToString() + " first";
-  return answer;
 }
 
 Status AskToJoin(ServeConfig* config, const std::function<Status()>& wait_until_added) {
@@ -361,8 +227,29 @@ Status AskToJoin(ServeConfig* config, const std::function<Status()>& wait_until_
   }
   const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config->peer_tls);
   if (!tls.ok()) return tls.status();
-  Newcomer newcomer(config, tls->get(), wait_until_added);
-  return config->join ? newcomer.Join(/*waits_to_be_added=*/false) : newcomer.FoundOrJoin();
+
+  Inquiry::Options options = InquiryOptionsOf(*config, config->join ? Inquiry::Goal::kJoin : Inquiry::Goal::kFound);
+  options.reports_unknown = static_cast<bool>(wait_until_added);
+  Inquiry inquiry(std::move(options));
+  for (;;) {
+    using Kind = Inquiry::Step::Kind;
+    const std::vector<HostPort> peers = config->join.value_or(OtherFounders(*config));
+    Inquiry::Step step = RunRound(inquiry, peers, tls->get());
+    if (step.kind == Kind::kFound) return Status::Ok();
+    if (step.kind == Kind::kGiveUp) return step.refusal;
+    if (step.kind == Kind::kPause) {
+      std::this_thread::sleep_for(std::chrono::nanoseconds(step.pause_ns));
+      continue;
+    }
+
+    config->join = peers;  // A founder may have learned that its cluster has begun.
+    if (step.kind == Kind::kJoin) {
+      Accept(std::move(step.welcome), config);
+      return Status::Ok();
+    }
+    RETURN_IF_ERROR(wait_until_added());
+    inquiry.SetOwnAddress(config->advertise_peer);
+  }
 }
 
 Result<std::string> AskPeer(const HostPort& peer, env::TlsContext* tls, const std::string& request) {
@@ -381,9 +268,7 @@ bool AnswersAt(const HostPort& peer) {
 Result<std::vector<JoinAnswer>> AskEachOnce(const ServeConfig& config, const std::vector<HostPort>& members) {
   const Result<std::shared_ptr<env::TlsContext>> tls = OpenTls("peer-", config.peer_tls);
   if (!tls.ok()) return tls.status();
-  const std::string request =
-      EncodeJoinRequest({config.name, config.advertise_peer, std::string(consensus::ProtocolName(config.protocol)),
-                         config.feature_level_max});
+  const std::string request = EncodeJoinRequest(JoinRequestOf(config));
   std::vector<JoinAnswer> answers;
   for (const HostPort& member : members) {
     Result<JoinAnswer> answer = Question(member, tls->get()).Ask(request, DecodeJoinAnswer);

@@ -37,14 +37,11 @@ void PeerUrlUpdater::Tick() {
   if (owner_of(url)) url += '/';
   if (owner_of(url)) return;
   proposing_ = true;
-  coord::RequestContext context;
-  context.who = coord::ServerIdentity();
-  host_.backend().Propose(context, coord::Command{{}, coord::UpdateMember{config_.self, {url}}},
-                          lifetime_.Guard([this, url](const Result<coord::CommandOutcome>& outcome) {
-                            proposing_ = false;
-                            if (outcome.ok() && outcome->status.ok())
-                              LogInfo("member " + config_.name + " has moved: the others reach it at " + url);
-                          }));
+  const auto done = [this, url](const Status& status) {
+    proposing_ = false;
+    if (status.ok()) LogInfo("member " + config_.name + " has moved: the others reach it at " + url);
+  };
+  host_.backend().ChangeMembers(coord::UpdateMember{config_.self, {url}}, lifetime_.Guard(done));
 }
 
 }  // namespace quorate::server

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/directory/lineage.h"
+#include "lifecycle/lineage.h"
 
 namespace quorate::server::zookeeper {
 namespace {

@@ -20,7 +20,7 @@ struct ServerReport {
   bool has_log = false;  // The log of the system group has entries.
   bool caught_up = false;
   ServerListRecord record;
-  std::uint64_t mark = 0;  // Of the cluster's token (node/directory/lineage.h). Random for an empty server.
+  std::uint64_t mark = 0;  // Of the cluster's token (lifecycle/lineage.h). Random for an empty server.
   bool unused = false;     // The server is the only member of its cluster, and has no data of any client.
   friend bool operator==(const ServerReport&, const ServerReport&) = default;
 };

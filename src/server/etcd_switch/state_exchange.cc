@@ -8,8 +8,8 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/time_units.h"
+#include "lifecycle/lineage.h"
 #include "node/config/secrets.h"
-#include "node/directory/lineage.h"
 #include "node/membership/join.h"
 #include "server/etcd_switch/etcd_peer_monitor.h"
 

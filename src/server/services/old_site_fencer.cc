@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/time_units.h"
 #include "env/posix/peer_connection.h"
-#include "node/directory/lineage.h"
+#include "lifecycle/lineage.h"
 #include "node/membership/join.h"
 
 namespace quorate::server {

@@ -7,8 +7,8 @@
 #include "base/log.h"
 #include "base/time_units.h"
 #include "coord/space/space_table.h"
+#include "lifecycle/lineage.h"
 #include "node/config/zookeeper/settings.h"
-#include "node/directory/lineage.h"
 #include "node/membership/join.h"
 #include "server/zookeeper/ensemble_view.h"
 

@@ -41,11 +41,23 @@ void Churn::Start() {
 std::vector<Member*> Churn::Lost() const {
   std::vector<Member*> lost = cluster_.WithStanding(Standing::kGone);
   std::erase_if(lost, [this](const Member* member) { return !IsIn(cluster_.monitor().members(), member->id()); });
+  for (const auto& member : cluster_.members()) {
+    if (member->standing() != Standing::kGone) std::erase(lost, member->successor());  // It has yet to join.
+  }
   return lost;
 }
 
+bool Churn::IsBeingReplacedAutomatically(const Member& member) const {
+  const Member* const successor = member.successor();
+  const bool has_joined =
+      successor != nullptr && (successor->standing() == Standing::kNew || successor->standing() == Standing::kMember);
+  return member.awaits_replacement() || (has_joined && !Contains(cluster_.monitor().members().voters, successor->id()));
+}
+
 bool Churn::busy() const {
-  return goal_ || !cluster_.monitor().members().outgoing.empty() || !Lost().empty();
+  return goal_ || !cluster_.monitor().members().outgoing.empty() || !Lost().empty() ||
+         std::ranges::any_of(cluster_.members(),
+                             [this](const auto& one) { return IsBeingReplacedAutomatically(*one); });
 }
 
 bool Churn::Grow() {
@@ -96,17 +108,8 @@ void Churn::Begin(std::uint64_t add, std::vector<ReplicaId> remove) {
   for (; add > 0; --add) {
     Member& member = cluster_.AddMember();
     goal_->add.push_back(member.id());
-    cluster_.scheduler().After(random_.Below(2 * kSecond), kSimulator, [this, &member] { Join(member); });
+    cluster_.scheduler().After(random_.Below(2 * kSecond), kSimulator, [this, &member] { cluster_.Restart(member); });
   }
-}
-
-// Where the table rules, a newcomer starts once somebody can tell it who the members are now, itself among them.
-void Churn::Join(Member& newcomer) {
-  if (newcomer.knows_members()) return cluster_.Restart(newcomer);
-  const Member& asked = *random_.Pick(cluster_.members());
-  const members::MemberList table = asked.Tell();
-  if (Find(table, newcomer.id()) != nullptr) newcomer.Learn(table, /*joins=*/true);
-  cluster_.scheduler().After(random_.Below(kPumpMaxNs), kSimulator, [this, &newcomer] { Join(newcomer); });
 }
 
 void Churn::Pump() {
@@ -125,8 +128,16 @@ void Churn::NoteStandings() {
   for (Member* member : cluster_.WithStanding(Standing::kMember)) {
     if (IsIn(decided, member->id())) continue;
     member->set_standing(Standing::kRemoved);
-    cluster_.scheduler().After(random_.Below(kLingersMaxNs), kSimulator, [this, member] { cluster_.Retire(*member); });
+    RetireLater(*member);
   }
+}
+
+// A node that was replaced automatically stays, because it returns as its successor.
+void Churn::RetireLater(Member& member) {
+  cluster_.scheduler().After(random_.Below(kLingersMaxNs), kSimulator, [this, &member] {
+    const bool returns = member.successor() != nullptr && IsIn(cluster_.monitor().members(), member.successor()->id());
+    if (!returns) cluster_.Retire(member);
+  });
 }
 
 // The table has its address.

@@ -60,7 +60,8 @@ class Churn {
   void Ask(const consensus::Membership& target, Member& leader);
   std::optional<coord::CommandBody> NextCommand(const members::MemberList& table);
   void AskByTable(Member& leader);
-  void Join(Member& newcomer);
+  bool IsBeingReplacedAutomatically(const Member& member) const;
+  void RetireLater(Member& member);
   std::vector<Member*> Lost() const;
 
   Cluster& cluster_;

@@ -17,9 +17,9 @@ namespace {
 
 constexpr std::uint64_t kWeightMax = 3;
 // For scenarios that name them; seeds without one do not draw them.
-const std::set<std::string> kOnlyAsked = {"clock-jump",     "move",          "disk-refill",  "mending-links",
-                                          "easing-flush",   "set-back",      "zone-loss",    "hung-disk",
-                                          "lagging-member", "slow-snapshot", "truncated-log"};
+const std::set<std::string> kOnlyAsked = {
+    "clock-jump", "move",           "disk-refill",   "mending-links", "easing-flush", "set-back",  "zone-loss",
+    "hung-disk",  "lagging-member", "slow-snapshot", "truncated-log", "zeroed-log",   "lost-disk", "copied-directory"};
 constexpr std::uint64_t kStormGapMinNs = 2 * kMillisecond;
 constexpr std::uint64_t kStormFaultMaxNs = 700 * kMillisecond;  // how long one fault of a storm lasts
 constexpr std::uint64_t kCalmMinNs = 3 * kSecond;               // after a storm
@@ -87,6 +87,9 @@ const std::vector<Nemesis::Fault>& Nemesis::AllFaults() {
       {"lagging-member", 0, &Nemesis::LagMember},
       {"slow-snapshot", 0, &Nemesis::SlowSnapshot},
       {"truncated-log", 0, &Nemesis::TruncateLog},
+      {"zeroed-log", 0, &Nemesis::ZeroLog},
+      {"lost-disk", 0, &Nemesis::LoseDisk},
+      {"copied-directory", 0, &Nemesis::CopyDirectory},
   };
   return all;
 }

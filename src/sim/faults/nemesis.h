@@ -83,7 +83,10 @@ class Nemesis {
   void DamageLog();
   void DamageSnapshot();
   void JumpClock();
-  void SetBack();  // nemesis_rollback.cc
+  // These three are in nemesis_rollback.cc.
+  void SetBack();
+  void LoseDisk();
+  void CopyDirectory();
   void Grow() { Count(churn_.Grow()); }
   void Shrink() { Count(churn_.Shrink()); }
   void Replace() { Count(churn_.Replace()); }
@@ -95,7 +98,9 @@ class Nemesis {
   // These are in nemesis_lag.cc.
   void LagMember();
   void SlowSnapshot();
-  void TruncateLog();
+  void TruncateLog() { LoseEndOfLog(&Member::TruncateLog); }
+  void ZeroLog() { LoseEndOfLog(&Member::ZeroEndOfLog); }
+  void LoseEndOfLog(void (Member::*damage)());
   void IsolateFor(const Member& member, std::uint64_t duration_ns);
 
   // A strike that found nothing to strike does not count.
@@ -103,7 +108,7 @@ class Nemesis {
   // Nobody's disk has lost anything that was not made up for, and everybody is there.
   bool Whole();
   void WhenWhole(std::uint64_t until_ns, std::function<void(Member&)> damage);
-  void SetBackWhenKnown(Member& victim, std::shared_ptr<const Member::Image> image, std::uint64_t until_ns);
+  void DamageWhenKnown(Member& victim, std::uint64_t position, std::uint64_t until_ns, std::function<void()> damage);
   void OnCrash(ReplicaId id);
   void TroubleWhenVacant(std::uint64_t until_ns);
   void CrashWhenElected(std::uint64_t until_ns);

@@ -49,13 +49,13 @@ void Nemesis::SlowSnapshot() {
 
 // One member misses some writes. Then all members crash, and one loses the end of its log. Each returns after its own
 // random delay, so the two members that lack the writes often meet first.
-void Nemesis::TruncateLog() {
+void Nemesis::LoseEndOfLog(void (Member::*damage)()) {
   const std::uint64_t absence_ns = DrawDuration(200 * kMillisecond, 2 * kSecond);
   IsolateFor(Anybody(), absence_ns);
-  After(absence_ns / 2, [this] {
-    WhenWhole(cluster_.scheduler().now() + kWholeTimeoutNs, [this](Member& victim) {
+  After(absence_ns / 2, [this, damage] {
+    WhenWhole(cluster_.scheduler().now() + kWholeTimeoutNs, [this, damage](Member& victim) {
       for (Member* member : Present()) cluster_.Crash(*member, Exit::kProcess, DrawSurvival());
-      victim.TruncateLog();
+      (victim.*damage)();
     });
   });
 }

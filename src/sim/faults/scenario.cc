@@ -36,7 +36,8 @@ const std::vector<std::string> kOperations = {"get", "put", "swap", "delete"};
 const std::vector<std::string> kSections = {"cluster", "clocks",     "network",   "disk",  "clients",
                                             "nemesis", "operations", "workloads", "faults"};
 // While the sizes of quorums are fixed the members must be, too: these change them.
-const std::vector<std::string> kChangesMembers = {"grow", "shrink", "replace", "move", "damaged-log", "truncated-log"};
+const std::vector<std::string> kChangesMembers = {"grow",          "shrink",     "replace",  "move",     "damaged-log",
+                                                  "truncated-log", "zeroed-log", "set-back", "lost-disk"};
 
 Span ToSpan(const Numbers& numbers) {
   return {numbers.front(), numbers.back()};

@@ -68,6 +68,10 @@ struct Scenario {
   bool limits = false;   // The run ends with rate limits and frozen clients (sim/workloads/admission).
 
   bool has_spaces() const { return spaces.high != 0 || transactions.high != 0 || sites || lasting; }
+  // Only members that follow the member table detect these faults.
+  bool LosesDirectories() const {
+    return faults.contains("set-back") || faults.contains("lost-disk") || faults.contains("copied-directory");
+  }
   bool needs_flexible_quorums() const { return phase1_quorum != 0 || phase2_quorum != 0; }
 };
 

@@ -9,8 +9,6 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::uint64_t kTellNs = 500 * kMillisecond;
-
 std::vector<ReplicaId> Ids(std::uint64_t count) {
   std::vector<ReplicaId> ids;
   for (std::uint64_t i = 1; i <= count; ++i) ids.emplace_back(i);
@@ -26,52 +24,17 @@ Cluster::Cluster(const ClusterOptions& options)
       random_(SeededRandom::ForPurpose(options.seed, "cluster")),
       network_(scheduler_, SeededRandom::ForPurpose(options.seed, "network"), options.network, Ids(options.members),
                trace_) {
-  if (options.lives) {
-    lives_.emplace([this](ReplicaId id) { OnRefused(id); },
-                   [this](ReplicaId id) {
-                     if (!member(id).set_back()) return;
-                     monitor_.Report("set-back", "member " + std::to_string(id.value) +
-                                                     " has forgotten what it promised, and is let in");
-                   });
-    network_.set_lives(&*lives_);
-    TellPositions();
-  }
-  members::MemberList first;
+  if (options.by_table) network_.TellPositionsRegularly();
+  members::MemberList founders;
   for (const ReplicaId id : Ids(options.members))
-    first.push_back({id, Numbered("n", id.value), {SimAddress(id, 0)}, {}, false});
-  for (const ReplicaId id : Ids(options.members)) {
-    Member& member = MakeMember(id, {Ids(options.members), {}, {}});
-    if (options.by_table) member.Learn(first, /*joins=*/false);
-  }
+    founders.push_back({id, Numbered("n", id.value), {UrlOf(FirstAddressOf(id))}, {}, false});
+  for (const ReplicaId id : Ids(options.members))
+    MakeMember(id, {Ids(options.members), {}, {}}, options.by_table ? founders : members::MemberList());
   network_.set_tap([this](ReplicaId from, ReplicaId to, const Bytes& frame) { monitor_.OnSent(from, to, frame); });
   scheduler_.set_after_task([this](ProcessId process) { AfterTask(process); });
 }
 
-// It was told that it has forgotten what it promised. It never runs under its id again, and is replaced.
-void Cluster::OnRefused(ReplicaId id) {
-  scheduler_.After(0, kSimulator, [this, &refused = member(id)] {
-    if (refused.standing() == Standing::kGone) return;
-    if (!refused.set_back()) {
-      monitor_.Report("set-back",
-                      "member " + std::to_string(refused.id().value) + " is refused, and was never set back");
-    }
-    Retire(refused);
-  });
-}
-
-// As TcpTransport does, also to those that are sent nothing; and notes are made.
-void Cluster::TellPositions() {
-  for (const auto& from : members_) {
-    for (const auto& to : members_) {
-      if (from == to || !network_.Hears(to->id(), from->id())) continue;
-      lives_->OnPosition(to->id(), from->id(), lives_->PositionOf(from->id()));
-    }
-  }
-  lives_->PersistAll();
-  scheduler_.After(kTellNs, kSimulator, [this] { TellPositions(); });
-}
-
-Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial) {
+Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial, members::MemberList founders) {
   MemberOptions member;
   member.core = options_.core;
   member.core.self = id;
@@ -85,7 +48,8 @@ Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial) {
   member.seed = options_.seed;
   member.storage = options_.storage;
   member.storage.sync_max_ns = random_.Between(member.storage.sync_min_ns, options_.storage.sync_max_ns);
-  member.lives = lives();
+  member.founders = std::move(founders);
+  member.successor_of = [this](ReplicaId other) -> Member& { return SuccessorOf(this->member(other)); };
   member.knows_level = [this](ReplicaId other) { return this->member(other).level(); };
   const bool first = members_.size() < options_.members;
   if (first && options_.older_permille != 0 && random_.Chance(options_.older_permille)) --member.first_level;
@@ -93,7 +57,7 @@ Member& Cluster::MakeMember(ReplicaId id, consensus::Membership initial) {
   return *members_.back();
 }
 
-// As a server that joins (node/membership/join.cc) it is told who the others are now, and takes them for voters.
+// Without a member table, it cannot ask who the others are, so it is told here.
 Member& Cluster::AddMember() {
   const ReplicaId id(members_.size() + 1);
   network_.AddHost(id);
@@ -102,8 +66,16 @@ Member& Cluster::AddMember() {
   return member;
 }
 
+Member& Cluster::SuccessorOf(Member& member) {
+  if (member.successor() == nullptr) {
+    member.SetSuccessor(AddMember());
+    member.successor()->set_standing(Standing::kGone);
+  }
+  return *member.successor();
+}
+
 void Cluster::Retire(Member& member) {
-  if (member.running()) Crash(member, Exit::kProcess, env::Survival::kEverything);
+  Crash(member, Exit::kProcess, env::Survival::kEverything);
   member.set_standing(Standing::kGone);
   network_.Forget(member.id());
 }
@@ -142,29 +114,45 @@ void Cluster::StartAll() {
 }
 
 void Cluster::Crash(Member& member, Exit how, env::Survival survival) {
-  if (!member.running()) return;
+  if (!member.has_process()) return;
   member.Crash(how, survival);
   ++crashes_;
   for (const auto& hook : crash_hooks_) hook(member.id());
 }
 
 void Cluster::Restart(Member& member) {
-  if (!member.knows_members()) return;
-  while (!member.running() && member.standing() != Standing::kGone && !monitor_.violated()) {
-    switch (member.Start()) {
-      case StartOutcome::kRunning:
-        return;
-      case StartOutcome::kPowerLost:
-        Crash(member, Exit::kHost, env::Survival::kTornSectors);
-        break;
-      case StartOutcome::kNoRoom:
-        member.Crash(Exit::kProcess, env::Survival::kEverything);
-        scheduler_.After(random_.Below(2 * kSecond), kSimulator, [this, &member] { Restart(member); });
-        return;
-      case StartOutcome::kDamaged:
-        Retire(member);
-        break;
-    }
+  while (!member.has_process() && member.standing() != Standing::kGone && !monitor_.violated()) {
+    member.Start();
+    if (member.ending() == Ending::kNone) return;
+    const bool tries_again_now = member.ending() == Ending::kPowerLost;
+    EndProcess(member);
+    if (!tries_again_now) return;
+  }
+}
+
+// A crash hook starts the member again later.
+void Cluster::EndProcess(Member& member) {
+  switch (member.ending()) {
+    case Ending::kNone:
+      break;
+    case Ending::kRestart:
+      Crash(member, Exit::kProcess, env::Survival::kEverything);
+      break;
+    case Ending::kPowerLost:
+      Crash(member, Exit::kHost, env::Survival::kTornSectors);
+      break;
+    case Ending::kNoRoom:
+      member.Crash(Exit::kProcess, env::Survival::kEverything);
+      scheduler_.After(random_.Below(2 * kSecond), kSimulator, [this, &member] { Restart(member); });
+      break;
+    case Ending::kGone:
+      Retire(member);
+      break;
+    case Ending::kSucceeded:
+      Retire(member);
+      member.successor()->set_standing(Standing::kNew);
+      Restart(*member.successor());
+      break;
   }
 }
 
@@ -176,16 +164,11 @@ void Cluster::AfterTask(ProcessId process) {
   for (const auto& member : members_) {
     if (member->process() != process) continue;
     member->CheckInvariants();
-    if (!member->lost_power() && !member->failed()) return;
+    if (member->ending() == Ending::kNone) return;
     // The member is on the stack no more, but other tasks of this moment must not see it run on.
     scheduler_.Pause(process, kNever);
     scheduler_.After(0, kSimulator, [this, m = member.get(), process] {
-      if (m->process() != process) return;
-      if (m->lost_power()) {
-        Crash(*m, Exit::kHost, env::Survival::kTornSectors);
-      } else {
-        Crash(*m, Exit::kProcess, env::Survival::kEverything);
-      }
+      if (m->process() == process) EndProcess(*m);
     });
   }
 }

@@ -7,11 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <vector>
 
 #include "sim/checkers/monitor.h"
-#include "sim/core/rollback_detector.h"
 #include "sim/core/scheduler.h"
 #include "sim/core/trace_hash.h"
 #include "sim/world/member.h"
@@ -30,7 +28,6 @@ struct ClusterOptions {
   bool by_table = false;                 // the members follow the member table, as those of a server do
   bool spaces = false;                   // REQUIRES by_table
   std::uint64_t reactors = 0;            // of each member, for its spaces
-  bool lives = false;                    // members remember each other's, so that one may be set back
   std::uint64_t older_permille = 0;      // of the first members, whose build knows a feature level less for some time
 };
 
@@ -43,12 +40,13 @@ class Cluster {
   Scheduler& scheduler() { return scheduler_; }
   Network& network() { return network_; }
   Monitor& monitor() { return monitor_; }
-  RollbackDetector* lives() { return lives_ ? &*lives_ : nullptr; }
   // All there ever were, by id.
   const std::vector<std::unique_ptr<Member>>& members() const { return members_; }
   std::vector<Member*> WithStanding(Standing standing) const;
   // One more, with an empty disk and not started.
   Member& AddMember();
+  // Returns the member that an automatic replacement of `member` adds. It counts as gone until the node has joined.
+  Member& SuccessorOf(Member& member);
   bool by_table() const { return options_.by_table; }
   bool has_quota() const { return options_.storage.quota_bytes != 0; }
   // It never runs again.
@@ -71,9 +69,8 @@ class Cluster {
 
  private:
   void AfterTask(ProcessId process);
-  void OnRefused(ReplicaId id);
-  void TellPositions();
-  Member& MakeMember(ReplicaId id, consensus::Membership initial);
+  void EndProcess(Member& member);
+  Member& MakeMember(ReplicaId id, consensus::Membership initial, members::MemberList founders = {});
 
   const ClusterOptions options_;
   TraceHash trace_;
@@ -81,7 +78,6 @@ class Cluster {
   Monitor monitor_;
   SeededRandom random_;
   Network network_;
-  std::optional<RollbackDetector> lives_;
   std::vector<std::unique_ptr<Member>> members_;
   std::vector<std::function<void(ReplicaId)>> crash_hooks_;
   std::uint64_t crashes_ = 0;

@@ -12,17 +12,17 @@
 #include "replica/snapshot_directory.h"
 #include "sim/checkers/space_monitors.h"
 #include "sim/trace/recorder.h"
+#include "sim/world/member_process.h"
 #include "sim/world/observed_machine.h"
 #include "sim/world/space_runtime.h"
+#include "wal/durable_file.h"
 #include "wal/format.h"
 #include "wal/log.h"
 
 namespace quorate::sim {
 namespace {
 
-constexpr ClusterId kCluster{0x51};
 constexpr std::uint64_t kUpgradePermille = 400;  // of the starts of a member whose build is an older one
-constexpr std::uint64_t kLeapBelow = 4;          // few, so that a start gets the number of another one at times
 
 constexpr char kLogDirectory[] = "wal";
 constexpr char kSegmentSuffix[] = ".segment";
@@ -47,23 +47,9 @@ class Member::DiskExecutor final : public env::Executor {
   env::Executor* target_ = nullptr;
 };
 
-struct Member::Life {
-  Life(Scheduler& scheduler, ProcessId p, ClockSkew skew)
-      : process(p), clock(scheduler, skew), executor(scheduler, p, skew) {}
-
-  ProcessId process;
-  SimClock clock;
-  SimExecutor executor;
-  std::unique_ptr<wal::Log> log;
-  env::StartHistory starts;
-  bool low_on_room = false;
-  std::unique_ptr<env::Transport> transport;
-  std::unique_ptr<store::MemoryEngine> engine;
-  std::unique_ptr<host::GroupHost> host;
-  std::unique_ptr<AddressBook> book;     // null unless the table rules
-  std::unique_ptr<SpaceRuntime> spaces;  // null: there are none
-  std::vector<std::shared_ptr<void>> ports;
-};
+env::HostPort FirstAddressOf(ReplicaId member) {
+  return {Numbered("host", member.value), 1};
+}
 
 Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Monitor& monitor)
     : options_(std::move(options)),
@@ -78,6 +64,7 @@ Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Mo
       disk_(std::make_unique<env::MemoryDisk>(*disk_executor_, random_.Next())),
       journal_(std::make_unique<SimulatedJournal>(*disk_executor_,
                                                   SeededRandom::ForPurpose(options_.seed, "journal", id().value))) {
+  network_.Move(id(), address_);
   probe_.set_appetite(options_.storage.watch_appetite);
   disk_->SetLatency([this](const std::string&, std::uint64_t) {
     if (faults_.disk_hangs_until_ns > scheduler_.now()) return faults_.disk_hangs_until_ns - scheduler_.now();
@@ -89,6 +76,16 @@ Member::Member(MemberOptions options, Scheduler& scheduler, Network& network, Mo
 
 Member::~Member() = default;
 
+bool Member::running() const {
+  return life_ != nullptr && life_->has_served;
+}
+Ending Member::ending() const {
+  if (life_ == nullptr) return Ending::kNone;
+  return disk_->stopped() && life_->ending != Ending::kSucceeded ? Ending::kPowerLost : life_->ending;
+}
+std::string Member::name() const {
+  return Numbered("n", id().value);
+}
 ProcessId Member::process() const {
   return life_ == nullptr ? kSimulator : life_->process;
 }
@@ -136,7 +133,7 @@ bool Member::leads() const {
 // Its processes to come have the clock that was set, too.
 void Member::JumpWallClock(std::int64_t by_ns) {
   options_.skew.wall_offset_ns += by_ns;
-  if (running()) life_->clock.JumpWall(by_ns);
+  if (has_process()) life_->clock.JumpWall(by_ns);
 }
 
 void Member::Pause(std::uint64_t until) {
@@ -206,9 +203,45 @@ void Member::TruncateLog() {
     const std::size_t written = content.find_last_not_of('\0') + 1;
     if (!name.ends_with(kSegmentSuffix) || written <= wal::kSegmentHeaderBytes) continue;
     disk_->Install(path, content.substr(0, random_.Below(written)));
-    damage_.log = true;
+    damage_.log = damage_.log_end = true;
     return;
   }
+}
+
+void Member::ZeroEndOfLog() {
+  CHECK(!running());
+  const Result<std::uint64_t> durable =
+      wal::ReadDurableNumber(*disk_, kLogDirectory, {kCluster, id(), options_.protocol});
+  const Result<std::vector<std::string>> names = disk_->List(kLogDirectory);
+  if (!durable.ok() || *durable == 0 || !names.ok()) return;
+
+  constexpr std::uint64_t kLostWritesMax = 40;
+  const std::uint64_t first_lost = *durable - random_.Below(std::min(*durable, kLostWritesMax));
+  for (const std::string& name : *names) {
+    const std::optional<wal::SegmentNumber> segment = wal::ParseSegmentName(name);
+    if (!segment) continue;
+    const std::string path = std::string(kLogDirectory) + "/" + name;
+    std::string content = disk_->Content(path);
+    std::uint32_t offset = wal::kSegmentHeaderBytes;
+    while (offset < content.size()) {
+      const auto write =
+          wal::DecodeWriteHeader(std::string_view(content).substr(offset), {kCluster, id(), *segment, offset});
+      if (!write || write->number >= first_lost) break;
+      offset += wal::kWriteHeaderBytes + write->body_bytes;
+    }
+    if (offset < content.size()) std::fill(content.begin() + offset, content.end(), '\0');
+    disk_->Install(path, content);
+  }
+  damage_.log = damage_.log_end = true;
+}
+
+void Member::LoseDisk() {
+  CHECK(!running());
+  disk_->Restore(*empty_disk_);
+  keyspace_.Replace({});
+  directory_ = {};
+  promised_ = LogIndex();
+  damage_.set_back = true;
 }
 
 // A keyspace that does not open any more is moved aside, and an empty one takes its place.
@@ -236,7 +269,7 @@ bool Member::DamageSnapshots() {
 
 Member::Image Member::TakeImage() const {
   CHECK(running());
-  return {disk_->Save(), keyspace_.image(), life_->log->position() + 1};  // one write may be under way
+  return {disk_->Save(), keyspace_.image(), life_->log->position() + 1, directory_};  // one write may be under way
 }
 
 const store::MemoryStorage* Member::DurableRows(GroupId group) const {
@@ -249,6 +282,7 @@ void Member::SetBack(const Image& image) {
   CHECK(!running());
   disk_->Restore(*image.disk);
   keyspace_.Replace(*image.keyspace);
+  directory_ = image.directory;
   promised_ = LogIndex();
   damage_.set_back = true;
 }
@@ -266,93 +300,58 @@ bool Member::damaged() {
 
 // ---- Who the others are
 
-// Who joins takes the others for voters, and is nobody itself until the log says so (node/membership/join).
-void Member::Learn(members::MemberList members, bool joins) {
-  told_ = std::move(members);
-  network_.Move(id(), address());
-  if (!joins) return;
-  options_.core.initial = {};
-  for (const coord::MemberInfo& member : told_) {
-    if (member.id != id()) options_.core.initial.voters.push_back(member.id);
-  }
+void Member::SetSuccessor(Member& successor) {
+  successor_ = &successor;
+  successor.address_ = address_;
+  network_.Move(successor.id(), address_);
+}
+
+bool Member::awaits_replacement() const {
+  const bool is_held_back = life_ != nullptr && life_->lifecycle.state() == server::NodeState::kAwaitsReplacement;
+  const bool has_lost_data = damage_.set_back || damage_.log_end || is_held_back || directory_.has_archive;
+  return options_.by_table && standing_ != Standing::kGone && has_lost_data;
 }
 
 members::MemberList Member::Tell() const {
-  return running() && life_->book != nullptr ? life_->book->CurrentMembers() : members::MemberList();
+  const bool is_current = running() && options_.by_table && life_->host->catch_up_state().caught_up();
+  return is_current ? life_->host->machine().members() : members::MemberList();
 }
 
 void Member::Move() {
-  CHECK(!running());
-  ++moves_;
-  network_.Move(id(), address());
+  CHECK(!has_process());
+  ++address_.port;
+  network_.Move(id(), address_);
 }
 
 // ---- Its lives
 
-StartOutcome Member::Start() {
-  CHECK(!running());
-  failed_ = false;
+void Member::Start() {
+  CHECK(!has_process());
   if (level_ != coord::kFeatureLevelMax && random_.Chance(kUpgradePermille)) level_ = coord::kFeatureLevelMax;
   ClockSkew skew = options_.skew;
   skew.monotonic_start_ns = random_.Below(1'000'000 * kSecond);
-  life_ = std::make_unique<Life>(scheduler_, scheduler_.NewProcess(), skew);
+  life_ = std::make_unique<Life>(scheduler_, scheduler_.NewProcess(), skew, name());
   disk_executor_->set_target(&life_->executor);
-  const StartOutcome outcome = Open();
-  if (outcome != StartOutcome::kRunning) return outcome;
-  if (Recorder* recorder = scheduler_.recorder()) {
-    recorder->OnStarted(scheduler_.now(), id(), life_->log->incarnation());
-  }
-  if (options_.lives != nullptr) {
-    options_.lives->OnStart(id(), {life_->log->incarnation(), life_->log->found(), 0, life_->starts},
-                            [log = life_->log.get()] { return log->position(); });
-  }
-  // It keeps no promise from before, and no client's watch goes on: all that counts is that nobody hears it.
-  if (!damage_.set_back) monitor_.OnRecovered(id(), group().core());
-  CheckNothingReleasedTooEarly();
-  options_.spaces ? spaces().manager().context().router.Start(group()) : life_->transport->Start(&group());
-  if (damage_.set_back) return outcome;
-  probe_.Attach(machine());
-  return outcome;
+  Perform(life_->lifecycle.Start());
 }
 
-StartOutcome Member::Open() {
-  const StartOutcome log = OpenLog();
-  if (log != StartOutcome::kRunning) return log;
-  const Status prepared = replica::PrepareSnapshotDirectory(*disk_);
-  if (!prepared.ok()) return Refused(prepared);
-  return StartGroup(OpenMachine());
-}
-
-// What a start may be refused for; everything else is a finding.
-StartOutcome Member::Refused(const Status& status) {
-  if (disk_->stopped()) return StartOutcome::kPowerLost;
-  if (faults_.disk_limited && status.code() == StatusCode::kResourceExhausted) return StartOutcome::kNoRoom;
-  if (damage_.log && status.code() == StatusCode::kDataLoss) return StartOutcome::kDamaged;
-  monitor_.Report("recovery", "member " + std::to_string(id().value) + ": " + status.message());
-  return StartOutcome::kPowerLost;
-}
-
-StartOutcome Member::OpenLog() {
+Status Member::OpenLog() {
   wal::LogOptions log_options;
   log_options.identity = {kCluster, id(), options_.protocol};
   log_options.directory = kLogDirectory;
   log_options.segment_bytes = options_.storage.segment_bytes;
   log_options.on_failure = [this](const Status& status) {
-    failed_ = true;
+    Perform(life_->lifecycle.OnFailed(status));
     if (disk_->stopped() || damage_.log) return;
     monitor_.Report("recovery", "the log failed on a good disk: " + status.message());
   };
-  if (options_.lives != nullptr) log_options.incarnation_leap = leaps_.Below(kLeapBelow);
+  if (options_.by_table) log_options.incarnation_leap = leaps_.Below(kLeapBelow);
   log_options.on_room = [this](bool low) { life_->low_on_room = low; };
   Result<std::unique_ptr<wal::Log>> log = wal::Log::Open(*disk_, life_->executor, std::move(log_options));
-  if (!log.ok()) return Refused(log.status());
+  if (!log.ok()) return log.status();
   // What a member has forgotten was on its disk when it was decided.
   life_->log = damage_.set_back ? *std::move(log) : ObserveLog(id(), *std::move(log), monitor_);
-  if (options_.lives == nullptr) return StartOutcome::kRunning;
-  Result<env::StartHistory> starts = env::RecordStart(*disk_, {life_->log->incarnation(), life_->log->found()});
-  if (!starts.ok()) return Refused(starts.status());
-  life_->starts = *std::move(starts);
-  return StartOutcome::kRunning;
+  return Status::Ok();
 }
 
 std::unique_ptr<coord::Machine> Member::OpenMachine() {
@@ -402,21 +401,29 @@ replica::GroupOptions Member::GroupOptions() {
   options.log_keep_always_bytes = storage.log_keep_always_bytes;
   options.log_release_step_bytes = storage.log_release_step_bytes;
   options.liveness_ns = storage.liveness_ns;
-  options.on_failure = [this](const Status&) { failed_ = true; };
+  options.on_failure = [this](const Status& why) { Perform(life_->lifecycle.OnFailed(why)); };
   options.on_forgetful = [this](ReplicaId peer) {
-    if (options_.lives != nullptr) options_.lives->MarkRolledBack(id(), peer);
+    if (!options_.by_table) return;
+    life_->incarnations->MarkRolledBack(peer);
+    network_.ResetLink(id(), peer);
+  };
+  options.on_removed = [this] {
+    if (life_->membership && life_->membership->IsRemoved()) Perform(life_->lifecycle.OnRemoved());
   };
   options.refuse = [this] { return life_->low_on_room ? std::optional(replica::Fate::kNoRoom) : std::nullopt; };
   return options;
 }
 
-StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
+Status Member::StartGroups() {
+  if (options_.by_table) RETURN_IF_ERROR(OpenGate());
+  RETURN_IF_ERROR(replica::PrepareSnapshotDirectory(*disk_));
+  std::unique_ptr<coord::Machine> machine = OpenMachine();
   life_->transport = network_.Attach(id(), life_->log->incarnation(), life_->process);
   host::HostOptions options;
   options.cluster = kCluster;
   options.group = GroupOptions();
-  options.self = {id(), Numbered("n", id().value), {address()}, {}};
-  options.startup_members = told_;
+  options.self = {id(), name(), {address()}, {}};
+  options.startup_members = directory_.members;
   options.follows_member_table = options_.by_table;
   options.quota_bytes = options_.storage.quota_bytes;
   options.feature_level_max = level_;
@@ -424,28 +431,27 @@ StartOutcome Member::StartGroup(std::unique_ptr<coord::Machine> machine) {
   options.receiver = options_.storage.receiver;
   options.observe_changes = std::bind_front(&journal::Journal::Observe, &journal_->Start(life_->clock));
   const host::NodeServices node{*life_->log, *life_->transport, *disk_, life_->executor, life_->clock};
-  Result<std::unique_ptr<host::GroupHost>> host =
-      host::GroupHost::Start(options, node.ForSystemGroup(), Surroundings(), std::move(machine));
-  if (!host.ok()) return Refused(host.status());
-  life_->host = *std::move(host);
-  if (options_.by_table) {
-    life_->book = std::make_unique<AddressBook>(id(), &told_, *life_->host, life_->executor, network_);
+  life_->peers.emplace(id(), options.group);
+  ASSIGN_OR_RETURN(life_->host,
+                   host::GroupHost::Start(options, node.ForSystemGroup(), Surroundings(), std::move(machine)));
+  if (options_.by_table) StartMembership();
+  if (!options_.spaces) {
+    life_->own_router.emplace(*life_->transport, *life_->peers);
+    return Status::Ok();
   }
-  if (!options_.spaces) return StartOutcome::kRunning;
   life_->spaces = std::make_unique<SpaceRuntime>(
       SpaceRuntime::Context{node, *life_->host, spaces_rows_, random_, monitor_, scheduler_, options_.reactors},
       options, options_.storage, Hooks());
-  const Status opened = life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
-  return opened.ok() ? StartOutcome::kRunning : Refused(opened);
+  return life_->spaces->Open(!damage_.keyspace && !damage_.snapshots && !damage_.log);
 }
 
 host::HostHooks Member::Surroundings() {
   host::HostHooks around;
-  around.linked_members = [this] { return network_.LinkedWith(id()); };
+  around.peers = &*life_->peers;
   around.max_feature_level = options_.knows_level;
   around.on_applied = around.on_caught_up = [this] {
-    if (life_->book != nullptr) life_->book->OnApplied();
-    if (options_.spaces) spaces().manager().OnApplied();
+    if (life_->membership) life_->membership->OnApplied();
+    if (options_.spaces) life_->spaces->manager().OnApplied();
   };
   around.periodic_tasks = [this] { DoChores(); };
   around.wrap_machine = [this](coord::Machine& machine) {
@@ -471,24 +477,23 @@ void Member::CheckNothingReleasedTooEarly() {
 }
 
 void Member::Crash(Exit how, env::Survival survival) {
-  if (!running()) return;
+  if (!has_process()) return;
   CheckNothingDropped();
   if (Recorder* recorder = scheduler_.recorder()) {
     recorder->OnEnded(scheduler_.now(), id(), how == Exit::kProcess ? "the process is killed" : "the power is gone");
   }
   scheduler_.Kill(life_->process);
-  if (options_.lives != nullptr) options_.lives->OnStop(id());
   if (life_->transport != nullptr) network_.Detach(id(), how);
   disk_executor_->set_target(nullptr);
   disk_->Crash(survival);
   journal_->Crash(survival);
   probe_.Detach();
-  if (life_->host != nullptr) promised_ = machine().flushed();
+  if (life_->host != nullptr) promised_ = life_->host->machine().flushed();
   life_.reset();
 }
 
 void Member::CheckInvariants() {
-  if (!running() || life_->host == nullptr) return;
+  if (!running()) return;
   group().core().CheckInvariants();
   monitor_.OnLeadership(id(), group().status().leadership, group().membership());
   if (Recorder* recorder = scheduler_.recorder()) {
@@ -499,7 +504,7 @@ void Member::CheckInvariants() {
 // A core drops what no member sends. Here all are members, so who was sent it has found a mistake in another. The count
 // is dear to ask for, and stays until the process ends.
 void Member::CheckNothingDropped() {
-  if (damage_.set_back || life_->host == nullptr || group().messages_dropped() == 0) return;
+  if (damage_.set_back || !running() || group().messages_dropped() == 0) return;
   monitor_.Report("invariant", "member " + std::to_string(id().value) + " was sent what no member sends");
 }
 
@@ -514,7 +519,8 @@ void Member::CheckClientsAreNotMisled() {
 
 void Member::DoChores() {
   journal_->Tick();
-  if (life_->book != nullptr) life_->book->Tick();
+  if (life_->membership) life_->membership->Tick(life_->clock.MonotonicNs());
+  if (life_->own_router) life_->own_router->Tick();
   if (options_.spaces) {
     spaces().manager().Tick();
     spaces().CheckInvariants();

@@ -1,6 +1,6 @@
-// Member: one simulated member of the cluster. A disk and a keyspace that outlive crashes, and at most one life at a
-// time: a real wal::Log, coord::Machine with its keyspace, and host::GroupHost, which is all that the server runs
-// between them and its ports, on virtual time, network and disk.
+// Member is the world of one simulated node: a disk and a keyspace that outlive crashes, and at most one process at a
+// time. The process runs the server's own Lifecycle, log, state machine, groups and membership, on virtual time,
+// network and disk.
 //
 // Owned by Cluster. Thread rule: one thread. Start, Crash and what damages must not be called from one of the member's
 // own tasks.
@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -19,22 +20,26 @@
 #include "coord/machine.h"
 #include "env/memory_disk.h"
 #include "host/group_host.h"
+#include "host/membership/peer_dialer.h"
+#include "lifecycle/inquiry.h"
+#include "lifecycle/lifecycle.h"
 #include "replica/group.h"
 #include "replica/snapshot_receiver.h"
 #include "replica/snapshot_sender.h"
 #include "sim/checkers/monitor.h"
 #include "sim/checkers/watch_probe.h"
 #include "sim/core/random.h"
-#include "sim/core/rollback_detector.h"
 #include "sim/core/scheduler.h"
-#include "sim/world/address_book.h"
 #include "sim/world/network.h"
 #include "sim/world/simulated_journal.h"
 #include "store/engine_memory/memory_store.h"
 
 namespace quorate::sim {
 
+class Member;
 class SpaceRuntime;
+
+env::HostPort FirstAddressOf(ReplicaId member);
 
 // How much is kept, and how fast things reach the disk.
 struct StorageOptions {
@@ -61,8 +66,9 @@ struct MemberOptions {
   StorageOptions storage;
   bool by_table = false;  // it follows the member table
   bool spaces = false;
-  std::uint64_t reactors = 0;         // to which they are lent
-  RollbackDetector* lives = nullptr;  // null: nobody remembers
+  std::uint64_t reactors = 0;                      // to which they are lent
+  members::MemberList founders;                    // As in the flags of a founder. Empty for a node that joins.
+  std::function<Member&(ReplicaId)> successor_of;  // See Cluster::SuccessorOf.
   // What a member's build understands, and what this one's first build does; a later life may have a newer one.
   std::function<std::uint32_t(ReplicaId)> knows_level;
   std::uint32_t first_level = coord::kFeatureLevelMax;
@@ -75,7 +81,15 @@ enum class Standing : std::uint8_t {
   kGone,     // never comes back
 };
 
-enum class StartOutcome : std::uint8_t { kRunning, kPowerLost, kNoRoom, kDamaged };
+// Why a process has to end.
+enum class Ending : std::uint8_t {
+  kNone,
+  kRestart,
+  kPowerLost,
+  kNoRoom,     // It cannot start until its disk has space.
+  kGone,       // It was removed, or only the operator can replace it.
+  kSucceeded,  // It has got a new id, and continues as its successor.
+};
 
 class Member {
  public:
@@ -89,11 +103,13 @@ class Member {
   void set_standing(Standing standing) { standing_ = standing; }
   const std::string& zone() const { return zone_; }  // Empty unless the scenario has sites.
   void set_zone(std::string zone) { zone_ = std::move(zone); }
-  bool running() const { return life_ != nullptr; }
+  bool has_process() const { return life_ != nullptr; }
+  bool running() const;  // Its process has started the groups.
   ProcessId process() const;
 
-  // Opens the disk, recovers and begins. Unless it runs then, the caller crashes it and may try again.
-  StartOutcome Start();
+  // Starts a process. If ending() is set afterwards, or after any of its tasks, the caller must crash it.
+  void Start();
+  Ending ending() const;
   void Crash(Exit how, env::Survival survival);
   void Pause(std::uint64_t until);
   void JumpWallClock(std::int64_t by_ns);
@@ -106,7 +122,6 @@ class Member {
   void set_flush_max_ns(std::uint64_t ns) { options_.storage.flush_max_ns = ns; }
   // The power goes during the n-th disk operation from now: between two durable batches or inside one.
   void LosePowerAfter(std::uint64_t operations) { disk_->StopAfter(operations); }
-  bool lost_power() const { return disk_->stopped(); }
   // So many bytes more fit on the disk.
   void LimitDisk(std::uint64_t more_bytes);
   void UnlimitDisk();
@@ -114,20 +129,32 @@ class Member {
   void HangDiskUntil(std::uint64_t until_ns) { faults_.disk_hangs_until_ns = until_ns; }
   void HangFlushesUntil(std::uint64_t until_ns) { faults_.flushes_hang_until_ns = until_ns; }
   void FillDiskPermanently();
-  // It met something that it must not go on with: the process ends.
-  bool failed() const { return failed_; }
 
   // The medium changes by itself. REQUIRES !running(). False: there was nothing to damage.
   bool DamageLog();
-  void TruncateLog();  // Cuts the newest segment that has writes, at a random byte of them.
+  void TruncateLog();   // Cuts the newest segment that has writes, at a random byte of them.
+  void ZeroEndOfLog();  // Overwrites some of the writes that the log has recorded as durable.
+  void LoseDisk();      // Leaves it with an empty data directory.
   void DamageKeyspace();
   bool DamageSnapshots();
   bool HasSnapshots() const;  // files of others' states, whole or on their way
+  // The small files of the data directory (node/directory/data_directory.h). Each change is durable at once.
+  struct Directory {
+    std::uint64_t id = 0;  // Zero while the node has no identity.
+    members::MemberList members = {};
+    std::map<ReplicaId, std::uint64_t> peers = {};
+    env::KnownPeers lives = {};
+    bool is_rolled_back = false;
+    bool has_archive = false;
+  };
+  const Directory& directory() const { return directory_; }
+  env::PeerHello HelloOfCopy();  // What a process would say that started on a copy of the directory, taken now.
   // What its disks hold durably, to which it may be set back later: it has then forgotten all since.
   struct Image {
     std::shared_ptr<const env::MemoryDisk::Saved> disk;
     std::shared_ptr<const store::MemoryStorage::Image> keyspace;
     std::uint64_t position = 0;  // of its log, at most
+    Directory directory;
   };
   Image TakeImage() const;                                       // REQUIRES running()
   void SetBack(const Image& image);                              // REQUIRES !running()
@@ -139,12 +166,14 @@ class Member {
   bool damaged();
   bool log_damaged() const { return damage_.log; }
 
-  // With MemberOptions::by_table: what its data directory says of the members, this one too. A newcomer's says nothing
-  // before it was told, and it does not start.
-  void Learn(members::MemberList members, bool joins);
-  bool knows_members() const { return !options_.by_table || !told_.empty(); }
+  // The member that takes this one's place and address if it is replaced automatically. May be null.
+  Member* successor() const { return successor_; }
+  void SetSuccessor(Member& successor);
+  // It has lost data, and the cluster is going to replace it without the operator.
+  bool awaits_replacement() const;
   members::MemberList Tell() const;  // who they are now, to a newcomer; empty: it cannot say
-  std::string address() const { return SimAddress(id(), moves_); }
+  std::string name() const;
+  std::string address() const { return UrlOf(address_); }
   void Move();  // to another one. REQUIRES !running()
 
   // REQUIRES running().
@@ -178,14 +207,26 @@ class Member {
     bool log = false;
     bool keyspace = false;
     bool snapshots = false;
+    bool log_end = false;   // The node notices that, and waits to be replaced.
     bool set_back = false;  // for good: it has to be replaced
   };
 
-  StartOutcome Open();
-  StartOutcome OpenLog();
+  // These are in member_lifecycle.cc.
+  void Perform(server::NodeAction action);
+  Ending EndingOf(const server::Lifecycle& lifecycle);
+  void ReportLoss();
+  void BeginInquiry(server::Inquiry::Goal goal);
+  void Follow(const server::Inquiry::Step& step);
+  void Join(const server::JoinAnswer& welcome);
+  void CreateDirectory(members::MemberList members, bool is_founder);
+  Status OpenGate();
+  void StartMembership();
+  void OnRefused(env::PeerRejection reason);
+  void OpenPorts();
+
+  Status OpenLog();
   std::unique_ptr<coord::Machine> OpenMachine();
-  StartOutcome StartGroup(std::unique_ptr<coord::Machine> machine);
-  StartOutcome Refused(const Status& status);
+  Status StartGroups();
   void CheckNothingReleasedTooEarly();
   void CheckNothingDropped();
   void CheckClientsAreNotMisled();
@@ -204,14 +245,15 @@ class Member {
   std::string zone_;
   Faults faults_;
   Damage damage_;
-  bool failed_ = false;
   std::uint32_t level_;
-  members::MemberList told_;
-  std::uint64_t moves_ = 0;
+  Directory directory_;
+  env::HostPort address_ = FirstAddressOf(id());
+  Member* successor_ = nullptr;
   SeededRandom leaps_;  // of the incarnation
   LogIndex promised_;   // what the last life said was flushed when it ended
   std::unique_ptr<DiskExecutor> disk_executor_;
   std::unique_ptr<env::MemoryDisk> disk_;
+  const std::shared_ptr<const env::MemoryDisk::Saved> empty_disk_ = disk_->Save();
   std::unique_ptr<SimulatedJournal> journal_;
   store::MemoryStorage keyspace_;
   store::MemoryStorages spaces_rows_;

@@ -88,22 +88,12 @@ void Network::Detach(ReplicaId member, Exit how) {
   }
 }
 
-void Network::SetBook(ReplicaId member, std::map<ReplicaId, std::string> book) {
-  books_[member].addresses = std::move(book);
+void Network::SetBook(ReplicaId member, const std::vector<server::Member>& book) {
+  books_[member].clear();
+  for (const server::Member& peer : book) books_[member][peer.id] = peer.peer;
   for (const auto& [peer, host] : hosts_) {
-    if (peer != member && !books_[member].addresses.contains(peer)) Break(member, peer, kResetNoticeMaxNs);
+    if (peer != member && !Lists(member, peer)) Break(member, peer, kResetNoticeMaxNs);
   }
-}
-
-// Whether `a` knows where `b` listens, and is let in there.
-bool Network::Reaches(ReplicaId a, ReplicaId b) const {
-  const auto from = books_.find(a);
-  const auto to = books_.find(b);
-  if (from == books_.end() || to == books_.end()) return true;
-  const auto known = from->second.addresses.find(b);
-  const auto listens = addresses_.find(b);
-  if (known == from->second.addresses.end() || listens == addresses_.end()) return false;
-  return known->second == listens->second && (to->second.admits_unknown || to->second.addresses.contains(a));
 }
 
 void Network::Cut(ReplicaId from, ReplicaId to) {
@@ -135,14 +125,6 @@ std::string Network::DescribeLinks() const {
     if (!inbox.frames.empty()) out << "(" << inbox.frames.size() << " under way)";
   }
   return out.str();
-}
-
-std::set<ReplicaId> Network::LinkedWith(ReplicaId member) {
-  std::set<ReplicaId> linked;
-  for (const auto& [peer, host] : hosts_) {
-    if (peer != member && host.port != nullptr && Hears(member, peer)) linked.insert(peer);
-  }
-  return linked;
 }
 
 void Network::CalmDown() {
@@ -188,7 +170,7 @@ void Network::Send(ReplicaId from, ReplicaId to, Bytes frame) {
     return;
   }
   const Direction direction{from, to};
-  const std::uint64_t position = lives_ == nullptr ? 0 : lives_->PositionOf(from);
+  const std::uint64_t position = PositionOf(from);
   if (options_.unordered) return SendUnordered(direction, Frame{link, 0, std::move(frame), recorded, position});
   Inbox& inbox = inboxes_[direction];
   inbox.last_due = std::max(inbox.last_due, scheduler_.now() + FrameDelay(pair));
@@ -233,7 +215,7 @@ void Network::Hand(Direction direction, const Frame& frame) {
   env::TransportListener* listener = hosts_.at(direction.second).listener;
   if (listener == nullptr || frame.link != inboxes_[direction].announced) return;
   ++frames_delivered_;
-  if (lives_ != nullptr) lives_->OnPosition(direction.second, direction.first, frame.position);
+  TellPosition(direction.second, direction.first, frame.position);
   if (Recorder* recorder = scheduler_.recorder()) recorder->OnArrived(scheduler_.now(), frame.recorded);
   trace_.Mix(direction.first.value * 1000 + direction.second.value);
   trace_.MixBytes(frame.bytes.view());
@@ -278,8 +260,8 @@ void Network::TryConnect(ReplicaId a, ReplicaId b) {
   Pair& pair = PairOf(a, b);
   if (pair.current || hosts_.at(a).gone || hosts_.at(b).gone) return;
   if (!Listening(a) && !Listening(b)) return;  // whoever starts first dials again
-  const bool path = !cut(a, b) && !cut(b, a) && MayMeet(a, b);
-  if (path && Listening(a) && Listening(b) && (lives_ == nullptr || lives_->MayLink(a, b))) {
+  const bool path = !cut(a, b) && !cut(b, a) && (Dials(a, b) || Dials(b, a));
+  if (path && Listening(a) && Listening(b) && (Dials(a, b) ? ShakeHands(a, b) : ShakeHands(b, a))) {
     pair.current = LinkId(++last_link_);
     for (const auto& [at, peer] : {Direction{a, b}, Direction{b, a}}) {
       const std::uint64_t up = scheduler_.now() + random_.Between(options_.delay_min_ns, options_.delay_max_ns);
@@ -299,7 +281,7 @@ void Network::Announce(ReplicaId at, ReplicaId peer, LinkId link) {
   Down(at, peer, inboxes_[{peer, at}].announced);
   inboxes_[{peer, at}].announced = link;
   if (Recorder* recorder = scheduler_.recorder()) recorder->OnLink(scheduler_.now(), at, peer, true);
-  if (lives_ != nullptr) lives_->OnLinked(at, peer);
+  CompleteHandshake(at, peer);
   hosts_.at(at).listener->OnLinkUp(peer, link, hosts_.at(peer).incarnation);
 }
 

@@ -18,15 +18,18 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/time_units.h"
+#include "env/posix/peer_gate.h"
 #include "env/transport.h"
+#include "lifecycle/member.h"
 #include "sim/core/random.h"
-#include "sim/core/rollback_detector.h"
 #include "sim/core/scheduler.h"
 #include "sim/core/trace_hash.h"
 
@@ -53,8 +56,22 @@ enum class Exit : std::uint8_t {
   kHost,     // power loss: silence
 };
 
+inline std::string UrlOf(const env::HostPort& address) {
+  return "http://" + address.ToString();
+}
+
 class Network {
  public:
+  // What a process that follows the member table has behind its peer port.
+  struct PeerPort {
+    env::PeerGate* gate = nullptr;  // If null, every handshake succeeds.
+    std::function<std::uint64_t()> position = {};
+    std::function<std::string(std::string_view request)> on_request = {};
+    std::function<void(env::PeerRejection)> on_refused = {};
+    std::function<void()> on_accepted = {};  // A peer has linked with this process.
+  };
+  using Answer = std::function<void(const Result<std::string>&)>;
+
   Network(Scheduler& scheduler, SeededRandom random, NetworkOptions options, std::vector<ReplicaId> members,
           TraceHash& trace);
   ~Network();
@@ -70,9 +87,17 @@ class Network {
 
   // Whom `member` knows, and at which address; links to others end. While nobody has said so for a member, it knows
   // everybody wherever they are. Two find each other when one of them dials the right address and the other lets it in.
-  void SetBook(ReplicaId member, std::map<ReplicaId, std::string> book);
-  void AdmitUnknown(ReplicaId member, bool admit) { books_[member].admits_unknown = admit; }
-  void Move(ReplicaId member, std::string address) { addresses_[member] = std::move(address); }
+  void SetBook(ReplicaId member, const std::vector<server::Member>& book);
+  void Move(ReplicaId member, env::HostPort address) { addresses_[member] = std::move(address); }
+
+  // ---- network_handshake.cc
+  void SetPeerPort(ReplicaId member, PeerPort port) { hosts_.at(member).peer_port = std::move(port); }  // Until Detach.
+  void TellPositionsRegularly();
+  // Returns why a running member refuses a process that calls it with `hello`. No link results.
+  std::optional<env::PeerRejection> Call(ReplicaId listener, env::PeerHello hello);
+  std::vector<env::HostPort> AddressesBeside(ReplicaId member) const;  // Of all other hosts.
+  // Sends one question to a peer port. `done` runs as a task of `process`.
+  void Ask(ReplicaId from, ProcessId process, const env::HostPort& address, const std::string& request, Answer done);
 
   void Cut(ReplicaId from, ReplicaId to);
   void Heal(ReplicaId from, ReplicaId to);
@@ -86,15 +111,11 @@ class Network {
   void set_extra_delay(std::uint64_t max_ns) { extra_delay_max_ns_ = max_ns; }
   // Sees every frame that a member hands to a link, before anything happens to it.
   void set_tap(std::function<void(ReplicaId from, ReplicaId to, const Bytes& frame)> tap) { tap_ = std::move(tap); }
-  // Asked before a link comes up, and told what travels over it; null: nobody remembers anybody's lives.
-  void set_lives(RollbackDetector* lives) { lives_ = lives; }
   // What `from` says reaches `to`.
   bool Hears(ReplicaId to, ReplicaId from) {
     const LinkId link = PairOf(to, from).current;
     return link && inboxes_[{from, to}].announced == link && !cut(from, to);
   }
-  // Whom `member` could ask now.
-  std::set<ReplicaId> LinkedWith(ReplicaId member);
   // From now on it is a good network: near, quick, and nothing is lost by itself.
   void CalmDown();
 
@@ -112,6 +133,7 @@ class Network {
     env::TransportListener* listener = nullptr;  // null until Transport::Start
     bool refuses = false;                        // without a process: whether the host says so
     bool gone = false;
+    PeerPort peer_port = {};
   };
   struct Frame {
     LinkId link;
@@ -133,14 +155,14 @@ class Network {
     std::uint64_t distance_ns = 0;  // added to every delay
     bool dialling = false;
   };
-  struct Book {
-    std::map<ReplicaId, std::string> addresses;
-    bool admits_unknown = false;
-  };
   using Direction = std::pair<ReplicaId, ReplicaId>;  // from, to
 
-  bool Reaches(ReplicaId a, ReplicaId b) const;
-  bool MayMeet(ReplicaId a, ReplicaId b) const { return Reaches(a, b) || Reaches(b, a); }
+  bool Lists(ReplicaId member, ReplicaId peer) const;
+  bool Dials(ReplicaId from, ReplicaId to) const;  // Whether `from` knows where `to` listens.
+  bool ShakeHands(ReplicaId caller, ReplicaId listener);
+  void CompleteHandshake(ReplicaId at, ReplicaId peer);
+  std::uint64_t PositionOf(ReplicaId member) const;
+  void TellPosition(ReplicaId to, ReplicaId from, std::uint64_t position);
 
   void Send(ReplicaId from, ReplicaId to, Bytes frame);
   std::uint64_t QueuedBytes(ReplicaId from, ReplicaId to) const;
@@ -172,10 +194,9 @@ class Network {
   std::map<Direction, Pair> pairs_;     // keyed by (smaller, larger)
   std::map<Direction, Inbox> inboxes_;  // keyed by (from, to)
   std::set<Direction> cuts_;
-  std::map<ReplicaId, Book> books_;
-  std::map<ReplicaId, std::string> addresses_;  // where who has moved is reached
+  std::map<ReplicaId, std::map<ReplicaId, env::HostPort>> books_;
+  std::map<ReplicaId, env::HostPort> addresses_;
   std::function<void(ReplicaId, ReplicaId, const Bytes&)> tap_;
-  RollbackDetector* lives_ = nullptr;
 };
 
 }  // namespace quorate::sim

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "node/membership/loss_report.h"
+#include "lifecycle/loss_report.h"
 #include "toolkit/connection_report.h"
 #include "toolkit/json.h"
 

@@ -60,9 +60,7 @@ int RunEtcdMember(const EtcdMember& member) {
   if (!log_status.ok()) return RejectEtcdFlags("--log-outputs: " + log_status.message());
   for (const std::string& warning : member.warnings) LogWarn(warning);
   int signal = 0;
-  server::NodeParts parts;
-  parts.on_signal = [&signal](int received) { signal = received; };
-  const Status result = server::RunNode(member.config, parts);
+  const Status result = server::RunNode(member.config, {}, &signal);
   if (result.ok()) return ReraiseSignal(signal);
   LogError("failed to start etcd: " + TranslateFlagNamesToEtcd(result.message()));
   return kEtcdExitNotStarted;

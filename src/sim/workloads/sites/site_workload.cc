@@ -84,8 +84,7 @@ std::string SiteWorkload::Join(Member& newcomer) {
   if (row == table.end()) {
     const coord::Command add{{}, coord::AddMember{newcomer.id(), {newcomer.address()}, /*learner=*/true}};
     leader->executor().Post([leader, add] { leader->backend().Propose({}, coord::Command(add), [](const auto&) {}); });
-  } else if (!newcomer.knows_members()) {
-    newcomer.Learn(table, /*joins=*/true);
+  } else if (!newcomer.has_process()) {
     cluster_.Restart(newcomer);
   } else if (!row->name.empty()) {
     newcomer.set_standing(Standing::kMember);

@@ -1,5 +1,5 @@
 // Tests that a rolled-back member is replaced exactly once, at the same address, as soon as the cluster can commit.
-#include "node/membership/member_replacer.h"
+#include "lifecycle/member_replacer.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/time_units.h"
-#include "env/posix/os_random.h"
 #include "host/member_testing.h"
 
 namespace quorate::server {
@@ -46,9 +45,8 @@ struct ReplacerFixture {
   std::uint64_t clock_ns = kSecond;
   std::set<ReplicaId> linked;
   TestMember& member;
-  env::OsRandom random;
   env::IncarnationTracker memory;
-  MemberReplacer replacer{memory, *member.machine, member.group, random};
+  MemberReplacer replacer{memory, member.backend, [](ReplicaId) { return ReplicaId(4); }};
 };
 
 TEST(MemberReplacerTest, RolledBackMemberIsReplacedOnceAtTheSameAddress) {

@@ -1,8 +1,8 @@
-// What a newcomer and the member it asks say to each other, as bytes.
+#include "lifecycle/join_messages.h"
+
 #include <utility>
 
 #include "base/codec.h"
-#include "node/membership/join.h"
 
 namespace quorate::server {
 namespace {

@@ -1,11 +1,10 @@
-#include "node/membership/join_handler.h"
+#include "lifecycle/join_handler.h"
 
 #include <algorithm>
 #include <optional>
-#include <utility>
 #include <vector>
 
-#include "node/directory/lineage.h"
+#include "lifecycle/lineage.h"
 
 namespace quorate::server {
 namespace {
@@ -17,15 +16,43 @@ bool HasPeerAddress(const coord::MemberInfo& member, const HostPort& peer) {
 
 }  // namespace
 
-JoinHandler::JoinHandler(const ServeConfig& config, host::GroupHost& host, MemberReplacer& replacer, PeerHooks peers)
-    : config_(config), host_(host), replacer_(replacer), peers_(std::move(peers)) {}
+JoinAnswer AnswerJoin(const JoinRequest& request, const JoinHost& host) {
+  JoinAnswer answer;
+  if (request.protocol != host.protocol) {
+    answer.refusal = "the cluster runs " + host.protocol + ": start this member with --protocol " + host.protocol;
+    return answer;
+  }
+  if (request.feature_level < host.feature_level) {
+    answer.refusal = "the cluster is at feature level " + std::to_string(host.feature_level) + ", this build knows " +
+                     std::to_string(request.feature_level) +
+                     ": use the build that the others run, or a newer one, and no lower --feature-level-max";
+    return answer;
+  }
+  for (const coord::MemberInfo& member : host.members) {
+    const std::vector<Member> addresses = AddressesOf({member});
+    if (addresses.empty() || addresses.front().peer != request.peer) continue;
+    if (!member.name.empty()) {
+      answer.refusal = "member " + member.name + " at " + request.peer.ToString() +
+                       " has started before, with another data directory. Bring that directory back; or, if it is "
+                       "lost, replace the member: quorate member replace " +
+                       member.name;
+      return answer;
+    }
+    answer.cluster = host.cluster;
+    answer.token = host.token;
+    answer.self = member.id;
+    answer.members = AddressesOf(host.members);
+    return answer;
+  }
+  answer.unknown = true;
+  answer.refusal =
+      "you are not a member: run quorate member add " + request.name + " --peer " + request.peer.ToString() + " first";
+  return answer;
+}
 
 std::string JoinHandler::HandleRequest(std::string_view encoded) {
   if (const std::optional<Claim> claim = DecodeClaim(encoded)) {
-    // A restore that was not given the cluster's token stores the default. The nodes still start with the usual one.
-    const bool stores_default_token = OriginOf(config_.token) == ServeFlags().cluster_token;
-    const bool has_token =
-        TokenDerivesFrom(config_.token, claim->token) || (stores_default_token && claim->token == config_.flag_token);
+    const bool has_token = TokenDerivesFrom(identity_.token, claim->token) || claim->token == identity_.other_token;
     if (claim->founder) return EncodeStanding(has_token ? HandleFounderClaim(*claim) : StandingOfStranger());
     return EncodeStanding(has_token ? ReplaceLostMember(claim->who) : Standing::kNone);
   }
@@ -36,17 +63,17 @@ std::string JoinHandler::HandleRequest(std::string_view encoded) {
     return EncodeJoinAnswer(AnswerJoin(*request, MakeJoinHost(*request)));
   }
   JoinAnswer answer;
-  answer.refusal = "the question is of a version that member " + config_.name + " does not understand";
+  answer.refusal = "the question is of a version that member " + identity_.name + " does not understand";
   return EncodeJoinAnswer(answer);
 }
 
 // A member that has a name counts as started. A member that lost its disk before it published its name has started too,
 // so it is given the name from the request.
 JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
-  JoinHost cluster{config_.cluster, config_.token, std::string(consensus::ProtocolName(config_.protocol)),
+  JoinHost cluster{identity_.cluster, identity_.token, std::string(consensus::ProtocolName(identity_.protocol)),
                    host_.machine().feature_level(), host_.backend().members()};
   for (coord::MemberInfo& member : cluster.members) {
-    if (member.name.empty() && HasPeerAddress(member, request.peer) && peers_.was_ever_seen(member.id))
+    if (member.name.empty() && HasPeerAddress(member, request.peer) && gate_.WasEverSeen(member.id))
       member.name = request.name;
   }
   return cluster;
@@ -55,14 +82,14 @@ JoinHost JoinHandler::MakeJoinHost(const JoinRequest& request) const {
 // Tells a node that is about to bootstrap whether the cluster already exists. This must work without a leader: if two
 // of three members restart with empty disks, they must not bootstrap a second cluster beside the survivor.
 Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
-  if (SupersededClusters(config_.token).contains(claim.cluster)) return Standing::kBegun;
+  if (SupersededClusters(identity_.token).contains(claim.cluster)) return Standing::kBegun;
   const JoinHost cluster = MakeJoinHost(claim.who);
   const auto any_member = [&](const auto& predicate) {
     return std::any_of(cluster.members.begin(), cluster.members.end(), predicate);
   };
-  if (claim.cluster == config_.cluster) {
+  if (claim.cluster == identity_.cluster) {
     // A cluster that was switched from etcd has the id that its flags compute, but all its members have had data.
-    const bool first_start = !SwitchedAt(config_.token) && !peers_.was_ever_seen(claim.founder) &&
+    const bool first_start = !SwitchedAt(identity_.token) && !gate_.WasEverSeen(claim.founder) &&
                              any_member([&](const auto& member) { return member.id == claim.founder; });
     return first_start ? Standing::kNone : Standing::kBegun;
   }
@@ -88,7 +115,7 @@ Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
   if (!compatible || !host_.catch_up_state().caught_up()) return Standing::kNone;
   for (const coord::MemberInfo& member : cluster.members) {
     if (member.name != request.name || !HasPeerAddress(member, request.peer)) continue;
-    if (member.id == config_.self || peers_.is_linked(member.id)) break;
+    if (member.id == identity_.self || host_.peers().IsLinked(member.id)) break;
     replacer_.Replace(member, "has restarted without its data");
     return Standing::kReplacing;
   }
@@ -99,14 +126,15 @@ Standing JoinHandler::ReplaceLostMember(const JoinRequest& request) {
 Standing JoinHandler::HandleLossReport(const LossReport& report) {
   const bool can_refill = host_.catch_up_state().caught_up() && host_.group().leadership().established;
   const Standing replaced = can_refill ? Standing::kReplaced : Standing::kNone;
-  if (SupersededClusters(config_.token).contains(report.cluster)) return replaced;
-  if (report.cluster != config_.cluster || OriginOf(report.token) != OriginOf(config_.token)) return Standing::kNone;
+  if (SupersededClusters(identity_.token).contains(report.cluster)) return replaced;
+  if (report.cluster != identity_.cluster || OriginOf(report.token) != OriginOf(identity_.token))
+    return Standing::kNone;
 
   const std::vector<coord::MemberInfo> members = host_.backend().members();
   const auto member = std::ranges::find(members, report.member, &coord::MemberInfo::id);
   if (member == members.end()) return replaced;
   if (!HasPeerAddress(*member, report.peer)) return Standing::kNone;
-  if (member->id != config_.self && !peers_.is_linked(member->id)) replacer_.OnLossReport(report);
+  if (member->id != identity_.self && !host_.peers().IsLinked(member->id)) replacer_.OnLossReport(report);
   return Standing::kReplacing;
 }
 

@@ -1,4 +1,4 @@
-#include "node/directory/lineage.h"
+#include "lifecycle/lineage.h"
 
 #include <algorithm>
 #include <charconv>

@@ -9,7 +9,7 @@
 
 #include "base/ids.h"
 #include "base/time_units.h"
-#include "node/config/config.h"
+#include "lifecycle/member.h"
 
 namespace quorate::server {
 
@@ -19,7 +19,7 @@ inline constexpr std::uint64_t kReplacementGraceNs = 20 * kSecond;
 // How the startup status of a waiting node begins.
 inline constexpr char kAwaitsReplacementStatus[] = "waits to be replaced";
 
-// It is sent to the peer port like a Claim (join.h), and the answer is a Standing.
+// It is sent to the peer port like a Claim (join_messages.h), and the answer is a Standing.
 struct LossReport {
   std::string token;
   ClusterId cluster;

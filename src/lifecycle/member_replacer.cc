@@ -1,4 +1,4 @@
-#include "node/membership/member_replacer.h"
+#include "lifecycle/member_replacer.h"
 
 #include <utility>
 
@@ -11,14 +11,9 @@ namespace {
 
 constexpr std::uint64_t kFirstWarningDelayNs = 5 * kSecond;
 constexpr std::uint64_t kWarningIntervalNs = kMinute;
-constexpr std::uint64_t kReportLifetimeNs = 45 * kSecond;     // Each silent peer delays the reports by 3 s.
-constexpr std::uint64_t kIdMask = ~(std::uint64_t{1} << 63);  // Some etcd clients print ids as signed numbers.
+constexpr std::uint64_t kReportLifetimeNs = 45 * kSecond;  // Each silent peer delays the reports by 3 s.
 
 }  // namespace
-
-MemberReplacer::MemberReplacer(const env::IncarnationTracker& memory, coord::Machine& machine, replica::Group& group,
-                               env::Random& random)
-    : memory_(memory), machine_(machine), group_(group), random_(random) {}
 
 void MemberReplacer::OnLossReport(const LossReport& report) {
   if (now_ns_ == 0) return;  // The grace period cannot begin before the first tick.
@@ -42,11 +37,12 @@ bool MemberReplacer::IsRolledBack(ReplicaId member) const {
 bool MemberReplacer::IsDue(ReplicaId member) const {
   if (memory_.Get(member).rolled_back) return true;
   const ReportedLoss& loss = losses_.at(member);
-  return group_.leadership().role == consensus::Role::kLeader && loss.last_ns - loss.first_ns >= kReplacementGraceNs;
+  return backend_.group().leadership().role == consensus::Role::kLeader &&
+         loss.last_ns - loss.first_ns >= kReplacementGraceNs;
 }
 
 std::vector<coord::MemberInfo> MemberReplacer::RolledBackMembers() const {
-  std::vector<coord::MemberInfo> found = machine_.members();
+  std::vector<coord::MemberInfo> found = backend_.machine().members();
   std::erase_if(found, [this](const coord::MemberInfo& member) { return !IsRolledBack(member.id); });
   return found;
 }
@@ -77,7 +73,7 @@ void MemberReplacer::Tick(std::uint64_t now_ns, const std::set<ReplicaId>& linke
     return;
   }
   next_warning_ns_ = 0;
-  if (machine_.feature_level() < coord::kFeatureLevelFloor) return;  // The group is not initialized yet.
+  if (backend_.machine().feature_level() < coord::kFeatureLevelFloor) return;  // The group is not initialized yet.
   for (const coord::MemberInfo& member : members) {
     if (IsDue(member.id)) Replace(member, "was set back");
   }
@@ -85,16 +81,11 @@ void MemberReplacer::Tick(std::uint64_t now_ns, const std::set<ReplicaId>& linke
 
 void MemberReplacer::Replace(const coord::MemberInfo& old, const std::string& reason) {
   if (std::exchange(proposing_, true)) return;
-  const ReplicaId id((random_.Next() & kIdMask) | 1);
-  coord::Command command{{}, coord::ReplaceMember{old.id, id, old.peer_urls}};
-  command.envelope.auth_revision = coord::ServerIdentity().auth_revision;  // Acts as root if auth is enabled.
-  group_.Propose(coord::EncodeCommand(command), 0,
-                 lifetime_.Guard([this, description = old.name + " " + reason](const replica::ProposeResult& result) {
-                   proposing_ = false;
-                   const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
-                   if (outcome == nullptr || !outcome->status.ok()) return;
-                   LogInfo("member " + description + ": a new member takes its place, at the same address");
-                 }));
+  const auto done = [this, description = old.name + " " + reason](const Status& status) {
+    proposing_ = false;
+    if (status.ok()) LogInfo("member " + description + ": a new member takes its place, at the same address");
+  };
+  backend_.ChangeMembers(coord::ReplaceMember{old.id, choose_id_(old.id), old.peer_urls}, lifetime_.Guard(done));
 }
 
 std::vector<std::string> MemberReplacer::Problems() const {

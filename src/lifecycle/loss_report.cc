@@ -1,4 +1,4 @@
-#include "node/membership/loss_report.h"
+#include "lifecycle/loss_report.h"
 
 #include <utility>
 

@@ -9,24 +9,26 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/lifetime_guard.h"
-#include "coord/machine.h"
 #include "env/incarnation_tracker.h"
-#include "env/random.h"
-#include "node/membership/loss_report.h"
-#include "replica/group.h"
+#include "host/group_backend.h"
+#include "lifecycle/loss_report.h"
 
 namespace quorate::server {
 
 class MemberReplacer {
  public:
-  MemberReplacer(const env::IncarnationTracker& memory, coord::Machine& machine, replica::Group& group,
-                 env::Random& random);
+  using ChooseId = std::function<ReplicaId(ReplicaId replaced)>;  // Returns an id that no member ever had.
+
+  MemberReplacer(const env::IncarnationTracker& memory, host::GroupBackend& backend, ChooseId choose_id)
+      : memory_(memory), backend_(backend), choose_id_(std::move(choose_id)) {}
 
   // Proposes a replacement if one is needed, or logs a warning if there is no leader. Call about every 100 ms.
   void Tick(std::uint64_t now_ns, const std::set<ReplicaId>& linked);
@@ -49,12 +51,11 @@ class MemberReplacer {
   bool IsDue(ReplicaId member) const;
   std::vector<coord::MemberInfo> RolledBackMembers() const;
   std::string Describe(const coord::MemberInfo& member) const;
-  bool HasLeader() const { return group_.leadership().leader.has_value(); }
+  bool HasLeader() const { return backend_.group().leadership().leader.has_value(); }
 
   const env::IncarnationTracker& memory_;
-  coord::Machine& machine_;
-  replica::Group& group_;
-  env::Random& random_;
+  host::GroupBackend& backend_;
+  const ChooseId choose_id_;
   std::map<ReplicaId, ReportedLoss> losses_;
   std::uint64_t now_ns_ = 0;  // As of the last tick.
   bool proposing_ = false;
