@@ -16,6 +16,7 @@
 #include "coord/txn/errors.h"
 #include "coord/txn/participant.h"
 #include "host/blocked_requests.h"
+#include "host/serving_rule.h"
 
 namespace quorate::host {
 namespace {
@@ -81,6 +82,8 @@ GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, co
       quota_bytes_(options.quota_bytes),
       request_timeout_ns_(options.group.request_timeout_ns),
       group_id_(options.group.group),
+      replica_id_(options.group.core.self),
+      is_initial_voter_(consensus::IsVoter(options.group.core.initial, replica_id_)),
       group_(group),
       machine_(machine),
       initializer_(initializer),
@@ -392,14 +395,41 @@ std::vector<std::string> GroupBackend::problems() const {
   return all;
 }
 
+bool GroupBackend::IsLearner() const {
+  return group_.leadership().role == consensus::Role::kLearner && !coord::NeverVotes(role_);
+}
+
+bool GroupBackend::VotesOrReadsInSpace() const {
+  const consensus::Membership& membership = group_.membership();
+  const bool votes = membership.voters.empty() ? is_initial_voter_ : consensus::IsVoter(membership, replica_id_);
+  return votes || std::ranges::binary_search(machine_.spaces().desired_config().readers, replica_id_);
+}
+
+coord::ServingState GroupBackend::serving_state() const {
+  const bool is_system_group = group_id_ == coord::kSystemGroup;
+  const bool is_learner = is_system_group ? IsLearner() : !VotesOrReadsInSpace();
+  return ServingStateOf(node_state_, {.quarantined = group_.quarantined(),
+                                      .deleted = deleted_,
+                                      .joining = is_system_group && is_learner && !caught_up_once(),
+                                      .votes_or_reads = !is_learner,
+                                      .loads_snapshot = group_.installing(),
+                                      .aside = group_.aside_reason()});
+}
+
+Result<std::unique_ptr<coord::SnapshotDownload>> GroupBackend::OpenSnapshot(coord::SnapshotFormat format) {
+  const coord::ServingRules& rules = coord::RulesOf(serving_state());
+  if (!rules.backups) return Status::Unavailable("quorate: " + std::string(rules.reason) + ": use another one");
+  return downloads_.Open(format, /*is_current=*/last_barrier_passed_ && group_.leadership().established);
+}
+
 coord::ClusterView GroupBackend::cluster() const {
   const consensus::Leadership& leadership = group_.leadership();
   coord::ClusterView view;
   view.cluster = cluster_;
   view.history = machine_.history().id();
   view.self = self_.id;
-  view.stepped_aside = group_.stepped_aside();
-  if (view.stepped_aside) {
+  view.serving_state = serving_state();
+  if (group_.stepped_aside()) {
     const std::int64_t written_ns = group_.status().last_write_wall_ns;
     if (written_ns > 0) view.state_age_ns = std::max<std::int64_t>(clock_.WallNs() - written_ns, 0);
   } else {
@@ -408,8 +438,7 @@ coord::ClusterView GroupBackend::cluster() const {
   view.term = leadership.ballot.number;
   view.commit = group_.decided();
   view.applied = machine_.applied();
-  view.self_is_learner = leadership.role == consensus::Role::kLearner && !coord::NeverVotes(role_);
-  view.is_joining = view.self_is_learner && !catch_up_state_.caught_up_once();
+  view.self_is_learner = IsLearner();
   view.read_replicas = read_replicas_;
   view.revision = machine_.revision();
   view.auth_enabled = machine_.auth().enabled();

@@ -44,6 +44,12 @@ class GroupBackend final : public coord::MachineBackend {
   // while `sinks_lag` returns true. After it has returned true, its owner must call ResumeWatches later.
   void SetWatchBackpressure(std::function<bool()> sinks_lag) { sinks_lag_ = std::move(sinks_lag); }
   void set_quota_bytes(std::int64_t bytes) { quota_bytes_ = bytes; }
+  // Sets the node's part of the serving state: kServing, or the reason for which the node holds its clients.
+  void SetNodeState(coord::ServingState state) { node_state_ = state; }
+  void SetDeleted(bool deleted) { deleted_ = deleted; }  // See coord::ServingState::kDeleted.
+  coord::ServingState serving_state() const;
+  // False while the replica may lack writes from before this process started.
+  bool caught_up_once() const { return catch_up_state_.caught_up_once(); }
   bool asleep() const { return group_.asleep(); }
   bool IsLeader() const;
   const replica::Group& group() const { return group_; }
@@ -68,9 +74,7 @@ class GroupBackend final : public coord::MachineBackend {
   std::vector<coord::MemberInfo> members() const override;
   std::vector<std::string> problems() const override;
   void MoveLeader(const coord::RequestContext& context, ReplicaId to, std::function<void(Status)> done) override;
-  Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override {
-    return downloads_.Open(format, /*is_current=*/last_barrier_passed_ && group_.leadership().established);
-  }
+  Result<std::unique_ptr<coord::SnapshotDownload>> OpenSnapshot(coord::SnapshotFormat format) override;
 
  private:
   struct SubmitOptions {
@@ -100,6 +104,8 @@ class GroupBackend final : public coord::MachineBackend {
   bool OverQuota(std::uint64_t cost) const;
   void RaiseNoSpace(std::function<void()> done);
   void UpdateRole();
+  bool IsLearner() const;  // False for a read replica of the system group, which is never promoted.
+  bool VotesOrReadsInSpace() const;
 
   const std::vector<coord::MemberInfo> startup_members_;  // Read from the data directory.
   const ClusterId cluster_;
@@ -107,6 +113,8 @@ class GroupBackend final : public coord::MachineBackend {
   std::int64_t quota_bytes_;  // Zero means no limit.
   const std::uint64_t request_timeout_ns_;
   const GroupId group_id_;
+  const ReplicaId replica_id_;
+  const bool is_initial_voter_;
   replica::Group& group_;
   coord::Machine& machine_;
   GroupInitializer& initializer_;
@@ -127,6 +135,8 @@ class GroupBackend final : public coord::MachineBackend {
   std::function<void()> pump_watches_ = [] {};
   std::function<bool()> sinks_lag_;
   std::shared_ptr<BlockedRequests> blocked_requests_;  // Created on first use.
+  coord::ServingState node_state_ = coord::ServingState::kServing;
+  bool deleted_ = false;
   bool raising_alarm_ = false;
   bool last_barrier_passed_ = true;
   LifetimeGuard lifetime_;

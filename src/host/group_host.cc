@@ -110,6 +110,7 @@ class GroupHostImpl final : public GroupHost {
       snapshots.receiver.content_check = MakeStateHashCheck;
       return replica::MakeMemberSnapshots(snapshots, node_.disk, node_.executor, node_.clock, host, machine);
     };
+    options.memory_left_bytes = [this] { return options_.memory_left_bytes->load(std::memory_order_relaxed); };
     options.wall_time_of = coord::WallTimeOf;
     // The leader delays new proposals while too much applied data is not yet flushed.
     options.hold = [this] { return machine_->backlogged() || (options_.group.hold && options_.group.hold()); };

@@ -54,10 +54,7 @@ SnapshotDownloads::SnapshotDownloads(replica::SnapshotMaker maker, const replica
 
 Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::SnapshotFormat format,
                                                                          bool is_current) {
-  if (group_.installing() || group_.awaits_snapshot()) return Installing();
-  if (group_.quarantined()) return Status::Unavailable("quorate: this member's state has diverged: ask another one");
-  // Its state may be arbitrarily old, and such a backup would displace good ones.
-  if (group_.stepped_aside()) return Status::Unavailable("quorate: this member is degraded: use another one");
+  if (group_.installing()) return Installing();  // The state cannot be read, whatever the serving state allows.
   if (slot_.use_count() > kDownloadsMax) {
     return Status::ResourceExhausted("etcdserver: too many requests: " + std::to_string(kDownloadsMax) +
                                      " snapshots are being saved from this member already; try again later");

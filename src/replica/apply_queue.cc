@@ -26,7 +26,7 @@ ApplyQueue::ApplyQueue(StateMachine& machine, const env::Clock& clock, LogIndex 
 }
 
 void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
-  if (entries.size() > 1 && queue_.empty() && !blocked_) machine_.Expect(entries);
+  if (entries.size() > 1 && queue_.empty() && !blocked_ && !paused_) machine_.Expect(entries);
   for (consensus::Entry& entry : entries) {
     CHECK(entry.index == decided_.Next()) << "entry " << entry.index.value << " decided after " << decided_.value;
     decided_ = entry.index;
@@ -37,7 +37,7 @@ void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
 }
 
 bool ApplyQueue::Run(const Executed& executed) {
-  if (queue_.empty()) return false;
+  if (queue_.empty() || paused_) return false;
   const LogIndex before = machine_.applied();
   std::uint64_t now_ns = clock_.MonotonicNs();
   const std::uint64_t slice_end_ns = now_ns + kSliceNs;

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //  1. Entries are executed in index order, each once, and only when Prepare said so.
-//  2. Nothing is executed while blocked.
+//  2. Nothing is executed while blocked or paused.
 //  3. A turn executes at most kSliceEntries, and starts no entry after kSliceNs. So neither a long replay nor a run of
 //     expensive entries keeps heartbeats waiting.
 #pragma once
@@ -31,6 +31,7 @@ class ApplyQueue {
   static constexpr std::uint64_t kSliceNs = 20'000'000;
   static constexpr std::uint64_t kSlowApplyNs = 100'000'000;  // As in etcd. It includes the wait for the disk.
   static constexpr std::uint64_t kEntryOverheadBytes = 96;
+  static constexpr std::uint64_t kPausedBytesMax = 1 << 20;
 
   using Executed = std::function<void(const consensus::Entry& entry, std::unique_ptr<Outcome> outcome)>;
 
@@ -45,6 +46,9 @@ class ApplyQueue {
   // A snapshot up to `upto` is to replace the state.
   void Block(LogIndex upto);
   void Unblock();
+  void SetPaused(bool paused) { paused_ = paused; }  // After a pause, the caller asks for another Run.
+  // Whether a paused queue must get no more entries. A blocked one must, because its snapshot may wait for them.
+  bool IsPausedAndFull() const { return paused_ && !blocked_ && bytes_ > kPausedBytesMax; }
   bool blocked() const { return blocked_; }
   bool waiting() const { return waiting_; }  // Whether the first entry waits for StateMachine::Prepare.
 
@@ -67,6 +71,7 @@ class ApplyQueue {
   std::optional<std::uint64_t> first_started_ns_;  // When the first entry had its turn.
   std::uint64_t slow_applies_ = 0;
   bool blocked_ = false;
+  bool paused_ = false;
   bool waiting_ = false;          // for Prepare's call
   std::uint64_t generation_ = 0;  // calls of Prepare for entries that were dropped since are told by it
   std::function<void()> ready_;   // what Prepare calls, of this generation

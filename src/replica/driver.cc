@@ -33,6 +33,17 @@ void Driver::Step(consensus::Event event) {
   core_->Step(std::move(event));
 }
 
+void Driver::PauseApplying(bool paused) {
+  apply_.SetPaused(paused);
+  SchedulePump();
+}
+
+void Driver::SkipBacklog() {
+  SchedulePump();
+  installer_.SkipQueue();
+  TellApplied();
+}
+
 void Driver::SchedulePump() {
   if (pump_scheduled_) return;
   pump_scheduled_ = true;
@@ -120,7 +131,7 @@ void Driver::OnPersisted(PersistSeq seq) {
 }
 
 bool Driver::DelaysAcks() const {
-  return follows_ && apply_.bytes() > queue_bytes_max_;
+  return follows_ && (apply_.bytes() > queue_bytes_max_ || apply_.IsPausedAndFull());
 }
 
 void Driver::ReportPersisted() {

@@ -84,6 +84,9 @@ class Driver {
   // writes are durable, so the leader stops sending once its window is full. Heartbeats are still answered.
   // Synchronizing with a leader needs those acks, so each new session can add a few windows to the queue.
   void DelayAcksAbove(std::uint64_t bytes) { queue_bytes_max_ = bytes; }
+  // A paused queue that is full delays the acks in the same way, under every protocol.
+  void PauseApplying(bool paused);
+  void SkipBacklog();
   void SnapshotArrived(const consensus::SnapshotMeta& meta) { installer_.Arrived(meta); }
   void Step(consensus::Event event);  // and pumps before the loop's next turn is over
   // REQUIRES that a pump is under way or scheduled, which acts on it.

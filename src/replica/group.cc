@@ -172,15 +172,30 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   bool quarantined() const override { return quarantined_; }
 
   void SetDiskHealth(DiskHealth health) override {
-    const bool was_degraded = step_aside_.degraded();
     step_aside_.SetHealth(std::move(health));
-    if (step_aside_.degraded() != was_degraded) {
-      const std::uint64_t delay_ticks = was_degraded ? 0 : kDegradedCampaignDelay * options_.core.election_ticks;
-      driver_.Step(consensus::DelayCampaigns{delay_ticks});
-    }
     StepAsideIfNeeded();
   }
-  bool stepped_aside() const override { return step_aside_.stepped_aside() || IsCatchingUp() || awaits_snapshot(); }
+  void PauseApplying(bool paused) override {
+    if (paused == step_aside_.paused()) return;
+    sleep_.Wake();
+    driver_.PauseApplying(paused);
+    step_aside_.SetPaused(paused);
+    if (paused) SendClientsAway();
+    StepAsideIfNeeded();
+  }
+  void SkipBacklog() override {
+    sleep_.Wake();
+    driver_.SkipBacklog();
+    if (installing()) StepAsideForSnapshot();
+  }
+  bool NeedsSnapshotApproval() const override { return large_offer_ > env_.machine.applied(); }
+  void ApproveSnapshot(bool approved) override { snapshot_approved_ = approved; }
+  AsideReason aside_reason() const override {
+    if (step_aside_.paused()) return AsideReason::kMemory;
+    if (awaits_snapshot()) return AsideReason::kSnapshot;
+    if (step_aside_.stepped_aside()) return AsideReason::kDisk;
+    return IsCatchingUp() ? AsideReason::kCatchingUp : AsideReason::kNone;
+  }
   bool awaits_snapshot() const override {
     return step_aside_.awaits_snapshot() && leadership_.leader && *leadership_.leader != options_.core.self &&
            !QUORATE_BUG(replica_keeps_clients_during_snapshot);
@@ -319,6 +334,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (IsQueueFull() && message.payload.size() > kSmallMessageBytes && !driver_.core().traits().needs_fifo_links) {
       return;
     }
+    // Synchronizing with a leader cannot be slowed down by acknowledgements, and its entries are buffered in memory.
+    const bool synchronizes = !leadership_.established && leadership_.role != consensus::Role::kLeader;
+    if (driver_.queue().IsPausedAndFull() && synchronizes && driver_.core().traits().needs_fifo_links) return;
     sleep_.OnMessage(peer);
     busy_peers_.OnMessage(peer);
     if (peer == leadership_.leader) dispatch_.leader_silent_ticks = 0;
@@ -496,7 +514,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // ---- proposals
   bool Leads() const { return leadership_.role == consensus::Role::kLeader && leadership_.established; }
   bool IsQueueFull() const {
-    return driver_.queue().bytes() > options_.apply_queue_bytes_max ||
+    return driver_.queue().bytes() > options_.apply_queue_bytes_max || driver_.queue().IsPausedAndFull() ||
            driver_.unsynced_bytes() > options_.unsynced_bytes_max;
   }
   std::optional<Fate> WhyRefuse() const {
@@ -623,6 +641,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     return step_aside_.health().of_peer(peer).degraded && !QUORATE_BUG(degraded_node_gets_leadership_back);
   }
   void StepAsideIfNeeded() {
+    if (std::exchange(delays_campaigns_, step_aside_.delays_campaigns()) != step_aside_.delays_campaigns()) {
+      const std::uint64_t delay_ticks = delays_campaigns_ ? kDegradedCampaignDelay * options_.core.election_ticks : 0;
+      driver_.Step(consensus::DelayCampaigns{delay_ticks});
+    }
+
     const bool was_aside = stepped_aside();
     step_aside_.Evaluate(standing_.in_force);
     if (stepped_aside() && !was_aside) SendClientsAway();
@@ -698,6 +721,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (WaitsForSpace()) return "the disk is full";
     if (step_aside_.health().blocks) return "the disk hangs";  // Creating the file would block this thread.
     const LogIndex need = driver_.installer().wanted();
+    if (NeedsSnapshotApproval() && !snapshot_approved_) return "it may not fit into memory";
+    if (step_aside_.paused() && !need) return "this node lacks memory";
     if (need) return last >= need ? "" : "the log begins later";
     if (installing()) return "another one is being installed";
     return wanted || last <= driver_.decided() ? "it is not needed any more" : "";
@@ -707,7 +732,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   void OnSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) override {
     if (peers_.TakeSnapshotAsked(to)) driver_.Step(consensus::SnapshotSent{to, meta, delivered});
   }
-  void OnOffered(ReplicaId from, LogIndex last) override {
+  void OnOffered(ReplicaId from, LogIndex last, std::uint64_t size_bytes) override {
+    // The index of small keys can take more memory than the keys take in the file.
+    const bool surely_fits = !options_.memory_left_bytes || size_bytes <= options_.memory_left_bytes() / 2;
+    large_offer_ = surely_fits ? LogIndex() : last;
     if (from == leadership_.leader && last > driver_.decided()) StepAsideForSnapshot();
   }
   // A keyspace that was lost takes a snapshot without the core's knowledge as long as the log contains all of it; the
@@ -833,7 +861,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     // Such a leader cannot send a snapshot either, which a Zab leader may have to do before it becomes established.
     const bool synchronizing = leadership_.role == consensus::Role::kLeader && !was_established_;
     if ((lacks_snapshot || WaitsForSpace() || quarantined_) && (Leads() || synchronizing)) TransferToNextVoter();
-    if (step_aside_.degraded() || IsCatchingUp()) StepAsideIfNeeded();
+    if (step_aside_.degraded() || step_aside_.paused() || IsCatchingUp()) StepAsideIfNeeded();
     AnnounceLaggingVoter(now);
     ReleaseLog();
   }
@@ -883,6 +911,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   HashHistory hashes_;
   bool quarantined_ = false;
   StepAsideRule step_aside_{options_.core.self};
+  LogIndex large_offer_;  // The end of the last offered snapshot, if that may not fit into memory.
+  bool snapshot_approved_ = false;
+  bool delays_campaigns_ = false;
   bool checks_caught_up_ = false;  // The read barrier of CheckCaughtUp is in flight.
   bool checks_snapshot_ = false;   // So is that of CheckCaughtUpAfterSnapshot.
   bool was_established_ = false;   // In this term. Unlike leadership_.established, it stays set during a transfer.

@@ -96,6 +96,9 @@ struct GroupOptions {
   // Makes what sends, receives and loads snapshots; empty: none are, and the log is never released.
   std::function<std::unique_ptr<Snapshots>(SnapshotHost& host, StateMachine& machine)> make_snapshots;
 
+  // Returns the memory that the node may still use. May be empty.
+  std::function<std::uint64_t()> memory_left_bytes;
+
   // Asked before a proposal of this member's clients, and on the leader before a forwarded one, is taken: kOverloaded,
   // kNoRoom (the log is low on room), or empty. May be empty.
   std::function<std::optional<Fate>()> refuse;
@@ -174,9 +177,20 @@ class Group : public env::TransportListener {
   virtual bool quarantined() const = 0;
   // Replaces what the group knows about the disks of the nodes. See replica/step_aside.h.
   virtual void SetDiskHealth(DiskHealth health) = 0;
+  // ---- For spaces/health/memory_brake.h.
+  // A paused replica applies nothing and steps aside. It soon takes no more entries, and it refuses snapshots.
+  virtual void PauseApplying(bool paused) = 0;
+  // Asks the leader for a snapshot that replaces all entries which wait to be applied. Works while paused.
+  virtual void SkipBacklog() = 0;
+  // Whether the replica still needs a snapshot that was offered and may exceed GroupOptions::memory_left_bytes. It
+  // accepts such a snapshot only while that is approved.
+  virtual bool NeedsSnapshotApproval() const = 0;
+  virtual void ApproveSnapshot(bool approved) = 0;
+
   // Whether clients must go to another replica. Proposals then fail with kSteppedAside. Read barriers are still taken,
   // because the node's own tasks need them.
-  virtual bool stepped_aside() const = 0;
+  bool stepped_aside() const { return aside_reason() != AsideReason::kNone; }
+  virtual AsideReason aside_reason() const = 0;
   // Whether it has stepped aside because it needs a snapshot, or has yet to catch up after one.
   virtual bool awaits_snapshot() const = 0;
   // Returns true if this replica has had no working leader for much longer than an election takes.

@@ -21,10 +21,14 @@ class IdleGroup : public Group {
   void ReleaseAll() override {}
   void Abandon() override {}
   void Quarantine() override {}
-  bool quarantined() const override { return false; }
+  bool quarantined() const override { return is_quarantined; }
   void SetDiskHealth(DiskHealth) override {}
   bool IsCutOff() const override { return false; }
-  bool stepped_aside() const override { return false; }
+  void PauseApplying(bool) override {}
+  void SkipBacklog() override {}
+  bool NeedsSnapshotApproval() const override { return false; }
+  void ApproveSnapshot(bool) override {}
+  AsideReason aside_reason() const override { return aside; }
   bool awaits_snapshot() const override { return false; }
   bool IsWaitingToCommit() const override { return false; }
   bool IsWaitingForStorage() const override { return false; }
@@ -48,6 +52,8 @@ class IdleGroup : public Group {
 
   // The values that the accessors return.
   GroupStatus current_status;
+  bool is_quarantined = false;
+  AsideReason aside = AsideReason::kNone;
   consensus::Membership members;
   std::map<ReplicaId, PeerProgress> peers;
   std::optional<ReplicaId> successor;

@@ -20,6 +20,14 @@ void Installer::Begin(Snapshots* snapshots, LogIndex log_start) {
   Next();
 }
 
+void Installer::SkipQueue() {
+  if (snapshots_ == nullptr || installing() || queue_.decided() == LogIndex()) return;
+
+  queue_.Block(queue_.decided());
+  WantAnother(queue_.decided());
+  Next();
+}
+
 void Installer::WantAnother(LogIndex at_least) {
   wanted_ = std::max(wanted_, at_least);
   candidate_ = snapshots_->Find(wanted_);

@@ -1,5 +1,6 @@
 // Installer: replaces the machine's state by a snapshot file, because the core installed it in the log, because a start
-// found the machine behind the log's beginning, or because the keyspace was lost.
+// found the machine behind the log's beginning, or because the keyspace was lost. It also lets a replica that lacks
+// memory skip its backlog.
 //
 // Owned by Driver. Thread rule: the executor's thread.
 //
@@ -35,6 +36,8 @@ class Installer {
   // From now on there are files to load. Begins at once if the machine is below `log_start`, the last entry that the
   // log has released.
   void Begin(Snapshots* snapshots, LogIndex log_start);
+  // Drops the queued entries, and asks for a snapshot that contains them. Does nothing during an installation.
+  void SkipQueue();
   void Submitted(PersistSeq seq, const consensus::SnapshotMeta& meta);  // a batch with an InstallSnapshot
   void Persisted(PersistSeq seq);
   void Arrived(const consensus::SnapshotMeta& meta);

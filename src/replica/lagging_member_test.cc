@@ -74,6 +74,42 @@ TEST_P(LaggingMemberTest, NextLeaderHasTheEntriesThatALaggingVoterNeeds) {
   EXPECT_EQ(SnapshotsSent(), 0);
 }
 
+TEST_P(LaggingMemberTest, PausedLeaderHandsOverAndServesAgainOnlyWhenItHasCaughtUp) {
+  Begin(3);
+  Member& small = *Leader();
+  Fill(3);
+  const LogIndex applied = small.machine.applied();
+
+  small.group().PauseApplying(true);
+  RunUntil([&] { return Leader() != nullptr && Leader() != &small; });
+  Fill(10);
+  EXPECT_EQ(small.machine.applied(), applied);
+  EXPECT_EQ(Put(small, "refused"), Fate::kSteppedAside);
+
+  small.group().PauseApplying(false);
+  EXPECT_EQ(small.group().aside_reason(), AsideReason::kCatchingUp);
+  RunUntil([&] { return !small.group().stepped_aside(); });
+  ExpectAllEqual();
+}
+
+TEST_P(LaggingMemberTest, PausedFollowerSkipsItsBacklogWithASnapshot) {
+  Begin(3);
+  Fill(3);
+  RunFor(kSecond / 2);
+  Member& small = Follower();
+  small.group().PauseApplying(true);
+  Fill(10);
+  RunFor(kSecond / 2);
+
+  small.group().SkipBacklog();
+  ExpectAllEqual();
+  EXPECT_EQ(small.group().status().snapshots_installed, 1U);
+
+  small.group().PauseApplying(false);
+  RunUntil([&] { return !small.group().stepped_aside(); });
+  EXPECT_EQ(Put(small, "back"), Fate::kApplied);
+}
+
 TEST_P(LaggingMemberTest, VotersReleaseTheLogOnceTheLaggingVoterHasCaughtUp) {
   Begin(3);
   Deafen(Follower());

@@ -125,7 +125,7 @@ class MemberSnapshots final : public Snapshots, private SnapshotSenderHost, priv
   void OnMessage(ReplicaId from, const SnapshotRefused& message) { sender_.OnMessage(from, message); }
   void OnMessage(ReplicaId from, const SnapshotProgress& message) { sender_.OnMessage(from, message); }
   void OnMessage(ReplicaId from, const SnapshotOffer& message) {
-    host_.OnOffered(from, message.meta.last);
+    host_.OnOffered(from, message.meta.last, message.size_bytes);
     receiver_.OnMessage(from, message);
   }
   void OnMessage(ReplicaId from, const SnapshotData& message) {

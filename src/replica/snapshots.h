@@ -40,7 +40,8 @@ class SnapshotHost {
   virtual void SendFrame(ReplicaId to, Bytes payload) = 0;
   virtual bool IsCongested(ReplicaId /*to*/) const { return false; }  // See env::Transport::IsCongested.
   virtual void OnSent(ReplicaId to, const consensus::SnapshotMeta& meta, bool delivered) = 0;
-  virtual void OnOffered(ReplicaId /*from*/, LogIndex /*last*/) {}  // Whether or not the offer is accepted.
+  // Called for each offer, before WhyNot.
+  virtual void OnOffered(ReplicaId /*from*/, LogIndex /*last*/, std::uint64_t /*size_bytes*/) {}
   virtual void OnArrived(ReplicaId from, const consensus::SnapshotMeta& meta) = 0;
   virtual void OnFailure(const Status&) {}  // the cluster's state is more than this build knows: the node must stop
 };

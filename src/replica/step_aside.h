@@ -18,6 +18,9 @@
 // aside when a snapshot is offered to it or begins to load. It returns when it has applied the commit index that its
 // leader reports after the load. A follower that merely lags keeps its clients.
 //
+// A replica whose node lacks memory may be paused (spaces/health/memory_brake.h). It then applies nothing, so it acts
+// as it does during a severe fault, and afterwards also stays aside until it has caught up.
+//
 // Why it is safe: the rule only refuses requests, transfers leadership and delays elections. The node still votes,
 // acknowledges and applies only what it has synced. A wrong decision can cost availability, but never correctness.
 //
@@ -35,6 +38,8 @@ namespace quorate::replica {
 
 // The stages are ordered from best to worst. A node is degraded in every stage but kHealthy.
 enum class DiskStage : std::uint8_t { kHealthy, kRecovering, kFaulty, kSevere };
+
+enum class AsideReason : std::uint8_t { kNone, kMemory, kSnapshot, kDisk, kCatchingUp };
 
 // PeerDisk holds the state of another node's disk. All fields are false if that node runs an older version.
 struct PeerDisk {
@@ -58,6 +63,10 @@ class StepAsideRule {
   // Call this after the health or the membership has changed.
   void Evaluate(const consensus::Membership& members);
 
+  void SetPaused(bool paused) {
+    if (paused_ && !paused) catching_up_ = true;
+    paused_ = paused;
+  }
   void OnCaughtUp() { catching_up_ = false; }
   void OnSnapshotNeeded() { ++snapshots_needed_; }
   // `snapshots_needed` is the value from when the replica asked for the commit index that it has now applied.
@@ -65,9 +74,11 @@ class StepAsideRule {
 
   const DiskHealth& health() const { return health_; }
   bool degraded() const { return health_.stage != DiskStage::kHealthy; }
-  bool yields_leadership() const { return yields_leadership_; }
-  bool stepped_aside() const { return stepped_aside_; }
-  bool catching_up() const { return catching_up_; }  // True after recovery, until OnCaughtUp is called.
+  bool paused() const { return paused_; }
+  bool delays_campaigns() const { return degraded() || paused_; }
+  bool yields_leadership() const { return yields_leadership_ || paused_; }
+  bool stepped_aside() const { return stepped_aside_; }  // Because of the disk.
+  bool catching_up() const { return catching_up_; }      // True after recovery, until OnCaughtUp is called.
   bool awaits_snapshot() const { return snapshots_passed_ != snapshots_needed_; }
   std::uint64_t snapshots_needed() const { return snapshots_needed_; }
 
@@ -76,6 +87,7 @@ class StepAsideRule {
   DiskHealth health_;
   bool yields_leadership_ = false;
   bool stepped_aside_ = false;
+  bool paused_ = false;
   bool catching_up_ = false;
   std::uint64_t snapshots_needed_ = 0;
   std::uint64_t snapshots_passed_ = 0;

@@ -152,10 +152,11 @@ void SpaceBackends::Resolve(const std::string& name, std::function<void(Result<G
     if (space_context.IsTableReplayed() || space_context.now_ns() >= context.deadline_ns) return done(cached);
   }
   space_context.system_group.backend().ReadBarrier(
-      context, impl_->context.lifetime.Guard([lookup, usable, done = std::move(done)](const Status& status) {
+      context,
+      impl_->context.lifetime.Guard([&space_context, lookup, usable, done = std::move(done)](const Status& status) {
         const Result<GroupId> group = lookup();
-        const bool sent_away = status.message() == coord::errors::SteppedAside().message();
-        const Status refusal = sent_away ? status : coord::errors::NoLeader();
+        const bool sent_away = coord::HasSteppedAside(space_context.system_group.backend().serving_state());
+        const Status refusal = sent_away ? coord::errors::SteppedAside() : coord::errors::NoLeader();
         done(status.ok() || usable(group) ? group : refusal);
       }));
 }

@@ -112,8 +112,12 @@ std::uint64_t Api::leaderless_ns() const {
   return view.leader ? 0 : std::max(group_.clock.MonotonicNs() - leader_seen_ns_, view.state_age_ns) + 1;
 }
 
+const coord::ServingRules& Api::serving_rules() const {
+  return coord::RulesOf(group_.backend.cluster().serving_state);
+}
+
 bool Api::isolated() const {
-  return leaderless_ns() > kIsolationTimeoutNs || group_.backend.cluster().stepped_aside;
+  return leaderless_ns() > kIsolationTimeoutNs || !serving_rules().keeps_clients;
 }
 
 // Returns true if `path` counts as a cache hit. The local replica serves as the cache for ?cached requests: the first

@@ -64,6 +64,7 @@ class Api final : public net::HttpService {
   std::uint64_t leaderless_ns() const;
   // Returns true if no leader has been known for longer than an election should take.
   bool isolated() const;
+  const coord::ServingRules& serving_rules() const;
 
   // Returns the response to a DNS query that an agent has forwarded. Null if the owner serves no DNS.
   std::function<Result<std::string>(const Call&)> answer_dns;

@@ -162,8 +162,9 @@ Status Call::CheckBodySize(std::uint64_t bytes_max, const char* setting) const {
 }
 
 bool Call::MayBeStale() const {
-  if (route_.Is(Route::kLocal) || cache_hit_ || QUORATE_BUG(consul_consistent_read_is_local)) return true;
-  return request.stale && route_.method == "GET";
+  if (route_.Is(Route::kLocal) || QUORATE_BUG(consul_consistent_read_is_local)) return true;
+  const bool accepts_stale = cache_hit_ || (request.stale && route_.method == "GET");
+  return accepts_stale && api.serving_rules().stale_reads;
 }
 
 Status Call::Dispatch() {

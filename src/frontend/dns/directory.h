@@ -47,6 +47,8 @@ class Directory {
   virtual std::uint64_t version() = 0;
   // Returns false if the replica may be behind, in which case a missing name may in fact exist.
   virtual bool caught_up() const = 0;
+  // Returns false if the replica's state must not be shown at all. Every name in the zone then fails.
+  virtual bool may_answer() const = 0;
   virtual std::string datacenter() const = 0;
 
   virtual std::optional<Host> FindHost(std::string_view name) = 0;

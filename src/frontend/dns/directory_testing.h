@@ -9,6 +9,7 @@ namespace quorate::frontend::dns {
 struct FakeDirectory final : Directory {
   std::uint64_t version() override { return current_version; }
   bool caught_up() const override { return is_caught_up; }
+  bool may_answer() const override { return true; }
   std::string datacenter() const override { return "dc1"; }
   std::optional<Host> FindHost(std::string_view name) override {
     const std::vector<Instance> instances = FindService(name, "");

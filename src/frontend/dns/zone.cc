@@ -46,6 +46,7 @@ class ZoneLookup {
       parsed_name_ = ParseName(name, settings_, datacenter_);
       if (parsed_name_.kind == ParsedName::Kind::kOutOfZone)
         return Finish(records_.aliases.empty() ? Code::kRefused : Code::kNoError);
+      if (!directory_.may_answer()) return Finish(Code::kServerFailure);
       ttl_ = settings_.node_ttl;
       if (!Visit()) return directory_.caught_up() ? FinishNegative(Code::kNoSuchName) : Finish(Code::kServerFailure);
       if (!alias_) return records_.answers.empty() ? FinishNegative(Code::kNoError) : Finish(Code::kNoError);

@@ -55,10 +55,11 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
   if (method->Has(RpcMethod::kOpenEnded) && !call.WhenDraining([&call] { call.Finish(ServerStopped()); }))
     return refuse(ServerStopped());
   const coord::ClusterView view = services_->wiring.backend.cluster();
-  if (view.is_joining && !method->Has(RpcMethod::kOnLearner)) return refuse(NotSupportedForLearner(call));
+  const bool is_joining = view.serving_state == coord::ServingState::kJoining;
+  if (is_joining && !method->Has(RpcMethod::kOnLearner)) return refuse(NotSupportedForLearner(call));
   if (!view.leader && LeaderMonitor::Requires(call)) return refuse(WithoutEffect(NoLeader()));
   const bool awaits_changes = method->Has(RpcMethod::kOpenEnded) && !method->Has(RpcMethod::kOnLearner);
-  if (view.stepped_aside && awaits_changes) return refuse(WithoutEffect(MemberDegraded()));
+  if (awaits_changes && coord::HasSteppedAside(view.serving_state)) return refuse(WithoutEffect(MemberDegraded()));
   return services_->gate.Pass(method->rule, view.auth_enabled, call,
                               [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
                                 return OpenWithAdmission(*services_, *method, open, std::move(who));

@@ -149,7 +149,7 @@ TEST_F(EtcdFrontendTest, AStreamIsRefusedBeforeItsClientHasSaidAnything) {
 }
 
 TEST_F(EtcdFrontendTest, AJoiningLearnerAnswersStatusAndSerializableRangesOnly) {
-  backend_.view()->is_joining = true;
+  backend_.view()->serving_state = coord::ServingState::kJoining;
   backend_.view()->self_is_learner = true;
   const std::string text = "etcdserver: rpc not supported for learner";
   RangeRequest request;

@@ -69,7 +69,7 @@ TEST_F(StandardServicesTest, TheServerIsHealthyAndOtherServicesAreUnknown) {
 
 TEST_F(StandardServicesTest, AServerWithoutLeaderIsHealthyAsInEtcd) {
   backend_.view()->leader = ReplicaId();
-  backend_.view()->is_joining = true;
+  backend_.view()->serving_state = coord::ServingState::kJoining;
   FakeCall call;
   EXPECT_EQ(Stream<HealthCheckResponse>("/grpc.health.v1.Health/Check", {""}, &call).size(), 1u);
 }

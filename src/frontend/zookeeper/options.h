@@ -74,7 +74,6 @@ struct Hooks {
   // if the input is not a four-letter word.
   std::function<std::optional<std::string>(std::string_view input)> handle_four_letter_word;
   std::function<std::unique_ptr<SaslExchange>()> begin_sasl;
-  std::function<bool()> refuses_clients;  // While this returns true, the port answers only four-letter words.
   // Returns true if the local state is within Options::max_staleness_ns. Otherwise a read passes a barrier.
   std::function<bool(std::uint64_t bound_ns)> is_fresh;
   // Changes the membership. On success, calls `done` once this member's /zookeeper/config shows the change. Passes

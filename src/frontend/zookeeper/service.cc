@@ -152,9 +152,11 @@ void Service::UpdateMode() {
   const std::uint64_t now_ns = context_.clock.MonotonicNs();
   const coord::ClusterView view = context_.backend.cluster();
   if (view.leader) serves_until_ns_ = now_ns + options_.leaderless_grace_ns;
-  Mode mode = options_.read_only_mode ? Mode::kReadOnly : Mode::kDown;
-  if (now_ns <= serves_until_ns_ && !view.stepped_aside) mode = Mode::kServing;
-  if (context_.feed.tree().importing() || (hooks_.refuses_clients && hooks_.refuses_clients())) mode = Mode::kDown;
+  // A session that is not read-only begins with a write, so it never reads a state from before that write.
+  const coord::ServingRules& rules = coord::RulesOf(view.serving_state);
+  Mode mode = options_.read_only_mode && rules.stale_reads ? Mode::kReadOnly : Mode::kDown;
+  if (now_ns <= serves_until_ns_ && rules.keeps_clients) mode = Mode::kServing;
+  if (context_.feed.tree().importing()) mode = Mode::kDown;
   if (std::exchange(mode_, mode) == mode) return;
   for (const auto& [id, connection] : connections_) {
     if (connection->session()) connection->Close();

@@ -365,12 +365,11 @@ TEST(ZooKeeperServiceTest, ClientThatAcceptsNoOutputForFiveSecondsIsDroppedOnlyW
 }
 
 TEST(ZooKeeperServiceTest, PortIsDownDuringAnImportAndWhileTheServerRefusesClients) {
-  bool refuses = true;
-  Hooks hooks;
-  hooks.refuses_clients = [&refuses] { return refuses; };
-  TestPort port({}, hooks);
+  TestPort port;
+  port.backend.SetNodeState(coord::ServingState::kServerListConflict);
+  port.AdvanceTime(100 * kMillisecond);
   EXPECT_TRUE(TestClient(port).connection->closed());
-  refuses = false;
+  port.backend.SetNodeState(coord::ServingState::kServing);
   port.AdvanceTime(100 * kMillisecond);
   EXPECT_EQ(port.service.mode(), Service::Mode::kServing);
   const TestClient late(port, "");

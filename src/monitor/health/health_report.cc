@@ -95,6 +95,7 @@ void ForEachField(Is<Memory> auto& record, auto visit) {
   visit("threshold_bytes", record.threshold_bytes);
   visit("used_bytes", record.used_bytes);
   visit("full", record.is_full);
+  visit("paused_spaces", record.paused_spaces);
   visit("consumers", record.consumers);
 }
 
@@ -160,6 +161,8 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("lag_entries", record.lag_entries);
   visit("lag_seconds", record.lag_seconds);
   visit("installing", record.installing);
+  visit("serving_state", record.serving_state);
+  visit("serving_reason", record.serving_reason);
   visit("history", record.history);
   visit("feature_level", record.feature_level);
   visit("feature_level_max", record.feature_level_max);

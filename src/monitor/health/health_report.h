@@ -75,6 +75,7 @@ struct Memory {
   std::int64_t threshold_bytes = 0;  // At this use, the member has no memory left for more data.
   std::int64_t used_bytes = 0;
   bool is_full = false;
+  std::int64_t paused_spaces = 0;         // Including `default`. See spaces/health/memory_brake.h.
   std::vector<MemoryConsumer> consumers;  // The largest first. Only if IsNearlyFull().
 
   bool IsNearlyFull() const { return is_full || (threshold_bytes > 0 && used_bytes >= threshold_bytes / 10 * 9); }
@@ -161,6 +162,9 @@ struct HealthReport {
   std::int64_t lag_entries = 0;  // Entries known to be committed but not yet applied here.
   std::int64_t lag_seconds = 0;  // Time since this member learned of the oldest of those entries.
   bool installing = false;
+  // The name and the reason of the serving state of `default` (coord/serving_state.h). Empty for an older version.
+  std::string serving_state;
+  std::string serving_reason;
   std::string history;  // The cluster's history id in hexadecimal. Empty if it has none.
   std::int64_t feature_level = 0;
   std::int64_t feature_level_max = 0;

@@ -36,6 +36,13 @@ TEST_F(DiagnosisTest, OnlyMemberThatWaitsForASnapshotIsAdvisedToRestore) {
   EXPECT_NE(AdvisedCommands().find("snapshot restore"), std::string::npos);
 }
 
+TEST_F(DiagnosisTest, MemberThatHoldsItsClientsOrHasPausedASpaceIsNamed) {
+  EXPECT_EQ(FindingsPastLimit(reports[1].memory.paused_spaces, 0, 1), "critical memory n2");
+
+  reports[1].serving_state = "awaits_converted_data";
+  EXPECT_EQ(FindingHeadings(), "warning degraded n2");
+}
+
 TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(CheckName(Check::kAgents), CheckNames().back());
   HealthReport& n1 = reports[0];

@@ -1,7 +1,10 @@
 // Implements CheckMember(): the disk, memory, certificates, lag and limits of one member.
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "base/limits/refusals.h"
+#include "coord/serving_state.h"
 #include "monitor/health/diagnosis.h"
 
 namespace quorate::server::health {
@@ -55,6 +58,32 @@ void CheckMemory(const HealthReport& member, Findings* out) {
                    CompactAfterDeletionRemedy()}};
   for (const MemoryConsumer& consumer : memory.consumers) finding.details.push_back(DescribeConsumer(consumer));
   out->push_back(std::move(finding));
+}
+
+Remedy RemedyFor(coord::ServingState state) {
+  return {std::string(coord::RulesOf(state).fix)};
+}
+
+void CheckServingState(const HealthReport& member, Findings* out) {
+  using coord::ServingState;
+  if (const std::int64_t paused = member.memory.paused_spaces; paused > 0) {
+    out->push_back({Severity::kCritical,
+                    Check::kMemory,
+                    member.name,
+                    Concat(member.name, " has stepped aside (", coord::RulesOf(ServingState::kLacksMemory).name,
+                           "): it has stopped applying writes in ", paused, paused == 1 ? " space" : " spaces",
+                           ", and leaves their clients to the other members"),
+                    {RemedyFor(ServingState::kLacksMemory)}});
+  }
+
+  // The other states that need an operator have checks of their own, which know more.
+  const std::optional<ServingState> state = coord::ServingStateNamed(member.serving_state);
+  if (state != ServingState::kAwaitsConvertedData && state != ServingState::kServerListConflict) return;
+  out->push_back({Severity::kWarning,
+                  Check::kDegraded,
+                  member.name,
+                  Concat(member.name, " serves no client (", member.serving_state, "): ", member.serving_reason),
+                  {RemedyFor(*state)}});
 }
 
 void CheckDiskSpace(const HealthReport& member, Findings* out) {
@@ -116,7 +145,7 @@ void CheckDegraded(const HealthReport& member, Findings* out) {
                   Check::kDegraded,
                   member.name,
                   Concat(member.name, " is degraded because ", degradation.description),
-                  {{"Repair its disk. The member then returns automatically, in all spaces"}}};
+                  {RemedyFor(coord::ServingState::kDiskDegraded)}};
   if (degradation.stepped_aside) {
     finding.message += ". It leads nothing, and sends its clients to other members";
     finding.fixes.push_back(ReplaceRemedy("If the disk is failing", member.name));
@@ -161,7 +190,8 @@ void CheckSyncLatencyAndLag(const HealthReport& member, Findings* out) {
            "restore a backup into an empty data directory",
            "quorate snapshot restore --help"});
     }
-  } else if (member.lag_seconds >= kBehindSeconds && member.degradation.reason.empty()) {
+  } else if (member.lag_seconds >= kBehindSeconds && member.degradation.reason.empty() &&
+             member.memory.paused_spaces == 0) {
     out->push_back(
         {Severity::kWarning,
          Check::kBehind,
@@ -254,6 +284,7 @@ void CheckRefusals(const HealthReport& member, Findings* out) {
 void CheckMember(const HealthReport& member, Findings* out) {
   CheckDiskSpace(member, out);
   CheckMemory(member, out);
+  CheckServingState(member, out);
   CheckDegraded(member, out);
   CheckSyncLatencyAndLag(member, out);
   for (const Certificate& certificate : member.certificates) CheckCertificate(member, certificate, out);

@@ -30,7 +30,7 @@ void AddHealthMetrics(const health::HealthReport& report, Exposition* out) {
   gauge("quorate_degraded", "1 while this member's disk hangs or is full, and until the member has recovered",
         !report.degradation.reason.empty());
   gauge("quorate_stepped_aside",
-        "1 while this member is degraded or needs a snapshot, and sends the clients of `default` to other members",
+        "1 while this member is degraded, lacks memory or needs a snapshot, and sends the clients of `default` away",
         report.degradation.stepped_aside);
   gauge("quorate_journal_bytes", "size of the change journal's files", report.journal_bytes);
   out->Counter("quorate_journal_dropped_total",

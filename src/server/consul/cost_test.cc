@@ -37,7 +37,7 @@ TEST(ConsulDnsCostTest, LookupCostIsLinearInCatalogSize) {
       TestApi fixture;
       AddBigNode(n, &fixture);
       CatalogDirectory directory(fixture.member.machine->consul(), fixture.api.acl_resolver(),
-                                 {"dc1", "n1", TestApi::kMaster, false, [] { return true; }});
+                                 {"dc1", "n1", TestApi::kMaster, false, fixture.backend});
       directory.version();
       return MeasureCost([&] {
         const auto records = frontend::dns::LookUp(*frontend::dns::EncodeName(name), type, {}, directory);

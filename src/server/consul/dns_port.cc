@@ -10,8 +10,7 @@ DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& 
     : reactor_(context.reactor),
       pacer_(pacer),
       directory_(context.host.machine().consul(), authority,
-                 {options.datacenter, options.node, settings.token, settings.only_passing,
-                  [&host = context.host] { return host.catch_up_state().caught_up_once(); }}),
+                 {options.datacenter, options.node, settings.token, settings.only_passing, context.host.backend()}),
       responder_(settings, directory_, context.random.Next()) {
   responder_.AccountIn(reactor_.gate, options.acl.space);
 }

@@ -211,8 +211,7 @@ class PortImpl final : public Port {
   CachingVerifier verifier_{context_.executor, context_.clock, context_.config.consul->check_networks};
   frontend::consul::Api api_;
   ForwardedQueries forwarded_queries_{context_.host.machine().consul(), api_.acl_resolver(), api_.options().datacenter,
-                                      [this] { return context_.host.catch_up_state().caught_up_once(); },
-                                      context_.random};
+                                      context_.host.backend(), context_.random};
   LocalRequests local_requests_{api_, context_.executor};
   net::Listener listener_;
   CheckRunner checks_;

@@ -76,14 +76,13 @@ Status ClientEndpoints::Open(Dependencies deps) {
   history_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->journal);
   traffic_settings_.emplace(deps_->spaces.calls(), config_.name, deps_->spaces.manager(), requests_.queue);
   StartFrontends();
-  if (quarantined()) return Status::Ok();
-  RETURN_IF_ERROR(OpenZooKeeper());
-  return holds_clients() ? Status::Ok() : AdmitClients();
+  if (serving_rules().serves_operators) RETURN_IF_ERROR(OpenZooKeeper());
+  return AdmitClients();
 }
 
 Status ClientEndpoints::AdmitClients() {
-  deps_->hold_reason = nullptr;
-  if (quarantined()) return Status::Ok();
+  if (ports_are_open_ || !serving_rules().opens_ports) return Status::Ok();
+  ports_are_open_ = true;
   refusal_notice_.Become(nullptr, *space_router_);
   etcd_listener_->Accept();
   RETURN_IF_ERROR(OpenConsul());
@@ -91,7 +90,7 @@ Status ClientEndpoints::AdmitClients() {
 }
 
 Status ClientEndpoints::StartDrivers() {
-  if (config_.databases.empty() || quarantined()) return Status::Ok();
+  if (config_.databases.empty() || !serving_rules().serves_operators) return Status::Ok();
   const std::string path = std::filesystem::absolute(config_.data_dir) / "drivers.sock";
   if (const Status opened = drivers_socket_->OpenAt(path); !opened.ok())
     return {opened.code(), "--databases: " + opened.message()};
@@ -103,7 +102,7 @@ Status ClientEndpoints::StartDrivers() {
 }
 
 void ClientEndpoints::LogServing() const {
-  if (quarantined() || holds_clients()) return;
+  if (!ports_are_open_) return;
   LogInfo("member " + config_.name + " is serving" + DescribePorts(config_));
   if (workers_ > 0) {
     LogInfo("worker threads (--reactors): " + std::to_string(workers_) +
@@ -124,7 +123,7 @@ void ClientEndpoints::Poll(std::uint64_t now) {
   health_reporter_->Poll(now);
   leaders_.See(deps_->host.group().leadership().leader.value_or(ReplicaId()));
   peer_times_.Look(now, deps_->transport);
-  if (!quarantined() && !holds_clients()) space_endpoints_->Tick();
+  if (ports_are_open_ && serving_rules().opens_ports) space_endpoints_->Tick();
 }
 
 void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
@@ -132,7 +131,11 @@ void ClientEndpoints::OnMemberJoining(const HostPort& peer) {
 }
 
 void ClientEndpoints::Drain(std::uint64_t deadline_ns, std::function<void()> done) {
-  holds_clients() ? etcd_listener_->Close() : etcd_listener_->Drain();  // Drain() would serve the queued connections.
+  if (ports_are_open_) {
+    etcd_listener_->Drain();
+  } else {
+    etcd_listener_->Close();  // Drain() would serve the queued connections.
+  }
   if (admin_listener_) admin_listener_->Drain();
   if (zookeeper_) zookeeper_->Drain();
   if (consul_) consul_->Drain();
@@ -217,8 +220,7 @@ void ClientEndpoints::StartFrontends() {
       StatusSources{config_, deps_->host.backend(), traffic_, *health_reporter_, *recovery_,
                     [this] { return deps_->spaces.overview().Findings(); }, clock_.MonotonicNs()},
       deps_->spaces.overview(), refusal_notice_);
-  if (holds_clients()) refusal_notice_.Say(deps_->hold_reason);
-  if (quarantined()) refusal_notice_.Say("this member is quarantined because its state has diverged");
+  if (!serving_rules().opens_ports) refusal_notice_.Say(std::string(serving_rules().reason));
   frontend_->ServeMetrics([this] {
     const bool by_name = config_.require_auth || !machine().auth().enabled();
     return RenderMetrics(MakeMetricsSources()) + deps_->spaces.overview().Metrics(by_name) + traffic_.Metrics(by_name);
@@ -232,7 +234,8 @@ void ClientEndpoints::StartFrontends() {
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options, requests_);
   deps_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
-  if (quarantined()) etcd_listener_->Close();
+  // Such a member will never serve, so its clients must fail over instead of waiting in the listen queue.
+  if (!serving_rules().serves_operators) etcd_listener_->Close();
 }
 
 // If the ZooKeeper port is enabled, it gets three quarters of the client descriptors. Such a node mainly serves
@@ -243,9 +246,9 @@ std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
 
 Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
-  Result<std::unique_ptr<zookeeper::Port>> port = zookeeper::Port::Open(
-      {config_, deps_->host, *backend_, reactor_, executor_, clock_, random_, ZooKeeperDescriptors(), deps_->linked,
-       NewCounters(ClientProtocol::kZooKeeper), nullptr, [this] { return holds_clients(); }});
+  Result<std::unique_ptr<zookeeper::Port>> port =
+      zookeeper::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_,
+                             ZooKeeperDescriptors(), deps_->linked, NewCounters(ClientProtocol::kZooKeeper)});
   if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();
@@ -308,7 +311,7 @@ void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {
                                    {*backend_, executor_, random_, options},
                                    space_endpoints_->registry(),
                                    fronts_.admin,
-                                   !quarantined()};
+                                   serving_rules().serves_operators};
   admin_socket_.emplace(config_.data_dir, socket);
   socket.connections_max += coord::kSpacesMax;
   if (!config_.databases.empty()) drivers_socket_.emplace(config_.data_dir, socket);
@@ -324,7 +327,7 @@ void ClientEndpoints::FillDiskState(health::HealthReport* report) const {
   report->degradation = {.reason = std::string(spaces::NameOf(state.reason())),
                          .description = std::string(spaces::DescriptionOf(state.reason())),
                          .recovering = state.stage() == replica::DiskStage::kRecovering,
-                         .stepped_aside = deps_->host.group().stepped_aside()};
+                         .stepped_aside = coord::HasSteppedAside(serving_rules().state)};
   FillCapacity(report);
   if (deps_->journal == nullptr) return;
   report->journal_bytes = static_cast<std::int64_t>(deps_->journal->stats().bytes);
@@ -343,6 +346,7 @@ void ClientEndpoints::FillCapacity(health::HealthReport* report) const {
   memory.threshold_bytes = static_cast<std::int64_t>(MemoryThresholdBytes(capacity.memory().limit_bytes));
   memory.used_bytes = static_cast<std::int64_t>(capacity.memory().used_bytes);
   memory.is_full = capacity.lacks_memory();
+  memory.paused_spaces = static_cast<std::int64_t>(capacity.paused_groups());
   if (!memory.IsNearlyFull()) return;
   for (const spaces::CapacityMonitor::Consumer& consumer : capacity.LargestConsumers(kConsumersMax))
     memory.consumers.push_back({consumer.space, consumer.model, static_cast<std::int64_t>(consumer.bytes)});

@@ -56,8 +56,7 @@ class ClientEndpoints {
     host::NodeServices node;
     std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;
-    JournalThread* journal = nullptr;   // Null with --journal off.
-    const char* hold_reason = nullptr;  // If set, no client is served until AdmitClients().
+    JournalThread* journal = nullptr;  // Null with --journal off.
   };
 
   ClientEndpoints(const ServeConfig& config, std::size_t workers, const DescriptorPlan& descriptors,
@@ -74,8 +73,9 @@ class ClientEndpoints {
   void SetStartupStatus(const std::string& status) { fronts_.admin.Say(status); }
   // Starts the frontends and worker threads, opens the remaining ports, and begins to accept clients.
   Status Open(Dependencies deps);
-  bool holds_clients() const { return deps_->hold_reason != nullptr; }
-  // Opens the ports that were held. Until then, only four-letter words, probes and the admin socket are served.
+  // Opens the client ports, unless they are open or the serving state forbids it. Until then, at most four-letter
+  // words, probes and the admin socket are served. Open calls this; call it again when the node's state has become
+  // kServing.
   Status AdmitClients();
   // Returns the listener that receives peer messages ahead of the system group.
   env::TransportListener& listener() { return health_reporter_->listener(); }
@@ -113,8 +113,7 @@ class ClientEndpoints {
   void TickTraffic();
   std::shared_ptr<RequestCounters> NewCounters(ClientProtocol protocol);  // For a frontend of `default`.
   MetricsSources MakeMetricsSources();
-  // A quarantined member opens no port for clients, so that they fail over. Its admin port serves no data.
-  bool quarantined() const { return deps_->host.group().quarantined(); }
+  const coord::ServingRules& serving_rules() const { return coord::RulesOf(deps_->host.backend().serving_state()); }
   coord::Machine& machine() const { return deps_->host.machine(); }
 
   const ServeConfig& config_;
@@ -131,6 +130,7 @@ class ClientEndpoints {
   std::optional<HistoryService> history_service_;
   std::optional<TrafficSettings> traffic_settings_;
   std::optional<Dependencies> deps_;
+  bool ports_are_open_ = false;  // They stay open until Drain. To close them earlier, the node restarts.
   std::optional<CrossSpaceService> cross_space_service_;
   LeaderCount leaders_;
   PeerTimes peer_times_;

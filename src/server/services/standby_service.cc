@@ -71,7 +71,7 @@ Status StandbyService::CheckPromotion(const v1::PromoteStandbyRequest& request) 
     return Status::FailedPrecondition("quorate: node " + config_.name + " is not a standby: see quorate space nodes");
   if (request.bump_revision() < 0 || request.bump_revision() > Revision{1} << 62)
     return Status::InvalidArgument("quorate: the revisions must be raised by a number from 1 to 2^62");
-  if (context_.system_group.group().quarantined())
+  if (context_.system_group.backend().serving_state() == coord::ServingState::kQuarantined)
     return Status::FailedPrecondition("quorate: this node's state has diverged: promote another standby");
   if (const std::string leader = ReachableLeader(); !leader.empty() && !request.force()) {
     return Status::FailedPrecondition("quorate: nothing was changed, because the first site is not lost: " + leader +

@@ -92,7 +92,6 @@ class PortImpl final : public Port {
     };
     if (settings_.ensemble.reconfig_enabled) hooks.reconfigure = std::bind_front(&ReconfigHandler::Run, &reconfig_);
     hooks.begin_sasl = settings_.auth.sasl;
-    hooks.refuses_clients = context_.refuses_clients;
     hooks.is_fresh = [this](std::uint64_t bound_ns) { return context_.host.backend().freshness().AdmitRead(bound_ns); };
     return hooks;
   }

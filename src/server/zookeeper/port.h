@@ -35,7 +35,6 @@ class Port {
     std::function<std::set<ReplicaId>()> connected_peers;
     std::shared_ptr<RequestCounters> requests = nullptr;
     std::function<std::int64_t()> space_quota_bytes = nullptr;  // Null for the system group.
-    std::function<bool()> refuses_clients = nullptr;
   };
 
   // Starts serving, until the Port is destroyed. REQUIRES: config.zookeeper is set.

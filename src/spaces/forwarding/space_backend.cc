@@ -347,7 +347,7 @@ void SpaceBackend::UpdateWatchProgress() {
 bool SpaceBackend::TrySkipTick() {
   const Replica* replica = route_.local_replica();
   if ((ticks_ + 1) % kQuiescedTickInterval == 0 || replica == nullptr || replica->active() || !calls_.empty() ||
-      !server_.idle() || replica->host().group().stepped_aside())
+      !server_.idle() || coord::HasSteppedAside(replica->host().backend().serving_state()))
     return false;
   ++ticks_;
   return true;

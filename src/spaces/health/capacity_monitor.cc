@@ -32,6 +32,11 @@ CapacityMonitor::CapacityMonitor(SpaceContext& context, ReplicaSet& replicas, Re
   context_.router.Listen(Channel::kCapacity, this);
   replicas_.AddObserver(this);
   if (options_.measure_volume) volume_ = options_.measure_volume();
+  if (!options_.measure_memory) return;
+
+  // A leader may offer a snapshot before the first tick.
+  memory_ = options_.measure_memory(options_.memory_limit());
+  PublishMemoryLeft();
 }
 
 CapacityMonitor::~CapacityMonitor() {
@@ -79,7 +84,13 @@ void CapacityMonitor::ObserveMemory() {
     }
   }
 
+  PublishMemoryLeft();
+  if (options_.guards_memory) brake_.Tick(memory_, lacks_memory_);
+}
+
+void CapacityMonitor::PublishMemoryLeft() {
   constexpr std::uint64_t kMarginShare = 32;
+  const std::uint64_t limit = memory_.limit_bytes;
   const std::uint64_t taken = std::min(limit, memory_.resident_bytes + limit / kMarginShare);
   if (options_.guards_memory) *context_.options.host.memory_left_bytes = limit - taken;
 }

@@ -2,7 +2,8 @@
 // host/growth_guard.h explains what the groups do with that, and base/limits/capacity.h has the thresholds.
 //
 // Before the node runs out of memory, the monitor shrinks the caches. While it lacks disk space, the monitor has the
-// groups flush their deletions and release their log.
+// groups flush their deletions and release their log. If only this node lacks memory, MemoryBrake pauses the groups
+// that grow.
 //
 // A full node sends a notice to each peer when its state changes, and on each new link. Other nodes send nothing, so a
 // node of an older version counts as having capacity.
@@ -17,6 +18,7 @@
 
 #include "base/lifetime_guard.h"
 #include "base/limits/capacity.h"
+#include "spaces/health/memory_brake.h"
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/resource_budget.h"
 
@@ -40,6 +42,7 @@ class CapacityMonitor final : private ChannelListener, private ReplicaSetObserve
   const MemoryUse& memory() const { return memory_; }
   bool lacks_memory() const { return lacks_memory_; }  // Also true if CapacityOptions::guards_memory is off.
   bool lacks_disk_space() const { return lacks_disk_space_; }
+  std::size_t paused_groups() const { return brake_.paused_groups(); }
   // Returns the data that uses most memory on this node, the largest first. It visits all replicas.
   std::vector<Consumer> LargestConsumers(std::size_t count) const;
 
@@ -52,6 +55,7 @@ class CapacityMonitor final : private ChannelListener, private ReplicaSetObserve
   void OnReplicaStarted(Replica& replica) override;
 
   void ObserveMemory();
+  void PublishMemoryLeft();
   void AdjustCaches(std::uint64_t threshold_bytes);
   void ObserveDisk();
   void MeasureVolume(std::uint64_t logged_bytes);
@@ -68,6 +72,7 @@ class CapacityMonitor final : private ChannelListener, private ReplicaSetObserve
   MemoryUse memory_;
   bool lacks_memory_ = false;
   std::uint64_t cache_percent_ = 100;
+  MemoryBrake brake_{context_, replicas_};
 
   VolumeSpace volume_;
   bool lacks_disk_space_ = false;

@@ -18,8 +18,8 @@ namespace {
 constexpr std::uint64_t kStatusTimeoutNs = kSecond;
 
 // A frame holds a message type, a group id and a number. The number is the round, or for kTransferLeadership the target
-// node. In a kResponse frame the reports follow, and then the contents of each replica. An older node neither sends nor
-// reads the contents.
+// node. In a kResponse frame the reports follow, then the contents of each replica, and then the resident bytes of
+// each. An older node neither sends nor reads the last parts.
 enum class StatusMessage : std::uint8_t { kRequest = 1, kResponse = 2, kTransferLeadership = 3 };
 
 Writer StatusFrame(StatusMessage type, GroupId group, std::uint64_t number) {
@@ -33,12 +33,15 @@ Writer StatusFrame(StatusMessage type, GroupId group, std::uint64_t number) {
 void EncodeReports(const std::vector<ReplicaReport>& reports, Writer* out) {
   coord::EncodeField(reports, out);
   for (const ReplicaReport& report : reports) coord::EncodeField(report.contents.value_or(coord::Contents()), out);
+  for (const ReplicaReport& report : reports) out->PutVarint(report.resident_bytes);
 }
 
 void DecodeReports(coord::BodyReader* in, std::vector<ReplicaReport>* reports) {
   coord::DecodeField(in, reports);
   if (in->AtEnd()) return;
   for (ReplicaReport& report : *reports) coord::DecodeField(in, &report.contents.emplace());
+  if (in->AtEnd()) return;
+  for (ReplicaReport& report : *reports) report.resident_bytes = in->GetVarint();
 }
 
 ReplicaReport SystemGroupReport(const SpaceContext& context) {
@@ -47,14 +50,15 @@ ReplicaReport SystemGroupReport(const SpaceContext& context) {
   return {.group = coord::kSystemGroup,
           .replica = view.self,
           .is_leader = view.leader == view.self,
-          .is_serving = !view.self_is_learner && !view.stepped_aside && !context.system_group.group().installing(),
+          .is_serving = coord::RulesOf(view.serving_state).forwarded_requests,
           .alarmed = !machine.alarms().empty(),
           .term = view.term,
           .applied = view.applied,
           .revision = machine.revision(),
           .size_bytes = machine.size_bytes(),
-          .problem = view.stepped_aside && !context.system_group.group().awaits_snapshot() ? kSteppedAsideProblem : "",
-          .contents = machine.contents()};
+          .problem = ProblemOf(view.serving_state),
+          .contents = machine.contents(),
+          .resident_bytes = ResidentBytesOf(machine)};
 }
 
 }  // namespace

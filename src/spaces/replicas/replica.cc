@@ -143,13 +143,15 @@ bool Replica::is_reader() const {
 }
 
 bool Replica::is_serving() const {
-  const bool stepped_aside = host_->group().stepped_aside() && !QUORATE_BUG(degraded_node_keeps_forwarders);
-  return (is_voter() || is_reader()) && !host_->group().installing() && withdrawal_ == Withdrawal::kNone &&
-         !stepped_aside;
+  const coord::ServingState state = host_->backend().serving_state();
+  if (coord::HasSteppedAside(state) && QUORATE_BUG(degraded_node_keeps_forwarders))
+    return is_voter() && !host_->group().installing();
+  return coord::RulesOf(state).forwarded_requests;
 }
 
 void Replica::Withdraw(Withdrawal reason) {
   withdrawal_ = reason;
+  host_->backend().SetDeleted(reason == Withdrawal::kDeleted);
   if (reason == Withdrawal::kDiverged) host_->group().Quarantine();
 }
 
@@ -161,8 +163,8 @@ coord::ClusterView Replica::view() const {
   coord::ClusterView view = host_->backend().cluster();
   view.leader = MemberIdOf(context_.NodeOf(view.leader));
   view.self_is_learner = false;
-  view.is_joining = false;
-  view.stepped_aside = false;  // The clients of a space stay, because their route moves to another replica.
+  // The clients of a space stay, because their route moves to another replica.
+  view.serving_state = coord::ServingState::kServing;
   return view;
 }
 
@@ -217,13 +219,13 @@ std::uint64_t RequestCountFromStatus(const replica::GroupStatus& status) {
 
 }  // namespace
 
-std::uint64_t RequestCount(host::GroupHost& host) {
-  return RequestCountFromStatus(host.group().status());
+std::uint64_t ResidentBytesOf(const coord::Machine& machine) {
+  const coord::Contents contents = machine.contents();
+  return machine.stats().keyspace.index_bytes + contents.znode_bytes + contents.consul_bytes;
 }
 
-std::string Replica::DescribeProblem() const {
-  if (withdrawal_ == Withdrawal::kDiverged) return "its state has diverged; run quorate doctor";
-  return host_->group().stepped_aside() && !host_->group().awaits_snapshot() ? kSteppedAsideProblem : "";
+std::uint64_t RequestCount(host::GroupHost& host) {
+  return RequestCountFromStatus(host.group().status());
 }
 
 Replica::Stats Replica::CollectStats() const {
@@ -239,8 +241,9 @@ Replica::Stats Replica::CollectStats() const {
            .applied = status.applied,
            .revision = machine.revision(),
            .size_bytes = machine.size_bytes(),
-           .problem = DescribeProblem(),
-           .contents = machine.contents()},
+           .problem = ProblemOf(host_->backend().serving_state()),
+           .contents = machine.contents(),
+           .resident_bytes = ResidentBytesOf(machine)},
           strand_->offloaded() ? LocalHashesOf(host_->group()) : LocalHashes(),
           host_->catch_up_state().caught_up(),
           machine.backlog_bytes(),

@@ -58,7 +58,7 @@ class Replica {
 
   bool is_voter() const;    // According to its own membership. False for a new replica that is catching up.
   bool is_reader() const;   // It is a read replica, and has applied the entry that says so.
-  bool is_serving() const;  // It is a voter or a reader, is not loading a snapshot, withdrawn or stepped aside.
+  bool is_serving() const;  // Its serving state allows forwarded requests.
   bool is_leader() const;
   // Returns the view for clients: the group appears as the cluster, and members are identified by node id.
   coord::ClusterView view() const;
@@ -106,7 +106,6 @@ class Replica {
   void MarkActive();
   void LinkMembers();
   bool IsMajorityReachable() const;
-  std::string DescribeProblem() const;  // See ReplicaReport::problem.
 
   SpaceContext& context_;
   const ReplicaSpec spec_;
@@ -131,7 +130,8 @@ class Replica {
   LifetimeGuard lifetime_;
 };
 
-std::uint64_t RequestCount(host::GroupHost& host);  // The applied index plus the number of read barriers.
+std::uint64_t RequestCount(host::GroupHost& host);             // The applied index plus the number of read barriers.
+std::uint64_t ResidentBytesOf(const coord::Machine& machine);  // See ReplicaReport::resident_bytes.
 LocalHashes LocalHashesOf(const replica::Group& group);
 
 }  // namespace quorate::spaces

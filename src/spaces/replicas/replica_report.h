@@ -9,17 +9,24 @@
 
 #include "base/ids.h"
 #include "coord/contents.h"
+#include "coord/serving_state.h"
 
 namespace quorate::spaces {
 
 // The ReplicaReport::problem of a replica that has stepped aside (replica/step_aside.h).
 inline constexpr const char* kSteppedAsideProblem = "its node is degraded; run quorate doctor";
 
+// Returns the ReplicaReport::problem of a running replica. Waiting for a snapshot needs no operator.
+inline const char* ProblemOf(coord::ServingState state) {
+  if (state == coord::ServingState::kQuarantined) return "its state has diverged; run quorate doctor";
+  return coord::HasSteppedAside(state) && state != coord::ServingState::kAwaitsSnapshot ? kSteppedAsideProblem : "";
+}
+
 struct ReplicaReport {
   GroupId group;
   ReplicaId replica;
   bool is_leader = false;
-  bool is_serving = false;  // It is a voter or a read replica, has loaded its state, and is not withdrawn.
+  bool is_serving = false;  // Its serving state allows forwarded requests.
   bool quiesced = false;
   bool alarmed = false;
   std::uint64_t term = 0;
@@ -29,6 +36,8 @@ struct ReplicaReport {
   std::uint64_t load = 0;                        // Entries and read barriers per second.
   std::string problem = {};                      // Why the replica does not run or serve; empty if it is healthy.
   std::optional<coord::Contents> contents = {};  // Unset if the node runs an older version.
+  // The part of the state that must be in memory: etcd's index, znodes and Consul's data. Zero if it is unknown.
+  std::uint64_t resident_bytes = 0;
 };
 
 using Reports = std::map<GroupId, std::vector<ReplicaReport>>;

@@ -42,11 +42,12 @@ void LeaderMonitor::Look() {
   Arm();
   const coord::ClusterView view = wiring_.backend.cluster();
   looks_without_leader_ = view.leader ? 0 : looks_without_leader_ + 1;
-  if (looks_without_leader_ < kLooksWithoutLeaderMax && !view.stepped_aside) return;
+  const bool stepped_aside = coord::HasSteppedAside(view.serving_state);
+  if (looks_without_leader_ < kLooksWithoutLeaderMax && !stepped_aside) return;
   looks_without_leader_ = 0;
   std::vector<LeaderDependent*> ending;
   for (const auto& [stream, requires_leader] : streams_) {
-    if (requires_leader || view.stepped_aside) ending.push_back(stream);
+    if (requires_leader || stepped_aside) ending.push_back(stream);
   }
   for (LeaderDependent* stream : ending) {
     // Ending one stream may close another.

@@ -94,7 +94,7 @@ TEST_F(ClusterServiceTest, ReplacingIsQuoratesOwnMethod) {
 }
 
 TEST_F(ClusterServiceTest, AJoiningLearnerRefuses) {
-  backend_.view()->is_joining = true;
+  backend_.view()->serving_state = coord::ServingState::kJoining;
   ExpectError(Add("http://p2:1").status(), StatusCode::kUnavailable, "etcdserver: rpc not supported for learner");
 }
 

@@ -52,10 +52,14 @@ bool HealthChecks::Handle(std::string_view path, std::string_view query,
       done(Report(checks, barrier, alarms == nullptr ? std::vector<coord::Alarm>() : *alarms, verbose));
     });
   };
+  const coord::ClusterView view = wiring_.backend.cluster();
+  const coord::ServingRules& rules = coord::RulesOf(view.serving_state);
   if (std::find(checks.begin(), checks.end(), kLinearizableRead) == checks.end()) {
     report({});
-  } else if (!wiring_.backend.cluster().leader) {
+  } else if (!view.leader) {
     report(Status::Unavailable("etcdserver: no leader"));  // A barrier would outlast the probe's timeout.
+  } else if (!rules.ready) {
+    report(Status::Unavailable(std::string(rules.reason)));
   } else {
     wiring_.backend.ReadBarrier({}, report);  // Goes first, so that the other checks see current state.
   }

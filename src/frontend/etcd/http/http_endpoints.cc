@@ -107,7 +107,10 @@ void HttpEndpoints::Health(const std::string& query, std::function<void(net::Htt
     });
   };
   if (QueryIs(query, "serializable", "true")) return judge(Healthy());  // reading this member's state cannot fail
-  if (!wiring_.backend.cluster().leader) return judge(Unhealthy("RAFT NO LEADER"));
+  const coord::ClusterView view = wiring_.backend.cluster();
+  if (!view.leader) return judge(Unhealthy("RAFT NO LEADER"));
+  const coord::ServingRules& rules = coord::RulesOf(view.serving_state);
+  if (!rules.ready) return judge(Unhealthy("RANGE ERROR:" + std::string(rules.reason)));
   wiring_.backend.ReadBarrier({}, [judge](const Status& status) {
     judge(status.ok() ? Healthy() : Unhealthy("RANGE ERROR:" + status.message()));
   });

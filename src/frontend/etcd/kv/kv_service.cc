@@ -167,7 +167,8 @@ void KvService::Range(std::string_view message, const Reply& reply) {
   etcdserverpb::RangeRequest& wire = range_message_;
   if (!ParseRequest(message, &wire, reply)) return;
   bool serializable = wire.serializable();
-  if (!serializable && wiring_.backend.cluster().is_joining) return reply.Fail(NotSupportedForLearner(reply.call()));
+  if (!serializable && wiring_.backend.cluster().serving_state == coord::ServingState::kJoining)
+    return reply.Fail(NotSupportedForLearner(reply.call()));
   if (!reply.BoundStaleness(wiring_.options.max_staleness_ns, &serializable)) return;
   coord::RangeRequest request = FromWire(&wire);
   if (const Status status = coord::CheckRange(request); !status.ok()) return reply.Fail(status);

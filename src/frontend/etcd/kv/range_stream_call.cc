@@ -43,7 +43,8 @@ void RangeStreamCall::OnMessage(std::string_view message) {
   wire.clear_sort_order();  // the order of the keys anyway
   wire.clear_sort_target();
   bool serializable = wire.serializable();
-  if (!serializable && wiring_.backend.cluster().is_joining) return reply_.Fail(NotSupportedForLearner(call_));
+  if (!serializable && wiring_.backend.cluster().serving_state == coord::ServingState::kJoining)
+    return reply_.Fail(NotSupportedForLearner(call_));
   if (!reply_.BoundStaleness(wiring_.options.max_staleness_ns, &serializable)) return;
   reader_ = std::make_shared<RangeReader>(wiring_.backend, FromWire(&wire));
   if (!serializable) reader_->WaitForHeldKeys();

@@ -435,7 +435,7 @@ TEST_F(WatchStreamTest, AllStreamsEndSoonAfterTheMemberHasSteppedAside) {
   with_leader.Create(Default);
   plain.Create(Default);
   backend_.view()->leader = ReplicaId();
-  backend_.view()->stepped_aside = true;
+  backend_.view()->serving_state = coord::ServingState::kDiskDegraded;
   executor_.Advance(Options().election_timeout_ns / 2);
   ASSERT_TRUE(with_leader.call().finished.has_value() && plain.call().finished.has_value());
   ExpectError(*with_leader.call().finished, StatusCode::kUnavailable, "etcdserver: no leader");

@@ -63,7 +63,7 @@ CatalogDirectory::Rights CatalogDirectory::RightsOf(const std::string& token) co
 }
 
 std::uint64_t CatalogDirectory::version() {
-  Inputs inputs{IndexOfCatalog(store()), RightsOf(options_.token), caught_up()};
+  Inputs inputs{IndexOfCatalog(store()), RightsOf(options_.token), caught_up(), may_answer()};
   if (inputs == inputs_) return version_;
   inputs_ = std::move(inputs);
   owners_.reset();

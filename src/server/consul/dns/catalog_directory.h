@@ -3,7 +3,6 @@
 // the thread that owns the store.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -11,6 +10,7 @@
 #include "coord/consul/change_feed.h"
 #include "frontend/consul/rights.h"
 #include "frontend/dns/directory.h"
+#include "host/group_backend.h"
 
 namespace quorate::server::consul {
 
@@ -20,7 +20,7 @@ class CatalogDirectory final : public frontend::dns::Directory {
     std::string datacenter, own_node;
     std::string token;  // Empty selects the default token.
     bool only_passing = false;
-    std::function<bool()> caught_up;  // True once this member has caught up since it started.
+    const host::GroupBackend& replica;
   };
 
   CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority, Options options);
@@ -28,7 +28,8 @@ class CatalogDirectory final : public frontend::dns::Directory {
   // Returns a number that grows whenever the answers may have changed. Call this before a lookup, because it also
   // refreshes the token's permissions.
   std::uint64_t version() override;
-  bool caught_up() const override { return options_.caught_up(); }
+  bool caught_up() const override { return options_.replica.caught_up_once(); }
+  bool may_answer() const override { return coord::RulesOf(options_.replica.serving_state()).stale_reads; }
   std::string datacenter() const override { return options_.datacenter; }
   std::optional<frontend::dns::Host> FindHost(std::string_view name) override;
   std::vector<frontend::dns::Instance> FindService(std::string_view name, std::string_view tag) override;
@@ -42,6 +43,7 @@ class CatalogDirectory final : public frontend::dns::Directory {
     coord::consul::Index index = 0;
     Rights rights;
     bool caught_up = false;
+    bool may_answer = false;
     friend bool operator==(const Inputs&, const Inputs&) = default;
   };
 

@@ -17,7 +17,7 @@ TEST(CatalogDirectoryTest, PreparedQueryKeepsNearAndResolvesAgentToTheLocalNode)
     operations.push_back(Op(coord::consul::Verb::kSet, query));
     ASSERT_TRUE(fixture.Apply(operations).failures.empty());
     CatalogDirectory directory(fixture.member.machine->consul(), fixture.api.acl_resolver(),
-                               {"dc1", "n1", TestApi::kMaster, false, [] { return true; }});
+                               {"dc1", "n1", TestApi::kMaster, false, fixture.backend});
     directory.version();
     const auto result = directory.RunQuery("q");
     ASSERT_TRUE(result.has_value());

@@ -13,17 +13,13 @@ constexpr std::size_t kViewsMax = 8;  // Each has a cache of up to 16 MiB.
 }  // namespace
 
 ForwardedQueries::ForwardedQueries(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority,
-                                   std::string datacenter, std::function<bool()> caught_up, env::Random& random)
-    : feed_(feed),
-      authority_(authority),
-      datacenter_(std::move(datacenter)),
-      caught_up_(std::move(caught_up)),
-      random_(random) {}
+                                   std::string datacenter, const host::GroupBackend& replica, env::Random& random)
+    : feed_(feed), authority_(authority), datacenter_(std::move(datacenter)), replica_(replica), random_(random) {}
 
 ForwardedQueries::View::View(ForwardedQueries& owner, frontend::dns::Settings agent_settings, const std::string& node)
     : settings(std::move(agent_settings)),
       directory(owner.feed_, owner.authority_,
-                {owner.datacenter_, node, settings.token, settings.only_passing, owner.caught_up_}),
+                {owner.datacenter_, node, settings.token, settings.only_passing, owner.replica_}),
       responder(settings, directory, owner.random_.Next()) {}
 
 Result<std::string> ForwardedQueries::Answer(const frontend::consul::Request& request) {

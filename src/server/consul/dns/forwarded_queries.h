@@ -5,7 +5,6 @@
 // and `tcp`. The agent limits amplification itself, because only the agent sends datagrams.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <string>
 #include <tuple>
@@ -20,7 +19,7 @@ namespace quorate::server::consul {
 class ForwardedQueries {
  public:
   ForwardedQueries(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority,
-                   std::string datacenter, std::function<bool()> caught_up, env::Random& random);
+                   std::string datacenter, const host::GroupBackend& replica, env::Random& random);
 
   // Returns INVALID_ARGUMENT if the request is malformed.
   Result<std::string> Answer(const frontend::consul::Request& request);
@@ -37,7 +36,7 @@ class ForwardedQueries {
   const coord::consul::ChangeFeed& feed_;
   frontend::consul::AclResolver& authority_;
   const std::string datacenter_;
-  const std::function<bool()> caught_up_;
+  const host::GroupBackend& replica_;
   env::Random& random_;
   std::map<std::tuple<std::string, std::string, std::string>, View> views_;  // By settings, token and node.
 };
