@@ -25,8 +25,8 @@ class SnapshotDownloads {
                     env::Executor& executor, const env::Clock& clock, OpenEtcdFile open_etcd_file);
 
   // Fails with kResourceExhausted if eight downloads are open. Fails with kUnavailable while this replica is installing
-  // a snapshot. Unless the state `is_current`, the snapshot gets the time of its last write instead
-  // of the present time. Backups are ordered by that time, so it cannot displace one that has later writes.
+  // a snapshot. Unless the state `is_current`, the snapshot gets the time of its last write instead of the present
+  // time. Backups are ordered by that time, so it cannot displace one that has later writes.
   Result<std::unique_ptr<coord::SnapshotDownload>> Open(coord::SnapshotFormat format, bool is_current);
 
  private:

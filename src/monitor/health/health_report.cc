@@ -104,6 +104,8 @@ void ForEachField(Is<Degradation> auto& record, auto visit) {
   visit("description", record.description);
   visit("recovering", record.recovering);
   visit("stepped_aside", record.stepped_aside);
+  visit("serving_state", record.serving_state);
+  visit("serving_reason", record.serving_reason);
 }
 
 void ForEachField(Is<Divergence> auto& record, auto visit) {
@@ -161,8 +163,6 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("lag_entries", record.lag_entries);
   visit("lag_seconds", record.lag_seconds);
   visit("installing", record.installing);
-  visit("serving_state", record.serving_state);
-  visit("serving_reason", record.serving_reason);
   visit("history", record.history);
   visit("feature_level", record.feature_level);
   visit("feature_level_max", record.feature_level_max);

@@ -87,6 +87,9 @@ struct Degradation {
   std::string description;     // Completes the sentence "It is degraded because".
   bool recovering = false;     // The fault has ended, and the member waits before it returns.
   bool stepped_aside = false;  // It sends the clients of the space `default` to other members.
+  // The name and the reason of the serving state of `default` (coord/serving_state.h). Empty for an older version.
+  std::string serving_state = {};
+  std::string serving_reason = {};
 };
 
 // A local replica whose state hash differs from that of other replicas.
@@ -162,9 +165,6 @@ struct HealthReport {
   std::int64_t lag_entries = 0;  // Entries known to be committed but not yet applied here.
   std::int64_t lag_seconds = 0;  // Time since this member learned of the oldest of those entries.
   bool installing = false;
-  // The name and the reason of the serving state of `default` (coord/serving_state.h). Empty for an older version.
-  std::string serving_state;
-  std::string serving_reason;
   std::string history;  // The cluster's history id in hexadecimal. Empty if it has none.
   std::int64_t feature_level = 0;
   std::int64_t feature_level_max = 0;

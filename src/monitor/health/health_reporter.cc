@@ -220,9 +220,6 @@ HealthReport HealthReporter::LocalReport() const {
   report.lag_entries = lag_.entries();
   report.lag_seconds = lag_.seconds();
   report.installing = status.installing || sources_.group.awaits_snapshot();
-  const coord::ServingRules& serving = coord::RulesOf(sources_.backend.cluster().serving_state);
-  report.serving_state = serving.name;
-  report.serving_reason = serving.reason;
   report.mixed_versions_seconds = SecondsSince(mixed_versions_since_ns_);
   FillStoreFields(sources_.backend.machine(), &report);
   report.backup_ms = std::max(backup_ms_, NsToMs(sources_.backup_wall_ns));

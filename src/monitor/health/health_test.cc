@@ -39,7 +39,7 @@ TEST_F(DiagnosisTest, OnlyMemberThatWaitsForASnapshotIsAdvisedToRestore) {
 TEST_F(DiagnosisTest, MemberThatHoldsItsClientsOrHasPausedASpaceIsNamed) {
   EXPECT_EQ(FindingsPastLimit(reports[1].memory.paused_spaces, 0, 1), "critical memory n2");
 
-  reports[1].serving_state = "awaits_converted_data";
+  reports[1].degradation.serving_state = "awaits_converted_data";
   EXPECT_EQ(FindingHeadings(), "warning degraded n2");
 }
 

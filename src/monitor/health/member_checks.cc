@@ -77,13 +77,15 @@ void CheckServingState(const HealthReport& member, Findings* out) {
   }
 
   // The other states that need an operator have checks of their own, which know more.
-  const std::optional<ServingState> state = coord::ServingStateNamed(member.serving_state);
-  if (state != ServingState::kAwaitsConvertedData && state != ServingState::kServerListConflict) return;
-  out->push_back({Severity::kWarning,
-                  Check::kDegraded,
-                  member.name,
-                  Concat(member.name, " serves no client (", member.serving_state, "): ", member.serving_reason),
-                  {RemedyFor(*state)}});
+  const Degradation& degradation = member.degradation;
+  const std::optional<ServingState> state = coord::ServingStateNamed(degradation.serving_state);
+  if (!state || (*state != ServingState::kAwaitsConvertedData && *state != ServingState::kServerListConflict)) return;
+  out->push_back(
+      {Severity::kWarning,
+       Check::kDegraded,
+       member.name,
+       Concat(member.name, " serves no client (", degradation.serving_state, "): ", degradation.serving_reason),
+       {RemedyFor(*state)}});
 }
 
 void CheckDiskSpace(const HealthReport& member, Findings* out) {

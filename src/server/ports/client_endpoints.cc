@@ -327,7 +327,9 @@ void ClientEndpoints::FillDiskState(health::HealthReport* report) const {
   report->degradation = {.reason = std::string(spaces::NameOf(state.reason())),
                          .description = std::string(spaces::DescriptionOf(state.reason())),
                          .recovering = state.stage() == replica::DiskStage::kRecovering,
-                         .stepped_aside = coord::HasSteppedAside(serving_rules().state)};
+                         .stepped_aside = coord::HasSteppedAside(serving_rules().state),
+                         .serving_state = std::string(serving_rules().name),
+                         .serving_reason = std::string(serving_rules().reason)};
   FillCapacity(report);
   if (deps_->journal == nullptr) return;
   report->journal_bytes = static_cast<std::int64_t>(deps_->journal->stats().bytes);
