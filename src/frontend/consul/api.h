@@ -10,6 +10,7 @@
 #include <set>
 #include <string_view>
 
+#include "coord/serving_state.h"
 #include "env/pacer.h"
 #include "frontend/consul/agent_identity.h"
 #include "frontend/consul/blocking_queries.h"
