@@ -50,6 +50,8 @@ Status FromFate(replica::Fate fate) {
 constexpr std::uint64_t kRemovalPollIntervalNs = 20 * kMillisecond;
 constexpr int kRemovalPollsMax = 200;                      // 4 s, below etcdctl's timeout of 5 s.
 constexpr std::uint64_t kMemberTableWaitNs = 2 * kSecond;  // Below the same timeout.
+constexpr std::uint64_t kGuardPollIntervalNs = 25 * kMillisecond;
+constexpr std::uint64_t kGuardWaitNs = 1'500 * kMillisecond;  // Even a peer of version 0.9.0 is heard once a second.
 
 static_assert(std::ranges::all_of(coord::AllKinds::kRules,
                                   [](const coord::KindRules& rules) {
@@ -61,6 +63,20 @@ ReplicaId LeavingMember(const coord::CommandBody& body) {
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) return remove->id;
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) return replace->old_id;
   return {};
+}
+
+Status FromTransferFate(replica::Fate fate) {
+  switch (fate) {
+    case replica::Fate::kNoLeader:
+      return coord::errors::NotLeader();
+    case replica::Fate::kRefused:
+      return coord::errors::BadTransferee();
+    case replica::Fate::kTimedOut:
+    case replica::Fate::kLeaderLost:
+      return coord::errors::TransferTimedOut();
+    default:
+      return FromFate(fate);
+  }
 }
 
 // A restore or an import may exceed the quota however much of it is free, so its refusal raises no alarm.
@@ -108,7 +124,18 @@ void GroupBackend::ProposeAs(const coord::Identity& identity, const coord::Reque
   command.envelope.principal = identity.principal;
   command.envelope.auth_revision = identity.auth_revision;
   command.envelope.trace_id = context.trace_id;
-  ProposeWhenReady(context.deadline_ns, std::move(command), std::move(done));
+  ProposeWhenReady(context.deadline_ns, Requester::kClient, std::move(command), std::move(done));
+}
+
+void GroupBackend::ChangeMembers(coord::CommandBody change, std::function<void(Status)> done) {
+  coord::Command command{{}, std::move(change)};
+  command.envelope.group = group_id_;
+  command.envelope.principal = coord::ServerIdentity().principal;
+  command.envelope.auth_revision = coord::ServerIdentity().auth_revision;
+  ProposeWhenReady(/*deadline_ns=*/0, Requester::kServer, std::move(command),
+                   [done = std::move(done)](const Result<coord::CommandOutcome>& outcome) {
+                     done(outcome.ok() ? outcome->status : outcome.status());
+                   });
 }
 
 std::uint64_t GroupBackend::CapDeadline(std::uint64_t deadline_ns) const {
@@ -116,7 +143,8 @@ std::uint64_t GroupBackend::CapDeadline(std::uint64_t deadline_ns) const {
   return deadline_ns != 0 ? std::min(deadline_ns, latest_ns) : latest_ns;
 }
 
-void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
+void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, Requester requester, coord::Command&& command,
+                                    Done&& done) {
   if (group_.stepped_aside()) {
     executor_.Post([done = std::move(done)] { done(coord::errors::SteppedAside()); });
     return;
@@ -124,10 +152,10 @@ void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& 
 
   if (!initializer_.initialized()) {
     deadline_ns = CapDeadline(deadline_ns);
-    initializer_.WhenInitialized(deadline_ns, [this, deadline_ns, command = std::move(command),
+    initializer_.WhenInitialized(deadline_ns, [this, deadline_ns, requester, command = std::move(command),
                                                done = std::move(done)](const Status& status) mutable {
       if (status.ok()) {
-        ProposeWhenReady(deadline_ns, std::move(command), std::move(done));
+        ProposeWhenReady(deadline_ns, requester, std::move(command), std::move(done));
       } else {
         done(status);
       }
@@ -135,24 +163,69 @@ void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& 
     return;
   }
 
-  if (!coord::NeedsMembers(command.body) || catch_up_state_.caught_up()) {
+  if (!coord::NeedsMembers(command.body)) {
     ProposeNow(deadline_ns, std::move(command), std::move(done));
+    return;
+  }
+  if (catch_up_state_.caught_up()) {
+    ProposeIfSafe(deadline_ns, requester, std::move(command), std::move(done));
     return;
   }
   // The quorum guards need a current member table. If the barrier fails, they still explain best what is wrong.
   const std::uint64_t wait_until_ns = std::min(CapDeadline(deadline_ns), clock_.MonotonicNs() + kMemberTableWaitNs);
-  group_.ReadBarrier(wait_until_ns, [this, deadline_ns, command = std::move(command), done = std::move(done),
+  group_.ReadBarrier(wait_until_ns, [this, deadline_ns, requester, command = std::move(command), done = std::move(done),
                                      alive = lifetime_.token()](replica::Fate) mutable {
     if (alive.expired() || initializer_.stopped()) {
       done(coord::errors::NoLeader());
     } else {
-      ProposeNow(deadline_ns, std::move(command), std::move(done));
+      ProposeIfSafe(deadline_ns, requester, std::move(command), std::move(done));
     }
   });
 }
 
+// Only the peers that are heard from now on count, so a change usually waits for their next heartbeats.
+void GroupBackend::ProposeIfSafe(std::uint64_t deadline_ns, Requester requester, coord::Command&& command,
+                                 Done&& done) {
+  const std::uint64_t mark = guards_.peers().NewMark();
+  auto is_decided = [this, requester, mark, change = command.body] {
+    return !guards_.ShouldWait(change, requester, mark);
+  };
+  auto finish = [this, deadline_ns, requester, mark, command = std::move(command),
+                 done = std::move(done)](const Status& waited) mutable {
+    const Status verdict = waited.ok() ? guards_.CheckMemberChange(command.body, requester, mark) : waited;
+    if (verdict.ok()) {
+      ProposeNow(deadline_ns, std::move(command), std::move(done));
+    } else {
+      executor_.Post([done = std::move(done), verdict] { done(verdict); });
+    }
+  };
+  PollGuard(GuardPollsUntil(deadline_ns), std::move(is_decided), std::move(finish));
+}
+
+// Leaves half of the request's time for the change itself, or for the refusal to reach the client.
+int GroupBackend::GuardPollsUntil(std::uint64_t deadline_ns) const {
+  const std::uint64_t now_ns = clock_.MonotonicNs();
+  const std::uint64_t left_ns = std::max(CapDeadline(deadline_ns), now_ns) - now_ns;
+  return static_cast<int>(std::min(kGuardWaitNs, left_ns / 2) / kGuardPollIntervalNs);
+}
+
+// Calls `done` with OK when `is_decided` returns true or no polls are left, which may be at once. If the host has
+// closed meanwhile, `done` gets an error and must not use the group.
+void GroupBackend::PollGuard(int polls_left, std::function<bool()> is_decided, std::function<void(Status)> done) {
+  if (initializer_.stopped()) {
+    done(coord::errors::NoLeader());
+  } else if (is_decided() || polls_left == 0) {
+    done(Status::Ok());
+  } else {
+    auto poll = [this, polls_left, is_decided = std::move(is_decided), done = std::move(done)]() mutable {
+      PollGuard(polls_left - 1, std::move(is_decided), std::move(done));
+    };
+    executor_.After(kGuardPollIntervalNs, lifetime_.Guard(std::move(poll)));
+  }
+}
+
 void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
-  Status refused = guards_.Check(command.body);
+  Status refused = guards_.CheckLevelRaise(command.body);
   if (!refused.ok()) {
     return executor_.Post([done = std::move(done), refused = std::move(refused)] { done(refused); });
   }
@@ -486,19 +559,29 @@ void GroupBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to
   });
   if (!is_voter) return post_result(bad_transferee);
   if (to == self_.id) return post_result(Status::Ok());
-  group_.TransferLeadership(to, context.deadline_ns, [done = std::move(done), bad_transferee](replica::Fate fate) {
-    switch (fate) {
-      case replica::Fate::kNoLeader:
-        return done(coord::errors::NotLeader());
-      case replica::Fate::kRefused:
-        return done(bad_transferee);
-      case replica::Fate::kTimedOut:
-      case replica::Fate::kLeaderLost:
-        return done(coord::errors::TransferTimedOut());
-      default:
-        return done(FromFate(fate));
+  TransferLeadership(to, context.deadline_ns, std::move(done));
+}
+
+// A space may be offloaded, and then cannot take a mark. Its transfer to a node that has just frozen times out instead.
+void GroupBackend::TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, std::function<void(Status)> done) {
+  const bool needs_fresh_frame = group_id_ == coord::kSystemGroup;
+  const std::uint64_t mark = needs_fresh_frame ? guards_.peers().NewMark() : 0;
+  const auto must_wait = [this, to, needs_fresh_frame, mark] {
+    const std::vector<ReplicaId>& voters = group_.membership().voters;
+    const bool is_other_voter = !peers().IsSelf(to) && std::ranges::count(voters, to) != 0;
+    if (!IsLeader() || !is_other_voter) return false;  // The group answers at once.
+    if (needs_fresh_frame && !Reachability::Since(peers(), mark).IsUp(to)) return true;
+    return Reachability::Current(peers()).FitnessToLead(to, voters) == replica::LeaderFitness::kUnfit;
+  };
+  auto finish = [this, to, deadline_ns, must_wait, done = std::move(done)](const Status& waited) {
+    if (waited.ok() && !must_wait()) {
+      group_.TransferLeadership(to, deadline_ns, [done](replica::Fate fate) { done(FromTransferFate(fate)); });
+    } else {
+      executor_.Post([done, refusal = waited.ok() ? coord::errors::BadTransferee() : waited] { done(refusal); });
     }
-  });
+  };
+  PollGuard(
+      GuardPollsUntil(deadline_ns), [must_wait] { return !must_wait(); }, std::move(finish));
 }
 
 }  // namespace quorate::host

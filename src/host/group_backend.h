@@ -56,8 +56,15 @@ class GroupBackend final : public coord::MachineBackend {
   GrowthGuard& growth_guard() { return growth_guard_; }
   Freshness& freshness() { return freshness_; }
   coord::NodeRole role() const { return role_; }  // This node's role. Meaningful only in the system group.
-  std::set<ReplicaId> LinkedMembers() const { return guards_.LinkedMembers(); }
+  const PeerTable& peers() const { return guards_.peers(); }
   bool SinksLag() const { return sinks_lag_ && sinks_lag_(); }
+
+  // Proposes a change of members that the server itself has decided on, under the server's identity. The change passes
+  // the same guard as a client's, except that an addition needs only a working majority. `done` gets OK only if the
+  // change was applied and succeeded. It is never called from inside this call.
+  void ChangeMembers(coord::CommandBody change, std::function<void(Status)> done);
+  // Transfers leadership to the voter `to`. If the guard refuses that voter, waits briefly for it to become fit.
+  void TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, std::function<void(Status)> done);
 
   // OnApplied rechecks the requests that wait for a cross-space transaction. FailBlockedRequests fails them
   // permanently, and also the requests that wait for the group's initialization.
@@ -93,7 +100,10 @@ class GroupBackend final : public coord::MachineBackend {
 
   std::vector<coord::MemberInfo> KnownMembers() const;  // As published to the cluster.
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
-  void ProposeWhenReady(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
+  void ProposeWhenReady(std::uint64_t deadline_ns, Requester requester, coord::Command&& command, Done&& done);
+  void ProposeIfSafe(std::uint64_t deadline_ns, Requester requester, coord::Command&& command, Done&& done);
+  int GuardPollsUntil(std::uint64_t deadline_ns) const;
+  void PollGuard(int polls_left, std::function<bool()> is_decided, std::function<void(Status)> done);
   std::uint64_t CapDeadline(std::uint64_t deadline_ns) const;
   void RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void SubmitIfRetry(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);

@@ -178,7 +178,9 @@ TEST(GroupBackendTest, MembershipChangeThatEndangersTheQuorumIsRefused) {
   for (const Case& one : cases) {
     TestMember member;
     member.AddLearner(learner);
-    member.linked = one.linked;
+    for (const ReplicaId peer : {ReplicaId(2), ReplicaId(3)}) {
+      if (!one.linked.contains(peer)) DisconnectPeer(member.peers, peer);
+    }
     EXPECT_EQ(member.ProposeAndWait(one.change), one.expected) << one.description;
   }
 }
@@ -187,7 +189,7 @@ TEST(GroupBackendTest, LearnerIsPromotedOnceItHasCaughtUp) {
   const ReplicaId learner(4);
   TestMember member;
   member.AddLearner(learner);
-  member.linked.insert(learner);
+  ConnectPeer(member.peers, learner);
   EXPECT_EQ(member.ProposeAndWait(coord::PromoteMember{learner}), kNotInSync) << "the leader knows how far it is";
   member.caught_up = {learner};
   EXPECT_EQ(member.ProposeAndWait(coord::PromoteMember{learner}), "ok");
@@ -197,7 +199,7 @@ TEST(GroupBackendTest, LearnerIsPromotedOnceItHasCaughtUp) {
   follower.group.current_status.leadership.role = consensus::Role::kFollower;
   follower.caught_up = {learner};
   EXPECT_EQ(follower.ProposeAndWait(coord::PromoteMember{learner}), kNotInSync) << "elsewhere it has to be reached";
-  follower.linked.insert(learner);
+  ConnectPeer(follower.peers, learner);
   EXPECT_EQ(follower.ProposeAndWait(coord::PromoteMember{learner}), "ok");
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "coord/cluster/feature_level.h"
 #include "coord/cluster/history.h"
@@ -17,6 +18,7 @@
 #include "host/housekeeping.h"
 #include "host/membership/group_control.h"
 #include "host/membership/reconfiguration.h"
+#include "host/peers/reachability.h"
 #include "host/quorum_guards.h"
 #include "host/snapshot_check.h"
 #include "host/snapshot_downloads.h"
@@ -35,17 +37,18 @@ class GroupHostImpl final : public GroupHost {
         wrapped_machine_(hooks_.wrap_machine ? hooks_.wrap_machine(*machine_) : nullptr) {}
 
   Status Init() {
+    CHECK(hooks_.peers != nullptr);
     if (options_.observe_changes) {
       const std::string space = options_.is_space_group() ? options_.self.name : std::string(coord::kDefaultSpace);
       machine_->SetChangeObserver(options_.observe_changes(options_.group.group, space));
     }
     ASSIGN_OR_RETURN(group_, replica::Group::Start(MakeGroupOptions(), node_.log, node_.transport, node_.executor,
                                                    node_.clock, wrapped_machine_ ? *wrapped_machine_ : *machine_));
-    control_.emplace(*group_);
+    control_.emplace(*group_, peers());
     catch_up_state_.emplace(*group_, hooks_.on_caught_up);
     initializer_.emplace(options_, hooks_, *group_, *machine_, node_.executor, node_.clock,
                          [this] { catch_up_state_->Poll(); });
-    quorum_guards_.emplace(self(), *group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
+    quorum_guards_.emplace(*group_, *machine_, hooks_, [this] { return control_->CaughtUp(); });
     replica::SnapshotMaker backup_maker = MakeSnapshotMaker();
     if (options_.parent_cluster) backup_maker.cluster = options_.parent_cluster;
     downloads_.emplace(std::move(backup_maker), *group_, *machine_, node_.executor, node_.clock, hooks_.open_etcd_file);
@@ -67,6 +70,7 @@ class GroupHostImpl final : public GroupHost {
   GroupBackend& backend() override { return *backend_; }
   coord::Machine& machine() override { return *machine_; }
   replica::Group& group() override { return *group_; }
+  PeerTable& peers() override { return *hooks_.peers; }
   members::CatchUpState& catch_up_state() override { return *catch_up_state_; }
   bool initialized() const override { return initializer_->initialized(); }
   const FeatureLevelRaiser& feature_level() const override { return *level_raiser_; }
@@ -119,6 +123,9 @@ class GroupHostImpl final : public GroupHost {
       return caught_up_or_leaderless && !initializer_->has_waiting_requests() &&
              (!options_.group.may_sleep || options_.group.may_sleep());
     };
+    options.fitness_to_lead = [this](ReplicaId voter, const std::vector<ReplicaId>& voters) {
+      return Reachability::Current(peers()).FitnessToLead(voter, voters);
+    };
     options.on_wake = [this] {
       if (housekeeping_) housekeeping_->OnWake();
     };
@@ -140,6 +147,7 @@ class GroupHostImpl final : public GroupHost {
   }
 
   void Tick() {
+    if (!options_.is_space_group()) peers().SetMembers(backend_->members());
     initializer_->Poll();
     if (!backend_->asleep()) {
       if (initializer_->initialized()) catch_up_state_->Poll();
@@ -156,13 +164,12 @@ class GroupHostImpl final : public GroupHost {
   // Covers all members that take part in consensus, including those that are leaving.
   FeatureLevelRaiser::MemberSupport CommonFeatureLevel() const {
     FeatureLevelRaiser::MemberSupport support{options_.feature_level_max};
-    const std::set<ReplicaId> linked = hooks_.linked_members();
     const consensus::Membership& members = group_->membership();
     for (const auto* ids : {&members.voters, &members.outgoing, &members.learners}) {
       for (const ReplicaId id : *ids) {
         if (id == self()) continue;
         support.level = std::min(support.level, hooks_.max_feature_level(id));
-        support.all_linked = support.all_linked && linked.contains(id);
+        support.all_linked = support.all_linked && hooks_.peers->IsLinked(id);
       }
     }
     return support;

@@ -2,7 +2,7 @@
 // member table, and runs the leader's periodic tasks. The server and the simulator both use it, so the simulator tests
 // the production code.
 //
-// The node, not the host, owns the log, the peer links and the peer table (host/membership/peer_table.h). The node also
+// The node, not the host, owns the log, the peer links and the peer table (host/peers/peer_table.h). The node also
 // handles a damaged keyspace (node/directory/keyspace.h).
 //
 // Runs on the main thread for the system group, and on the space's strand for any other group.
@@ -33,6 +33,7 @@ class GroupHost {
   virtual GroupBackend& backend() = 0;
   virtual coord::Machine& machine() = 0;
   virtual replica::Group& group() = 0;
+  virtual PeerTable& peers() = 0;
   virtual members::CatchUpState& catch_up_state() = 0;
   virtual bool initialized() const = 0;  // See host/group_initializer.h.
   virtual const FeatureLevelRaiser& feature_level() const = 0;

@@ -21,17 +21,9 @@
 #include "base/result.h"
 #include "consensus/core.h"
 #include "coord/machine.h"
+#include "host/peers/peer_status.h"
 
 namespace quorate::host {
-
-struct NodeCapacity {
-  bool is_reachable = false;
-  bool lacks_memory = false;
-  bool lacks_disk_space = false;
-
-  bool is_full() const { return lacks_memory || lacks_disk_space; }
-  friend bool operator==(const NodeCapacity&, const NodeCapacity&) = default;
-};
 
 class GrowthGuard {
  public:

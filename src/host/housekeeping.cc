@@ -81,7 +81,7 @@ void Housekeeping::Tick() {
 void Housekeeping::ObserveMembers() {
   if (!backend_.IsLeader() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
   if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_, pause_tolerance_ns_);
-  grace_->Observe(backend_.group(), backend_.LinkedMembers(), clock_.MonotonicNs());
+  grace_->Observe(backend_.group(), backend_.peers(), clock_.MonotonicNs());
 }
 
 // While the group commits nothing, no client can renew. The leader may refuse because its disk is full, or too many

@@ -17,6 +17,7 @@
 #include "env/fake_environment.h"
 #include "host/group_backend.h"
 #include "host/membership/catch_up_state.h"
+#include "host/peers/peer_table_testing.h"
 #include "replica/idle_group_testing.h"
 #include "store/engine_memory/memory_engine.h"
 
@@ -147,13 +148,13 @@ struct TestMember {
   std::unique_ptr<coord::Machine> machine = coord::Machine::Make({}, engine);
   FakeGroup group{*machine, executor, clock};
   members::CatchUpState catch_up_state{group, [] {}};
-  std::set<ReplicaId> linked = {ReplicaId(2), ReplicaId(3)};
+  PeerTable peers = TableWithPeers(kSelf, {ReplicaId(2), ReplicaId(3)});
   std::set<ReplicaId> caught_up;
   std::uint32_t peer_level = coord::kFeatureLevelMax;
   HostOptions options = ThreeMemberOptions();
   HostHooks hooks = MakeHooks();
   GroupInitializer initializer{options, hooks, group, *machine, executor, clock, [this] { catch_up_state.Poll(); }};
-  QuorumGuards guards{kSelf, group, *machine, hooks, [this] { return caught_up; }};
+  QuorumGuards guards{group, *machine, hooks, [this] { return caught_up; }};
   SnapshotDownloads downloads{{}, group, *machine, executor, clock, hooks.open_etcd_file};
   GroupBackend backend{options,  group, *machine,       initializer, catch_up_state,
                        executor, clock, hooks.problems, guards,      downloads};
@@ -170,7 +171,7 @@ struct TestMember {
   };
   HostHooks MakeHooks() {
     HostHooks result;
-    result.linked_members = [this] { return linked; };
+    result.peers = &peers;
     result.max_feature_level = [this](ReplicaId) { return peer_level; };
     result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> slot) {
       return std::make_unique<EmptyDownload>(std::move(slot));

@@ -21,7 +21,8 @@
 #include "env/transport.h"
 #include "host/auto_compaction.h"
 #include "host/freshness.h"
-#include "host/membership/peer_table.h"
+#include "host/membership/peer_dialer.h"
+#include "host/peers/peer_table.h"
 #include "replica/group.h"
 #include "replica/snapshot_receiver.h"
 #include "replica/snapshot_sender.h"
@@ -39,7 +40,7 @@ struct HostOptions {
   ClusterId cluster;
   ClusterId parent_cluster;  // Set for a space, whose `cluster` is its own id. Its backups name this cluster.
   // The group's id, protocol, initial voters, limits and failure callbacks. The host overwrites `make_snapshots`,
-  // `on_applied` and `on_wake`, and adds its own conditions to `hold` and `may_sleep`.
+  // `fitness_to_lead`, `on_applied` and `on_wake`, and adds its own conditions to `hold` and `may_sleep`.
   replica::GroupOptions group;
   coord::PublishMember self;            // The name and URLs that this member publishes.
   members::MemberList startup_members;  // All members, including this one, as read from the data directory.
@@ -91,7 +92,7 @@ using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
     std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> slot)>;
 
 struct HostHooks {
-  std::function<std::set<ReplicaId>()> linked_members;  // The members that are reachable now.
+  PeerTable* peers = nullptr;  // Required. The node's table, which must outlive the host.
   // Returns the highest feature level that a member's build supports, or zero if that is unknown.
   std::function<std::uint32_t(ReplicaId)> max_feature_level;
   // For a space, returns the level of the system group, or zero if that group is not initialized yet.

@@ -39,13 +39,13 @@ void SessionGrace::ObserveCommits(const replica::Group& group, std::uint64_t now
   if (recent_commits_.size() > kTicksToAcknowledge + 1) recent_commits_.erase(recent_commits_.begin());
 }
 
-void SessionGrace::Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns) {
+void SessionGrace::Observe(const replica::Group& group, const PeerTable& peers, std::uint64_t now_ns) {
   ObserveCommits(group, now_ns);
   const LogIndex expected = recent_commits_.size() > kTicksToAcknowledge ? recent_commits_.front() : LogIndex();
   std::map<ReplicaId, Contact> before = std::exchange(contacts_, {});
   for (const auto& [id, progress] : group.progress()) {
     // A member that lags may still serve clients, so the later loss of its link counts again.
-    const Contact current = contacts_[id] = {linked.contains(id), progress.match >= expected && linked.contains(id)};
+    const Contact current = contacts_[id] = {peers.IsLinked(id), progress.match >= expected && peers.IsLinked(id)};
     const Contact previous = before[id];
     before.erase(id);
     if (current.linked < previous.linked || current.acknowledges < previous.acknowledges) {

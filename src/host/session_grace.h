@@ -28,6 +28,7 @@
 
 #include "coord/command.h"
 #include "coord/znode/feed.h"
+#include "host/peers/peer_table.h"
 #include "replica/group.h"
 
 namespace quorate::host {
@@ -41,7 +42,7 @@ class SessionGrace {
 
   // Call at every tick while this member leads. A member is lost if its link is down, or if it has not acknowledged
   // an entry that was committed a few ticks ago. The second rule notices a machine that fell silent.
-  void Observe(const replica::Group& group, const std::set<ReplicaId>& linked, std::uint64_t now_ns);
+  void Observe(const replica::Group& group, const PeerTable& peers, std::uint64_t now_ns);
   // Removes the sessions that must live on from the expiry commands in `due`, and adds a command for the sessions whose
   // postponement is over.
   void Adjust(const replica::Group& group, const coord::ZnodeFeed& znodes, std::uint64_t now_ns,

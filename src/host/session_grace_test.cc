@@ -50,7 +50,7 @@ TEST(SessionGraceTest, MemberLossPostponesSessionExpiryButNotLeaseExpiry) {
     if (silent) {
       leader.group.current_status.commit = LogIndex(9);
     } else {
-      leader.linked.erase(kLostMember);
+      DisconnectPeer(leader.peers, kLostMember);
     }
     leader.AdvanceTime(12 * kSecond + kSecond * 7 / 10);
     EXPECT_TRUE(leader.SessionIsAlive());
@@ -76,7 +76,7 @@ TEST(SessionGraceTest, PauseToleranceIsAddedUnlessTheLostMembersProcessIsGone) {
   for (const bool gone : {false, true}) {
     LeaderWithSessions leader(3 * kSecond);
     leader.AdvanceTime(4 * kSecond);
-    leader.linked.erase(kLostMember);
+    DisconnectPeer(leader.peers, kLostMember);
     leader.group.peers[kLostMember].gone = gone;
     leader.ExpectExpiryAfter((gone ? 12'700 : 15'700) * kMillisecond);
   }
@@ -110,7 +110,11 @@ TEST(SessionGraceTest, RepeatedStallsCannotKeepASessionAlive) {
 TEST(SessionGraceTest, FlappingMemberCannotKeepASessionAlive) {
   LeaderWithSessions leader;
   for (int second = 0; second < 24; ++second) {
-    if (leader.linked.erase(kLostMember) == 0) leader.linked.insert(kLostMember);
+    if (second % 2 == 0) {
+      DisconnectPeer(leader.peers, kLostMember);
+    } else {
+      ConnectPeer(leader.peers, kLostMember);
+    }
     leader.AdvanceTime(kSecond);
   }
   EXPECT_FALSE(leader.SessionIsAlive());

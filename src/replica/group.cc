@@ -135,7 +135,7 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
       at_once = Fate::kNoLeader;
     } else if (to == options_.core.self) {
       at_once = Fate::kApplied;
-    } else if (transfer_ || !Contains(standing_.in_force.voters, to) || (IsDegraded(to) && !step_aside_.degraded())) {
+    } else if (transfer_ || FitnessOf(to) == LeaderFitness::kUnfit || (IsDegraded(to) && !step_aside_.degraded())) {
       at_once = Fate::kRefused;
     }
     LogGroupDecision((at_once ? "does not transfer leadership to replica " : "transfers leadership to replica ") +
@@ -254,10 +254,10 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   }
   std::optional<ReplicaId> Successor() const override {
     std::optional<ReplicaId> best;
-    std::pair<bool, LogIndex> best_rank;
+    std::tuple<LeaderFitness, bool, LogIndex> best_rank;
     for (const auto& [id, progress] : progress()) {
-      if (!driver_.linked(id) || !Contains(standing_.in_force.voters, id)) continue;
-      const std::pair rank(!IsDegraded(id), progress.match);
+      if (!driver_.linked(id) || FitnessOf(id) == LeaderFitness::kUnfit) continue;
+      const std::tuple rank(FitnessOf(id), !IsDegraded(id), progress.match);
       if (best && rank <= best_rank) continue;
       best = id;
       best_rank = rank;
@@ -640,6 +640,11 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   bool IsDegraded(ReplicaId peer) const {
     return step_aside_.health().of_peer(peer).degraded && !QUORATE_BUG(degraded_node_gets_leadership_back);
   }
+  LeaderFitness FitnessOf(ReplicaId peer) const {
+    const std::vector<ReplicaId>& voters = standing_.in_force.voters;
+    if (!Contains(voters, peer)) return LeaderFitness::kUnfit;
+    return options_.fitness_to_lead ? options_.fitness_to_lead(peer, voters) : LeaderFitness::kFit;
+  }
   void StepAsideIfNeeded() {
     if (std::exchange(delays_campaigns_, step_aside_.delays_campaigns()) != step_aside_.delays_campaigns()) {
       const std::uint64_t delay_ticks = delays_campaigns_ ? kDegradedCampaignDelay * options_.core.election_ticks : 0;
@@ -871,7 +876,9 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
   // over its peers.
   void TransferToNextVoter() {
     std::vector<ReplicaId> voters = standing_.in_force.voters;
-    std::erase_if(voters, [this](ReplicaId voter) { return voter == options_.core.self || !driver_.linked(voter); });
+    std::erase_if(voters, [this](ReplicaId voter) {
+      return voter == options_.core.self || !driver_.linked(voter) || FitnessOf(voter) == LeaderFitness::kUnfit;
+    });
     if (voters.empty()) return;
     std::map<ReplicaId, PeerProgress> peers = progress();
     const auto rank = [&](ReplicaId voter) {

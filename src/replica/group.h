@@ -64,6 +64,13 @@ struct PeerProgress {
   bool gone = false;       // Its address has refused a connection since its last link, so its process has ended.
 };
 
+// How well a voter could lead, from worst to best. See host/peers/reachability.h.
+enum class LeaderFitness : std::uint8_t {
+  kUnfit,
+  kNeedsThisNode,  // It reaches a majority only if this node is counted.
+  kFit,
+};
+
 class Snapshots;     // replica/snapshots.h
 class SnapshotHost;  // replica/snapshots.h
 
@@ -108,6 +115,8 @@ struct GroupOptions {
   // Counts the notices by which a member's node has said that it is alive but busy (replica/busy_peers.h). The count
   // may drop to 0. May be empty.
   std::function<std::uint64_t(ReplicaId)> busy_notices;
+  // Rates one of `voters` as the target of a leadership transfer. If it is empty, every voter is fit.
+  std::function<LeaderFitness(ReplicaId voter, const std::vector<ReplicaId>& voters)> fitness_to_lead;
   // A peer whose link is up may be silent for this long before the election timers run (replica/busy_peers.h).
   std::uint64_t pause_tolerance_ns = 0;
   // Returns the time that the leader wrote into a command (StateMachine::Stamp). May be null.
@@ -162,8 +171,8 @@ class Group : public env::TransportListener {
   // configuration is left. kRefused: another change is under way, or this one is not legal.
   virtual void ChangeMembers(consensus::Membership target, std::uint64_t deadline_ns,
                              std::function<void(Fate)> done) = 0;
-  // kApplied: `to` leads. kNoLeader: this member does not lead. kRefused: `to` is no voter, is degraded although
-  // this node is not, or a transfer is under way.
+  // kApplied: `to` leads. kNoLeader: this member does not lead. kRefused: `to` is no voter, is unfit to lead, is
+  // degraded although this node is not, or a transfer is under way.
   // kLeaderLost: a third one leads. kTimedOut: at the deadline this member still leads, or nobody is known to.
   virtual void TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, std::function<void(Fate)> done) = 0;
   virtual void Wake() = 0;
@@ -210,8 +219,8 @@ class Group : public env::TransportListener {
   virtual bool installing() const = 0;
   virtual const consensus::Membership& membership() const = 0;     // in force: as of the newest entry in the log
   virtual std::map<ReplicaId, PeerProgress> progress() const = 0;  // of the others; empty unless this member leads
-  // The voter that a leader had best hand over to: live, if possible not degraded, and the furthest. Empty unless
-  // this member leads.
+  // The voter that a leader had best hand over to: fit to lead, if possible without this node and not degraded, and
+  // the furthest. Empty unless this member leads and some voter is fit.
   virtual std::optional<ReplicaId> Successor() const = 0;
   // Returns the ballot and the members as of the applied index. Returns nullopt if the replica is quarantined, is
   // installing a snapshot, or is about to install one. Unlike Core::MetaAt, it is safe to call at any time.

@@ -26,7 +26,8 @@
 //  - A member without a link does not keep the group awake. When its link returns, the leader wakes and catches it up.
 //  - If a follower misses the Lull, it keeps ticking and times out, which at worst causes an election.
 //  - A replica that has neither a leader nor links to a quorum cannot win an election, so it quiesces on its own. It
-//    wakes when a link changes.
+//    wakes when a link changes. If a peer may reach a quorum, that peer needs the replica's vote, and a quiesced
+//    candidate would never yield to it. The owner must then keep the replica awake (GroupOptions::may_sleep).
 //
 // Runs on the group's executor.
 #pragma once

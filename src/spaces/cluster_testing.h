@@ -26,6 +26,7 @@
 #include "replica/snapshot_directory.h"
 #include "spaces/manager/space_manager.h"
 #include "spaces/manager/space_restorer.h"
+#include "spaces/replicas/peer_router_testing.h"
 #include "spaces/replicas/replica_auditor.h"
 #include "spaces/space_backends.h"
 #include "spaces/txn/transaction_manager.h"
@@ -91,6 +92,7 @@ struct TestNode final : env::Transport {
       if (member == id) options.self = {id, name, options.startup_members.back().peer_urls, {}};
     }
     options.startup_members.resize(world.founders);
+    peers.emplace(id, options.group);
     const host::NodeServices services{*log, *this, disk, world.executor, world};
     system = *host::GroupHost::Start(options, services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, *engine));
     SpaceManagerOptions space_options = OptionsForSpaces(options);
@@ -119,13 +121,7 @@ struct TestNode final : env::Transport {
   }
   host::HostHooks Hooks() {
     host::HostHooks hooks;
-    hooks.linked_members = [this] {
-      std::set<ReplicaId> linked;
-      for (const auto& [link, frames] : world.links) {
-        if (link.first == id.value) linked.emplace(link.second);
-      }
-      return linked;
-    };
+    hooks.peers = &*peers;
     hooks.max_feature_level = [this](ReplicaId) { return peer_feature_level; };
     hooks.on_applied = hooks.on_caught_up = [this] { manager->OnApplied(); };
     hooks.periodic_tasks = [this] {
@@ -155,6 +151,7 @@ struct TestNode final : env::Transport {
   std::optional<store::MemoryEngine> engine;
   store::MemoryStore store{
       space_rows, world.executor, {{}, [this](const store::EngineBatch&) { return store_status; }, {}, {}}};
+  std::optional<host::PeerTable> peers;
   std::unique_ptr<host::GroupHost> system;
   std::optional<SpaceManager> manager;
   std::optional<SpaceBackends> backends;

@@ -117,7 +117,7 @@ class Node final : private env::Transport, private env::Random {
 
   host::HostHooks Hooks() {
     host::HostHooks hooks;
-    hooks.linked_members = [] { return std::set<ReplicaId>(); };
+    hooks.peers = &peers_;
     hooks.max_feature_level = [](ReplicaId) { return coord::kFeatureLevelMax; };
     hooks.on_applied = hooks.on_caught_up = [this] {
       if (manager_) manager_->OnApplied();
@@ -154,6 +154,7 @@ class Node final : private env::Transport, private env::Random {
   store::MemoryStorages storages_;
   store::MemoryStore store_{storages_, loop_};
   std::unique_ptr<wal::Log> log_;
+  host::PeerTable peers_{Options().self.id, Options().group};
   std::unique_ptr<host::GroupHost> system_;
   std::optional<spaces::SpaceManager> manager_;
   std::optional<spaces::SpaceBackends> backends_;

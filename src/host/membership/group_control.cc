@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "host/peers/reachability.h"
+
 namespace quorate::members {
 namespace {
 
@@ -19,10 +21,19 @@ std::set<ReplicaId> GroupControl::CaughtUp() const {
   std::set<ReplicaId> caught_up;
   const LogIndex commit = group_.decided();
   for (const auto& [id, peer] : group_.progress()) {
+    if (!peers_.IsReachable(id)) continue;
     if (peer.live && !peer.snapshot && peer.match && peer.match.value + kBehindMax >= commit.value)
       caught_up.insert(id);
   }
   return caught_up;
+}
+
+bool GroupControl::HasWorkingMajority(const std::vector<ReplicaId>& voters) const {
+  return host::Reachability::Current(peers_).HasWorkingMajority(voters);
+}
+
+bool GroupControl::MayLead(ReplicaId voter, const std::vector<ReplicaId>& voters) const {
+  return host::Reachability::Current(peers_).FitnessToLead(voter, voters) != replica::LeaderFitness::kUnfit;
 }
 
 void GroupControl::Change(consensus::Membership target, std::function<void()> done) {

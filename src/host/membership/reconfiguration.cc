@@ -45,7 +45,18 @@ void Reconfiguration::Tick(const std::vector<coord::MemberInfo>& table) {
   }
   if (changing_ || table.empty() || !control_.membership().outgoing.empty()) return;
   std::optional<consensus::Membership> next = NextMembership(control_.membership(), table, control_.CaughtUp());
-  if (!next || HandOver(*next)) return;
+  if (!next) return;
+
+  const consensus::Membership& current = control_.membership();
+  if (next->voters != current.voters && !control_.HasWorkingMajority(next->voters)) {
+    // No voter leaves yet. Newcomers are still added and promoted, because they may restore the majority.
+    std::set<ReplicaId> voters(current.voters.begin(), current.voters.end());
+    voters.insert(next->voters.begin(), next->voters.end());
+    next->voters.assign(voters.begin(), voters.end());
+    if (*next == current) return;
+  }
+
+  if (HandOver(*next)) return;
   if (!quiet_) LogInfo("the members change to " + Describe(*next));
   changing_ = true;
   control_.Change(*std::move(next), [this, alive = std::weak_ptr<const bool>(alive_)] {
@@ -56,15 +67,16 @@ void Reconfiguration::Tick(const std::vector<coord::MemberInfo>& table) {
 // Whether somebody else is being asked to lead first.
 bool Reconfiguration::HandOver(const consensus::Membership& next) {
   if (Contains(next.voters, self_) || hand_overs_ >= kHandOversMax) return false;
-  for (const ReplicaId voter : next.voters) {
-    if (!Contains(control_.membership().voters, voter)) continue;
-    if (hand_overs_++ == 0 && !quiet_) LogInfo("this leader leaves the cluster: handing its leadership over");
-    // Another one each time: the first may be down.
-    const auto& voters = next.voters;
-    control_.TransferLeadership(voters[static_cast<std::size_t>(hand_overs_ / 5) % voters.size()]);
-    return true;
-  }
-  return false;
+  std::vector<ReplicaId> candidates = next.voters;
+  std::erase_if(candidates, [&](ReplicaId voter) {
+    return !Contains(control_.membership().voters, voter) || !control_.MayLead(voter, next.voters);
+  });
+  if (candidates.empty()) return false;
+
+  if (hand_overs_++ == 0 && !quiet_) LogInfo("this leader leaves the cluster: handing its leadership over");
+  // The attempts rotate, because a candidate may be unable to take over.
+  control_.TransferLeadership(candidates[static_cast<std::size_t>(hand_overs_ / 5) % candidates.size()]);
+  return true;
 }
 
 }  // namespace quorate::members

@@ -5,7 +5,7 @@
 // miss: each step follows from the table and from the group's members as they are, so whoever leads next goes on.
 //
 // The steps:
-//   - Who is not in the table leaves, at once.
+//   - Who is not in the table leaves, at once. A voter stays as long as the others have no working majority.
 //   - Who is new is taught as a learner first, whatever the table says of it. It becomes a voter when it has caught up
 //     and the table wants one. So a member that never starts costs no quorum.
 //   - A leader that is to leave hands its leadership over first, and leaves by its own hand when nobody takes it.
@@ -36,7 +36,10 @@ class MembershipControl {
   virtual ~MembershipControl() = default;
   virtual bool leads() const = 0;
   virtual const consensus::Membership& membership() const = 0;
-  virtual std::set<ReplicaId> CaughtUp() const = 0;  // of the learners
+  virtual std::set<ReplicaId> CaughtUp() const = 0;  // The learners that are reachable and could vote.
+  // See host/peers/reachability.h for these two.
+  virtual bool HasWorkingMajority(const std::vector<ReplicaId>& voters) const = 0;
+  virtual bool MayLead(ReplicaId voter, const std::vector<ReplicaId>& voters) const = 0;
   virtual void Change(consensus::Membership target, std::function<void()> done) = 0;
   virtual void TransferLeadership(ReplicaId to) = 0;
 };

@@ -32,6 +32,11 @@ class FakeControl final : public MembershipControl {
   bool leads() const override { return leading; }
   const Membership& membership() const override { return now; }
   std::set<ReplicaId> CaughtUp() const override { return caught_up; }
+  bool HasWorkingMajority(const std::vector<ReplicaId>& voters) const override {
+    const auto up = std::ranges::count_if(voters, [this](ReplicaId voter) { return !down.contains(voter); });
+    return 2 * up > std::ssize(voters);
+  }
+  bool MayLead(ReplicaId voter, const std::vector<ReplicaId>&) const override { return !down.contains(voter); }
   void Change(Membership target, std::function<void()> done) override {
     ++changes;
     asked = std::move(target);
@@ -45,7 +50,7 @@ class FakeControl final : public MembershipControl {
 
   bool leading = true;
   Membership now, asked;
-  std::set<ReplicaId> caught_up, transferred;
+  std::set<ReplicaId> caught_up, transferred, down;
   std::function<void()> answer;
   int changes = 0;
 };
@@ -97,6 +102,32 @@ TEST(ReconfigurationTest, OneChangeAtATimeAndOnlyOnTheLeader) {
   control.answer();  // it failed: tried again
   reconfiguration.Tick(Table({1, 2}));
   EXPECT_EQ(control.changes, 3);
+}
+
+TEST(ReconfigurationTest, VoterStaysUntilANewcomerGivesTheOthersAWorkingMajority) {
+  FakeControl control;
+  control.now = Of({1, 2, 3});
+  control.down = {ReplicaId(3)};
+  Reconfiguration reconfiguration(ReplicaId(1), control);
+  reconfiguration.Tick(Table({1, 3}));
+  EXPECT_EQ(control.changes, 0);
+
+  reconfiguration.Tick(Table({1, 3, 4}));
+  EXPECT_EQ(control.asked, Of({1, 2, 3}, {4}));
+  control.Finish();
+
+  control.caught_up = {ReplicaId(4)};
+  reconfiguration.Tick(Table({1, 3, 4}));
+  EXPECT_EQ(control.asked, Of({1, 3, 4}));
+}
+
+TEST(ReconfigurationTest, LeavingLeaderTransfersOnlyToVotersThatMayLead) {
+  FakeControl control;
+  control.now = Of({1, 2, 3, 4});
+  control.down = {ReplicaId(2)};
+  Reconfiguration reconfiguration(ReplicaId(1), control);
+  for (int i = 0; i < 100 && control.changes == 0; ++i) reconfiguration.Tick(Table({2, 3, 4}));
+  EXPECT_EQ(control.transferred, (std::set{ReplicaId(3), ReplicaId(4)}));
 }
 
 TEST(ReconfigurationTest, AJointChangeUnderWayIsWaitedFor) {

@@ -159,8 +159,8 @@ void HealthReporter::StartHostProbe() {
       });
 }
 
-bool HealthReporter::IsSilent(const ReportExchange::PeerState& state) const {
-  return state.report && state.last_contact_ns + kSilenceTimeoutNs < sources_.clock.MonotonicNs();
+bool HealthReporter::IsReachable(ReplicaId peer) const {
+  return sources_.backend.peers().IsHeardWithin(peer, kSilenceTimeoutNs);
 }
 
 std::int64_t HealthReporter::SecondsSince(std::optional<std::uint64_t> since_ns) const {
@@ -193,9 +193,9 @@ std::vector<MemberStatus> HealthReporter::MemberStatuses() const {
     const auto found = exchange_.peers().find(member.id);
     if (found == exchange_.peers().end()) continue;
     const ReportExchange::PeerState& state = found->second;
-    status.reachable = state.linked && !IsSilent(state);
-    if (state.linked && !status.reachable) status.problem = kSilentPeerProblem;
-    status.silent_ms = state.linked && !state.report ? 0 : NsToMs(sources_.clock.MonotonicNs() - state.last_contact_ns);
+    status.reachable = IsReachable(member.id);
+    if (sources_.backend.peers().IsLinked(member.id) && !status.reachable) status.problem = kSilentPeerProblem;
+    status.silent_ms = NsToMs(sources_.backend.peers().SilenceNs(member.id));
     status.clock_ahead_ms = state.clock_ahead_ms;
     status.incarnation = static_cast<std::int64_t>(state.incarnation.value);
     status.round_trip_us = status.reachable ? state.RoundTripUs() : -1;
@@ -254,7 +254,7 @@ HealthReport HealthReporter::LocalReport() const {
 std::vector<HealthReport> HealthReporter::AllReports() const {
   std::vector<HealthReport> reports{LocalReport()};
   for (const auto& [peer, state] : exchange_.peers()) {
-    if (state.report && !IsSilent(state)) reports.push_back(*state.report);
+    if (state.report && IsReachable(peer)) reports.push_back(*state.report);
   }
   return reports;
 }

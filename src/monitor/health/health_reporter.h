@@ -74,7 +74,7 @@ class HealthReporter {
   void SampleMetrics(std::uint64_t now_ns);
   void StartHostProbe();
   std::vector<MemberStatus> MemberStatuses() const;
-  bool IsSilent(const ReportExchange::PeerState& state) const;
+  bool IsReachable(ReplicaId peer) const;
   std::int64_t SecondsSince(std::optional<std::uint64_t> since_ns) const;
 
   const Sources sources_;

@@ -331,19 +331,6 @@ TEST(SurveyTest, TheArchivedDirectoryWithTheHighestNumberIsNamed) {
   std::filesystem::remove_all(data);
 }
 
-TEST_F(ReportExchangeTest, PeerCountsAsLinkedBeforeItsFirstReport) {
-  ReportExchange exchange(ReplicaId(1), *this, *this, *this, [] { return HealthyMembers(1)[0]; });
-  const ReplicaId peer(2);
-  exchange.OnLinkUp(peer, LinkId(1), Incarnation(1));
-  ASSERT_TRUE(exchange.peers().contains(peer));
-  EXPECT_TRUE(exchange.peers().at(peer).linked);
-  EXPECT_FALSE(exchange.peers().at(peer).report);
-  exchange.OnLinkDown(peer, LinkId(1));
-  EXPECT_FALSE(exchange.peers().at(peer).linked);
-  exchange.OnLinkUp(peer, LinkId(2), Incarnation(1));
-  EXPECT_TRUE(exchange.peers().at(peer).linked);
-}
-
 TEST(HealthReportTest, QuarantinedReplicasSurviveEncoding) {
   std::vector<HealthReport> reports = HealthyMembers(1);
   reports[0].integrity = {7, 2, 3, {{"tenant", true, "its state differs"}}};

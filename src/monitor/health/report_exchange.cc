@@ -36,7 +36,7 @@ HealthReport ReportExchange::LocalReport() const {
     if (found == peers_.end()) continue;
     const PeerState& state = found->second;
     if (state.report && state.report->sent_us >= 0)
-      member.echo_us = state.report->sent_us + ToMicroseconds(now_ns - state.last_contact_ns);
+      member.echo_us = state.report->sent_us + ToMicroseconds(now_ns - state.received_ns);
   }
   return report;
 }
@@ -65,14 +65,13 @@ void ReportExchange::Broadcast() {
 }
 
 void ReportExchange::OnLinkUp(ReplicaId peer, LinkId link, Incarnation incarnation) {
-  peers_[peer] = {true, std::nullopt, clock_.MonotonicNs(), 0, incarnation};
+  peers_[peer] = {.report = std::nullopt, .incarnation = incarnation};
   group_.OnLinkUp(peer, link, incarnation);
   transport_.Send(peer, EncodeReportFrame(LocalReport()));
 }
 
 void ReportExchange::OnLinkDown(ReplicaId peer, LinkId link) {
-  PeerState& state = peers_[peer];
-  state = {false, std::nullopt, state.report ? state.last_contact_ns : clock_.MonotonicNs()};
+  peers_[peer] = {};
   group_.OnLinkDown(peer, link);
 }
 
@@ -95,9 +94,8 @@ bool ReportExchange::TryHandleReport(ReplicaId peer, std::string_view frame) {
   } else if (reports->front().members.empty()) {
     reports->front().members = std::move(state.report->members);
   }
-  state.linked = true;
   state.report = std::move(reports->front());
-  state.last_contact_ns = now_ns;
+  state.received_ns = now_ns;
   state.clock_ahead_ms = std::max<std::int64_t>(ahead_ms, 0);
   return true;
 }

@@ -33,9 +33,8 @@ namespace quorate::server::health {
 class ReportExchange final : public env::TransportListener {
  public:
   struct PeerState {
-    bool linked = false;
     std::optional<HealthReport> report;
-    std::uint64_t last_contact_ns = 0;
+    std::uint64_t received_ns = 0;  // When `report` arrived.
     // A lower bound, because the transit time of a frame only makes the sender's clock appear behind.
     std::int64_t clock_ahead_ms = 0;
     Incarnation incarnation = {};

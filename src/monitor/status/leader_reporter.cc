@@ -1,6 +1,7 @@
 #include "monitor/status/leader_reporter.h"
 
 #include <algorithm>
+#include <map>
 
 #include "base/log.h"
 #include "base/time_units.h"
@@ -28,8 +29,6 @@ LeaderReporter::LeaderReporter(const ServeConfig& config, const replica::Group& 
 
 void LeaderReporter::Poll(std::uint64_t now_ns) {
   const LeaderLog::View view = CurrentView();
-  last_poll_ns_ = now_ns;
-  view.leader ? peer_activity_.clear() : UpdatePeerActivity(now_ns);
   for (const LeaderLog::Line& line : log_.Update(now_ns, view))
     line.is_warning ? LogWarn(line.text) : LogInfo(line.text);
   if (ready_log_pending_ && view.leader && !view.awaiting_snapshot) {
@@ -61,23 +60,15 @@ std::string LeaderReporter::NameOf(ReplicaId member) const {
   return "member " + std::to_string(member.value);
 }
 
-void LeaderReporter::UpdatePeerActivity(std::uint64_t now_ns) {
-  for (const auto& [id, peer] : transport_.peers()) {
-    PeerActivity& activity = peer_activity_.try_emplace(id, PeerActivity{peer.frames, now_ns}).first->second;
-    if (activity.frames != peer.frames) activity = {peer.frames, now_ns};
-  }
-}
-
 std::vector<LeaderLog::Hooks::SilentVoter> LeaderReporter::SilentVoters() const {
   std::vector<LeaderLog::Hooks::SilentVoter> silent;
   const std::map<ReplicaId, env::TcpPeerState> peers = transport_.peers();
   for (const ReplicaId voter : group_.membership().voters) {
     const auto peer = peers.find(voter);
     if (voter == self_) continue;
-    if (peer == peers.end() || !peer->second.linked) {
+    if (!backend_.peers().IsLinked(voter)) {
       silent.push_back({NameOf(voter), peer == peers.end() ? std::string() : peer->second.trouble});
-    } else if (const auto activity = peer_activity_.find(voter);
-               activity != peer_activity_.end() && activity->second.at_ns + kSilenceTimeoutNs < last_poll_ns_) {
+    } else if (!backend_.peers().IsHeardWithin(voter, kSilenceTimeoutNs)) {
       silent.push_back({NameOf(voter), "connected, but says nothing"});
     }
   }

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -26,7 +25,6 @@ class LeaderReporter {
  private:
   LeaderLog::View CurrentView() const;
   std::string NameOf(ReplicaId member) const;
-  void UpdatePeerActivity(std::uint64_t now_ns);
   std::vector<LeaderLog::Hooks::SilentVoter> SilentVoters() const;
 
   const ReplicaId self_;
@@ -34,14 +32,6 @@ class LeaderReporter {
   const host::GroupBackend& backend_;
   const env::TcpTransport& transport_;
   ServiceManager& manager_;
-  // Records when each peer last sent a frame, while there is no leader. A healthy peer takes part in elections, so
-  // silence indicates a problem.
-  struct PeerActivity {
-    std::uint64_t frames = 0;
-    std::uint64_t at_ns = 0;
-  };
-  std::map<ReplicaId, PeerActivity> peer_activity_;
-  std::uint64_t last_poll_ns_ = 0;
   bool ready_log_pending_;  // Log etcd's "ready" message once, because scripts wait for it.
   LeaderLog log_;
 };

@@ -178,22 +178,22 @@ class PortImpl final : public Port {
   }
 
   std::vector<MemberMonitor::Peer> Peers() const {
-    const std::set<ReplicaId> connected = context_.connected_peers();
     const std::vector<coord::MemberInfo> replicas = GroupMembers();
     std::vector<MemberMonitor::Peer> peers;
     for (const coord::MemberInfo& member : context_.cluster_members ? context_.cluster_members() : replicas) {
       const auto replica = std::ranges::find(replicas, member.id, &coord::MemberInfo::id);
       const bool has_replica = replica != replicas.end();
-      peers.push_back(
-          {member.id, member.name, has_replica, has_replica && !replica->learner, connected.contains(member.id)});
-      if (context_.frames_from) peers.back().frames = context_.frames_from(member.id);
+      const bool heard = context_.host.peers().IsHeardWithin(member.id, MemberMonitor::kTickNs);
+      peers.push_back({member.id, member.name, has_replica, has_replica && !replica->learner, heard});
     }
     return peers;
   }
 
   std::vector<frontend::consul::Member> Members() const {
-    std::set<ReplicaId> alive = context_.connected_peers();
-    std::erase_if(alive, [this](ReplicaId member) { return monitor_.IsSilent(member); });
+    std::set<ReplicaId> alive = context_.host.peers().Linked();
+    std::erase_if(alive, [this](ReplicaId member) {
+      return context_.host.peers().SilenceNs(member) >= MemberMonitor::kSilentAfterNs;
+    });
     alive.insert(context_.backend.cluster().self);
     std::vector<frontend::consul::Member> members;
     for (const coord::MemberInfo& member : GroupMembers()) {

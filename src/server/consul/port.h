@@ -38,15 +38,12 @@ class Port {
     env::Executor& executor;
     const env::Clock& clock;
     env::Random& random;
-    std::size_t descriptors = 0;                           // The file descriptors available for connections.
-    std::function<std::set<ReplicaId>()> connected_peers;  // Returns replica ids of this group.
+    std::size_t descriptors = 0;  // The file descriptors available for connections.
     std::shared_ptr<RequestCounters> requests = nullptr;
     std::function<std::vector<coord::MemberInfo>()> members = nullptr;  // Set for a space, which has no member table.
     std::string space = "default";
     std::function<std::vector<coord::SpacePort>()> space_ports = nullptr;       // Set for a space.
     std::function<std::vector<coord::MemberInfo>()> cluster_members = nullptr;  // Set for a space.
-    // Counts the frames from a peer. Set if `connected_peers` includes the peers that are silent.
-    std::function<std::uint64_t(ReplicaId)> frames_from = nullptr;
     AgentMonitor::Sender send_heartbeats = nullptr;
     // Set for `default`. See frontend::consul::Api::transfer_leadership.
     std::function<void(ReplicaId to, std::function<void(const Status&)> done)> transfer_leadership = nullptr;

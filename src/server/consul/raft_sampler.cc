@@ -15,7 +15,8 @@ RaftSampler::RaftSampler(const Port::Context& context, frontend::consul::Telemet
 void RaftSampler::Tick() {
   using consensus::Role;
   // Alerts on the last contact commonly fire at 200 ms. A space does not report it, and a node may have many spaces.
-  timer_.Set(context_.frames_from ? 100 * kMillisecond : kSecond, [this] { Tick(); });
+  const bool is_space = context_.members != nullptr;
+  timer_.Set(is_space ? kSecond : 100 * kMillisecond, [this] { Tick(); });
   const replica::GroupStatus now = context_.host.group().status();
   const Role role = now.leadership.role;
   const bool changed = role != last_.leadership.role || now.leadership.ballot != last_.leadership.ballot;
@@ -28,19 +29,13 @@ void RaftSampler::Tick() {
                    leads && now.applied > last_.applied ? now.applied.value - last_.applied.value : 0);
   telemetry_.SetGauge("consul.raft.applied_index", static_cast<double>(now.applied.value));
   last_ = now;
-  SampleContacts(leads);
+  if (leads && !is_space) SampleContacts();
 }
 
-void RaftSampler::SampleContacts(bool leads) {
-  std::map<ReplicaId, Contact> previous = std::exchange(contacts_, {});
-  if (!leads || !context_.frames_from) return;
-  const std::uint64_t now_ns = context_.clock.MonotonicNs();
+void RaftSampler::SampleContacts() {
   for (const ReplicaId voter : context_.host.group().membership().voters) {
     if (voter == context_.backend.cluster().self) continue;
-    const std::uint64_t frames = context_.frames_from(voter);
-    const bool silent = previous.contains(voter) && previous[voter].frames == frames;
-    contacts_[voter] = {frames, silent ? previous[voter].heard_ns : now_ns};
-    telemetry_.AddDuration("consul.raft.leader.lastContact", now_ns - contacts_[voter].heard_ns);
+    telemetry_.AddDuration("consul.raft.leader.lastContact", context_.host.peers().SilenceNs(voter));
   }
 }
 

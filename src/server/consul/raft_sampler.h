@@ -1,9 +1,6 @@
 // RaftSampler polls the local replica for the consul.raft.* metrics. It runs on the main thread.
 #pragma once
 
-#include <cstdint>
-#include <map>
-
 #include "base/ids.h"
 #include "env/scoped_timer.h"
 #include "frontend/consul/telemetry.h"
@@ -17,17 +14,12 @@ class RaftSampler {
   RaftSampler(const Port::Context& context, frontend::consul::Telemetry& telemetry);
 
  private:
-  struct Contact {
-    std::uint64_t frames = 0, heard_ns = 0;
-  };
-
   void Tick();
-  void SampleContacts(bool leads);
+  void SampleContacts();
 
   const Port::Context& context_;
   frontend::consul::Telemetry& telemetry_;
   replica::GroupStatus last_;
-  std::map<ReplicaId, Contact> contacts_;  // Empty unless this member leads.
   env::ScopedTimer timer_;
 };
 

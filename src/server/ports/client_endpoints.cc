@@ -248,7 +248,7 @@ Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
   Result<std::unique_ptr<zookeeper::Port>> port =
       zookeeper::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_,
-                             ZooKeeperDescriptors(), deps_->linked, NewCounters(ClientProtocol::kZooKeeper)});
+                             ZooKeeperDescriptors(), NewCounters(ClientProtocol::kZooKeeper)});
   if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();
@@ -268,10 +268,9 @@ Status ClientEndpoints::OpenConsul() {
     services.SetDefaultAgentMonitor(&*agent_monitor_);
     return Status::Ok();
   }
-  consul::Port::Context context{
-      config_, deps_->host, *backend_,           reactor_,      executor_,
-      clock_,  random_,     ConsulDescriptors(), deps_->linked, NewCounters(ClientProtocol::kConsul)};
-  context.frames_from = [this](ReplicaId peer) { return deps_->transport.peers()[peer].frames; };
+  consul::Port::Context context{config_,  deps_->host,         *backend_,
+                                reactor_, executor_,           clock_,
+                                random_,  ConsulDescriptors(), NewCounters(ClientProtocol::kConsul)};
   context.send_heartbeats = send_heartbeats;
   context.transfer_leadership = std::bind_front(&SpaceServices::TransferLeadership, &services);
   ASSIGN_OR_RETURN(consul_, consul::Port::Open(context));

@@ -54,7 +54,6 @@ class ClientEndpoints {
     env::TcpTransport& transport;
     const MemberReplacer& replacer;
     host::NodeServices node;
-    std::function<std::set<ReplicaId>()> linked;
     std::function<bool()> is_disk_full;
     JournalThread* journal = nullptr;  // Null with --journal off.
   };

@@ -65,8 +65,7 @@ void SpaceServices::Serve(GroupId group, coord::SpacePort::Wire protocol, std::u
     services->zookeeper =
         *zookeeper::Port::Open({config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_,
                                 context_.node.executor, context_.node.clock, context_.random, connections_max_,
-                                [this] { return LinkedNodes(); }, NewCounters(group, ClientProtocol::kZooKeeper),
-                                [this, group] {
+                                NewCounters(group, ClientProtocol::kZooKeeper), [this, group] {
                                   const coord::Space* row = context_.table().Find(group);
                                   return row == nullptr ? 0 : row->quota_bytes;
                                 }});
@@ -80,10 +79,9 @@ consul::Port* SpaceServices::GetOrStartConsul(GroupId group) {
   if (services->consul == nullptr) {
     services->consul = *consul::Port::Open(
         {config_, manager_.replicas().Find(group)->host(), *services->backend, reactor_, context_.node.executor,
-         context_.node.clock, context_.random, connections_max_, [this] { return LinkedNodes(); },
-         NewCounters(group, ClientProtocol::kConsul), [this, group] { return ReplicaNodes(group); },
-         context_.table().Find(group)->name, [this, group] { return PortsOf(group); },
-         [this] { return context_.system_group.backend().members(); }, /*frames_from=*/nullptr,
+         context_.node.clock, context_.random, connections_max_, NewCounters(group, ClientProtocol::kConsul),
+         [this, group] { return ReplicaNodes(group); }, context_.table().Find(group)->name,
+         [this, group] { return PortsOf(group); }, [this] { return context_.system_group.backend().members(); },
          leader_relay_.SenderFor(group)},
         {}, {});
     if (draining_) services->consul->Drain();
@@ -182,14 +180,6 @@ void SpaceServices::FillConsulState(const consul::Port* default_port, health::He
 
 std::shared_ptr<RequestCounters> SpaceServices::NewCounters(GroupId group, ClientProtocol protocol) {
   return traffic_.NewCounters(group, context_.table().Find(group)->name, protocol);
-}
-
-std::set<ReplicaId> SpaceServices::LinkedNodes() const {
-  std::set<ReplicaId> nodes;
-  for (const auto& [node_tag, peer] : context_.router.peers()) {
-    if (context_.IsReachable(peer.node)) nodes.insert(MemberIdOf(peer.node));
-  }
-  return nodes;
 }
 
 std::vector<coord::MemberInfo> SpaceServices::ReplicaNodes(GroupId group) const {

@@ -64,7 +64,6 @@ class SpaceServices {
   void MoveOwnLeadership(ReplicaId to, consul::LeaderRelay::Done done);
   consul::AgentMonitor* FindAgentMonitor(GroupId group);
   std::shared_ptr<RequestCounters> NewCounters(GroupId group, ClientProtocol protocol);
-  std::set<ReplicaId> LinkedNodes() const;
   std::vector<coord::SpacePort> PortsOf(GroupId group) const;
   std::vector<coord::MemberInfo> ReplicaNodes(GroupId group) const;
 

@@ -137,9 +137,17 @@ void EnsembleView::Tick() {
   std::optional<coord::CommandBody> update = NextUpdate();
   next_poll_ns_ = update ? UINT64_MAX : now_ns + kEnsemblePollIntervalNs;
   if (!update) return;
-  Propose(*std::move(update), std::nullopt, [this](const Result<coord::CommandOutcome>& outcome) {
-    next_poll_ns_ = outcome.ok() ? 0 : context_.clock.MonotonicNs() + kEnsemblePollIntervalNs;
-  });
+
+  const auto schedule_poll = [this](bool succeeded) {
+    next_poll_ns_ = succeeded ? 0 : context_.clock.MonotonicNs() + kEnsemblePollIntervalNs;
+  };
+  if (std::holds_alternative<coord::AddMember>(*update)) {
+    context_.host.backend().ChangeMembers(
+        *std::move(update), lifetime_.Guard([schedule_poll](const Status& status) { schedule_poll(status.ok()); }));
+  } else {
+    Propose(*std::move(update), std::nullopt,
+            [schedule_poll](const Result<coord::CommandOutcome>& outcome) { schedule_poll(outcome.ok()); });
+  }
 }
 
 std::optional<coord::CommandBody> EnsembleView::NextUpdate() {

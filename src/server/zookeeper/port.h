@@ -32,7 +32,6 @@ class Port {
     const env::Clock& clock;
     env::Random& random;
     std::size_t descriptors = 0;  // The file descriptors available for connections.
-    std::function<std::set<ReplicaId>()> connected_peers;
     std::shared_ptr<RequestCounters> requests = nullptr;
     std::function<std::int64_t()> space_quota_bytes = nullptr;  // Null for the system group.
   };

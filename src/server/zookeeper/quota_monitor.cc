@@ -45,7 +45,7 @@ std::optional<coord::Alarm> QuotaMonitor::FindAlarmToClear() const {
   if (!concerns_zookeeper || !context_.host.catch_up_state().caught_up() || !HasFreeSpace()) return std::nullopt;
   for (const coord::Alarm& alarm : context_.host.machine().alarms()) {
     if (alarm.type != coord::AlarmType::kNoSpace) continue;
-    if (context_.space_quota_bytes || !context_.connected_peers().contains(alarm.member)) return alarm;
+    if (context_.space_quota_bytes || !context_.host.peers().IsReachable(alarm.member)) return alarm;
   }
   return std::nullopt;
 }

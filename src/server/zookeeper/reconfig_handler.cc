@@ -157,7 +157,7 @@ bool ReconfigHandler::IsDemoted(ServerId id) const {
 
 bool ReconfigHandler::IsReachable(ServerId id, const ServerLine& line) const {
   if (const auto member = old_servers_.members.find(id); member != old_servers_.members.end()) {
-    if (member->second == context_.config.self || context_.connected_peers().contains(member->second)) return true;
+    if (member->second == context_.config.self || context_.host.peers().IsReachable(member->second)) return true;
     for (const coord::MemberInfo& info : context_.host.backend().members()) {
       if (info.id == member->second && !info.name.empty()) return false;  // Without a name, it is still joining.
     }

@@ -151,8 +151,8 @@ ServerInfo::Load ServerInfo::CountLoad() const {
 }
 
 ServerInfo::Followers ServerInfo::CountFollowers() const {
-  const members::GroupControl group(context_.host.group());
-  const std::set<ReplicaId> connected = context_.connected_peers(), caught_up = group.CaughtUp();
+  const members::GroupControl group(context_.host.group(), context_.host.peers());
+  const std::set<ReplicaId> connected = context_.host.peers().Reachable(), caught_up = group.CaughtUp();
   const EnsembleView::Servers servers = ensemble_.CurrentServers();
   Followers followers;
   for (const auto& [id, member] : servers.members) {

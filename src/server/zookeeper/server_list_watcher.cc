@@ -167,12 +167,11 @@ void ServerListWatcher::UpdatePlanner() {
   state.leads = leader == self;
   state.has_client_data = HasClientData(machine);
   state.caught_up = deps_.host.catch_up_state().caught_up();
-  const std::set<ReplicaId> linked = deps_.linked();
   for (const coord::MemberInfo& member : deps_.host.backend().members()) {
     const std::vector<Member> addresses = AddressesOf({member});
     state.members.push_back({member.id, member.name, addresses.empty() ? HostPort() : addresses.front().peer,
                              member.learner, deps_.directory.peers().contains(member.id),
-                             member.id == self || linked.contains(member.id)});
+                             member.id == self || deps_.host.peers().IsReachable(member.id)});
   }
   planner_.Update(std::move(state));
   const Status stored = deps_.directory.SetServerList(planner_.record());
@@ -186,11 +185,8 @@ void ServerListWatcher::ProposeNextChange() {
   if (changes.empty()) return;
   const ServerListPlanner::Change& change = changes[refused_changes_ % changes.size()];
   proposing_ = true;
-  coord::RequestContext context;
-  context.who = coord::ServerIdentity();
-  const auto done = [this, description = DescribeChange(change)](const Result<coord::CommandOutcome>& outcome) {
+  const auto done = [this, description = DescribeChange(change)](const Status& status) {
     proposing_ = false;
-    const Status status = outcome.ok() ? outcome->status : outcome.status();
     refused_changes_ = status.ok() ? 0 : refused_changes_ + 1;
     if (status.ok()) {
       next_round_ns_ = 0;
@@ -200,18 +196,7 @@ void ServerListWatcher::ProposeNextChange() {
     const std::string message = "cannot " + description + " yet, and will retry: " + status.message();
     if (logged_refusals_.insert(message).second) LogInfo(message);
   };
-  coord::Command command{{}, CommandFor(change)};
-  if (change.kind != ChangeKind::kAddLearner)
-    return deps_.host.backend().Propose(context, std::move(command), lifetime_.Guard(done));
-  // The backend would refuse while a voter is down. This learner needs no spare voter, because it
-  // votes only once it has caught up.
-  command.envelope.auth_revision = coord::kServerAuthRevision;
-  deps_.host.group().Propose(coord::EncodeCommand(command), 0,
-                             lifetime_.Guard([done](const replica::ProposeResult& result) {
-                               const auto* outcome = dynamic_cast<const coord::CommandOutcome*>(result.outcome.get());
-                               if (outcome == nullptr) return done(Status::Unavailable("no majority has answered"));
-                               done(*outcome);
-                             }));
+  deps_.host.backend().ChangeMembers(CommandFor(change), lifetime_.Guard(done));
 }
 
 coord::CommandBody ServerListWatcher::CommandFor(const ServerListPlanner::Change& change) const {

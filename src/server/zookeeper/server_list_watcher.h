@@ -29,7 +29,6 @@ class ServerListWatcher {
     const env::Clock& clock;
     env::Random& random;
     std::function<bool()> has_log;
-    std::function<std::set<ReplicaId>()> linked;
   };
 
   explicit ServerListWatcher(Dependencies deps);

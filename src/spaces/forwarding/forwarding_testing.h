@@ -26,7 +26,9 @@ namespace quorate::spaces::forwarding {
 // Keeps the frames that a PeerRouter sends, and stands in for the system group.
 struct CapturedLinks final : env::Transport, env::TransportListener {
   void Start(env::TransportListener*) override {}
-  void Send(ReplicaId peer, Bytes frame) override { frames.emplace_back(peer, std::move(frame)); }
+  void Send(ReplicaId peer, Bytes frame) override {
+    if (!IsHeartbeat(frame)) frames.emplace_back(peer, std::move(frame));
+  }
   void OnLinkUp(ReplicaId, LinkId, Incarnation) override {}
   void OnLinkDown(ReplicaId, LinkId) override {}
   void OnLinkRefused(ReplicaId) override {}
@@ -53,8 +55,10 @@ class ForwardingTest : public ClusterTest, private FairMux::Receiver {
     space_.reset();
     context_.reset();
     SpaceContext& real = node(n).manager->context();
+    space_context_.reset();
+    peers_.emplace(ReplicaId(n), /*silent_after_ticks=*/1);
     space_context_.emplace(
-        SpaceContext{real.options, real.self, real.node, real.store, world_, real.system_group, {links_, 1}});
+        SpaceContext{real.options, real.self, real.node, real.store, world_, real.system_group, {links_, *peers_}});
     space_context_->strands = real.strands;
     router().Start(links_);
     for (std::uint64_t peer = 1; peer <= TestWorld::kNodes; ++peer) {
@@ -172,6 +176,7 @@ class ForwardingTest : public ClusterTest, private FairMux::Receiver {
   void StartGet(const coord::RequestContext& context = {}) { space_->Read(context, RangeOf("k"), Record("get")); }
 
   CapturedLinks links_;
+  std::optional<host::PeerTable> peers_;
   std::string trace_;
   std::string last_body_;  // The fields of the last message that the trace does not show.
   std::optional<SpaceContext> space_context_;

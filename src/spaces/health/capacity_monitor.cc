@@ -29,7 +29,7 @@ std::string MebibytesText(std::uint64_t bytes) {
 
 CapacityMonitor::CapacityMonitor(SpaceContext& context, ReplicaSet& replicas, ResourceBudget& budget)
     : context_(context), replicas_(replicas), budget_(budget) {
-  context_.router.Listen(Channel::kCapacity, this);
+  context_.router.AddObserver(this);
   replicas_.AddObserver(this);
   if (options_.measure_volume) volume_ = options_.measure_volume();
   if (!options_.measure_memory) return;
@@ -41,7 +41,7 @@ CapacityMonitor::CapacityMonitor(SpaceContext& context, ReplicaSet& replicas, Re
 
 CapacityMonitor::~CapacityMonitor() {
   replicas_.RemoveObserver(this);
-  context_.router.Listen(Channel::kCapacity, nullptr);
+  context_.router.RemoveObserver(this);
 }
 
 void CapacityMonitor::Tick() {
@@ -50,11 +50,7 @@ void CapacityMonitor::Tick() {
   ObserveDisk();
   ++ticks_;
 
-  if (std::exchange(announced_, OwnCapacity()) != OwnCapacity()) {
-    for (const auto& [tag, peer] : context_.router.peers()) {
-      if (peer.link) SendNotice(peer.node);
-    }
-  }
+  context_.router.SetOwnCapacity(OwnCapacity());
   Publish();
 }
 
@@ -182,53 +178,21 @@ host::NodeCapacity CapacityMonitor::OwnCapacity() const {
           .lacks_disk_space = lacks_disk_space_};
 }
 
-void CapacityMonitor::SendNotice(NodeId node) {
-  Writer frame = PeerRouter::NewFrame(Channel::kCapacity);
-  frame.PutBool(announced_.lacks_memory);
-  frame.PutBool(announced_.lacks_disk_space);
-  context_.router.Send(node, std::move(frame));
-}
-
-// Bytes after the known fields are ignored, so that a later version can add fields.
-void CapacityMonitor::OnFrame(NodeId node, Bytes body) {
-  Reader in(body.view());
-  const host::NodeCapacity capacity{true, in.GetBool(), in.GetBool()};
-  if (!in.ok()) return;
-
-  full_peers_.erase(node);
-  if (capacity.is_full()) full_peers_.emplace(node, capacity);
-  Publish();
-}
-
-void CapacityMonitor::OnLinkUp(NodeId node) {
-  full_peers_.erase(node);
-  if (announced_.is_full()) SendNotice(node);
-}
-
-void CapacityMonitor::OnLinkDown(NodeId node) {
-  full_peers_.erase(node);
-}
-
 void CapacityMonitor::OnReplicaStarted(Replica& replica) {
   replica.host().backend().growth_guard().SetCapacities(capacity_of_);
 }
 
 void CapacityMonitor::Publish() {
-  Capacities capacities = full_peers_;
-  if (!capacities.empty() || announced_.is_full()) {
-    capacities.emplace(context_.self, announced_);
-    for (const auto& [tag, peer] : context_.router.peers()) {
-      if (context_.router.IsReachable(tag)) capacities.try_emplace(tag, host::NodeCapacity{.is_reachable = true});
-    }
+  const host::PeerTable& peers = context_.peers();
+  const auto is_full = [](const auto& row) { return row.second.capacity.is_full(); };
+  Capacities capacities;
+  if (context_.IsFull(context_.self) || std::ranges::any_of(peers.all(), is_full)) {
+    capacities.emplace(context_.self, peers.CapacityOf(context_.self));
+    for (const auto& [tag, peer] : peers.all()) capacities.emplace(tag, peers.CapacityOf(tag));
   }
   if (capacities == published_) return;
 
   published_ = capacities;
-  context_.full_nodes.clear();
-  for (const auto& [tag, capacity] : capacities) {
-    if (capacity.is_full()) context_.full_nodes.insert(tag);
-  }
-
   capacity_of_ = nullptr;
   if (!capacities.empty()) {
     capacity_of_ = [capacities = std::move(capacities)](ReplicaId replica) {

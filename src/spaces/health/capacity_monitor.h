@@ -5,8 +5,7 @@
 // groups flush their deletions and release their log. If only this node lacks memory, MemoryBrake pauses the groups
 // that grow.
 //
-// A full node sends a notice to each peer when its state changes, and on each new link. Other nodes send nothing, so a
-// node of an older version counts as having capacity.
+// The peer table has the capacity of each node. PeerRouter sends this node's capacity to the peers.
 //
 // Runs on the main thread. Without CapacityOptions, as in the simulator, the node is never full.
 #pragma once
@@ -24,7 +23,7 @@
 
 namespace quorate::spaces {
 
-class CapacityMonitor final : private ChannelListener, private ReplicaSetObserver {
+class CapacityMonitor final : private PeerStatusObserver, private ReplicaSetObserver {
  public:
   struct Consumer {
     std::string space;
@@ -49,9 +48,7 @@ class CapacityMonitor final : private ChannelListener, private ReplicaSetObserve
  private:
   using Capacities = std::map<coord::NodeTag, host::NodeCapacity>;
 
-  void OnFrame(NodeId node, Bytes body) override;
-  void OnLinkUp(NodeId node) override;
-  void OnLinkDown(NodeId node) override;
+  void OnPeerStatus(NodeId) override { Publish(); }
   void OnReplicaStarted(Replica& replica) override;
 
   void ObserveMemory();
@@ -60,7 +57,6 @@ class CapacityMonitor final : private ChannelListener, private ReplicaSetObserve
   void ObserveDisk();
   void MeasureVolume(std::uint64_t logged_bytes);
   host::NodeCapacity OwnCapacity() const;
-  void SendNotice(NodeId node);
   void Publish();
 
   SpaceContext& context_;
@@ -81,8 +77,6 @@ class CapacityMonitor final : private ChannelListener, private ReplicaSetObserve
   std::uint64_t logged_at_tick_ = 0;
   std::uint64_t recently_logged_bytes_ = 0;  // A moving sum over about a second.
 
-  std::map<coord::NodeTag, host::NodeCapacity> full_peers_;
-  host::NodeCapacity announced_ = OwnCapacity();
   Capacities published_;  // Empty while no node is full.
   host::GrowthGuard::CapacityOf capacity_of_;
   LifetimeGuard lifetime_;

@@ -10,8 +10,6 @@
 namespace quorate::spaces {
 namespace {
 
-constexpr std::uint8_t kNoticeMark = 'd';  // The first byte of the body of a heartbeat that is a notice.
-constexpr std::uint64_t kNoticeSilenceTicks = 10;
 constexpr std::uint64_t kStandstillFreshNs = 300 * kMillisecond;  // A group repeats its finding every 100 ms.
 
 // The log and the snapshots may be on different volumes. A start removes files with these suffixes.
@@ -36,26 +34,19 @@ Status ProbeFiles(env::Disk& disk, std::uint64_t bytes) {
 }  // namespace
 
 DiskMonitor::DiskMonitor(SpaceContext& context, ReplicaSet& replicas) : context_(context), replicas_(replicas) {
-  context_.router.Listen(Channel::kHeartbeat, this);
+  context_.router.AddObserver(this);
   replicas_.AddObserver(this);
 }
 
 DiskMonitor::~DiskMonitor() {
   replicas_.RemoveObserver(this);
-  context_.router.Listen(Channel::kHeartbeat, nullptr);
+  context_.router.RemoveObserver(this);
 }
 
 void DiskMonitor::Tick() {
-  const bool was_degraded = state_.stage() != replica::DiskStage::kHealthy;
   ObserveDisk();
-  const bool announces = was_degraded || state_.stage() != replica::DiskStage::kHealthy;
-  for (auto& [node, peer] : peers_) {
-    if (++peer.silent_ticks > kNoticeSilenceTicks) peer.notice = {};
-    ProbeIfNeeded(node, peer);
-  }
-  for (const auto& [tag, link] : context_.router.peers()) {
-    if (link.link && (announces || context_.degraded_nodes.contains(link.node))) SendNotice(link.node);
-  }
+  context_.router.SetOwnDisk(OwnNotice());
+  for (const auto& [tag, peer] : context_.peers().all()) ProbeIfNeeded(peer.node);
   Publish();
 }
 
@@ -77,37 +68,24 @@ void DiskMonitor::ObserveDisk() {
   }
 }
 
-void DiskMonitor::SendNotice(NodeId node) {
-  const auto peer = peers_.find(node);
-  Writer frame = PeerRouter::NewFrame(Channel::kHeartbeat);
-  frame.Put8(kNoticeMark);
-  frame.PutBool(state_.stage() != replica::DiskStage::kHealthy);
-  frame.PutBool(state_.IsWorking(context_.now_ns()));
-  frame.PutBool(state_.fault() != DiskFault::kLogOverdue);
-  frame.PutVarint(state_.fault() == DiskFault::kNone ? 0 : state_.fault_number());
-  frame.PutVarint(peer == peers_.end() ? 0 : peer->second.echo);
-  context_.router.Send(node, std::move(frame));
+host::DiskNotice DiskMonitor::OwnNotice() const {
+  return {.degraded = state_.stage() != replica::DiskStage::kHealthy,
+          .working = state_.IsWorking(context_.now_ns()),
+          .needs_file_probe = state_.fault() != DiskFault::kLogOverdue,
+          .fault_number = state_.fault() == DiskFault::kNone ? 0 : state_.fault_number()};
 }
 
-// Bytes after the known fields are ignored, so that a later version can add fields.
-void DiskMonitor::OnFrame(NodeId node, Bytes body) {
-  Reader in(body.view());
-  if (in.Get8() != kNoticeMark) return;
-  const Notice notice{in.GetBool(), in.GetBool(), in.GetBool(), in.GetVarint(), in.GetVarint()};
-  if (!in.ok()) return;
-  Peer& peer = peers_[node];
-  peer.notice = notice;
-  peer.silent_ticks = 0;
-  ProbeIfNeeded(node, peer);
+void DiskMonitor::OnPeerStatus(NodeId node) {
+  const LinkId link = context_.router.LinkOf(node);
+  if (Peer& peer = peers_[node]; !link || peer.link != link) peer = {link};
+  ProbeIfNeeded(node);
   Publish();
 }
 
-void DiskMonitor::OnLinkDown(NodeId node) {
-  if (peers_.erase(node) != 0) Publish();
-}
-
-void DiskMonitor::ProbeIfNeeded(NodeId node, Peer& peer) {
-  const std::uint64_t fault_number = peer.notice.fault_number;
+void DiskMonitor::ProbeIfNeeded(NodeId node) {
+  Peer& peer = peers_[node];
+  const host::DiskNotice notice = context_.peers().DiskOf(node);
+  const std::uint64_t fault_number = notice.fault_number;
   const std::uint64_t start_ns = context_.now_ns();
   const bool wanted = fault_number > peer.echo && state_.fault() == DiskFault::kNone;
   if (!wanted || peer.probing || start_ns < peer.next_probe_ns) return;
@@ -117,7 +95,7 @@ void DiskMonitor::ProbeIfNeeded(NodeId node, Peer& peer) {
     const bool passed = status.ok() && context_.now_ns() < start_ns + stall_ns_;
     if (context_.router.LinkOf(node) == link) OnProbed(node, fault_number, passed);
   });
-  context_.node.log.Sync(lifetime_.Guard([this, done, with_files = peer.notice.needs_file_probe] {
+  context_.node.log.Sync(lifetime_.Guard([this, done, with_files = notice.needs_file_probe] {
     if (!with_files) {
       done(Status::Ok());
       return;
@@ -137,7 +115,8 @@ void DiskMonitor::OnProbed(NodeId node, std::uint64_t fault_number, bool passed)
     return;
   }
   peer.echo = fault_number;
-  SendNotice(node);
+  context_.router.SetOwnDisk(OwnNotice());
+  context_.router.SendEcho(node, fault_number);
 }
 
 // Passes the health to all groups if it has changed. A healthy node needs to know only which peers are degraded.
@@ -145,13 +124,11 @@ void DiskMonitor::Publish() {
   const bool degraded = state_.stage() != replica::DiskStage::kHealthy;
   const bool has_fault = state_.fault() != DiskFault::kNone;
   PeerDisks peer_disks;
-  context_.degraded_nodes.clear();
-  if (degraded) context_.degraded_nodes.insert(context_.self);
-  for (const auto& [node, peer] : peers_) {
-    const bool working = degraded && peer.notice.working;
-    const bool proven = working && has_fault && peer.notice.echo == state_.fault_number();
-    if (peer.notice.degraded || working) peer_disks[node] = {peer.notice.degraded, working, proven};
-    if (peer.notice.degraded) context_.degraded_nodes.insert(node);
+  for (const auto& [tag, peer] : context_.peers().all()) {
+    const host::DiskNotice notice = context_.peers().DiskOf(tag);
+    const bool working = degraded && notice.working;
+    const bool proven = working && has_fault && notice.echo == state_.fault_number();
+    if (notice.degraded || working) peer_disks[tag] = {notice.degraded, working, proven};
   }
   if (state_.stage() == health_.stage && state_.blocks() == health_.blocks && peer_disks == peer_disks_) return;
   peer_disks_ = peer_disks;

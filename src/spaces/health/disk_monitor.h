@@ -1,7 +1,7 @@
 // DiskMonitor watches this node's disk (disk_state.h), learns how the disks of its peers are, and passes both to every
 // group of the node. replica/step_aside.h explains what the groups do with that.
 //
-// While a node is degraded, it exchanges a notice with each peer about every 100 ms. Healthy nodes send nothing. A
+// While a node is degraded, it exchanges a host::DiskNotice with each peer about every 100 ms, through PeerRouter. A
 // notice carries the sender's state, and the number of its current fault. A peer that sees a new number probes its own
 // disk, and then echoes the number. The echo is therefore evidence that is newer than the fault, even if every group is
 // quiesced. The probe syncs the log. If the fault may lie outside the log's current segment, the probe also allocates
@@ -9,7 +9,6 @@
 //
 // Failure cases:
 //  - A peer stops counting when its link goes down, when it reports a fault, or after a second without a notice.
-//  - Older versions take a notice for a heartbeat. They never answer, so they provide no evidence.
 //  - If a probe fails or is overdue, it is repeated. Probes do not count for two stall timeouts after that, so that a
 //    shared volume that has recovered is noticed by the degraded node first.
 //
@@ -25,7 +24,7 @@
 
 namespace quorate::spaces {
 
-class DiskMonitor final : private ChannelListener, private ReplicaSetObserver {
+class DiskMonitor final : private PeerStatusObserver, private ReplicaSetObserver {
  public:
   DiskMonitor(SpaceContext& context, ReplicaSet& replicas);
   ~DiskMonitor() override;
@@ -36,31 +35,21 @@ class DiskMonitor final : private ChannelListener, private ReplicaSetObserver {
   const DiskState& state() const { return state_; }
 
  private:
-  struct Notice {
-    bool degraded = false;
-    bool working = false;            // See DiskState::IsWorking.
-    bool needs_file_probe = false;   // A sync of the log is not enough evidence for the sender's fault.
-    std::uint64_t fault_number = 0;  // Zero if the sender has no fault at present.
-    std::uint64_t echo = 0;          // The latest fault of the receiver after which the sender has probed its disk.
-  };
-  // The state of the exchange on a peer's current link.
+  // The probes for the faults of a peer, on its current link.
   struct Peer {
-    Notice notice;  // The latest one. It is reset if the peer falls silent.
-    std::uint64_t silent_ticks = 0;
+    LinkId link;
     std::uint64_t echo = 0;
     bool probing = false;
     std::uint64_t next_probe_ns = 0;
   };
   using PeerDisks = std::map<coord::NodeTag, replica::PeerDisk>;
 
-  void OnFrame(NodeId node, Bytes body) override;
-  void OnLinkUp(NodeId node) override { OnLinkDown(node); }
-  void OnLinkDown(NodeId node) override;
+  void OnPeerStatus(NodeId node) override;
   void OnReplicaStarted(Replica& replica) override { replica.host().group().SetDiskHealth(health_); }
 
   void ObserveDisk();
-  void SendNotice(NodeId node);
-  void ProbeIfNeeded(NodeId node, Peer& peer);
+  host::DiskNotice OwnNotice() const;
+  void ProbeIfNeeded(NodeId node);
   void OnProbed(NodeId node, std::uint64_t fault_number, bool passed);
   void Publish();
 
@@ -68,7 +57,7 @@ class DiskMonitor final : private ChannelListener, private ReplicaSetObserver {
   ReplicaSet& replicas_;
   const std::uint64_t stall_ns_ = context_.options.host.disk_stall_ns;
   DiskState state_{stall_ns_, context_.options.recovery_doublings_max};
-  std::map<NodeId, Peer> peers_;  // Those that have sent a notice on their current link.
+  std::map<NodeId, Peer> peers_;
   std::uint64_t probes_count_from_ns_ = 0;
   replica::DiskHealth health_;  // As last passed to the groups.
   PeerDisks peer_disks_;        // The peers' states in `health_`.

@@ -99,7 +99,7 @@ TEST_F(DiskMonitorTest, PeersProbeTheirDisksOnlyDuringAFaultAndForgetItAfterward
   EXPECT_GT(position_after_fault, position);
   RunFor(10 * kSecond);
   EXPECT_EQ(node(2).log->position(), position_after_fault);
-  for (TestNode& each : nodes_) EXPECT_TRUE(each.manager->context().degraded_nodes.empty());
+  for (TestNode& each : nodes_) EXPECT_FALSE(each.manager->context().IsDegraded(NodeId(1)));
 }
 
 TEST_F(DiskMonitorTest, DegradedNodeStopsServingForwardedRequests) {
@@ -170,13 +170,6 @@ TEST_F(DiskMonitorTest, LeasesExpireOnDisksThatAreAllSlow) {
   ASSERT_TRUE(Propose(1, a_, coord::LeaseGrantRequest{7, 5}).ok());
   while (!replica(1, a_)->host().machine().Leases().empty() && world_.now_ns < kMinute) Put(1, a_, "k", "v");
   EXPECT_LT(world_.now_ns, 15 * kSecond);
-}
-
-TEST_F(DiskMonitorTest, MalformedNoticesAreIgnored) {
-  const std::string header = PeerRouter::NewFrame(Channel::kHeartbeat).str();
-  for (const char* body : {"d", "d\1", "d\1\1\1", "d\7\7\7\7\7", "d\1\1\1\xff", "x\1\1\1\1\1"})
-    node(1).router().OnFrame(ReplicaId(2), LinkId(1), Bytes(header + body));
-  EXPECT_TRUE(node(1).manager->context().degraded_nodes.empty());
 }
 
 }  // namespace

@@ -127,7 +127,8 @@ void MemoryBrake::CountVoters(GroupId group, BrakeFacts* facts) const {
 }
 
 bool MemoryBrake::HasMemory(coord::NodeTag peer) const {
-  return context_.IsReachable(peer) && !context_.full_nodes.contains(peer);
+  const host::NodeCapacity capacity = context_.peers().CapacityOf(peer);
+  return capacity.is_reachable && !capacity.lacks_memory;
 }
 
 void MemoryBrake::Apply(GroupId group, const BrakeDecision& decision, GroupState* state) {

@@ -16,6 +16,7 @@
 #include "spaces/placement/replica_repairer.h"
 #include "spaces/placement/space_admin.h"
 #include "spaces/placement/status_collector.h"
+#include "spaces/replicas/older_notices.h"
 #include "spaces/replicas/replica_set.h"
 #include "spaces/replicas/resource_budget.h"
 #include "spaces/replicas/space_context.h"
@@ -34,17 +35,18 @@ class SpaceManager {
                  store,
                  random,
                  system_group,
-                 PeerRouter(node.transport, MissedHeartbeatLimit(options.host.group))} {}
+                 PeerRouter(node.transport, system_group.peers())} {
+    context_.router.set_older_peers(OlderPeers());
+  }
 
   // Call this when the system group has applied entries or has caught up.
   void OnApplied() { replicas_.SyncWithTable(); }
   // Call this from the system group's periodic tasks.
   void Tick() {
-    const coord::PlacementPolicy& policy = context_.table().policy();
-    const bool places_leaders = !policy.roles.empty() || !policy.leader_zones.empty();
-    if (!context_.table().all().empty() || !replicas_.all().empty() || places_leaders) context_.router.TickHeartbeats();
     disk_monitor_.Tick();
     capacity_monitor_.Tick();
+    context_.router.set_older_peers(OlderPeers());
+    context_.router.Tick();  // Sends what the two monitors have just found.
     replicas_.SyncWithTable();
     repairer_.Tick();
     leader_placer_.Tick();
@@ -81,10 +83,12 @@ class SpaceManager {
   }
 
  private:
-  static std::uint64_t MissedHeartbeatLimit(const replica::GroupOptions& group) {
-    constexpr std::uint64_t kHeartbeatNs = 100 * kMillisecond;
-    // With a limit of two, a peer whose clock is slightly slower would seem silent again and again.
-    return 2 + std::max<std::uint64_t>(1, group.core.election_ticks * group.tick_ns / kHeartbeatNs);
+  PeerRouter::OlderPeers OlderPeers() const {
+    if (context_.system_group.machine().feature_level() >= kPeerStatusLevel) return PeerRouter::OlderPeers::kNone;
+    const coord::PlacementPolicy& policy = context_.table().policy();
+    const bool has_heartbeats =
+        !context_.table().all().empty() || !policy.roles.empty() || !policy.leader_zones.empty();
+    return has_heartbeats ? PeerRouter::OlderPeers::kWithHeartbeats : PeerRouter::OlderPeers::kWithoutHeartbeats;
   }
 
   SpaceContext context_;

@@ -153,8 +153,7 @@ void SpaceRestorer::AddChunk(GroupId group, std::string_view bytes, Done done) {
   if (!parse_status.ok() || rows.empty()) return OnStepDone(group, parse_status);
 
   for (const replica::SnapshotRow& row : rows) restore.resident_bytes_min += ResidentBytesMinOf(row);
-  if (context_.full_nodes.contains(context_.self) ||
-      restore.resident_bytes_min > *context_.options.host.memory_left_bytes) {
+  if (context_.IsFull(context_.self) || restore.resident_bytes_min > *context_.options.host.memory_left_bytes) {
     OnStepDone(group,
                Status::ResourceExhausted("quorate: this node lacks the memory or the disk space for that space"));
     return;

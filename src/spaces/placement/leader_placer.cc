@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/time_units.h"
+#include "host/peers/reachability.h"
 
 namespace quorate::spaces {
 namespace {
@@ -79,12 +80,12 @@ void LeaderPlacer::RankNodes(GroupId group, const std::vector<ReplicaId>& voters
   }
   std::ranges::stable_sort(better, {}, [&](const NodeInfo* node) { return LeaderRank(*node, leader_zones); });
   for (const NodeInfo* node : better) groups_[group].better_nodes.push_back(node->id);
+  if (!better.empty()) groups_[group].voters = voters;
 }
 
 void LeaderPlacer::TrackContacts() {
   for (const auto& [tag, peer] : context_.router.peers()) {
-    const bool degraded =
-        context_.degraded_nodes.contains(peer.node) && !QUORATE_BUG(degraded_node_gets_leadership_back);
+    const bool degraded = context_.IsDegraded(peer.node) && !QUORATE_BUG(degraded_node_gets_leadership_back);
     if (!context_.router.IsReachable(tag) || context_.quarantined_nodes.contains(peer.node) || degraded) {
       contacts_.erase(peer.node);
     } else if (Contact& contact = contacts_[peer.node]; contact.link != peer.link) {
@@ -104,6 +105,14 @@ std::optional<LogIndex> LeaderPlacer::AppliedIfLeading(GroupId group) const {
   return stats.is_leader ? std::optional(stats.applied) : std::nullopt;
 }
 
+// A preference for a zone is not worth the loss of a follower. A tie-breaker should not lead at all, so it accepts any
+// node that the guard accepts.
+bool LeaderPlacer::IsWellConnected(NodeId node, const GroupState& state) const {
+  const auto reachability = host::Reachability::Current(context_.peers());
+  if (reachability.FitnessToLead(MemberIdOf(node), state.voters) == replica::LeaderFitness::kUnfit) return false;
+  return is_tie_breaker_ || reachability.ReachesAllThatThisNodeDoes(MemberIdOf(node), state.voters);
+}
+
 std::vector<NodeId> LeaderPlacer::StableTargets(GroupState& state) const {
   const std::uint64_t now_ns = context_.now_ns();
   const std::uint64_t leading_since_ns = state.leading_since_ns.value_or(now_ns);
@@ -112,6 +121,7 @@ std::vector<NodeId> LeaderPlacer::StableTargets(GroupState& state) const {
   const std::uint64_t wait_ns = is_tie_breaker_ ? 0 : kStableNs << state.recent_transfers;
   std::vector<NodeId> targets = state.better_nodes;
   std::erase_if(targets, [&](NodeId node) {
+    if (!IsWellConnected(node, state)) return true;
     const auto contact = contacts_.find(node);
     if (contact == contacts_.end() || now_ns < contact->second.since_ns + kContactMinNs) return true;
     return now_ns < std::max(contact->second.since_ns, leading_since_ns) + wait_ns;
@@ -131,6 +141,7 @@ void LeaderPlacer::TransferToFirstReady(GroupId group, const std::vector<NodeId>
   const auto found = groups_.find(group);
   if (target == targets.end() || found == groups_.end() || !AppliedIfLeading(group)) return;
   GroupState& state = found->second;
+  if (!IsWellConnected(*target, state)) return;  // A link has changed during the collection.
   const std::uint64_t now_ns = context_.now_ns();
   if (state.last_transfer_ns != 0 && now_ns < state.last_transfer_ns + kRetryNs) return;  // Two collections overlapped.
   state.last_transfer_ns = now_ns;

@@ -7,6 +7,7 @@
 //  - This node has led, and the target has been healthy on one link, for two seconds. That time doubles with each
 //    recent transfer of the group, so a node that keeps failing gets the leadership ever more rarely. A tie-breaker
 //    may be too small to lead, so it waits only until the target has been healthy for one second.
+//  - The target reaches a majority, and every voter that this node reaches. A tie-breaker requires only the majority.
 //  - The target has just reported that it serves the group, and has applied what this node had applied half a
 //    second earlier.
 //
@@ -39,6 +40,7 @@ class LeaderPlacer {
  private:
   struct GroupState {
     std::vector<NodeId> better_nodes;  // Best first.
+    std::vector<ReplicaId> voters;
     std::optional<std::uint64_t> leading_since_ns;
     std::optional<LogIndex> applied_at_last_attempt;
     std::uint64_t next_attempt_ns = 0;
@@ -55,6 +57,7 @@ class LeaderPlacer {
                  const Nodes& nodes);
   void TrackContacts();
   std::optional<LogIndex> AppliedIfLeading(GroupId group) const;
+  bool IsWellConnected(NodeId node, const GroupState& state) const;
   std::vector<NodeId> StableTargets(GroupState& state) const;
   void TransferToFirstReady(GroupId group, const std::vector<NodeId>& targets, LogIndex applied,
                             const std::vector<ReplicaReport>& reports);

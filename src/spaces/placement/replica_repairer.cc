@@ -20,10 +20,8 @@ std::string JoinNodeNames(const std::vector<ReplicaId>& replicas, const Nodes& n
   return names;
 }
 
-std::uint64_t SilentMs(const NodeInfo& node, const std::map<NodeId, std::uint64_t>& last_contact_ns,
-                       std::uint64_t now_ns) {
-  const auto last_contact = last_contact_ns.find(node.id);
-  return node.reachable || last_contact == last_contact_ns.end() ? 0 : (now_ns - last_contact->second) / kMillisecond;
+std::uint64_t SilentMs(const NodeInfo& node, const host::PeerTable& peers) {
+  return node.reachable ? 0 : peers.SilenceNs(node.id) / kMillisecond;
 }
 
 }  // namespace
@@ -39,9 +37,8 @@ Nodes ReplicaRepairer::Members() const {
     node.is_learner = member.learner;
     node.draining = std::ranges::count(policy.draining, node.id) != 0;
     node.quarantined = context_.quarantined_nodes.contains(node.id);
-    node.degraded = context_.degraded_nodes.contains(node.id) || context_.full_nodes.contains(member.id);
-    node.dead =
-        policy.replace_after_ms != 0 && SilentMs(node, last_contact_ns_, context_.now_ns()) >= policy.replace_after_ms;
+    node.degraded = context_.IsDegraded(node.id) || context_.IsFull(member.id);
+    node.dead = policy.replace_after_ms != 0 && SilentMs(node, context_.peers()) >= policy.replace_after_ms;
   }
   return nodes;
 }
@@ -69,11 +66,8 @@ bool ReplicaRepairer::CanMakeProgress(const coord::Space& space, const Nodes& no
 }
 
 void ReplicaRepairer::Tick() {
-  if (context_.table().all().empty()) return last_contact_ns_.clear();
+  if (context_.table().all().empty()) return;
   Nodes members = Members();
-  for (const NodeInfo& node : members) {
-    if (node.reachable || !last_contact_ns_.contains(node.id)) last_contact_ns_[node.id] = context_.now_ns();
-  }
   host::GroupHost& system_group = context_.system_group;
   if (pending_proposals_ != 0 || NodeIdOf(system_group.backend().cluster().leader) != context_.self ||
       !system_group.catch_up_state().caught_up())
@@ -93,8 +87,7 @@ void ReplicaRepairer::RunRepairPass() {
     if (row.phase == coord::Space::Phase::kRestoring) {
       const auto lost = [&](ReplicaId replica) {
         const NodeInfo* node = FindNode(all_nodes, replica);
-        return node == nullptr || node->dead ||
-               SilentMs(*node, last_contact_ns_, context_.now_ns()) >= kRestoreTimeoutMs;
+        return node == nullptr || node->dead || SilentMs(*node, context_.peers()) >= kRestoreTimeoutMs;
       };
       // The space has served no client. It must not replace another space when its node returns much later.
       if (std::ranges::all_of(row.desired, lost)) context_.Erase(row, TrackProposal());

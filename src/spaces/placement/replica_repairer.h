@@ -32,7 +32,6 @@ class ReplicaRepairer {
   Done TrackProposal();
 
   SpaceContext& context_;
-  std::map<NodeId, std::uint64_t> last_contact_ns_;
   Nodes last_pass_members_;
   std::uint64_t last_pass_changes_ = 0;
   std::size_t pending_proposals_ = 0;

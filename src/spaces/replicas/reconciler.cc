@@ -21,7 +21,7 @@ constexpr std::uint64_t kFailureBackoffNs = 500 * kMillisecond;
 Reconciler::Reconciler(SpaceContext& context, Replica& replica)
     : context_(context),
       replica_(replica),
-      control_(replica.host().group()),
+      control_(replica.host().group(), replica.host().peers()),
       reconfiguration_(replica.spec().self, control_, true) {}
 
 const coord::DesiredConfig& Reconciler::desired_config() const {

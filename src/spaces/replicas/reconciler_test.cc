@@ -171,8 +171,9 @@ TEST_F(ReconcilerTest, LeaderWithAStaleRowNeitherFollowsNorChangesIt) {
 
 TEST_F(ReconcilerTest, LeaderWithoutARowFollowsOnlyTheLoggedConfig) {
   // The machine of a space serves as a table without rows.
+  host::PeerTable peers(ReplicaId(1), /*silent_after_ticks=*/3);
   SpaceContext stale{
-      {}, NodeId(1), context(1).node, node(1).store, world_, replica(2, a_)->host(), PeerRouter(node(1), 3)};
+      {}, NodeId(1), context(1).node, node(1).store, world_, replica(2, a_)->host(), PeerRouter(node(1), peers)};
   const Reconciler reconciler(stale, *replica(1, a_));
   EXPECT_EQ(machine(1, a_).spaces().desired_config().generation, 0u) << "the initial config needs no entry";
   LogConfig({2, {IdOn(1), IdOn(2)}});

@@ -9,6 +9,7 @@
 #include "coord/auth/auth.h"
 #include "coord/errors.h"
 #include "coord/znode/tree.h"
+#include "host/peers/reachability.h"
 
 namespace quorate::spaces {
 namespace {
@@ -43,7 +44,7 @@ Status Replica::Start(Hooks hooks) {
 
   on_activity_ = std::move(hooks.on_activity);
   host::HostHooks host_hooks;
-  host_hooks.linked_members = [this] { return links_.LinkedReplicas(); };
+  host_hooks.peers = &context_.system_group.peers();
   host_hooks.cluster_level = [&system_group = context_.system_group] {
     return system_group.initialized() ? system_group.machine().feature_level() : 0;
   };
@@ -84,6 +85,7 @@ host::HostOptions Replica::MakeHostOptions(Done on_damage) {
   group.core.seed = context_.random.Next();
   group.hold = [this] { return proposals_paused_.load(std::memory_order_relaxed); };
   group.may_sleep = [this] {
+    if (!host_->group().leadership().leader) return !IsNeededForElection();
     return !is_leader() || (!strand_->offloaded() && IsMajorityReachable() && !reconciler_->HasWork());
   };
   group.on_failure = [this, on_damage = std::move(on_damage)](const Status& reason) {
@@ -132,6 +134,18 @@ void Replica::OnPeerSilent(NodeId node) {
   if (coord::IsSameNode(leader, node) || !IsMajorityReachable()) group.Wake();
 }
 
+// A replica that cannot win an election may still decide one. A candidate yields to an equal rival only as its ticks
+// pass, so a quiesced candidate would refuse forever the only voter that reaches a quorum.
+bool Replica::IsNeededForElection() const {
+  return host::Reachability::Current(context_.peers()).PeerMayReachQuorum(host_->group().membership()) &&
+         !QUORATE_BUG(spaces_candidate_quiesces);
+}
+
+void Replica::OnPeerReachChanged() {
+  replica::Group& group = host_->group();
+  if (group.asleep() && !group.leadership().leader && IsNeededForElection()) group.Wake();
+}
+
 bool Replica::is_voter() const {
   const consensus::Membership& members = host_->group().membership();
   if (members.voters.empty()) return std::ranges::binary_search(spec_.voters, spec_.self);  // No membership yet.
@@ -170,11 +184,7 @@ coord::ClusterView Replica::view() const {
 
 void Replica::MoveLeader(NodeId to_node, std::uint64_t deadline_ns, Done done) {
   const ReplicaId to = coord::ReplicaOnNode(to_node, host_->group().membership().voters);
-  host_->group().TransferLeadership(to, deadline_ns, [done = std::move(done)](replica::Fate fate) {
-    if (fate == replica::Fate::kApplied) return done({});
-    if (fate == replica::Fate::kNoLeader) return done(coord::errors::NotLeader());
-    done(fate == replica::Fate::kRefused ? coord::errors::BadTransferee() : coord::errors::TransferTimedOut());
-  });
+  host_->backend().TransferLeadership(to, deadline_ns, std::move(done));
 }
 
 void Replica::WithFreshClock(Done done) {

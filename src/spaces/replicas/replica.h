@@ -75,6 +75,7 @@ class Replica {
 
   // ---- Main thread only, while the space is not offloaded.
   void OnPeerSilent(NodeId node);
+  void OnPeerReachChanged();  // Wakes a replica without a leader if a peer may be able to win an election now.
   void Withdraw(Withdrawal reason);
   // Moves the strand to `reactor`. While the space is offloaded, `on_applied` is called instead of Hooks::on_applied.
   void Offload(env::Executor& reactor, std::function<void()> on_applied);
@@ -106,6 +107,7 @@ class Replica {
   void MarkActive();
   void LinkMembers();
   bool IsMajorityReachable() const;
+  bool IsNeededForElection() const;
 
   SpaceContext& context_;
   const ReplicaSpec spec_;

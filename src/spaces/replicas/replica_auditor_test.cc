@@ -37,6 +37,7 @@ class ReplicaAuditorTest : public LocalReplicaTest, public env::Transport {
   void Start(env::TransportListener*) override {}
   // Records a request as "2?as " and a response as "2!s-a ", where "-" marks a deleted space and "_" missing hashes.
   void Send(ReplicaId peer, Bytes frame) override {
+    if (IsHeartbeat(frame)) return;
     Reader in(frame.view().substr(2));
     const bool is_request = in.Get8() == 1;
     const auto name = [&] {
@@ -97,7 +98,8 @@ class ReplicaAuditorTest : public LocalReplicaTest, public env::Transport {
   TestWorld clock_;
   replica::IdleGroup idle_group_;
   const host::NodeServices services_{*node(1).log, *this, node(1).disk, world_.executor, clock_};
-  SpaceContext context_{{}, NodeId(1), services_, node(1).store, world_, *node(1).system, PeerRouter(*this, 3)};
+  host::PeerTable peers_{ReplicaId(1), /*silent_after_ticks=*/3};
+  SpaceContext context_{{}, NodeId(1), services_, node(1).store, world_, *node(1).system, PeerRouter(*this, peers_)};
   std::optional<ReplicaAuditor> auditor_;
   std::string sent_;
   int outvotes_ = 0;

@@ -1,5 +1,6 @@
 #include "spaces/replicas/replica_links.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -91,12 +92,9 @@ void ReplicaLinks::DisconnectAll() {
   listener_ = nullptr;
 }
 
-std::set<ReplicaId> ReplicaLinks::LinkedReplicas() const {
-  std::set<ReplicaId> linked;
-  for (const PeerLink& peer_link : peer_links_) {
-    if (peer_link.link) linked.insert(peer_link.replica);
-  }
-  return linked;
+bool ReplicaLinks::IsLinked(ReplicaId replica) const {
+  return std::ranges::any_of(peer_links_,
+                             [replica](const PeerLink& peer) { return peer.replica == replica && peer.link; });
 }
 
 }  // namespace quorate::spaces

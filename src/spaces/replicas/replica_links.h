@@ -42,7 +42,7 @@ class ReplicaLinks final : public env::Transport {
   void RefreshLink(coord::NodeTag node);  // Call this when the node's link has changed.
   void Deliver(ReplicaFrame frame);       // Called on the main thread.
   void DisconnectAll();                   // Permanent.
-  std::set<ReplicaId> LinkedReplicas() const;
+  bool IsLinked(ReplicaId replica) const;
 
  private:
   struct PeerLink {

@@ -12,6 +12,7 @@
 #include "env/fake_environment.h"
 #include "replica/group_testing.h"
 #include "replica/idle_group_testing.h"
+#include "spaces/replicas/peer_router_testing.h"
 
 namespace quorate::spaces {
 namespace {
@@ -19,7 +20,9 @@ namespace {
 // Records each event with the generation of the peer.
 struct LinkEventLog final : env::Transport, env::TransportListener {
   void Start(env::TransportListener*) override {}
-  void Send(ReplicaId, Bytes) override { text += "sent "; }
+  void Send(ReplicaId, Bytes frame) override {
+    if (!IsHeartbeat(frame)) text += "sent ";
+  }
   void OnLinkUp(ReplicaId peer, LinkId, Incarnation) override { Add("up", peer); }
   void OnLinkDown(ReplicaId peer, LinkId) override { Add("down", peer); }
   void OnLinkRefused(ReplicaId peer) override { Add("refused", peer); }
@@ -37,7 +40,8 @@ TEST(ReplicaLinks, GroupHearsOnlyTheNewestReplicaOfANode) {
   env::ManualClock clock;
   env::ManualExecutor executor;
   worker::Strand strand(executor, clock, false);
-  PeerRouter router(events, 3);
+  host::PeerTable peers(ReplicaId(1), 3);
+  PeerRouter router(events, peers);
   router.Start(system_group);
   router.OnLinkUp(ReplicaId(2), LinkId(1), Incarnation(1));
   ReplicaLinks links(router, strand, on_node(1, 1));
@@ -60,7 +64,8 @@ TEST(ReplicaLinks, FrameCrossesThreadsOnlyIfItsLinkIsStillTheSame) {
   env::ManualClock clock;
   env::ManualExecutor main_thread, worker_thread;
   const auto strand = std::make_shared<worker::Strand>(main_thread, clock, true);
-  PeerRouter router(events, 3);
+  host::PeerTable peers(ReplicaId(1), 3);
+  PeerRouter router(events, peers);
   router.Start(system_group);
   ReplicaLinks links(router, *strand, self);
   links.Start(&events);
@@ -76,7 +81,7 @@ TEST(ReplicaLinks, FrameCrossesThreadsOnlyIfItsLinkIsStillTheSame) {
     if (link_meanwhile) router.OnLinkUp(ReplicaId(2), link_meanwhile, Incarnation(1));
     links.RefreshLink(peer);
     main_thread.RunDue();
-    return std::exchange(events.text, {}) + std::to_string(links.LinkedReplicas().size());
+    return std::exchange(events.text, {}) + (links.IsLinked(peer) ? "1" : "0");
   };
   EXPECT_EQ(exchange_frames({}), "0");
   EXPECT_EQ(exchange_frames(LinkId(1)), "up2 1");

@@ -300,4 +300,8 @@ void ReplicaSet::OnSilent(NodeId node) {
   for (const auto& [group, replica] : running_) replica->OnPeerSilent(node);
 }
 
+void ReplicaSet::OnReachChanged(NodeId) {
+  for (const auto& [group, replica] : running_) replica->OnPeerReachChanged();
+}
+
 }  // namespace quorate::spaces

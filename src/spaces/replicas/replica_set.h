@@ -83,6 +83,7 @@ class ReplicaSet final : private ChannelListener {
   void OnLinkDown(NodeId node) override { OnLinkUp(node); }
   void OnLinkRefused(NodeId node) override { RefreshLinks(node); }
   void OnSilent(NodeId node) override;
+  void OnReachChanged(NodeId node) override;
   void LimitLogQueue(NodeId sender);
   void RefreshLinks(NodeId node);
 

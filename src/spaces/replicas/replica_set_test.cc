@@ -194,7 +194,7 @@ TEST_F(ReplicaSetTest, StoppingReplicaDisconnectsAndAnswersItsPendingProposals) 
   Delete("a", true);
   RunMs(2);
   EXPECT_TRUE(early.ready());
-  EXPECT_TRUE(stopping.links().LinkedReplicas().empty());
+  for (const ReplicaId voter : stopping.spec().voters) EXPECT_FALSE(stopping.links().IsLinked(voter));
   ProposeAsServer(stopping.host().backend(), coord::AdvanceTime{}, late);
   for (const Done& save : saves_) save({});
   RunMs(110);

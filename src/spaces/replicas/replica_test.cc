@@ -241,7 +241,7 @@ TEST_F(RunningReplicaTest, NewReplicaNeitherServesNorCountsLoadWhileItCatchesUp)
   ASSERT_TRUE(Soon([this] { return replica(4, a_) != nullptr; }));
   EXPECT_EQ(NodesOf(replica(4, a_)->spec().voters), "123");
   EXPECT_FALSE(replica(4, a_)->is_serving());
-  EXPECT_TRUE(replica(1, a_)->links().LinkedReplicas().contains(IdOn(4, 2)));
+  EXPECT_TRUE(replica(1, a_)->links().IsLinked(IdOn(4, 2)));
   ASSERT_TRUE(Soon([this] { return replica(4, a_)->IsSteady(); }));
   replica(4, a_)->MeasureLoad();
   EXPECT_EQ(replica(4, a_)->load(), 0u);

@@ -75,10 +75,8 @@ struct SpaceContext {
   PeerRouter router;
   std::function<void(GroupId, std::function<void(Reports)>)> collect_status = nullptr;  // StatusCollector::Collect.
   std::map<GroupId, std::weak_ptr<worker::Strand>> strands = {};
-  std::size_t strands_after_sweep = 0;       // The size of `strands` after expired entries were last removed.
-  std::set<NodeId> quarantined_nodes = {};   // Peers that cannot use their system group. Set by ReplicaAuditor.
-  std::set<NodeId> degraded_nodes = {};      // May include this node. Set by DiskMonitor.
-  std::set<coord::NodeTag> full_nodes = {};  // May include this node. Set by CapacityMonitor.
+  std::size_t strands_after_sweep = 0;      // The size of `strands` after expired entries were last removed.
+  std::set<NodeId> quarantined_nodes = {};  // Peers that cannot use their system group. Set by ReplicaAuditor.
 
   std::shared_ptr<worker::Strand> StrandOf(GroupId group);  // The space's replica and backend share this strand.
 
@@ -92,6 +90,10 @@ struct SpaceContext {
   bool IsTableReplayed() const { return system_group.catch_up_state().caught_up_once(); }
   std::uint64_t now_ns() const { return node.clock.MonotonicNs(); }
   bool IsReachable(coord::NodeTag node) const { return coord::IsSameNode(node, self) || router.IsReachable(node); }
+  const host::PeerTable& peers() const { return router.table(); }
+  // These two also answer for this node.
+  bool IsDegraded(coord::NodeTag node_tag) const { return peers().DiskOf(node_tag).degraded; }
+  bool IsFull(coord::NodeTag node_tag) const { return peers().CapacityOf(node_tag).is_full(); }
   NodeId NodeOf(coord::NodeTag tag) const;  // 0 if the node is unknown.
 
   // These propose a change to the space table under the server's identity. They fail with Reason::kFleetChanged if the

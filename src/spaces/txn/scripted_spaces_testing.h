@@ -153,13 +153,14 @@ class ScriptedSpacesTest : public ClusterTest, public coord::SpaceProvider {
   Result<txn::TransactionResult> result_ = denied_;
   int backends_opened_ = 0, waited_ms_ = 0;
   TestWorld time_;
+  host::PeerTable peers_{ReplicaId(1), /*silent_after_ticks=*/1};
   SpaceContext services_{{},
                          NodeId(1),
                          {*node(1).log, node(1), node(1).disk, time_.executor, time_},
                          node(1).store,
                          time_,
                          *node(1).system,
-                         {node(1), 1}};
+                         {node(1), peers_}};
   TransactionContext context_{services_, *this};
   Outbox outbox_{context_};
 

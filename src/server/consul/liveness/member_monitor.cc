@@ -18,8 +18,7 @@ using coord::consul::Lower;
 using coord::consul::Note;
 using coord::consul::Verb;
 
-constexpr std::uint64_t kMonitorTickNs = 500 * kMillisecond, kMonitorStartTickNs = 20 * kMillisecond;
-constexpr std::uint64_t kSilentAfterNs = 5 * kSecond;  // Peers exchange health reports every second.
+constexpr std::uint64_t kMonitorStartTickNs = 20 * kMillisecond;
 constexpr std::string_view kRunningNotePrefix = "running/";
 
 Note RunningNoteOf(std::string_view member) {
@@ -49,16 +48,11 @@ MemberMonitor::MemberMonitor(const frontend::consul::Options& options, frontend:
   group_.After(0, [this] { Tick(); });
 }
 
-bool MemberMonitor::IsSilent(ReplicaId member) const {
-  const auto found = contacts_.find(member);
-  return found != contacts_.end() && found->second.silent_ns >= kSilentAfterNs;
-}
-
 void MemberMonitor::Tick() {
   if (stopping_) return;
   const bool caught_up = hooks_.caught_up();
   // Until the first tick has written the note, a crash would look like a clean stop.
-  group_.After(caught_up || !contacts_.empty() ? kMonitorTickNs : kMonitorStartTickNs, [this] { Tick(); });
+  group_.After(caught_up || !contacts_.empty() ? kTickNs : kMonitorStartTickNs, [this] { Tick(); });
   if (!caught_up) {
     led_ns_ = 0;
     return;
@@ -67,7 +61,7 @@ void MemberMonitor::Tick() {
   UpdateContacts(peers);
   FindLostMembers(peers);
   const std::uint64_t term = group_.view().term;
-  led_ns_ = std::exchange(term_, term) == term && LeadsMajority(peers) ? led_ns_ + kMonitorTickNs : 0;
+  led_ns_ = std::exchange(term_, term) == term && LeadsMajority(peers) ? led_ns_ + kTickNs : 0;
   if (!proposing_) Reconcile(peers);
 }
 
@@ -80,16 +74,15 @@ void MemberMonitor::UpdateContacts(const std::vector<Peer>& peers) {
     Contact& contact = contacts_[peer.id] = previous[peer.id];
     previous.erase(peer.id);
     contact.name = peer.name;
-    contact.heard_now = peer.id == self || (peer.connected && peer.frames != contact.frames);
+    contact.heard_now = peer.id == self || peer.connected;
     contact.heard_once = contact.heard_once || contact.heard_now;
-    contact.frames = peer.frames.value_or(0);
-    contact.silent_ns = contact.heard_now || !missed_before ? 0 : contact.silent_ns + kMonitorTickNs;
+    contact.silent_ns = contact.heard_now || !missed_before ? 0 : contact.silent_ns + kTickNs;
     const bool may_have_stopped = !peer.has_replica || !HasRunningNote(group_.store(), peer.name) ||
                                   (started_after_clean_stop_ && !contact.heard_once);
     contact.failed =
         contact.silent_ns >= (may_have_stopped ? options_.stopped_member_timeout_ns : options_.member_timeout_ns);
   }
-  for (auto& [name, elapsed_ns] : removed_ns_) elapsed_ns += kMonitorTickNs;
+  for (auto& [name, elapsed_ns] : removed_ns_) elapsed_ns += kTickNs;
   for (const auto& [id, removed] : previous) removed_ns_.emplace(Lower(removed.name), 0);
   for (const Peer& peer : peers) removed_ns_.erase(Lower(peer.name));
 }
@@ -100,7 +93,7 @@ void MemberMonitor::FindLostMembers(const std::vector<Peer>& peers) {
     for (const Note& note : group_.store().All<Note>(kRunningNotePrefix))
       maybe_lost_.insert(note.id.substr(kRunningNotePrefix.size()));
   }
-  observed_ns_ += kMonitorTickNs;
+  observed_ns_ += kTickNs;
   maybe_lost_.erase(Lower(options_.node));
   for (const Peer& peer : peers) maybe_lost_.erase(Lower(peer.name));
   if (observed_ns_ < options_.member_timeout_ns) return;

@@ -38,19 +38,22 @@
 #include <string>
 #include <vector>
 
+#include "base/time_units.h"
 #include "frontend/consul/group_client.h"
 
 namespace quorate::server::consul {
 
 class MemberMonitor {
  public:
+  static constexpr std::uint64_t kTickNs = 500 * kMillisecond;
+  static constexpr std::uint64_t kSilentAfterNs = 5 * kSecond;  // A peer no longer counts as alive after this silence.
+
   // A member of the cluster. The local member is listed too.
   struct Peer {
     ReplicaId id;
     std::string name;
     bool has_replica = true, voter = true;  // In this group. A member that lost its replica may still have instances.
-    bool connected = true;
-    std::optional<std::uint64_t> frames = {};  // Received from the peer so far. Unset if `connected` detects silence.
+    bool connected = true;                  // The peer is linked, and was heard within the last kTickNs.
   };
   struct Hooks {
     std::function<bool()> caught_up;
@@ -59,8 +62,6 @@ class MemberMonitor {
 
   MemberMonitor(const frontend::consul::Options& options, frontend::consul::GroupClient& group, Hooks hooks);
 
-  // Returns true if nothing has arrived from `member` for a few seconds, even if its link is up.
-  bool IsSilent(ReplicaId member) const;
   // Records that this member stops cleanly. stop_announced() is true once that has ended, or after `timeout_ns`.
   void AnnounceStop(std::uint64_t timeout_ns);
   bool stop_announced() const { return stop_announced_; }
@@ -69,7 +70,7 @@ class MemberMonitor {
  private:
   struct Contact {
     std::string name;
-    std::uint64_t frames = 0, silent_ns = 0;
+    std::uint64_t silent_ns = 0;
     bool heard_now = false, heard_once = false;
     bool failed = false;  // The silence has reached the peer's timeout.
   };

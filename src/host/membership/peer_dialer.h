@@ -1,6 +1,6 @@
-// PeerTable keeps a member's peer links, and the member list in its data directory, in sync with the member table.
+// PeerDialer keeps a member's peer links, and the member list in its data directory, in sync with the member table.
 //
-// Until the member has caught up (catch_up_state.h), PeerTable keeps the previous peers. A new member replays entries
+// Until the member has caught up (catch_up_state.h), PeerDialer keeps the previous peers. A new member replays entries
 // about members that are long gone, and must not drop its links to the current members because of them. A removed
 // member stays a peer while it takes part in consensus, so that it learns of its removal. After that, the transport
 // answers its connections with "removed".
@@ -24,7 +24,7 @@ namespace quorate::members {
 
 using MemberList = std::vector<coord::MemberInfo>;  // Sorted by id.
 
-class PeerTable {
+class PeerDialer {
  public:
   struct Sinks {
     std::function<Status(const MemberList& peers, const std::vector<ReplicaId>& removed)> transport;
@@ -32,8 +32,8 @@ class PeerTable {
   };
   // `startup_members` is the list from the data directory, including this member. It applies while there is no member
   // table.
-  PeerTable(ReplicaId self, const MemberList& startup_members, const replica::Group& group,
-            const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
+  PeerDialer(ReplicaId self, const MemberList& startup_members, const replica::Group& group,
+             const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor, Sinks sinks);
 
   void OnApplied();  // Also call this when the member has caught up.
 

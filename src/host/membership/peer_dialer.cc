@@ -1,4 +1,4 @@
-#include "host/membership/peer_table.h"
+#include "host/membership/peer_dialer.h"
 
 #include <algorithm>
 #include <utility>
@@ -8,9 +8,9 @@
 
 namespace quorate::members {
 
-PeerTable::PeerTable(ReplicaId self, const MemberList& startup_members, const replica::Group& group,
-                     const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor,
-                     Sinks sinks)
+PeerDialer::PeerDialer(ReplicaId self, const MemberList& startup_members, const replica::Group& group,
+                       const coord::Machine& machine, const CatchUpState& catch_up_state, env::Executor& executor,
+                       Sinks sinks)
     : self_(self),
       group_(group),
       machine_(machine),
@@ -20,12 +20,12 @@ PeerTable::PeerTable(ReplicaId self, const MemberList& startup_members, const re
   for (const coord::MemberInfo& member : startup_members) known_[member.id] = member;
 }
 
-bool PeerTable::NeedsSync() const {
+bool PeerDialer::NeedsSync() const {
   return catch_up_state_.caught_up() &&
          (synced_changes_ != machine_.member_changes() || synced_membership_ != group_.membership());
 }
 
-void PeerTable::OnApplied() {
+void PeerDialer::OnApplied() {
   if (sync_posted_ || !NeedsSync()) return;
   sync_posted_ = true;
   executor_.Post(lifetime_.Guard([this] {
@@ -34,7 +34,7 @@ void PeerTable::OnApplied() {
   }));
 }
 
-void PeerTable::Sync() {
+void PeerDialer::Sync() {
   synced_changes_ = machine_.member_changes();
   synced_membership_ = group_.membership();
   const MemberList table = machine_.members();

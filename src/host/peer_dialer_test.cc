@@ -1,5 +1,5 @@
 // Tests which peers a member dials and stores in its data directory while the member table changes.
-#include "host/membership/peer_table.h"
+#include "host/membership/peer_dialer.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-TEST(PeerTableTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
+TEST(PeerDialerTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
   const ReplicaId two(2), three(3), four(4);
   TestMember member;
   std::vector<ReplicaId> dialled, removed, written;
@@ -23,17 +23,17 @@ TEST(PeerTableTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
     for (const coord::MemberInfo& info : list) out.push_back(info.id);
     return out;
   };
-  members::PeerTable table(kSelf, member.machine->members(), member.group, *member.machine, member.catch_up_state,
-                           member.executor,
-                           {[&](const members::MemberList& peers, const std::vector<ReplicaId>& removed_ids) {
-                              dialled = ids(peers);
-                              removed = removed_ids;
-                              return Status::Ok();
-                            },
-                            [&](const members::MemberList& members) {
-                              written = ids(members);
-                              return Status::Ok();
-                            }});
+  members::PeerDialer table(kSelf, member.machine->members(), member.group, *member.machine, member.catch_up_state,
+                            member.executor,
+                            {[&](const members::MemberList& peers, const std::vector<ReplicaId>& removed_ids) {
+                               dialled = ids(peers);
+                               removed = removed_ids;
+                               return Status::Ok();
+                             },
+                             [&](const members::MemberList& members) {
+                               written = ids(members);
+                               return Status::Ok();
+                             }});
   const auto sync_table = [&] {
     table.OnApplied();
     member.executor.RunDue();
@@ -69,10 +69,10 @@ TEST(PeerTableTest, LinksAndFileTrackTheMemberTableUntilSelfIsRemoved) {
   EXPECT_THAT(written, ElementsAre(kSelf, two, four)) << "its own last word of who it was";
 }
 
-TEST(PeerTableTest, FailedWriteOfTheFileIsRetriedUntilItSucceeds) {
+TEST(PeerDialerTest, FailedWriteOfTheFileIsRetriedUntilItSucceeds) {
   TestMember member;
   int attempts = 0;
-  members::PeerTable table(
+  members::PeerDialer table(
       kSelf, member.machine->members(), member.group, *member.machine, member.catch_up_state, member.executor,
       {[](const members::MemberList&, const std::vector<ReplicaId>&) { return Status::Ok(); },
        [&](const members::MemberList&) { return ++attempts < 3 ? Status::ResourceExhausted("full") : Status::Ok(); }});
