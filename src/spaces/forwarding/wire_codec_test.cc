@@ -41,7 +41,7 @@ void ExpectPinned(const Value& value, const std::string& hex, Value decoded = {}
 
 TEST(WireCodecTest, MessagesMatchPinnedBytesAndRejectTruncation) {
   const store::KeyValue kv{Bytes("k"), Bytes("v"), 1, 2, 3, 4};
-  ExpectOnWire(Status(StatusCode::kUnavailable, "no", 53), "0e35026e6f");
+  ExpectOnWire(Status(StatusCode::kUnavailable, "no", Reason{53}), "0e35026e6f");
   ExpectOnWire(coord::RequestContext{0, coord::TokenCredential{LogIndex(5), "d"}, 9}, "0205016409");
   coord::ClusterView view{{}, 0, {}, ReplicaId(1), 2, LogIndex(3), LogIndex(4), false, {}, 0, 0, 5, true, 6};
   ExpectOnWire(view, "010203040a0106");
