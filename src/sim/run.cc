@@ -27,6 +27,7 @@
 #include "sim/workloads/lock_clients.h"
 #include "sim/workloads/session_clients.h"
 #include "sim/workloads/sites/lasting_fault.h"
+#include "sim/workloads/sites/partial_partition.h"
 #include "sim/workloads/sites/site_workload.h"
 #include "sim/workloads/spaces/space_workload.h"
 #include "sim/workloads/txn/clients.h"
@@ -100,6 +101,8 @@ class Simulation {
   void RunFinalDrill() {
     if (options_.scenario.lasting) {
       lasting_fault_ = lasting_.Run();
+    } else if (options_.scenario.partial) {
+      lasting_fault_ = partition_.emplace(options_.seed, cluster_).Run();
     } else if (options_.scenario.limits) {
       admission_.emplace(options_.seed, cluster_).Run();
     } else {
@@ -410,6 +413,7 @@ class Simulation {
   SiteWorkload sites_;
   LastingFault lasting_;
   std::string lasting_fault_;  // Its name, if the run ended with one.
+  std::optional<PartialPartition> partition_;
   std::optional<AdmissionDrill> admission_;
   Churn churn_;
   Nemesis nemesis_;

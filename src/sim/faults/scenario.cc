@@ -53,6 +53,7 @@ const std::vector<Field>& Fields() {
       {"cluster.by_table", 1, 1, 0, 1, 1, [](S s, N n) { s.by_table = n[0] == 1; }},
       {"cluster.sites", 1, 1, 0, 1, 1, [](S s, N n) { s.sites = n[0] == 1; }},
       {"nemesis.lasting", 1, 1, 0, 1, 1, [](S s, N n) { s.lasting = n[0] == 1; }},
+      {"nemesis.partial", 1, 1, 0, 1, 1, [](S s, N n) { s.partial = n[0] == 1; }},
       {"nemesis.limits", 1, 1, 0, 1, 1, [](S s, N n) { s.limits = n[0] == 1; }},
       {"cluster.small_steps", 1, 1, 0, 1, 1, [](S s, N n) { s.small_steps = n[0] == 1; }},
       {"cluster.quota_kib", 1, 2, 16, 1'048'576, 1, [](S s, N n) { s.quota_kib = ToSpan(n); }},
@@ -202,6 +203,8 @@ class Parser {
     }
     if (scenario_.limits && (scenario_.lasting || scenario_.zookeeper.high != 0))
       return At(*root.get("nemesis"), "nemesis.limits cannot be combined with nemesis.lasting or clients.zookeeper");
+    if (scenario_.partial && (scenario_.lasting || scenario_.limits))
+      return At(*root.get("nemesis"), "nemesis.partial cannot be combined with nemesis.lasting or nemesis.limits");
     return scenario_.needs_flexible_quorums() ? CheckQuorums(*root.get("cluster")) : Status::Ok();
   }
 

@@ -65,9 +65,10 @@ struct Scenario {
   std::optional<Span> gap_ms;                       // the longest time from one fault to the next
   std::optional<std::uint64_t> storm_permille;
   bool lasting = false;  // The run ends with a fault that never heals (sim/workloads/sites/lasting_fault.h).
+  bool partial = false;  // The run ends with links that stay cut (sim/workloads/sites/partial_partition.h).
   bool limits = false;   // The run ends with rate limits and frozen clients (sim/workloads/admission).
 
-  bool has_spaces() const { return spaces.high != 0 || transactions.high != 0 || sites || lasting; }
+  bool has_spaces() const { return spaces.high != 0 || transactions.high != 0 || sites || lasting || partial; }
   // Only members that follow the member table detect these faults.
   bool LosesDirectories() const {
     return faults.contains("set-back") || faults.contains("lost-disk") || faults.contains("copied-directory");
