@@ -186,7 +186,7 @@ void GroupBackend::ProposeWhenReady(std::uint64_t deadline_ns, Requester request
 // Only the peers that are heard from now on count, so a change usually waits for their next heartbeats.
 void GroupBackend::ProposeIfSafe(std::uint64_t deadline_ns, Requester requester, coord::Command&& command,
                                  Done&& done) {
-  const std::uint64_t mark = guards_.peers().NewMark();
+  const std::uint64_t mark = NewPeerMark();
   auto is_decided = [this, requester, mark, change = command.body] {
     return !guards_.ShouldWait(change, requester, mark);
   };
@@ -200,6 +200,11 @@ void GroupBackend::ProposeIfSafe(std::uint64_t deadline_ns, Requester requester,
     }
   };
   PollGuard(GuardPollsUntil(deadline_ns), std::move(is_decided), std::move(finish));
+}
+
+// A space may be offloaded, and must then not write to the peer table. It has no member table to guard either.
+std::uint64_t GroupBackend::NewPeerMark() {
+  return group_id_ == coord::kSystemGroup ? guards_.peers().NewMark() : 0;
 }
 
 // Leaves half of the request's time for the change itself, or for the refusal to reach the client.
@@ -562,10 +567,10 @@ void GroupBackend::MoveLeader(const coord::RequestContext& context, ReplicaId to
   TransferLeadership(to, context.deadline_ns, std::move(done));
 }
 
-// A space may be offloaded, and then cannot take a mark. Its transfer to a node that has just frozen times out instead.
+// A space takes no mark, so its transfer to a node that has just frozen is not refused, but times out.
 void GroupBackend::TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, std::function<void(Status)> done) {
   const bool needs_fresh_frame = group_id_ == coord::kSystemGroup;
-  const std::uint64_t mark = needs_fresh_frame ? guards_.peers().NewMark() : 0;
+  const std::uint64_t mark = NewPeerMark();
   const auto must_wait = [this, to, needs_fresh_frame, mark] {
     const std::vector<ReplicaId>& voters = group_.membership().voters;
     const bool is_other_voter = !peers().IsSelf(to) && std::ranges::count(voters, to) != 0;

@@ -102,6 +102,7 @@ class GroupBackend final : public coord::MachineBackend {
   void ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done);
   void ProposeWhenReady(std::uint64_t deadline_ns, Requester requester, coord::Command&& command, Done&& done);
   void ProposeIfSafe(std::uint64_t deadline_ns, Requester requester, coord::Command&& command, Done&& done);
+  std::uint64_t NewPeerMark();
   int GuardPollsUntil(std::uint64_t deadline_ns) const;
   void PollGuard(int polls_left, std::function<bool()> is_decided, std::function<void(Status)> done);
   std::uint64_t CapDeadline(std::uint64_t deadline_ns) const;

@@ -95,8 +95,8 @@ TEST(QuorumGuardsTest, ChangeOrTransferPassesOnlyIfAWorkingMajorityRemains) {
     std::array<std::string, kPeerFaults> expected;  // In the order of PeerFault.
   };
   const Case cases[] = {
-      {"a client adds", by_client(coord::AddMember{kNewcomer, url, true}), {ok, no, no, no, no, ok, ok}},
-      {"the server adds", by_server(coord::AddMember{kNewcomer, url, true}), {ok, ok, ok, ok, ok, ok, ok}},
+      {"a client adds", by_client(coord::AddMember{kNewcomer, url, false}), {ok, no, no, no, no, ok, ok}},
+      {"the server adds", by_server(coord::AddMember{kNewcomer, url, false}), {ok, ok, ok, ok, ok, ok, ok}},
       {"promote", by_client(coord::PromoteMember{kLearnerPeer}), {ok, ok, ok, ok, ok, ok, ok}},
       {"remove the faulty peer", by_client(coord::RemoveMember{kFaultyPeer}), {ok, ok, ok, ok, ok, ok, ok}},
       {"remove the healthy peer", by_client(coord::RemoveMember{kHealthyPeer}), {ok, no, no, no, no, ok, no}},
@@ -133,7 +133,7 @@ TEST(QuorumGuardsTest, ChangeWaitsForTheNextFrameAndRunsItsHookOnce) {
     ++hook_calls;
     return Status::Ok();
   };
-  const auto result = member.ProposeAsync(coord::AddMember{kNewcomer, {"http://h5:2380"}, true});
+  const auto result = member.ProposeAsync(coord::AddMember{kNewcomer, {"http://h5:2380"}, false});
   member.executor.RunFor(kSecond);
   EXPECT_EQ(*result, "not answered");
 

@@ -1,7 +1,7 @@
 // PeerTable holds all that a node knows about the life of its peers: the link, the last frame, whom each peer reaches,
 // its disk and its capacity. Every component that asks whether a peer is alive reads this table, with its own timeout.
 //
-// The node owns the table, and spaces::PeerRouter is its only writer. Any frame counts as life, and PeerStatus carries
+// The node owns the table, and spaces::PeerRouter writes its rows. Any frame counts as life, and PeerStatus carries
 // the rest. Rows are keyed by node tag, so a query accepts a member id as well as the id of a space's replica. This
 // node has no row, so it is neither linked nor reachable.
 //

@@ -5,6 +5,7 @@
 
 #include "base/testing/golden_bytes.h"
 #include "env/disk_testing.h"
+#include "spaces/replicas/peer_router_testing.h"
 
 namespace quorate::spaces::forwarding {
 namespace {
@@ -18,7 +19,9 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
     router.OnLinkUp(MemberIdOf(kPeer), LinkId(1), {});
   }
   void Start(env::TransportListener*) override {}
-  void Send(ReplicaId, Bytes frame) override { frames.push_back(std::move(frame)); }
+  void Send(ReplicaId, Bytes frame) override {
+    if (!IsHeartbeat(frame)) frames.push_back(std::move(frame));
+  }
   void OnLinkUp(ReplicaId, LinkId, Incarnation) override {}
   void OnLinkDown(ReplicaId, LinkId) override {}
   void OnLinkRefused(ReplicaId) override {}
@@ -38,7 +41,8 @@ struct FairMuxTest : testing::Test, env::Transport, env::TransportListener, Fair
   }
 
   env::ManualExecutor executor;
-  PeerRouter router{*this, 1};
+  host::PeerTable peers{ReplicaId(1), /*silent_after_ticks=*/1};
+  PeerRouter router{*this, peers};
   FairMux mux{router, Channel::kForwarding, executor, *this};
   std::vector<Bytes> frames;
   std::vector<std::size_t> sizes;

@@ -17,6 +17,27 @@ namespace {
 
 using LeaderPlacerTest = ClusterTest;
 
+TEST_F(LeaderPlacerTest, LeadershipStaysWhileThePreferredNodeReachesOnlyTheLeader) {
+  const auto set_zone = [](coord::PlacementPolicy& policy, const Nodes&) {
+    policy.SetZone("n2", "z");
+    policy.leader_zones = {"z"};
+    return Status();
+  };
+  const auto prefer_zone = [](coord::Space& space) {
+    space.leader_zones = {"z"};
+    return Status();
+  };
+  Disconnect(2, {3, 4, 5});
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::SetPolicy, set_zone)), "ok");
+  ASSERT_EQ(TextOf(Call(admin(), &SpaceAdmin::Update, "a", prefer_zone)), "ok");
+  RunFor(10 * kSecond);
+  EXPECT_EQ(node(1).manager->leader_placer().transfers(), 0U);
+  EXPECT_TRUE(node(1).system->backend().IsLeader() && replica(1, a_)->is_leader());
+
+  for (const std::uint64_t peer : {3U, 4U, 5U}) Connect(2, peer);
+  EXPECT_TRUE(RunUntil([this] { return node(2).system->backend().IsLeader() && replica(2, a_)->is_leader(); }));
+}
+
 TEST_F(LeaderPlacerTest, LeadershipMovesToAPreferredNodeThatAlwaysLagsSlightly) {
   const auto set_zone = [](coord::PlacementPolicy& policy, const Nodes&) {
     policy.SetZone("n2", "z");

@@ -16,6 +16,12 @@ class ReplicaRepairerTest : public PlacementFixture {
  protected:
   ReplicaRepairerTest() { StopReplicas(); }
   ReplicaRepairer& repairer() { return node(1).manager->repairer(); }
+  // Lets `ns` pass in the peer table of n1, during which only its linked peers are heard.
+  void SkipTicks(std::uint64_t ns) {
+    host::PeerTable& peers = *node(1).peers;
+    for (std::uint64_t tick = 0; tick < ns / host::PeerTable::kTickNs; ++tick) peers.AdvanceTick();
+    for (const ReplicaId peer : peers.Linked()) peers.RecordLife(peers.RowOf(NodeIdOf(peer)));
+  }
   // Lets the repairer run. Returns each space with the nodes of its desired, leaving and read replicas, in that order.
   std::string Rows() {
     RunFor(250 * kMillisecond);
@@ -30,33 +36,21 @@ class ReplicaRepairerTest : public PlacementFixture {
 
 TEST_F(ReplicaRepairerTest, NodeIsDeadOnceItHasBeenSilentForThePolicysTime) {
   AddRow("b", "1235");
-  repairer().Tick();
-  world_.now_ns += 600 * kSecond;
+  SkipTicks(600 * kSecond);
   EXPECT_FALSE(repairer().nodes()[4].dead);
-  repairer().Tick();
   Disconnect(1, {5});
-  ReplicaRepairer restarted(context());
-  EXPECT_FALSE(restarted.nodes()[4].dead);
-  restarted.Tick();
-  world_.now_ns += 600 * kSecond - 1;
-  repairer().Tick();
+  world_.now_ns += 600 * kSecond;
+  EXPECT_FALSE(repairer().nodes()[4].dead) << "a stall of this node does not count";
+  SkipTicks(599 * kSecond);
   EXPECT_EQ(repairer().nodes()[4], (NodeInfo{NodeId(5), "n5", "", false, false, false, 1}));
-  ++world_.now_ns;
-  EXPECT_TRUE(repairer().nodes()[4].dead && restarted.nodes()[4].dead);
+  SkipTicks(2 * kSecond);
+  EXPECT_TRUE(repairer().nodes()[4].dead);
   context().quarantined_nodes = {NodeId(4)};
   EXPECT_EQ(repairer().nodes()[3], (NodeInfo{NodeId(4), "n4", "", true, false, false, 0, true}));
   context().quarantined_nodes.clear();
   EXPECT_EQ(Rows(), "b12345");
   EditPolicy([](auto& policy) { policy.replace_after_ms = 0; });
   EXPECT_FALSE(repairer().nodes()[4].dead);
-}
-
-TEST_F(ReplicaRepairerTest, SilenceCountsOnlyWhileThereAreSpaces) {
-  Disconnect(1, {5});
-  repairer().Tick();
-  world_.now_ns += 600 * kSecond;
-  AddRow("b", "125");
-  EXPECT_EQ(Rows(), "b125");
 }
 
 TEST_F(ReplicaRepairerTest, OnlyMovesThatCanProgressCountTowardsTheLimit) {
@@ -99,9 +93,9 @@ TEST_F(ReplicaRepairerTest, RestoreIsAbandonedIfItsNodeIsRemovedDeadOrSilentForT
   for (const char* digit : {"3", "4", "5", "9"}) AddRow(std::string("on") + digit + "-", digit, Phase::kRestoring);
   Disconnect(1, {5});
   EXPECT_EQ(Rows(), "on3-3 on4-4 on5-5");
-  world_.now_ns += 29'350 * kMillisecond;
+  SkipTicks(29 * kSecond);
   EXPECT_EQ(Rows(), "on3-3 on4-4 on5-5");
-  RunFor(100 * kMillisecond);
+  SkipTicks(kSecond);
   EXPECT_EQ(Rows(), "on3-3 on4-4");
   Disconnect(1, {4});
   EditPolicy([](auto& policy) { policy.replace_after_ms = 100; });

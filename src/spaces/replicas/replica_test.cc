@@ -80,6 +80,27 @@ TEST_F(ReplicaTest, ReplicaKeepsServingIfAPeerHasNotHeardOfItsSpaceYet) {
   EXPECT_TRUE(replica(2, b)->is_serving());
 }
 
+TEST_F(ReplicaTest, LeaderlessReplicaStaysAwakeOnlyWhileAPeerMayReachAQuorum) {
+  coord::Space space = SpaceOn("b", {});
+  space.replica_count = 5;
+  const GroupId b = *Call<Result<GroupId>>(admin(), &SpaceAdmin::Create, space);
+  RunFor(2 * kSecond);
+
+  // n1 is linked only with n5, which reaches no quorum either.
+  Disconnect(1, {2, 3, 4});
+  Disconnect(5, {2, 3, 4});
+  Disconnect(2, {3, 4});
+  Disconnect(3, {4});
+  RunFor(5 * kSecond);
+  EXPECT_TRUE(replica(1, b)->stats().quiesced);
+
+  // No link of n1 changes, but n5 now needs its vote.
+  Connect(5, 2);
+  RunFor(10 * kMillisecond);
+  EXPECT_FALSE(replica(1, b)->stats().quiesced);
+  EXPECT_TRUE(RunUntil([&] { return replica(5, b)->is_leader(); }));
+}
+
 TEST_F(ReplicaTest, AllReplicasOfAGroupReportAndOnlyItsLeaderClaimsToLead) {
   for (const auto& [group, replicas] : {std::pair<GroupId, unsigned>(coord::kSystemGroup, 5), {a_, 3}}) {
     const auto reports = Call<Reports>(node(4).manager->status_collector(), &StatusCollector::Collect, group);
