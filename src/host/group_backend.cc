@@ -396,6 +396,7 @@ void GroupBackend::UpdateRole() {
   const auto self = std::ranges::find(table, self_.id, &coord::MemberInfo::id);
   read_replicas_ = machine_.spaces().policy().CountNeverVoting();
   role_ = machine_.spaces().policy().RoleOf(self_.name, self != table.end() && self->learner);
+  has_published_ = self != table.end() && !self->name.empty();
 }
 
 void GroupBackend::OnApplied() {
@@ -488,7 +489,7 @@ coord::ServingState GroupBackend::serving_state() const {
   const bool is_learner = is_system_group ? IsLearner() : !VotesOrReadsInSpace();
   return ServingStateOf(node_state_, {.quarantined = group_.quarantined(),
                                       .deleted = deleted_,
-                                      .joining = is_system_group && is_learner && !caught_up_once(),
+                                      .joining = is_system_group && is_learner && !has_published_ && !caught_up_once(),
                                       .votes_or_reads = !is_learner,
                                       .loads_snapshot = group_.installing(),
                                       .aside = group_.aside_reason()});

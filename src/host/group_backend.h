@@ -141,6 +141,7 @@ class GroupBackend final : public coord::MachineBackend {
   Freshness freshness_{group_, executor_, clock_, *bounded_reads_};
   coord::NodeRole role_ = coord::NodeRole::kRegular;
   std::size_t read_replicas_ = 0;
+  bool has_published_ = false;  // The member table names this node, so the store holds a state that it once served.
   std::pair<std::uint64_t, std::uint64_t> role_read_at_;  // The change counts of the space and member tables.
   env::Pacer long_reads_{executor_, clock_};
   std::function<void()> pump_watches_ = [] {};

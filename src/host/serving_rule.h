@@ -9,7 +9,7 @@ namespace quorate::host {
 struct ReplicaFacts {
   bool quarantined = false;
   bool deleted = false;
-  bool joining = false;        // A learner of the system group that has not caught up since its start.
+  bool joining = false;        // A learner of the system group that has never caught up.
   bool votes_or_reads = true;  // It is a voter or a read replica.
   bool loads_snapshot = false;
   replica::AsideReason aside = replica::AsideReason::kNone;

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "env/posix/peer_gate.h"
+#include "env/peer_gate.h"
 #include "host/group_host.h"
 #include "lifecycle/join_messages.h"
 #include "lifecycle/member_replacer.h"

@@ -18,7 +18,7 @@
 
 #include "base/result.h"
 #include "coord/serving_state.h"
-#include "env/posix/peer_handshake.h"
+#include "env/peer_handshake.h"
 
 namespace quorate::server {
 

@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "base/time_units.h"
-#include "env/posix/peer_gate.h"
+#include "env/peer_gate.h"
 #include "host/group_host.h"
 #include "host/membership/peer_dialer.h"
 #include "lifecycle/join_handler.h"

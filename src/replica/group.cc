@@ -334,9 +334,6 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     if (IsQueueFull() && message.payload.size() > kSmallMessageBytes && !driver_.core().traits().needs_fifo_links) {
       return;
     }
-    // Synchronizing with a leader cannot be slowed down by acknowledgements, and its entries are buffered in memory.
-    const bool synchronizes = !leadership_.established && leadership_.role != consensus::Role::kLeader;
-    if (driver_.queue().IsPausedAndFull() && synchronizes && driver_.core().traits().needs_fifo_links) return;
     sleep_.OnMessage(peer);
     busy_peers_.OnMessage(peer);
     if (peer == leadership_.leader) dispatch_.leader_silent_ticks = 0;

@@ -7,7 +7,7 @@ set(decoders
     consensus/change.cc consensus/entry.cc consensus/meta_codec.cc
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
     coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
-    env/start_history.cc env/incarnation_tracker.cc env/posix/peer_frame.cc env/posix/peer_handshake.cc env/posix/pem_file.cc
+    env/start_history.cc env/incarnation_tracker.cc env/posix/peer_frame.cc env/peer_handshake.cc env/posix/pem_file.cc
     frontend/etcd/kv/convert.cc frontend/etcd/common/errors.cc frontend/etcd/gateway.cc frontend/etcd/http/gateway_call.cc frontend/etcd/auth/jwt.cc
     base/base64.cc base/json_string.cc base/sha256.cc base/utf8.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/writer.cc
     net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc

@@ -1,8 +1,8 @@
 // The peer port: frames in any split, the handshake, who asks to join, and what a linked member's frames hold.
 #include <algorithm>
 
+#include "env/peer_handshake.h"
 #include "env/posix/peer_frame.h"
-#include "env/posix/peer_handshake.h"
 #include "fuzz/target.h"
 #include "node/membership/join.h"
 #include "node/membership/server_report.h"

@@ -60,7 +60,7 @@ def garbage_on_any_port_disturbs_nobody():
             for payload in payloads(dice):
                 for address in (member.etcd, member.peer, member.admin):
                     throw(address, payload)
-        for reason in (11, 12, 16, 17):  # what would stop it if a member said it (src/env/posix/peer_handshake.h)
+        for reason in (11, 12, 16, 17):  # what would stop it if a member said it (src/env/peer_handshake.h)
             throw(member.peer, frame(REJECT, bytes([reason])))
         grown = member.resident_bytes() - before
         assert grown < GROWTH_BYTES_MAX, f"{grown >> 20} MiB grown"

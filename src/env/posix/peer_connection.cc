@@ -12,8 +12,8 @@
 #include <system_error>
 #include <utility>
 
+#include "env/peer_handshake.h"
 #include "env/posix/host_port.h"
-#include "env/posix/peer_handshake.h"
 #include "env/posix/socket_wire.h"
 
 namespace quorate::env {

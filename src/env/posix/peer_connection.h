@@ -22,9 +22,9 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "env/peer_handshake.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/peer_frame.h"
-#include "env/posix/peer_handshake.h"
 #include "env/posix/tcp_dial.h"
 #include "env/posix/tls_context.h"
 #include "env/scoped_timer.h"

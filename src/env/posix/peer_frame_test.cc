@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "env/peer_handshake.h"
 #include "env/posix/host_port.h"
-#include "env/posix/peer_handshake.h"
 
 namespace quorate::env {
 namespace {

@@ -71,7 +71,6 @@ struct Peer {
   unsigned failures = 0;             // dials since a link has lasted
   std::uint64_t failures_total = 0;  // with the links that were lost
   bool tell_when_up = true;          // the last that the log says is that there is no link
-  std::uint64_t frames = 0;          // heard from it
   std::string trouble;               // what the last try to have a link ended with
   std::string known_problem;         // Overrides `trouble`.
 };
@@ -284,7 +283,6 @@ std::map<ReplicaId, TcpPeerState> TcpTransport::Impl::peers() const {
     TcpPeerState& state = out[id];
     state.feature_level = peer.feature_level;
     state.failures = peer.failures_total;
-    state.frames = peer.frames;
     if (peer.link == nullptr) {
       state.trouble = peer.known_problem.empty() ? peer.trouble : peer.known_problem;
       continue;
@@ -472,7 +470,6 @@ void TcpTransport::Impl::OnFrame(PeerConnection& connection, PeerFrame frame) {
   Session& session = found->second;
   const auto is = [&](Stage stage, PeerFrameKind kind) { return session.stage == stage && frame.kind == kind; };
   if (is(Stage::kUp, PeerFrameKind::kMessage)) {
-    ++session.peer->frames;
     listener_->OnFrame(session.peer->id, session.link, std::move(frame.payload));
   } else if (is(Stage::kUp, PeerFrameKind::kPosition)) {
     memory_.OnPosition(session.peer->id, Reader(frame.payload.view()).GetVarint());

@@ -41,8 +41,8 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "env/peer_gate.h"
 #include "env/posix/host_port.h"
-#include "env/posix/peer_gate.h"
 #include "env/posix/tls_context.h"
 #include "env/random.h"
 #include "env/transport.h"
@@ -102,7 +102,6 @@ struct TcpPeerState {
   std::uint32_t feature_level = 0;    // as its last hello said; 0 = no link yet in this life
   std::uint64_t round_trip_ns = 0;    // of the link; 0 while there is none
   std::uint64_t failures = 0;         // times that it could not be reached or its link was lost, since the start
-  std::uint64_t frames = 0;           // that came from it, since the start
   std::string trouble;                // why there is no link, as far as is known: "connection refused"
 };
 

@@ -12,8 +12,8 @@
 #include <thread>
 #include <utility>
 
+#include "env/peer_handshake.h"
 #include "env/posix/peer_frame.h"
-#include "env/posix/peer_handshake.h"
 #include "env/posix/socket_wire.h"
 #include "env/posix/tls_context.h"
 #include "node/config/secrets.h"

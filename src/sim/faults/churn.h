@@ -15,7 +15,7 @@
 #include "base/ids.h"
 #include "consensus/core.h"
 #include "coord/command.h"
-#include "host/membership/peer_table.h"
+#include "host/membership/peer_dialer.h"
 #include "sim/core/random.h"
 #include "sim/world/cluster.h"
 

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "base/time_units.h"
-#include "env/posix/peer_gate.h"
+#include "env/peer_gate.h"
 #include "env/transport.h"
 #include "lifecycle/member.h"
 #include "sim/core/random.h"

@@ -1,4 +1,4 @@
-#include "env/posix/peer_gate.h"
+#include "env/peer_gate.h"
 
 #include "base/bug.h"
 

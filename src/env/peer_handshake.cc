@@ -1,4 +1,4 @@
-#include "env/posix/peer_handshake.h"
+#include "env/peer_handshake.h"
 
 #include <algorithm>
 

@@ -14,7 +14,7 @@
 
 #include "base/result.h"
 #include "env/incarnation_tracker.h"
-#include "env/posix/peer_handshake.h"
+#include "env/peer_handshake.h"
 
 namespace quorate::env {
 
