@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests how `consul agent` forms and changes a datacenter: founding, joining, leaving, and the protection of its ports."""
 import base64
+import contextlib
 import os
 import shutil
 import signal
@@ -11,7 +12,7 @@ import urllib.request
 
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
 from harness.consul.api import Connection
-from harness.consul.hosts import Hosts
+from harness.consul.hosts import Host, Hosts
 from harness.consul.servers import CONSUL, ENVIRONMENT, Quorate, needs_consul, run, same
 from discovery import quorate
 
@@ -132,6 +133,42 @@ def dead_servers_beyond_the_expected_number_are_removed():
         wait_for("its failure", lambda: not new[0].get("operator/autopilot/health").json["Healthy"])
         new[0].retry("PUT", f"agent/force-leave/{first.name}").good
         new[0].wait_for_servers(*new)
+
+
+@contextlib.contextmanager
+def killed(server):
+    server.kill()
+    yield
+    server.start()
+
+
+def check_leaving_server_stays_a_member(outage):
+    """Without the leaving server, the other two would need each other for every write."""
+    with Hosts() as hosts:
+        servers = hosts.found(3)
+        servers[0].wait_for_servers(*servers)
+        leader_ip = servers[0].get("status/leader").good.partition(":")[0]
+        leader, leaving, victim = sorted(servers, key=lambda server: server.ip != leader_ip)
+        with outage(victim):
+            leaving.put("agent/leave").good
+            write(leader, "meanwhile")
+            same(leaving.exit_status(), 0)
+            assert "could not leave its cluster" in leaving.log_text() and not (leaving.data_dir / "set-back-1").exists()
+            write(leaving.start(), "restarted")
+
+        leader.wait_for_servers(*servers)
+        leaving.put("agent/leave").good
+        same(leaving.exit_status(), 0)
+        leader.wait_for_servers(leader, victim)
+        same(keys_of(victim), ["meanwhile", "restarted"])
+
+
+def server_stops_without_leaving_while_another_is_dead():
+    check_leaving_server_stays_a_member(killed)
+
+
+def server_stops_without_leaving_while_another_is_frozen():
+    check_leaving_server_stays_a_member(Host.frozen)
 
 
 def server_cannot_take_the_name_of_a_live_client():
@@ -291,4 +328,5 @@ if __name__ == "__main__":
          agents_without_a_cluster_describe_themselves_and_leave, development_mode_serves_at_once_and_keeps_nothing,
          start_fails_with_the_cause],
         slow=[new_server_replaces_a_dead_one_which_joins_again_when_it_returns, dead_servers_beyond_the_expected_number_are_removed,
-              server_that_has_left_can_be_recovered_from_its_archive])
+              server_that_has_left_can_be_recovered_from_its_archive, server_stops_without_leaving_while_another_is_dead,
+              server_stops_without_leaving_while_another_is_frozen])

@@ -47,7 +47,10 @@ def own_memory_cgroup() -> tuple[pathlib.Path, str]:
 
 @contextlib.contextmanager
 def memory_limit(member: Member, mib: int):
-    """Runs each start of `member` in a new cgroup below this process's own. Kills the member at the end."""
+    """Runs each start of `member` in a new cgroup below this process's own. Kills the member at the end.
+
+    Yields a function that sets another limit, in MiB.
+    """
     if SANITIZER_FLAGS:
         raise Skipped("a sanitizer's own memory would exceed the limit")
     parent, limit_file = own_memory_cgroup()
@@ -66,7 +69,7 @@ def memory_limit(member: Member, mib: int):
     launcher.chmod(0o755)
     member.binary = str(launcher)
     try:
-        yield
+        yield lambda new_mib: (cgroup / limit_file).write_text(str(new_mib << 20))
     finally:
         if member.process and member.process.poll() is None:
             member.kill()

@@ -9,6 +9,7 @@ import itertools
 import os
 import pathlib
 import re
+import signal
 import socket
 import struct
 import subprocess
@@ -206,6 +207,14 @@ class Kubelet:
         self.kill(*names)
         yield
         self.blocked -= set(names)
+
+    @contextlib.contextmanager
+    def frozen(self, name):
+        """Stops the pod's process until the block ends. Its connections stay open."""
+        process = self.pods()[name].process
+        process.send_signal(signal.SIGSTOP)
+        yield
+        process.send_signal(signal.SIGCONT)
 
     @contextlib.contextmanager
     def without_api_server(self):

@@ -287,15 +287,30 @@ def membership_survives_killing_or_deleting_all_pods_at_once():
         assert deployment.wait_settled(3) == members
 
 
-def leaving_pod_waits_while_the_quorum_depends_on_it():
+def leaving_pod_waits_while_the_quorum_depends_on_it(outage=Installation.down):
     with installed(3) as deployment:
         members = deployment.wait_settled(3)
-        with deployment.down(PODS[0]):
+        with outage(deployment, PODS[0]):
             with deployment.expect_log(PODS[1], "is leaving the cluster"), deployment.expect_log(PODS[2], "is leaving the cluster"):
                 plane.scale(1)
             deployment.retry(PODS[1], "kv/put", key=encoded("meanwhile"))
             assert wait_for("the members", lambda: deployment.members(PODS[2])) == members
         assert deployment.wait_settled(1) == {PODS[0]: members[PODS[0]]}
+
+
+def leaving_pod_waits_while_another_is_frozen():
+    leaving_pod_waits_while_the_quorum_depends_on_it(Installation.frozen)
+
+
+def pod_with_a_lost_volume_is_replaced_while_another_is_down_or_frozen():
+    with installed(5) as deployment:
+        for outage in (deployment.down, deployment.frozen):
+            before = deployment.wait_settled(5)
+            with outage(PODS[4]):
+                deployment.wipe(PODS[3])
+                wait_for("the replacement", lambda: deployment.members(PODS[3]).get(PODS[3]) not in (None, before[PODS[3]]))
+                deployment.retry(PODS[3], "kv/put", key=encoded("meanwhile"))
+            assert changed(before, deployment.wait_settled(5)) == [PODS[3]]
 
 
 def pod_that_could_not_leave_is_removed_later_or_requested_back():
@@ -553,6 +568,7 @@ SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replic
 LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
         membership_converges_when_pods_are_killed_during_scaling, membership_survives_killing_or_deleting_all_pods_at_once,
         leaving_pod_waits_while_the_quorum_depends_on_it, pod_that_could_not_leave_is_removed_later_or_requested_back,
+        leaving_pod_waits_while_another_is_frozen, pod_with_a_lost_volume_is_replaced_while_another_is_down_or_frozen,
         members_with_lost_or_rolled_back_volumes_are_replaced, lost_or_wrong_cluster_configmap_loses_no_data,
         recovery_without_the_named_cluster_creates_no_empty_one]
 REAL = [drain_evicts_only_one_pod_and_the_role_denies_other_requests, cluster_switched_to_tls_overlay_scales_and_restores_with_auth]

@@ -8,9 +8,11 @@ import os
 import subprocess
 import time
 
+from doctor_test import wait_finding
 from harness.capacity import fill_file_system, memory_limit, small_file_system
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, free_ports, run, wait_for
 from harness.consul import api as consul
+from harness.degraded import connect_zookeeper, gateway, http
 from harness.spaces import SpacesCluster, b64
 from harness.suite import named_case
 from harness.zookeeper import wire as zk
@@ -205,14 +207,83 @@ def check_catching_up_on_more_log_than_memory(protocol, changes_leader):
             cluster.wait_equal_hashes()
 
 
-def one_small_member_only_alerts_and_the_guard_can_be_turned_off():
-    for size, flags in ((3, ()), (1, ("--memory-guard=false", "--memory", "64MiB"))):
-        with CapacityCluster(size, *flags) as cluster, memory_limit(cluster.members[0], 2 * LIMIT_MIB):
+def without_the_guard_a_full_member_only_alerts():
+    for size in (1, 3):
+        with CapacityCluster(size, "--memory-guard=false", "--memory", "64MiB") as cluster, memory_limit(cluster.members[0], 2 * LIMIT_MIB):
             cluster.start()
             while not cluster.members[0].metric("quorate_memory_full"):
                 assert not any(add_znodes(cluster) for _ in range(2))
             assert not add_znodes(cluster)
             wait_for("the doctor's finding", lambda cluster=cluster: "n1 has no memory left for more data:" in cluster.doctor())
+
+
+def outgrow(cluster, small, add):
+    """Writes through the first member until the data could not fit into the limit of `small`. The other members have enough memory."""
+    def write():
+        assert not add(cluster), "a write was refused although a majority has memory"
+        assert small.process.poll() is None, "the small member was killed"
+        return True
+
+    for _ in range(LIMIT_MIB + LIMIT_MIB // 8):
+        wait_for("a write", write)
+
+
+def check_small_member_stays_aside(cluster, small, quiet_space):
+    growing_space = cluster.space
+    wait_for("another leader", lambda: cluster.describe(growing_space).get("leader") in ("n1", "n2"))
+    wait_finding("critical", "memory", small.name, cluster.members[0].etcd)
+    cluster.put(growing_space, "newest", value := str(next(cluster.numbers)))
+
+    if growing_space == "default":
+        wait_for("the member to step aside", lambda: small.metric("quorate_stepped_aside"))
+        assert http(f"http://{small.admin}/readyz")[0] == 503
+        assert "etcdserver: no leader" in gateway(small, "kv/range", {"key": b64("newest")})[1]
+    else:
+        wait_for("the member to serve default", lambda: http(f"http://{small.admin}/readyz")[0] == 200)
+        assert not small.metric("quorate_stepped_aside")
+        assert cluster.get(growing_space, "newest", small) == value
+        cluster.put(growing_space, "forwarded", "v", small)
+        connect_zookeeper(f"{small.host}:{cluster.zookeeper_port}").close()
+
+    cluster.put(quiet_space, "newest", value, small)
+    assert cluster.get(quiet_space, "newest", small) == value
+    assert small.process.poll() is None
+
+
+def check_one_small_member(add, delete, in_space, remedy):
+    with CapacityCluster(3) as cluster, memory_limit(cluster.members[2], LIMIT_MIB) as set_limit:
+        small = cluster.members[2]
+        cluster.start()
+        quiet_space = "default" if in_space else "quiet"
+        if in_space:
+            cluster.add_space()
+        else:
+            cluster.create(quiet_space)
+        move_leader = ("space", "move", cluster.space, "--leader", "--to", small.name) if in_space else ("move-leader", small.name)
+        wait_for("the small member to lead", lambda: cluster.quorate(*move_leader))
+
+        outgrow(cluster, small, add)
+        check_small_member_stays_aside(cluster, small, quiet_space)
+        assert cluster.quorate(*move_leader, check=False).returncode != 0
+        small.kill()
+        small.start()
+        check_small_member_stays_aside(cluster, small, quiet_space)
+
+        if remedy == "more_memory":
+            set_limit(8 * LIMIT_MIB)
+        else:
+            delete(cluster)
+        wait_for("the member to return", lambda: not small.metric("quorate_memory_full") and http(f"http://{small.admin}/readyz")[0] == 200)
+        wait_for("the member to lead again", lambda: cluster.quorate(*move_leader))
+        cluster.put(cluster.space, "newest", "after", small)
+        assert cluster.get(cluster.space, "newest", small) == "after"
+
+
+def small_member_cases():
+    kinds = {"znodes": (add_znodes, delete_znodes), "keys": (add_key_names, delete_keys)}
+    for kind, space, remedy in itertools.product(kinds, ("default", "a_space"), ("more_memory", "a_deletion")):
+        yield named_case(f"one_small_member_steps_aside_from_{kind}_in_{space}_until_{remedy}", check_one_small_member, *kinds[kind],
+                         space != "default", remedy)
 
 
 @contextlib.contextmanager
@@ -285,10 +356,12 @@ def consul_restore_that_exceeds_the_quota_leaves_nothing_behind():
 
 if __name__ == "__main__":
     add_small_znodes = functools.partial(add_znodes, value_bytes=100)
+    small_member_in_ci, *other_small_members = small_member_cases()
     run([named_case("znodes_are_refused_before_the_memory_limit", check_memory_limit, add_znodes, delete_znodes, "znodes", False),
          named_case("three_full_volumes_are_emptied", check_full_volumes, 3, "tmpfs", 150, add_values, delete_keys),
-         sessions_still_open_after_another_program_has_taken_the_reserve, consul_restore_that_exceeds_the_quota_leaves_nothing_behind],
-        slow=[full_member_loads_a_snapshot_under_the_same_limit, one_small_member_only_alerts_and_the_guard_can_be_turned_off,
+         sessions_still_open_after_another_program_has_taken_the_reserve, consul_restore_that_exceeds_the_quota_leaves_nothing_behind,
+         small_member_in_ci],
+        slow=[*other_small_members, full_member_loads_a_snapshot_under_the_same_limit, without_the_guard_a_full_member_only_alerts,
               *(named_case(f"{protocol}_member_catches_up_with_{leader}_leader_within_its_limit", check_catching_up_on_more_log_than_memory,
                            protocol, leader == "a_new") for protocol in ("raft", "paxos", "zab") for leader in ("the_same", "a_new")),
               named_case("small_znodes_in_a_space_are_refused", check_memory_limit, add_small_znodes, delete_znodes, "znodes", True),

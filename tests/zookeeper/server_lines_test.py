@@ -275,6 +275,20 @@ def five_shrink_to_three_and_the_removed_servers_return_with_their_old_directori
         assert running.has("/two-of-three") and (running.data_dir / "quorate/set-back-1/cluster").exists()
 
 
+def edits_add_a_server_beside_a_frozen_one_and_remove_the_frozen_one():
+    with Hosts(4) as servers:
+        first, second, victim, new = servers.members
+        found([first, second, victim])
+        with victim.frozen():
+            roll_out([new, first, second], servers.members)
+            new.await_members(servers.members)
+            new.put("/three-of-four")
+            roll_out([first, second, new])
+            new.await_members([first, second, new])
+            first.put("/three-of-three")
+            victim.kill()
+
+
 def an_edited_address_gets_a_new_member_if_its_host_is_empty_and_keeps_the_member_otherwise():
     with Hosts(4) as servers:
         first, second, dead, spare = servers.members
@@ -476,6 +490,7 @@ if __name__ == "__main__":
          an_empty_server_that_started_first_joins_the_one_with_data, servers_with_a_wildcard_in_their_own_line_form_an_ensemble_and_grow,
          three_grow_to_five_once_a_majority_has_the_edit_and_unchanged_files_undo_nothing,
          five_shrink_to_three_and_the_removed_servers_return_with_their_old_directories,
+         edits_add_a_server_beside_a_frozen_one_and_remove_the_frozen_one,
          an_edited_address_gets_a_new_member_if_its_host_is_empty_and_keeps_the_member_otherwise,
          observers_are_added_promoted_demoted_and_removed, the_last_survivor_prints_the_recover_command_and_does_not_serve_alone,
          the_commands_in_the_messages_restore_an_ensemble_from_a_copied_data_dir,
