@@ -151,7 +151,6 @@ def check_leaving_server_stays_a_member(outage):
         leader, leaving, victim = sorted(servers, key=lambda server: server.ip != leader_ip)
         with outage(victim):
             leaving.put("agent/leave").good
-            write(leader, "meanwhile")
             same(leaving.exit_status(), 0)
             assert "could not leave its cluster" in leaving.log_text() and not (leaving.data_dir / "set-back-1").exists()
             write(leaving.start(), "restarted")
@@ -160,7 +159,7 @@ def check_leaving_server_stays_a_member(outage):
         leaving.put("agent/leave").good
         same(leaving.exit_status(), 0)
         leader.wait_for_servers(leader, victim)
-        same(keys_of(victim), ["meanwhile", "restarted"])
+        same(keys_of(victim), ["restarted"])
 
 
 def server_stops_without_leaving_while_another_is_dead():

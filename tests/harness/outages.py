@@ -2,10 +2,13 @@
 import os
 import signal
 import string
+import time
 
 from harness.cluster import Member, free_ports, wait_for
 from harness.sites import SitesCluster, ZoneRelay
 from harness.spaces import b64
+
+REPORT_SECONDS = 1  # A node tells its peers about its links several times in this period. No metric shows that they know.
 
 
 class LinkRelay(ZoneRelay):
@@ -59,6 +62,7 @@ class LinkedCluster(SitesCluster):
         for member in self.members:
             member.proxy.close_severed()
         self.wait_for_links()
+        time.sleep(REPORT_SECONDS if links else 0)
 
     def wait_for_links(self):
         running = self.running()

@@ -293,8 +293,10 @@ def leaving_pod_waits_while_the_quorum_depends_on_it(outage=Installation.down):
         with outage(deployment, PODS[0]):
             with deployment.expect_log(PODS[1], "is leaving the cluster"), deployment.expect_log(PODS[2], "is leaving the cluster"):
                 plane.scale(1)
-            deployment.retry(PODS[1], "kv/put", key=encoded("meanwhile"))
-            assert wait_for("the members", lambda: deployment.members(PODS[2])) == members
+            for _ in range(50):  # The leader considers the removal several times meanwhile.
+                deployment.retry(PODS[1], "kv/put", key=encoded("meanwhile"))
+                assert wait_for("the members", lambda: deployment.members(PODS[2])) == members
+                time.sleep(0.1)
         assert deployment.wait_settled(1) == {PODS[0]: members[PODS[0]]}
 
 

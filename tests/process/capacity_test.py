@@ -232,12 +232,12 @@ def check_small_member_stays_aside(cluster, small, quiet_space):
     growing_space = cluster.space
     wait_for("another leader", lambda: cluster.describe(growing_space).get("leader") in ("n1", "n2"))
     wait_finding("critical", "memory", small.name, cluster.members[0].etcd)
-    cluster.put(growing_space, "newest", value := str(next(cluster.numbers)))
+    value = str(next(cluster.numbers))
+    cluster.put(growing_space, "newest", value)
 
     if growing_space == "default":
-        wait_for("the member to step aside", lambda: small.metric("quorate_stepped_aside"))
-        assert http(f"http://{small.admin}/readyz")[0] == 503
-        assert "etcdserver: no leader" in gateway(small, "kv/range", {"key": b64("newest")})[1]
+        wait_for("the member to step aside", lambda: small.metric("quorate_stepped_aside") and http(f"http://{small.admin}/readyz")[0] == 503)
+        wait_for("a refused read", lambda: "etcdserver: no leader" in gateway(small, "kv/range", {"key": b64("newest")})[1])
     else:
         wait_for("the member to serve default", lambda: http(f"http://{small.admin}/readyz")[0] == 200)
         assert not small.metric("quorate_stepped_aside")
@@ -264,7 +264,7 @@ def check_one_small_member(add, delete, in_space, remedy):
 
         outgrow(cluster, small, add)
         check_small_member_stays_aside(cluster, small, quiet_space)
-        assert cluster.quorate(*move_leader, check=False).returncode != 0
+        assert cluster.quorate(*move_leader, check=False, timeout=10).returncode != 0
         small.kill()
         small.start()
         check_small_member_stays_aside(cluster, small, quiet_space)

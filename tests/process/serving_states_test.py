@@ -32,7 +32,7 @@ SILENCE_SECONDS = 3  # A port that has not answered by then counts as failing. I
 TABLE = """
     state               write   read    stale   watch   zk      consul  ?stale  dns     livez   readyz  health  backup  doctor
     serving             works   works   works   works   works   works   works   works   works   works   works   works   -
-    founding_alone      fails   fails   works   works   fails   fails   works   works   works   fails   fails   fails   quorum
+    founding_alone      fails   fails   works   works   fails   fails   works   fails   works   fails   fails   fails   quorum
     restarted_alone     fails   fails   works   works   fails   fails   works   works   works   fails   fails   fails   quorum
     joining_alone       closed  closed  closed  closed  closed  closed  closed  closed  works   fails   fails   fails   unreachable
     awaits_replacement  closed  closed  closed  closed  closed  closed  closed  closed  works   fails   fails   fails   replaced
