@@ -4,7 +4,7 @@ import itertools
 import time
 
 from harness.cluster import run, wait_for
-from harness.outages import LinkedCluster
+from harness.outages import LinkedCluster, freeze
 from harness.spaces import b64
 from harness.suite import named_case
 
@@ -13,8 +13,11 @@ OBSERVED_SECONDS = 8  # A leader looks for a preferred node more than once in th
 
 
 def check_every_space_elects(link_down_seconds, leaders):
-    """The two ends of the link lose their majority, and may quiesce before the hub asks for their votes. The hub's metrics wake no space."""
-    with LinkedCluster(5, election_timeout="1s") as cluster:
+    """The two ends of the link lose their majority. With a long election timeout, they could quiesce before the hub gets their votes.
+
+    The test reads only the hub's metrics until then, because a request would wake a space.
+    """
+    with LinkedCluster(5, election_timeout="2s") as cluster:
         first, second, *dying, hub = cluster.members
         for space in SPACES:
             cluster.quorate("space", "create", space, "--copies", "5")
@@ -25,6 +28,8 @@ def check_every_space_elects(link_down_seconds, leaders):
 
         cluster.sever((first, second))
         time.sleep(link_down_seconds)
+        for member in dying:  # If one outlived the other, it could be elected, and write entries that the hub lacks.
+            freeze(cluster, member)
         for member in dying:
             member.kill()
 
