@@ -192,7 +192,8 @@ void GroupBackend::ProposeIfSafe(std::uint64_t deadline_ns, Requester requester,
   };
   auto finish = [this, deadline_ns, requester, mark, command = std::move(command),
                  done = std::move(done)](const Status& waited) mutable {
-    const Status verdict = waited.ok() ? guards_.CheckMemberChange(command.body, requester, mark) : waited;
+    if (!waited.ok()) return done(waited);
+    const Status verdict = guards_.CheckMemberChange(command.body, requester, mark);
     if (verdict.ok()) {
       ProposeNow(deadline_ns, std::move(command), std::move(done));
     } else {
@@ -215,17 +216,19 @@ int GroupBackend::GuardPollsUntil(std::uint64_t deadline_ns) const {
 }
 
 // Calls `done` with OK when `is_decided` returns true or no polls are left, which may be at once. If the host has
-// closed meanwhile, `done` gets an error and must not use the group.
+// closed meanwhile, `done` gets an error in a later turn, and must not use this object.
 void GroupBackend::PollGuard(int polls_left, std::function<bool()> is_decided, std::function<void(Status)> done) {
   if (initializer_.stopped()) {
-    done(coord::errors::NoLeader());
+    executor_.Post([done = std::move(done)] { done(coord::errors::NoLeader()); });
   } else if (is_decided() || polls_left == 0) {
     done(Status::Ok());
   } else {
-    auto poll = [this, polls_left, is_decided = std::move(is_decided), done = std::move(done)]() mutable {
+    auto poll = [this, polls_left, is_decided = std::move(is_decided), done = std::move(done),
+                 alive = lifetime_.token()]() mutable {
+      if (alive.expired()) return done(coord::errors::NoLeader());
       PollGuard(polls_left - 1, std::move(is_decided), std::move(done));
     };
-    executor_.After(kGuardPollIntervalNs, lifetime_.Guard(std::move(poll)));
+    executor_.After(kGuardPollIntervalNs, std::move(poll));
   }
 }
 
@@ -577,13 +580,15 @@ void GroupBackend::TransferLeadership(ReplicaId to, std::uint64_t deadline_ns, s
     const bool is_other_voter = !peers().IsSelf(to) && std::ranges::count(voters, to) != 0;
     if (!IsLeader() || !is_other_voter) return false;  // The group answers at once.
     if (needs_fresh_frame && !Reachability::Since(peers(), mark).IsUp(to)) return true;
-    return Reachability::Current(peers()).FitnessToLead(to, voters) == replica::LeaderFitness::kUnfit;
+    return !Reachability::Current(peers()).MayTransferTo(to, voters);
   };
   auto finish = [this, to, deadline_ns, must_wait, done = std::move(done)](const Status& waited) {
-    if (waited.ok() && !must_wait()) {
-      group_.TransferLeadership(to, deadline_ns, [done](replica::Fate fate) { done(FromTransferFate(fate)); });
+    if (!waited.ok()) {
+      done(waited);
+    } else if (must_wait()) {
+      executor_.Post([done] { done(coord::errors::BadTransferee()); });
     } else {
-      executor_.Post([done, refusal = waited.ok() ? coord::errors::BadTransferee() : waited] { done(refusal); });
+      group_.TransferLeadership(to, deadline_ns, [done](replica::Fate fate) { done(FromTransferFate(fate)); });
     }
   };
   PollGuard(

@@ -160,9 +160,10 @@ TEST(QuorumGuardsTest, FitnessToLeadDependsOnReachAndMemory) {
   const std::vector<ReplicaId> connected_voters = {kSelf, kHealthyPeer, kLearnerPeer};
   EXPECT_EQ(view.FitnessToLead(kHealthyPeer, connected_voters), LeaderFitness::kFit);
   member.Row(kHealthyPeer).capacity.lacks_memory = true;
-  EXPECT_EQ(view.FitnessToLead(kHealthyPeer, connected_voters), LeaderFitness::kUnfit);
+  EXPECT_EQ(view.FitnessToLead(kHealthyPeer, connected_voters), LeaderFitness::kLacksMemory);
+  EXPECT_FALSE(view.MayTransferTo(kHealthyPeer, connected_voters));
   member.peers.SetOwnCapacity({.is_reachable = true, .lacks_memory = true});
-  EXPECT_EQ(view.FitnessToLead(kHealthyPeer, connected_voters), LeaderFitness::kFit);
+  EXPECT_TRUE(view.MayTransferTo(kHealthyPeer, connected_voters));
 }
 
 }  // namespace

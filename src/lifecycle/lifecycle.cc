@@ -73,6 +73,7 @@ NodeAction Lifecycle::Start() {
   CHECK(state_ == NodeState::kClosed && exit_ == NodeExit::kRestart);
   exit_ = NodeExit::kStop;
   result_ = Status::Ok();
+  removed_ = false;
   return Enter(NodeState::kOpening, NodeAction::kOpenDirectory);
 }
 
@@ -175,10 +176,12 @@ NodeAction Lifecycle::OnUnknownDirectory(const MemberFacts& member) {
       "Bring the old directory back, or move this one away and start again"));
 }
 
+// A node that is already stopping goes on with that, and ends with whichever finishes first.
 NodeAction Lifecycle::OnRemoved() {
-  if (!RunsGroups()) return NodeAction::kNone;
+  if (!RunsGroups() || std::exchange(removed_, true)) return NodeAction::kNone;
   if (options_.caller_readmits) exit_ = NodeExit::kDismissed;
-  return state_ == NodeState::kRunning ? Enter(NodeState::kLeaving, NodeAction::kSendLastAnswers) : NodeAction::kNone;
+  return state_ == NodeState::kRunning ? Enter(NodeState::kLeaving, NodeAction::kSendLastAnswers)
+                                       : NodeAction::kSendLastAnswers;
 }
 
 NodeAction Lifecycle::OnClusterAbandoned(const std::string& why, bool may_found_again) {
@@ -188,7 +191,7 @@ NodeAction Lifecycle::OnClusterAbandoned(const std::string& why, bool may_found_
 
 // The node must not promise anything again under its id.
 NodeAction Lifecycle::Rejoin(const std::string& why, NodeAction action) {
-  const bool is_routine = state_ == NodeState::kLeaving;
+  const bool is_routine = removed_;
   result_ = Status::FailedPrecondition("member " + options_.name + " " + why +
                                        (is_routine ? "" : ". It does not go on under its id"));
   if (is_routine) {
@@ -218,7 +221,7 @@ NodeAction Lifecycle::OnStopRequested() {
 NodeAction Lifecycle::OnFailed(const Status& failure) {
   CHECK(!failure.ok());
   if (state_ == NodeState::kClosed && !result_.ok()) return NodeAction::kNone;  // The first reason is the cause.
-  if (RunsGroups()) LogError("stopping: " + failure.message());
+  if (RunsGroups() || state_ == NodeState::kMarking) LogError("stopping: " + failure.message());
   result_ = failure;
   if (exit_ == NodeExit::kRestart) exit_ = NodeExit::kStop;
   return state_ == NodeState::kClosed ? NodeAction::kNone : Enter(NodeState::kClosed, NodeAction::kClose);
@@ -227,7 +230,7 @@ NodeAction Lifecycle::OnFailed(const Status& failure) {
 // ---- The end
 
 NodeAction Lifecycle::OnLeft(bool may_rejoin, const std::string& advice) {
-  if (state_ != NodeState::kLeaving) return NodeAction::kNone;
+  if (!removed_ || !RunsGroups()) return NodeAction::kNone;
   if (options_.caller_readmits) return Enter(NodeState::kClosed, NodeAction::kClose);
   if (may_rejoin) return Rejoin("was removed from the cluster, and can be added again");
   return OnFailed(Status::FailedPrecondition("member " + options_.name +

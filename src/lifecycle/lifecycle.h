@@ -136,6 +136,7 @@ class Lifecycle {
   DirectoryFacts directory_;
   std::string loss_;
   coord::ServingState hold_ = coord::ServingState::kServing;
+  bool removed_ = false;
   bool stop_requested_ = false;
   bool warned_of_earlier_restore_ = false;
 };

@@ -195,6 +195,18 @@ TEST(LifecycleTest, RemovedNodeRejoinsStopsOrReturnsToItsCaller) {
   }
 }
 
+TEST(LifecycleTest, RemovalOfAStoppingNodeIsActedOnOnce) {
+  for (const NodeState state : {kDraining, kStopping}) {
+    Lifecycle node = NodeIn(state);
+
+    EXPECT_EQ(node.OnRemoved(), kSendLastAnswers);
+    EXPECT_EQ(node.OnRemoved(), kNone);
+    EXPECT_EQ(node.OnLeft(false, "delete it"), kClose);
+
+    EXPECT_THAT(node.result().message(), HasSubstr("was removed from the cluster"));
+  }
+}
+
 TEST(LifecycleTest, HeldNodeAdmitsClientsInPlaceAndServingNodeRestartsToHoldThem) {
   Lifecycle node = NodeIn(kLoading);
   ASSERT_EQ(node.OnGroupsStarted({.awaits_converted_data = true, .has_server_list_conflict = true}), kOpenPorts);

@@ -881,7 +881,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const auto rank = [&](ReplicaId voter) {
       const bool ignores_lag = QUORATE_BUG(replica_transfer_ignores_lag);
       const LogIndex reached = ignores_lag ? LogIndex() : std::min(peers[voter].match, driver_.decided());
-      return std::tuple(step_aside_.health().of_peer(voter).proven, !IsDegraded(voter), reached);
+      const bool has_memory = FitnessOf(voter) != LeaderFitness::kLacksMemory;
+      return std::tuple(step_aside_.health().of_peer(voter).proven, !IsDegraded(voter), has_memory, reached);
     };
     const auto best_rank = rank(std::ranges::max(voters, {}, rank));
     std::erase_if(voters, [&](ReplicaId voter) { return rank(voter) < best_rank; });

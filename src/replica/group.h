@@ -67,6 +67,7 @@ struct PeerProgress {
 // How well a voter could lead, from worst to best. See host/peers/reachability.h.
 enum class LeaderFitness : std::uint8_t {
   kUnfit,
+  kLacksMemory,    // It is the last choice of a leader that cannot go on.
   kNeedsThisNode,  // It reaches a majority only if this node is counted.
   kFit,
 };

@@ -85,6 +85,7 @@ bool Node::Advance() {
 }
 
 void Node::Stop() {
+  impl_->process().manager.NotifyStopping();
   impl_->Perform(impl_->process().lifecycle.OnStopRequested());
 }
 

@@ -122,7 +122,7 @@ class NodeInstanceImpl final : public NodeInstance {
     process_.config.force_new_cluster = false;  // Only an operator's start may abandon the other members.
     if (!signals_) return;                      // The node has never served.
 
-    if (lifecycle_.exit() == NodeExit::kRestart) {  // No handler would run, so a signal must end the process at once.
+    if (lifecycle_.exit() != NodeExit::kStop) {  // No handler would run, so a signal must end the process at once.
       signals_->clear();
       SetUpSignalsIfPid1();
     }
@@ -166,7 +166,6 @@ class NodeInstanceImpl final : public NodeInstance {
         SendLastAnswers();
         break;
       case NodeAction::kDrain:
-        manager_.NotifyStopping();
         timeout_extender_.emplace(manager_);
         serving_.Drain(clock_.MonotonicNs() + config_.drain_timeout_ns, [this] { Perform(lifecycle_.OnDrained()); });
         break;
@@ -212,6 +211,8 @@ class NodeInstanceImpl final : public NodeInstance {
   Status Join() {
     SetStartupStatus("asks the cluster to be let in");
     RETURN_IF_ERROR(config_.zookeeper ? zookeeper::FoundOrJoinEnsemble(&config_) : AskToJoin(&config_));
+    // The mark was about the data that an operator has deleted, and must not hold back the new member.
+    if (disk_->Exists(kRolledBackMarker)) RETURN_IF_ERROR(disk_->Remove(kRolledBackMarker));
     RETURN_IF_ERROR(FinishOpeningDirectory());
     Perform(lifecycle_.OnAdmitted());
     return Status::Ok();
@@ -271,6 +272,7 @@ class NodeInstanceImpl final : public NodeInstance {
   }
 
   void StopGroups() {
+    if (!timeout_extender_) timeout_extender_.emplace(manager_);  // A signal may turn a restart into a stop.
     serving_.StopDrivers();
     const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
     flush_deadline_ns_ = clock_.MonotonicNs() + 2 * patience_ns;
@@ -725,8 +727,8 @@ class NodeInstanceImpl final : public NodeInstance {
   const std::size_t edges_;
   const DescriptorPlan descriptors_;
   bool log_was_cut_ = false;
-  bool has_only_converted_data_ =
-      false;  // The member started without having applied anything after a switch from etcd.
+  // The member started without having applied anything after a switch from etcd.
+  bool has_only_converted_data_ = false;
   std::uint64_t flush_deadline_ns_ = UINT64_MAX;  // A stopping node waits this long for free disk space.
   std::optional<ServiceManager::TimeoutExtender> timeout_extender_;  // While the node starts or stops.
   env::AsioExecutor executor_;

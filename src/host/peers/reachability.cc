@@ -53,13 +53,18 @@ bool Reachability::ReachesAllThatThisNodeDoes(ReplicaId voter, const Voters& vot
 replica::LeaderFitness Reachability::FitnessToLead(ReplicaId voter, const Voters& voters) const {
   using replica::LeaderFitness;
   if (QUORATE_BUG(spaces_leader_moves_to_cut_off_node)) return LeaderFitness::kFit;
-  const ReplicaId self = table_.self();
-  if (table_.CapacityOf(voter).lacks_memory && !table_.CapacityOf(self).lacks_memory) return LeaderFitness::kUnfit;
-  if (!AreConnected(self, voter) || !ReachesMajority(voter, voters)) return LeaderFitness::kUnfit;
+  if (!AreConnected(table_.self(), voter) || !ReachesMajority(voter, voters)) return LeaderFitness::kUnfit;
+  if (table_.CapacityOf(voter).lacks_memory) return LeaderFitness::kLacksMemory;
 
   const auto others = std::ranges::count_if(
       voters, [&](ReplicaId other) { return !table_.IsSelf(other) && AreConnected(voter, other); });
   return 2 * others > std::ssize(voters) ? LeaderFitness::kFit : LeaderFitness::kNeedsThisNode;
+}
+
+bool Reachability::MayTransferTo(ReplicaId voter, const Voters& voters) const {
+  const replica::LeaderFitness fitness = FitnessToLead(voter, voters);
+  if (fitness == replica::LeaderFitness::kLacksMemory) return table_.CapacityOf(table_.self()).lacks_memory;
+  return fitness != replica::LeaderFitness::kUnfit;
 }
 
 bool Reachability::PeerMayReachQuorum(const consensus::Membership& members) const {

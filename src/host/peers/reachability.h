@@ -41,8 +41,10 @@ class Reachability {
   bool HasWorkingMajority(const Voters& voters) const;  // True if one of the voters reaches a majority of them.
   // Returns true if `voter` is connected with every voter that this node is connected with.
   bool ReachesAllThatThisNodeDoes(ReplicaId voter, const Voters& voters) const;
-  // Rates `voter` as the target of a transfer. A voter that lacks memory is unfit, unless this node lacks it too.
   replica::LeaderFitness FitnessToLead(ReplicaId voter, const Voters& voters) const;
+  // The rule for a leader that could also keep leading. It refuses a voter that lacks memory, unless this node does
+  // too.
+  bool MayTransferTo(ReplicaId voter, const Voters& voters) const;
   // Returns true unless every reachable peer among the voters has reported that it hears no quorum.
   bool PeerMayReachQuorum(const consensus::Membership& members) const;
 

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/time_units.h"
+#include "host/peers/reachability.h"
 
 namespace quorate::spaces {
 namespace {
@@ -23,10 +24,9 @@ BrakeDecision DecideBrake(const BrakeFacts& facts) {
     return facts.baseline_bytes && bytes > *facts.baseline_bytes + allowance;
   };
 
-  const bool is_spare = 2 * facts.other_voters_with_memory > facts.voters;
   const bool is_critical = facts.memory.resident_bytes >= threshold + headroom / 4 * 3;
   const bool another_has_memory = facts.other_voters_with_memory > 0;
-  const bool stops_growth = is_grown(facts.local_bytes) && (is_spare || (is_critical && another_has_memory));
+  const bool stops_growth = is_grown(facts.local_bytes) && (facts.is_spare || (is_critical && another_has_memory));
 
   const std::uint64_t leader_bytes = facts.leader_bytes.value_or(0);
   const std::uint64_t bytes_max = another_has_memory ? threshold : facts.memory.limit_bytes;
@@ -121,9 +121,23 @@ void MemoryBrake::CountVoters(GroupId group, BrakeFacts* facts) const {
   }
   if (voters == nullptr) return;
 
-  facts->voters = voters->size();
   facts->other_voters_with_memory = std::ranges::count_if(
       *voters, [this](ReplicaId voter) { return !coord::IsSameNode(voter, context_.self) && HasMemory(voter); });
+
+  std::vector<ReplicaId> working = *voters;
+  std::erase_if(working, [this](ReplicaId voter) { return !CanAcknowledge(voter); });
+  // Any of them may be the leader.
+  const auto reachability = host::Reachability::Current(context_.peers());
+  const auto reaches_majority = [&](ReplicaId voter) {
+    const auto is_connected = [&](ReplicaId other) { return reachability.AreConnected(voter, other); };
+    return 2 * std::ranges::count_if(working, is_connected) > std::ssize(*voters);
+  };
+  facts->is_spare = !working.empty() && std::ranges::all_of(working, reaches_majority);
+}
+
+bool MemoryBrake::CanAcknowledge(coord::NodeTag peer) const {
+  return !coord::IsSameNode(peer, context_.self) && HasMemory(peer) && !context_.IsDegraded(peer) &&
+         !context_.quarantined_nodes.contains(context_.NodeOf(peer));
 }
 
 bool MemoryBrake::HasMemory(coord::NodeTag peer) const {

@@ -5,7 +5,7 @@
 //
 // Rule: when the node begins to lack memory, the brake notes the size of each group. A group that has since grown by
 // more than its share of an allowance is paused (replica::Group::PauseApplying), on one of two conditions:
-//  - The other voters that are reachable and have memory form a majority, so the group does not need this replica.
+//  - The group does not need this replica: a majority of the voters has memory and working disks, and is connected.
 //  - Memory is critical, and some other reachable voter has memory. The group may then lose its quorum, but it would
 //    also lose it if this node were killed.
 // So a lone node never pauses, nor does a cluster whose nodes are all full, and a space that does not grow is served.
@@ -46,8 +46,8 @@ struct BrakeFacts {
   std::optional<std::uint64_t> baseline_bytes = {};  // Set while the node lacks memory: the size when that began.
   std::optional<std::uint64_t> leader_bytes = {};    // Unset until the leader has answered. Zero if it does not say.
   bool needs_snapshot_approval = false;
-  std::size_t voters = 0;
   std::size_t other_voters_with_memory = 0;  // Counts only those that are reachable.
+  bool is_spare = false;                     // The other voters can commit without this replica.
 };
 
 struct BrakeDecision {
@@ -84,6 +84,7 @@ class MemoryBrake {
   bool AnyNeedsSnapshotApproval() const;
   std::vector<LocalGroup> LocalGroups() const;
   void CountVoters(GroupId group, BrakeFacts* facts) const;
+  bool CanAcknowledge(coord::NodeTag peer) const;
   bool HasMemory(coord::NodeTag peer) const;  // False if the peer is not reachable.
   void Apply(GroupId group, const BrakeDecision& decision, GroupState* state);
   void PollLeader(GroupId group, GroupState* state);

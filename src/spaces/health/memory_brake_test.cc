@@ -19,12 +19,13 @@ TEST(DecideBrakeTest, PausesOnlyAGrownGroupThatOthersCanServe) {
                          .other_groups_bytes = 200,
                          .local_bytes = 551,
                          .baseline_bytes = 500,
-                         .voters = 3,
-                         .other_voters_with_memory = 2};
+                         .other_voters_with_memory = 2,
+                         .is_spare = true};
   const auto critical_with = [](std::size_t others) {
     return [others](BrakeFacts& facts) {
       facts.memory.resident_bytes = 1500;
       facts.other_voters_with_memory = others;
+      facts.is_spare = false;
     };
   };
   const auto offered = [](std::optional<std::uint64_t> leader_bytes, std::size_t others) {
@@ -48,7 +49,7 @@ TEST(DecideBrakeTest, PausesOnlyAGrownGroupThatOthersCanServe) {
       {"grown", [](BrakeFacts&) {}, pauses},
       {"within its allowance", [](BrakeFacts& facts) { facts.local_bytes = 550; }, runs},
       {"the node has memory", [](BrakeFacts& facts) { facts.baseline_bytes.reset(); }, runs},
-      {"needed for the quorum", [](BrakeFacts& facts) { facts.other_voters_with_memory = 1; }, runs},
+      {"needed for the quorum", [](BrakeFacts& facts) { facts.is_spare = false; }, runs},
       {"needed, but critical", critical_with(1), pauses},
       {"critical, but alone or all are full", critical_with(0), runs},
       {"the leader is larger", [](BrakeFacts& facts) { facts.leader_bytes = 900; }, pauses},
@@ -116,6 +117,16 @@ TEST_F(MemoryBrakeTest, PausedReplicaResumesWhenTheQuorumNeedsIt) {
 
   EXPECT_EQ(brake_.paused_groups(), 0U);
   EXPECT_EQ(Put(2, a_, "k", "v"), "ok");
+}
+
+TEST_F(MemoryBrakeTest, PausedReplicaResumesWhenTheOtherVotersLoseEachOther) {
+  GrowUntilPaused();
+
+  Disconnect(3, {2});
+  RunBrake(/*lacks_memory=*/true, 5 * kSecond);
+
+  EXPECT_EQ(brake_.paused_groups(), 0U);
+  EXPECT_EQ(Put(1, a_, "k", "v"), "ok");
 }
 
 }  // namespace

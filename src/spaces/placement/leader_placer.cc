@@ -109,7 +109,7 @@ std::optional<LogIndex> LeaderPlacer::AppliedIfLeading(GroupId group) const {
 // node that the guard accepts.
 bool LeaderPlacer::IsWellConnected(NodeId node, const GroupState& state) const {
   const auto reachability = host::Reachability::Current(context_.peers());
-  if (reachability.FitnessToLead(MemberIdOf(node), state.voters) == replica::LeaderFitness::kUnfit) return false;
+  if (!reachability.MayTransferTo(MemberIdOf(node), state.voters)) return false;
   return is_tie_breaker_ || reachability.ReachesAllThatThisNodeDoes(MemberIdOf(node), state.voters);
 }
 
