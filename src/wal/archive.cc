@@ -49,6 +49,7 @@ class ArchiveReaderImpl final : public ArchiveReader {
   std::map<GroupId, ArchiveRange> removed_ranges() const override { return RangesOf(removed_); }
   const std::string& gap() const override { return gap_; }
   const std::string& damage() const override { return damage_; }
+  bool has_lost_end() const override { return has_lost_end_; }
   Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) override;
   Result<std::vector<consensus::Entry>> ReadRun(GroupId group, LogIndex first, std::uint64_t bytes_max) override {
     return ReadFrom((groups_.contains(group) ? groups_ : removed_), group, first, bytes_max);
@@ -76,6 +77,7 @@ class ArchiveReaderImpl final : public ArchiveReader {
   std::map<GroupId, ArchiveRange> ranges_;
   std::string gap_;
   std::string damage_;  // The first damage after last_write_. It becomes the gap if the log goes on.
+  bool has_lost_end_ = false;
   WriteHeader last_write_;
   SegmentNumber last_segment_ = 0;        // The segment that has last_write_.
   std::optional<std::string> torn_;       // a bad write that nothing has followed so far
@@ -146,6 +148,7 @@ void ArchiveReaderImpl::NoteEnd(const SegmentContent& segment, const WritePlace&
 
 // Looks for evidence that the log went on after the last write that can be read.
 void ArchiveReaderImpl::CheckLastWrite(Incarnation last_start, std::uint64_t durable) {
+  has_lost_end_ = damage_.empty() && last_write_.number < durable;
   const SegmentNumber newest = paths_.rbegin()->first;
   if (cut_short_) NoteDamage(*cut_short_);
   if (disk_.Exists(directory_ + "/" + std::string(kCutShortName)))

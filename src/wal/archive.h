@@ -48,6 +48,8 @@ class ArchiveReader {
   // If damage ends the history before the last write, returns its place and kind. Open also logs a warning then. Damage
   // to the very last write looks like a torn write, and is not reported.
   virtual const std::string& damage() const = 0;
+  // True if the log is intact as far as it goes, and ends before a write that had been synced.
+  virtual bool has_lost_end() const = 0;
   // Entries from `first` on, at most bytes_max of payload but at least one; none behind the last. OUT_OF_RANGE: below
   // the range; the message has the range and the gap. DATA_LOSS: it cannot be read any more.
   virtual Result<std::vector<consensus::Entry>> Read(GroupId group, LogIndex first, std::uint64_t bytes_max) = 0;

@@ -10,7 +10,10 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "env/posix/asio_executor.h"
 #include "env/posix/pem_file.h"
+#include "env/posix/posix_disk.h"
+#include "wal/archive.h"
 
 namespace quorate::server::health {
 namespace {
@@ -59,6 +62,14 @@ DiskSpace DiskSpaceAt(const std::string& path) {
   const std::filesystem::space_info space = std::filesystem::space(path, error);
   if (error) return {};
   return {static_cast<std::int64_t>(space.available), static_cast<std::int64_t>(space.capacity)};
+}
+
+bool HasLostEndOfLog(const std::string& data_dir) {
+  env::AsioExecutor executor;
+  const auto disk = env::PosixDisk::OpenReadOnly(data_dir, executor);
+  if (!disk.ok()) return false;
+  const auto log = wal::ArchiveReader::Open(**disk);
+  return log.ok() && (*log)->has_lost_end();
 }
 
 std::string FindArchiveFolder(const std::string& data_dir) {

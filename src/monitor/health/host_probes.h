@@ -19,6 +19,8 @@ std::string MachineFingerprint();
 DiskSpace DiskSpaceAt(const std::string& path);
 // Returns the name of the newest set-back-N folder (node/directory/data_archive.h), or an empty string.
 std::string FindArchiveFolder(const std::string& data_dir);
+// Returns true if the log ends before a write that had been synced. Reads the whole log, so no server may use it.
+bool HasLostEndOfLog(const std::string& data_dir);
 
 // CertificateScanner reports when the configured certificates expire, or why they are unusable. Not thread-safe.
 class CertificateScanner {

@@ -100,7 +100,7 @@ LocalMember::State ReadIdentity(const std::string& directory, LocalMember* local
     local->error = "was refused by a peer as outdated";
     return State::kOutdated;
   }
-  if (HasShortSegment(directory)) {
+  if (HasShortSegment(directory) || (!local->running && health::HasLostEndOfLog(directory))) {
     local->error = "has a truncated log";
     return State::kOutdated;
   }
