@@ -60,8 +60,8 @@ void Nemesis::CopyDirectory() {
   After(age_ns, [this, victim, hello = victim->HelloOfCopy()] {
     Network& network = cluster_.network();
     for (const Member* peer : Present()) {
-      const bool reaches_member = peer != victim && peer->running() && network.Hears(peer->id(), victim->id()) &&
-                                  network.Hears(victim->id(), peer->id());
+      const bool reaches_member = peer != victim && peer->running() && network.Dials(peer->id(), victim->id()) &&
+                                  network.Hears(peer->id(), victim->id()) && network.Hears(victim->id(), peer->id());
       if (reaches_member && !network.Call(peer->id(), hello))
         cluster_.monitor().Report("set-back", Numbered("a copy takes the place of member ", victim->id().value));
     }

@@ -95,6 +95,7 @@ class Network {
   void TellPositionsRegularly();
   // Returns why a running member refuses a process that calls it with `hello`. No link results.
   std::optional<env::PeerRejection> Call(ReplicaId listener, env::PeerHello hello);
+  bool Dials(ReplicaId from, ReplicaId to) const;                      // Whether `from` knows where `to` listens.
   std::vector<env::HostPort> AddressesBeside(ReplicaId member) const;  // Of all other hosts.
   // Sends one question to a peer port. `done` runs as a task of `process`.
   void Ask(ReplicaId from, ProcessId process, const env::HostPort& address, const std::string& request, Answer done);
@@ -158,7 +159,6 @@ class Network {
   using Direction = std::pair<ReplicaId, ReplicaId>;  // from, to
 
   bool Lists(ReplicaId member, ReplicaId peer) const;
-  bool Dials(ReplicaId from, ReplicaId to) const;  // Whether `from` knows where `to` listens.
   bool ShakeHands(ReplicaId caller, ReplicaId listener);
   void CompleteHandshake(ReplicaId at, ReplicaId peer);
   std::uint64_t PositionOf(ReplicaId member) const;
