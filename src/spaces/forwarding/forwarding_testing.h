@@ -116,7 +116,12 @@ class ForwardingTest : public ClusterTest, private FairMux::Receiver {
     Commit(coord::AuthEnable{});
   }
   static coord::ClusterView ViewOf(std::uint64_t leader, std::uint64_t applied = 0, Revision revision = 0) {
-    return {{}, 0, {}, ReplicaId(leader), 1, {}, LogIndex(applied), false, false, false, 0, 0, revision};
+    coord::ClusterView view;
+    view.leader = ReplicaId(leader);
+    view.term = 1;
+    view.applied = LogIndex(applied);
+    view.revision = revision;
+    return view;
   }
   template <class... Field>
   void Receive(std::uint64_t from, Type type, std::uint64_t id = kNoId, const Field&... fields) {
