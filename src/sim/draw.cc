@@ -103,6 +103,8 @@ void Override(const RunOptions& options, ClusterOptions& cluster) {
   cluster.older_permille = scenario.older_permille;
   if (scenario.lasting)
     cluster.storage.machine.buffer.backlog_bytes = 512 << 10;  // So that a hung flush stops applying.
+  // A candidate can then quiesce early in its election timeout, as with etcd's settings.
+  if (scenario.partial) cluster.core.election_ticks = 12 * cluster.core.heartbeat_ticks;
   cluster.core.phase1_quorum = scenario.phase1_quorum;
   cluster.core.phase2_quorum = scenario.phase2_quorum;
   Set(cluster.core.alpha, scenario.alpha);
