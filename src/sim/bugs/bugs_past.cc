@@ -112,7 +112,7 @@ std::vector<SeededBug> PastBugs() {
       {"store_compaction_never_flushed",
        "a compaction that alone fills the write buffer waits for an entry to be flushed",
        kEarlierVersion,
-       {"accounts", "liveness"}},
+       {"accounts", "liveness", "lease"}},
       {"coord_old_state_writes_after_install",
        "the old state may write while the last batch of a snapshot is in flight",
        kEarlierVersion,
