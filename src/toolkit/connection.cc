@@ -187,7 +187,9 @@ int Fail(const std::string& command, const Status& status) {
   std::fprintf(stderr, "quorate %s: %s%s\n", command.c_str(),
                nobody ? "no member could be reached; the last failure was: " : "",
                WithProgramName(status.message()).c_str());
-  const bool silence = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
+  // A refused member change has the same code as a server that does not answer, but a longer timeout cannot help it.
+  const bool silence = status.reason() != Reason::kUnhealthyCluster &&
+                       (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded);
   const std::vector<ConnectionArguments> asked = std::exchange(Asked(), {});
   std::fputs(WithProgramName(AdviceForError(status, asked)).c_str(), stderr);
   if (silence && !asked.empty()) std::fputs(WithProgramName(DiagnoseConnectionFailure(asked)).c_str(), stderr);
