@@ -33,8 +33,12 @@ BrakeDecision DecideBrake(const BrakeFacts& facts) {
   const bool is_too_large = leader_bytes > bytes_max - std::min(bytes_max, facts.other_groups_bytes);
   const bool refuses_snapshot = facts.needs_snapshot_approval && is_too_large;
 
+  // The replica keeps its old state while it receives and verifies the new one.
+  const bool has_room_to_skip = facts.memory.resident_bytes + 2 * leader_bytes <= facts.memory.limit_bytes;
+  const bool has_shrunk = leader_bytes != 0 && !is_grown(leader_bytes) && has_room_to_skip;
+
   return {.pauses = stops_growth || refuses_snapshot,
-          .skips_backlog = stops_growth && !refuses_snapshot && leader_bytes != 0 && !is_grown(leader_bytes),
+          .skips_backlog = stops_growth && !refuses_snapshot && has_shrunk,
           .approves_snapshot = facts.needs_snapshot_approval && facts.leader_bytes && !refuses_snapshot};
 }
 
