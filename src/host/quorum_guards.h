@@ -21,7 +21,7 @@
 
 namespace quorate::host {
 
-// Who asks for a change. Only a client's additions are subject to etcd's stricter rule.
+// The origin of a change. Only a client's additions are subject to etcd's stricter rule.
 enum class Requester : std::uint8_t { kClient, kServer };
 
 class QuorumGuards {

@@ -16,7 +16,7 @@ namespace {
 
 constexpr ReplicaId kHealthyPeer(2), kFaultyPeer(3), kLearnerPeer(4), kNewcomer(5);
 
-// What has happened to kFaultyPeer.
+// The fault that kFaultyPeer has.
 enum class PeerFault : std::uint8_t {
   kNone,
   kKilled,

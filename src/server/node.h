@@ -56,7 +56,7 @@ struct NodeOptions {
   NodeOverrides overrides = {};
 };
 
-// What has happened during one call of Node::Advance.
+// The events of one call of Node::Advance.
 struct NodeEvents {
   int signal = 0;                          // SIGTERM or SIGINT. The node stops only if the caller calls Stop.
   std::vector<JoinRequest> refused_joins;  // Nodes that the member table has no place for.
