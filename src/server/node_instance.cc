@@ -579,6 +579,7 @@ class NodeInstanceImpl final : public NodeInstance {
     options.core.initial.voters = config_.initial_voters;
     options.core.seed = random_.Next();
     options.core.staged_bytes_max = config_.memory_bytes / kStagingShare;
+    options.apply_queue_bytes_max = std::min(options.apply_queue_bytes_max, ApplyQueueBytesMax(MemoryLimitBytes()));
     options.phase_ns = random_.Below(config_.heartbeat_ns);
     options.core.heartbeat_ticks = config_.heartbeat_ns / options.tick_ns;
     options.core.election_ticks = (config_.election_ns + options.tick_ns - 1) / options.tick_ns;

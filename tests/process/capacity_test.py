@@ -118,6 +118,13 @@ def delete_keys(cluster):
     cluster.compact()
 
 
+def delete_key_names(cluster):
+    """As in etcd, a compaction keeps the deletions of its own revision, and so their keys."""
+    delete_keys(cluster)
+    cluster.put(cluster.space, "later", "v")
+    cluster.compact()
+
+
 def delete_key_names_in_parts(cluster):
     """Each deleted key is copied once more until the next compaction, so all of them at once would not fit."""
     everything = {"key": b64("data/"), "range_end": b64("data0")}
@@ -280,7 +287,7 @@ def check_one_small_member(add, delete, in_space, remedy):
 
 
 def small_member_cases():
-    kinds = {"znodes": (add_znodes, delete_znodes), "keys": (add_key_names, delete_keys)}
+    kinds = {"znodes": (add_znodes, delete_znodes), "keys": (add_key_names, delete_key_names)}
     for kind, space, remedy in itertools.product(kinds, ("default", "a_space"), ("more_memory", "a_deletion")):
         yield named_case(f"one_small_member_steps_aside_from_{kind}_in_{space}_until_{remedy}", check_one_small_member, *kinds[kind],
                          space != "default", remedy)

@@ -24,6 +24,13 @@ constexpr std::uint64_t MemoryThresholdBytes(std::uint64_t limit_bytes) {
   return limit_bytes - std::min(limit_bytes / 4, kHeadroomBytesMax);
 }
 
+// Bounds the entries that wait to be applied. A replica that catches up, or that waits for a snapshot, receives entries
+// faster than it applies them. They must fit above the threshold, because the node may be full already.
+constexpr std::uint64_t ApplyQueueBytesMax(std::uint64_t limit_bytes) {
+  constexpr std::uint64_t kQueueBytesMin = 8 << 20;
+  return std::max((limit_bytes - MemoryThresholdBytes(limit_bytes)) / 8, kQueueBytesMin);
+}
+
 // A node with less free space than this has none left for more data. The rest is for the log of deletions, and for
 // rewriting the files that hold deleted data.
 constexpr std::uint64_t DiskReserveBytes(const VolumeSpace& volume, std::uint64_t keyspace_bytes) {

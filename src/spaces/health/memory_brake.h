@@ -12,7 +12,8 @@
 // The replica resumes as soon as the rule no longer holds.
 //
 // A paused replica would never reach a later deletion in the log. So the brake polls the size of the leader's state. If
-// that size would not have paused the replica, the replica skips its backlog by means of a snapshot.
+// that size would not have paused the replica, and fits twice into the free memory, the replica skips its backlog by
+// means of a snapshot.
 //
 // A snapshot is recorded in the log before it is loaded, so one that cannot fit would kill the node at every start. A
 // replica therefore refuses a large snapshot until the brake has approved it. If the leader's state and the other
