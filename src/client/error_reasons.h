@@ -54,6 +54,7 @@ inline constexpr ErrorText kErrorTexts[] = {
     {Reason::kMemberNotFound, ErrorText::kPart, "member not found"},
     {Reason::kLearnerNotReady, ErrorText::kPart, "in sync with leader"},
     {Reason::kTooManyLearners, ErrorText::kPart, "too many learner members"},
+    {Reason::kBadTransferee, ErrorText::kPart, "bad leader transferee"},
 
     {Reason::kAuthNotEnabled, ErrorText::kWhole, "etcdserver: authentication is not enabled"},
     {Reason::kInvalidAuthToken, ErrorText::kWhole, "etcdserver: invalid auth token"},

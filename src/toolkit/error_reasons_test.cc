@@ -36,6 +36,7 @@ TEST(ErrorReasonsTest, EachTextInTheTableYieldsTheReasonOfTheServersError) {
                              errors::MemberNotFound(),
                              errors::LearnerNotReady(),
                              errors::TooManyLearners(),
+                             errors::BadTransferee(),
                              errors::AuthNotEnabled(),
                              errors::InvalidAuthToken(),
                              errors::AuthRevisionOld(),

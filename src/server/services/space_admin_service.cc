@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "coord/errors.h"
 #include "coord/space/errors.h"
 #include "frontend/etcd/common/node_method.h"
+#include "host/peers/reachability.h"
 #include "node/config/reserved_ports.h"
 #include "node/membership/old_site.h"
 #include "server/services/space_messages.h"
@@ -64,6 +66,17 @@ Status CheckLeaderZonesExist(const v1::SpaceRequest& request, const coord::Place
       return Status::InvalidArgument("quorate: no node that can lead is in zone " + zone + ": see quorate space nodes");
   }
   return Status::Ok();
+}
+
+// The space's leader applies the same guard, but its refusal does not come back to this node. SpaceAdmin reports all
+// other errors.
+bool IsUnfitToLead(const v1::SpaceMove& move, spaces::SpaceManager& manager) {
+  const coord::Space* space = manager.context().table().FindByName(move.name());
+  const Result<spaces::NodeInfo> node = spaces::FindNodeByName(manager.repairer().nodes(), move.to());
+  if (space == nullptr || !node.ok() || !node->reachable) return false;
+
+  const ReplicaId voter = coord::ReplicaOnNode(node->id, space->voters);
+  return voter && !host::Reachability::Current(manager.context().peers()).ReachesMajority(voter, space->voters);
 }
 
 bool ChangesOnlyLeaderZones(v1::SpaceRequest request) {
@@ -179,6 +192,7 @@ void SpaceAdminService::Delete(const v1::DeleteSpaceRequest& request, const Repl
 }
 
 void SpaceAdminService::Move(const v1::SpaceMove& request, const ReplyFn& reply, const coord::Origin& origin) {
+  if (request.leader() && IsUnfitToLead(request, manager_)) return reply(coord::errors::BadTransferee());
   if (request.leader())
     return manager_.admin().MoveLeader(request.name(), request.to(), ReplyWithSpaceInfo(request.name(), reply));
   manager_.admin().MoveReplica(request.name(), request.from(), request.to(), ReplyWithSpaceInfo(request.name(), reply),

@@ -15,11 +15,14 @@ namespace {
 
 constexpr std::chrono::milliseconds kMovePollInterval(50);
 constexpr int kStalledPollsMax = 200;
+constexpr int kTransferRefusalsMax = 30;
 
 Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   v1::SpaceResponse response;
-  for (;; std::this_thread::sleep_for(kMovePollInterval)) {
+  for (int refusals = 0;; std::this_thread::sleep_for(kMovePollInterval)) {
     Status begin_status = spaces.Write("Move", move, &response);
+    // A node that has just started may not have reported all of its links yet.
+    if (begin_status.reason() == Reason::kBadTransferee && ++refusals < kTransferRefusalsMax) continue;
     // Retry while other moves are in progress. A full disk has the same status code, but is not transient.
     if (begin_status.reason() != Reason::kTooManyMoves) return begin_status;
   }
