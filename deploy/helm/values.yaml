@@ -88,6 +88,9 @@ ports:
   consul: 0  # Usually 8500.
   dns: 0  # Usually 8600. DNS has no TLS.
 
+# Declares the cluster open: anyone who reaches it can change it, and back it up. A new cluster needs either this or tls.enabled.
+insecure: false
+
 # Mutual TLS for clients and between members.
 tls:
   enabled: false

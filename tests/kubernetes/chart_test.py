@@ -17,6 +17,7 @@ from harness.cluster import ROOT, Skipped, run
 HELM = os.environ.get("HELM", real_control_plane.HELM)
 CHART = ROOT / "deploy/helm"
 OLD_CHART_COMMIT = "25833079"  # Its chart has neither name overrides nor Helm's labels.
+INSTALL, UPGRADE = "template main", "template main --is-upgrade"
 MEMBERS, BACKUP, RESTORE = WORKLOADS = "StatefulSet/quorate", "CronJob/quorate-backup", "CronJob/quorate-restore"
 CLAIM = "PersistentVolumeClaim/quorate-backups"
 DIGEST = "sha256:" + "0" * 64
@@ -24,8 +25,11 @@ FEATURES = "{tls: {enabled: true}, ports: {zookeeper: 2181, consul: 8500, dns: 5
 POLICY = "networkPolicy: {enabled: true}"
 DATABASES, UPLOAD = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.S)
 TOO_LARGE = "exceeds the pod's limit"
+OPEN = "insecure: true"
+SECRET = "Secret/quorate-backup-secret"
 
-# Each row has values and a result. A string is part of the error. A map gives, for a fragment of JSON, exactly the objects that contain it.
+# Each row has values for an open cluster, and a result. A string is part of the error. A map gives, for a fragment of JSON, exactly the objects
+# that contain it.
 CASES = [
     ("podAnnotations: {a: b}", {'"a": "b"': WORKLOADS}),
     ("settings: {name-of-setting: $(x)}", {'"value": "$$(x)"': [MEMBERS], '"configMapRef"': [RESTORE]}),
@@ -77,6 +81,30 @@ CASES = [
     ("{settings: {memory: 2GiB}, extraArgs: [--memory=1GiB]}", {}),
 ]
 
+BOTH_WAYS = "set tls.enabled=true. For an open one, set insecure=true"
+DECLARED = {"QUORATE_INSECURE": ["ConfigMap/quorate-settings", MEMBERS], "backup-secret": []}
+NO_FLAG_OR_SECRET = {"QUORATE_INSECURE": [], "backup-secret": []}
+SHARED_SECRET = {"QUORATE_INSECURE": [], '"quorate-backup-secret"': [SECRET, MEMBERS, BACKUP], "QUORATE_BACKUP_SECRET_FILE": [MEMBERS, BACKUP]}
+
+# Each row has a command, all values, and a result as above.
+SECURITY_CASES = [
+    (INSTALL, "{}", BOTH_WAYS),
+    (INSTALL, "{insecure: false, tls: {certManager: false}}", BOTH_WAYS),
+    (INSTALL, "insecure: 'false'", "boolean"),
+    (INSTALL, OPEN, DECLARED),
+    (INSTALL, FEATURES, NO_FLAG_OR_SECRET),
+    (INSTALL, "recoverCluster: ab", SHARED_SECRET),
+    (INSTALL, "adoptCluster: ab", SHARED_SECRET),
+    (UPGRADE, "{}", SHARED_SECRET),
+    (UPGRADE, "ports: {zookeeper: 2181}", SHARED_SECRET),
+    (UPGRADE, "{ports: {consul: 8500}, settings: {consul: acl.enabled=true}}", SHARED_SECRET),
+    (UPGRADE, UPLOAD, SHARED_SECRET),
+    (UPGRADE, "fullnameOverride: two", {'"two-backup-secret"': ["Secret/two-backup-secret", "StatefulSet/two", "CronJob/two-backup"]}),
+    (UPGRADE, "backup: {enabled: false}", NO_FLAG_OR_SECRET),
+    (UPGRADE, OPEN, DECLARED),
+    (UPGRADE, FEATURES, NO_FLAG_OR_SECRET),
+]
+
 
 def helm(command, chart, *values):
     with tempfile.TemporaryDirectory() as folder:
@@ -87,8 +115,8 @@ def helm(command, chart, *values):
         return subprocess.run([HELM, *command.split(), chart, *flags], env={"HOME": folder}, capture_output=True, text=True)
 
 
-def render(*values, chart=CHART):
-    done = helm("template main", chart, *values)
+def render(*values, chart=CHART, command=INSTALL):
+    done = helm(command, chart, *values)
     assert done.returncode == 0, (values, done.stderr)
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.load_all(done.stdout, yaml.CSafeLoader) if one}
 
@@ -99,16 +127,26 @@ def pod_template(one):
     return spec["jobTemplate"]["spec"]["template"] if "jobTemplate" in spec else spec.get("template")
 
 
+def check_result(command, values, expected):
+    if isinstance(expected, str):
+        done = helm(command, CHART, *values)
+        assert done.returncode != 0 and expected in done.stderr, (command, values, done.stderr)
+        return
+
+    objects = render(*values, command=command)
+    for fragment, names in expected.items():
+        found = {name for name, one in objects.items() if fragment in json.dumps(one)}
+        assert found == set(names), (command, values, fragment, found)
+
+
 def values_reach_their_objects_or_are_refused():
     for values, expected in CASES:
-        if isinstance(expected, str):
-            done = helm("template main", CHART, values)
-            assert done.returncode != 0 and expected in done.stderr, (values, done.stderr)
-            continue
-        objects = render(values)
-        for fragment, names in expected.items():
-            found = {name for name, one in objects.items() if fragment in json.dumps(one)}
-            assert found == set(names), (values, fragment, found)
+        check_result(INSTALL, [OPEN, values], expected)
+
+
+def only_a_new_cluster_needs_tls_or_insecure():
+    for command, values, expected in SECURITY_CASES:
+        check_result(command, [values], expected)
 
 
 def chart_with_every_feature_passes_lint_and_labels_every_object_and_pod():
@@ -140,7 +178,7 @@ def dependency_follows_its_condition_and_the_global_values():
             "apiVersion": "v2", "name": "shop", "version": "1.0.0",
             "dependencies": [{"name": "quorate", "version": "*", "condition": "quorate.enabled"}]}))
         assert not render("quorate: {enabled: false}", chart=parent)
-        shared, own = "global: {imageRegistry: r.test}", "{enabled: true, podSecurityContext: {runAsUser: null}}"
+        shared, own = "global: {imageRegistry: r.test}", "{enabled: true, insecure: true, podSecurityContext: {runAsUser: null}}"
         assert render(shared, f"quorate: {own}", chart=parent) == render(shared, own)
 
 
@@ -148,7 +186,8 @@ def upgrade_keeps_names_immutable_fields_and_volumes():
     def identity(one):
         spec, pod = one.get("spec", {}), pod_template(one)
         fields = "selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates", "clusterIP", "storageClassName", "resources", "secretName"
-        return [*map(spec.get, fields), one.get("roleRef"), pod and pod["spec"].get("volumes")]
+        volumes = pod["spec"].get("volumes", []) if pod else []
+        return [*map(spec.get, fields), one.get("roleRef"), [volume for volume in volumes if volume["name"] != "backup-secret"]]
 
     archive = subprocess.run(["git", "-C", ROOT, "archive", OLD_CHART_COMMIT, "deploy"], capture_output=True)
     if archive.returncode != 0:
@@ -162,10 +201,11 @@ def upgrade_keeps_names_immutable_fields_and_volumes():
         for values in ("global: {storageClass: other}", "storage: {size: 1Gi, className: fast}", FEATURES):
             before = render(values, chart=old)
             for chart in (CHART, reused):
-                after = render(values, "{commonLabels: {a: b}, commonAnnotations: {a: b}, podLabels: {c: d}}", chart=chart)
+                after = render(values, "{commonLabels: {a: b}, commonAnnotations: {a: b}, podLabels: {c: d}}", chart=chart, command=UPGRADE)
                 for name in before:
                     assert identity(before[name]) == identity(after[name]), (values, name)
-        assert render(POLICY, DATABASES, UPLOAD, chart=reused) == render(POLICY, DATABASES, UPLOAD)
+        assert SECRET in render(chart=reused, command=UPGRADE)
+        assert render(OPEN, POLICY, DATABASES, UPLOAD, chart=reused) == render(OPEN, POLICY, DATABASES, UPLOAD)
         # If a claim with this annotation leaves the release, Helm does not delete the claim.
         assert render("backup: {enabled: false}", chart=old)[CLAIM]["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
 
@@ -174,6 +214,6 @@ if __name__ == "__main__":
     if not os.path.exists(HELM):
         print(f"no {HELM} (tools/install-packages kubernetes)")
         sys.exit(77)
-    run([values_reach_their_objects_or_are_refused, chart_with_every_feature_passes_lint_and_labels_every_object_and_pod,
-         renamed_release_shares_no_name_selector_or_reference, dependency_follows_its_condition_and_the_global_values,
-         upgrade_keeps_names_immutable_fields_and_volumes])
+    run([values_reach_their_objects_or_are_refused, only_a_new_cluster_needs_tls_or_insecure,
+         chart_with_every_feature_passes_lint_and_labels_every_object_and_pod, renamed_release_shares_no_name_selector_or_reference,
+         dependency_follows_its_condition_and_the_global_values, upgrade_keeps_names_immutable_fields_and_volumes])

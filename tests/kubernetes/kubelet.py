@@ -1,6 +1,6 @@
 """Simulates the kubelet, DNS and storage of Kubernetes.
 
-A container is a process with its own loopback address, a volume is a folder, and a DNS name is a line in /etc/hosts.
+A container is a process with its own address, a volume is a folder, and a DNS name is a line in /etc/hosts.
 """
 import base64
 import contextlib
@@ -20,18 +20,23 @@ import urllib.request
 
 from harness.cluster import PATIENCE_SECONDS, PROTOCOL, QUORATE, Proxy, wait_for
 
-ADDRESSES = (f"127.1.{n // 250}.{n % 250 + 1}" for n in itertools.count())
+# The pods' addresses exist only in the test's network namespace. They are outside 127.0.0.0/8, where an open cluster needs no declaration.
+POD_NETWORK = "10.1."
+ADDRESSES = (f"{POD_NETWORK}{n // 250}.{n % 250 + 1}" for n in itertools.count())
 
 
 def isolate():
     """Executes this program again in new network, mount and PID namespaces, so that it cannot reach a real Kubernetes cluster.
 
-    Only PATH, TMPDIR and the QUORATE_ variables are kept. In the new process, the call brings up the loopback interface and returns.
+    Only PATH, TMPDIR and the QUORATE_ variables are kept. In the new process, the call sets up the network and returns.
     """
     if os.environ.get("QUORATE_ISOLATED"):
-        set_flags, up = 0x8914, 1
+        set_flags, set_address, set_netmask, up = 0x8914, 0x8916, 0x891c, 1
         with socket.socket() as any_socket:
             fcntl.ioctl(any_socket, set_flags, struct.pack("16sH22x", b"lo", up))
+            # The loopback interface answers for every address of its networks.
+            for request, address in ((set_address, POD_NETWORK + "255.254"), (set_netmask, "255.255.0.0")):
+                fcntl.ioctl(any_socket, request, struct.pack("16sH2x4s16x", b"lo:pods", socket.AF_INET, socket.inet_aton(address)))
         return
     unshare = ["unshare", *(["--map-root-user"] if os.geteuid() else []), "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     if subprocess.run([*unshare, "true"]).returncode != 0:
@@ -79,7 +84,7 @@ class Pod:
             if text.startswith(path):
                 return str(folder) + text.removeprefix(path)
             text = text.replace(f"={path}/", f"={folder}/")
-        text = text.replace("127.0.0.1", self.address.replace("127.1.", "127.2.", 1))
+        text = text.replace("127.0.0.1", self.address.replace(POD_NETWORK, "127.2.", 1))
         return re.sub(r"\$\((\w+)\)", lambda name: self.variables[name[1]], text)
 
     def command(self):
@@ -139,12 +144,12 @@ class Pod:
 
 
 class Kubelet:
-    def __init__(self, plane, folder):
+    def __init__(self, plane, folder, settings):
         self.plane, self.folder, self.lock = plane, pathlib.Path(folder), threading.Lock()
         self.api_proxy = Proxy(plane.address)  # Pods reach the API server through this proxy.
         self.known, self.blocked, self.failures, self.closed = {}, set(), [], False
         self.namespace = "quorate"  # Only the pods' DNS names follow a change. Their requests to the API server do not.
-        self.settings = {}  # Variables for each container that starts from now on.
+        self.settings = dict(settings)  # Variables for each container that starts from now on.
         self.other_hosts = []  # Further lines of /etc/hosts.
         self.hosts = self.folder / "hosts"
         self.hosts.touch()

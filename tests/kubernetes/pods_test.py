@@ -31,6 +31,7 @@ from mock_control_plane import BASE, MockControlPlane
 from real_control_plane import CORE, HELM, KUBECTL, PROGRAMS, SCALE, RealControlPlane
 
 PODS = [f"quorate-{n}" for n in range(5)]
+NEEDS_ROOT = "so it needs root"
 
 
 def encoded(text):
@@ -38,10 +39,14 @@ def encoded(text):
 
 
 class Installation(Kubelet):
-    """The pods of one installation, and a client thread that continuously writes through the ready pods."""
+    """The pods of one installation, and a client thread that continuously writes through the ready pods.
 
-    def __init__(self, folder):
-        super().__init__(plane, folder)
+    If `founds_open_cluster` is true, containers get QUORATE_INSECURE, but only until the cluster has first settled. So every case also checks
+    that an existing cluster restarts, grows and is restored without that setting.
+    """
+
+    def __init__(self, folder, founds_open_cluster):
+        super().__init__(plane, folder, {"QUORATE_INSECURE": "true"} if founds_open_cluster else {})
         self.acknowledged, self.headers, self.writing = set(), {}, threading.Lock()
         threading.Thread(target=self.write, daemon=True).start()
 
@@ -80,6 +85,7 @@ class Installation(Kubelet):
             return sorted(pods) == PODS[:size] and all(pod.probe_succeeds("readinessProbe") and sorted(self.members(name)) == PODS[:size]
                                                        for name, pod in pods.items()) and self.members()
         members = wait_for(f"{size} members", complete)
+        self.settings.pop("QUORATE_INSECURE", None)
         before = set(self.acknowledged)
         wait_for("more writes", lambda: len(self.acknowledged) > len(before) + 3)
         for name in members:
@@ -155,10 +161,10 @@ class Installation(Kubelet):
 
 
 @contextlib.contextmanager
-def installed(replicas, overlay="base"):
+def installed(replicas, overlay="base", founds_open_cluster=True):
     with tempfile.TemporaryDirectory(prefix="quorate-test-") as folder:
         plane.install(replicas, overlay)
-        deployment = Installation(folder)
+        deployment = Installation(folder, founds_open_cluster)
         try:
             yield deployment
             assert not deployment.failures, f"these ended with an error: {deployment.failures}"
@@ -183,6 +189,38 @@ def changed(before, after):
 def the_manifests_name_the_image_of_this_version():
     version = re.search(r"^quorate version: (.*)$", subprocess.check_output([QUORATE, "version"], text=True), re.MULTILINE)[1]
     assert f"newTag: {version}\n" in (BASE / "kustomization.yaml").read_text(), f"{BASE}/kustomization.yaml: newTag is not {version}"
+
+
+def pods_found_no_open_cluster_until_it_is_declared():
+    with installed(1, founds_open_cluster=False) as deployment:
+        wait_for("the refusal", lambda: "QUORATE_INSECURE=true" in deployment.log(PODS[0]))
+        pod = deployment.pods()[PODS[0]]
+        assert "install with TLS" in deployment.log(PODS[0]) and "cluster" not in record()
+        assert wait_for("the pod to count as alive", lambda: pod.probe_succeeds("livenessProbe"))
+        assert not pod.probe_succeeds("readinessProbe")
+
+        deployment.settings["QUORATE_INSECURE"] = "true"
+        deployment.delete(PODS[0])
+        deployment.wait_settled(1)
+
+
+def pods_that_guard_their_administration_still_scale_and_replace_members():
+    with installed(1) as deployment:
+        deployment.wait_settled(1)
+        deployment.scale_and_wait(0)
+        deployment.settings["QUORATE_CONSUL"] = "acl.enabled=true"
+        members = deployment.scale_and_wait(3)
+        pod = deployment.pods()[PODS[0]]
+        assert pod.probe_succeeds("livenessProbe")
+        assert PODS[2] in pod.execute("member", "list").stdout
+        assert "3 of 3 members" in (report := pod.execute("doctor").stdout) and NEEDS_ROOT not in report, report
+        assert NEEDS_ROOT in pod.execute("space", "create", "shop").stderr
+        wait_for("the job's refusal", lambda: NEEDS_ROOT in deployment.job("quorate-backup").execute().stderr)
+
+        deployment.wipe(PODS[1])
+        assert changed(members, deployment.wait_settled(3)) == [PODS[1]]
+        assert deployment.scale_and_wait(1) == {PODS[0]: members[PODS[0]]}
+        assert (done := pod.execute("space", "create", "shop", "--data-dir", deployment.volume(PODS[0]))).returncode == 0, done.stderr
 
 
 def membership_follows_replicas_and_old_volumes_join_as_new_members():
@@ -389,7 +427,8 @@ def snapshots_from_different_moments_become_a_new_cluster_once():
         revision = deployment.return_to_snapshots(PODS[0], PODS[2], PODS[1])
         (deployment.volume(PODS[1]) / "member/cluster.rolled-back").touch()
         with deployment.in_another_namespace():
-            deployment.settings = {"QUORATE_RECOVER_CLUSTER": cluster}
+            # With Consul's ACLs, the command in the report needs root.
+            deployment.settings = {"QUORATE_RECOVER_CLUSTER": cluster, "QUORATE_CONSUL": "acl.enabled=true"}
             recovered, report = deployment.scale_and_wait(3), record()["recovery"]
             assert changed(members, recovered) == PODS[:3] and record()["cluster"] != cluster
             assert deployment.revision(PODS[0]) > revision + 10**9 and f"from the volume of {PODS[1]}" in report
@@ -427,7 +466,7 @@ def recovery_in_place_survives_an_empty_volume_and_kills_at_each_update():
 
 def recovery_without_the_named_cluster_creates_no_empty_one():
     with installed(0) as deployment:
-        deployment.settings = {"QUORATE_RECOVER_CLUSTER": "abc"}
+        deployment.settings["QUORATE_RECOVER_CLUSTER"] = "abc"
         plane.scale(1)
         wait_for("the refusal", lambda: "no volume has usable data of cluster abc" in deployment.log(PODS[0]))
         assert "cluster" not in record()
@@ -518,9 +557,12 @@ def chart_with_default_values_renders_the_manifests():
                     else with_sorted_lists(item) for key, item in value.items()}
         return [*map(with_sorted_lists, value)] if isinstance(value, list) else value
 
-    plane.execute(HELM, "lint", "--strict", "deploy/helm")
-    for overlay, flags in (("base", ()), ("tls", ("--set", "tls.enabled=true"))):
+    plane.execute(HELM, "lint", "--strict", "deploy/helm", "--set", "insecure=true")
+    for overlay, flags in (("base", ("--set", "insecure=true")), ("tls", ("--set", "tls.enabled=true"))):
         plane.install(None, overlay)
+        if overlay == "base":  # A user enables this line of kustomization.yaml.
+            (settings,) = (one for one in plane.of_kind("ConfigMap") if "data" in one)
+            settings["data"]["QUORATE_INSECURE"] = "true"
         manifests, chart = normalized(plane.objects), normalized(plane.render_chart(*flags))
         assert manifests.keys() == chart.keys() and not [(manifests[name], chart[name]) for name in chart if manifests[name] != chart[name]]
     values = ("tls.enabled=true,monitoring.podMonitor=true,monitoring.rules=true,monitoring.labels.release=main,storage.className=fast,"
@@ -530,7 +572,15 @@ def chart_with_default_values_renders_the_manifests():
                      '"storageClassName": "fast"', '"--keep", "7"', '"8589934592"', '[{"name": "registry"}]', '"quorate:80"'):
         assert expected in text, expected
     assert '"namespace": "quorate"' not in text and text.count('"suspend": true') == 2
-    assert subprocess.run([HELM, "template", "deploy/helm", "--set", "replica=5"], cwd=ROOT, capture_output=True).returncode != 0
+    assert subprocess.run([HELM, "template", "deploy/helm", "--set", "insecure=true,replica=5"], cwd=ROOT, capture_output=True).returncode != 0
+
+
+def delete_objects_of_earlier_cases():
+    """Helm must create these itself."""
+    plane.kubectl("delete", "services,serviceaccounts,roles,rolebindings", "--all")
+    for claim in plane.kubectl("get", "pvc", "--output", "name").split():
+        plane.kubectl("patch", claim, "--patch", '{"metadata": {"finalizers": null}}')
+        plane.kubectl("delete", claim)
 
 
 def chart_installs_upgrades_and_serves_every_protocol_with_tls():
@@ -538,11 +588,8 @@ def chart_installs_upgrades_and_serves_every_protocol_with_tls():
         plane.execute(HELM, command, "quorate", "deploy/helm", "--set", values, "--set", "tls.certManager=false", *flags)
 
     values = "tls.enabled=true,ports.zookeeper=2181,ports.consul=8500,ports.dns=53,monitoring.dashboard=true"
-    with installed(None) as deployment:
-        # Helm must create these itself.
-        plane.kubectl("delete", "services,serviceaccounts,roles,rolebindings", "--all")
-        plane.kubectl("patch", "pvc", "quorate-backups", "--patch", '{"metadata": {"finalizers": null}}')
-        plane.kubectl("delete", "pvc", "quorate-backups")
+    with installed(None, founds_open_cluster=False) as deployment:
+        delete_objects_of_earlier_cases()
         plane.objects = plane.render_chart("--set", values)
         plane.issue()
         helm("install")
@@ -564,7 +611,48 @@ def chart_installs_upgrades_and_serves_every_protocol_with_tls():
         plane.kubectl("get", "pvc", "quorate-backups")
 
 
-SHORT = [the_manifests_name_the_image_of_this_version, membership_follows_replicas_and_old_volumes_join_as_new_members,
+def release_without_tls_or_insecure_is_upgraded_backed_up_and_reinstalled():
+    def helm(command, *flags):
+        plane.execute(HELM, command, "quorate", "deploy/helm", "--set", values, *flags)
+
+    values = "replicas=1,ports.zookeeper=2181,ports.consul=8500,settings.consul=acl.enabled=true"
+    with installed(None, founds_open_cluster=False) as deployment:
+        delete_objects_of_earlier_cases()
+        refused = subprocess.run([HELM, "install", "quorate", "deploy/helm"], env=plane.variables, cwd=ROOT, capture_output=True, text=True)
+        assert refused.returncode != 0 and "insecure=true" in refused.stderr, refused.stderr
+
+        plane.objects = plane.render_chart("--set", values, "--is-upgrade")
+        helm("install", "--set", "insecure=true")
+        members, before = deployment.wait_settled(1), deployment.pods()[PODS[0]]
+        assert (done := before.execute("space", "create", "shop")).returncode == 0, done.stderr
+        helm("upgrade")
+        wait_for("the pod to be replaced", lambda: before.gone)
+        assert deployment.wait_settled(1) == members
+
+        job = deployment.job("quorate-backup")
+        wait_for("a backup", lambda: job.execute().returncode == 0)
+        del job.variables["QUORATE_BACKUP_SECRET_FILE"]
+        assert NEEDS_ROOT in job.execute().stderr
+
+        secret = plane.data("secrets", "quorate-backup-secret")
+        helm("upgrade", "--set", "backup.keep=7")
+        assert secret and plane.data("secrets", "quorate-backup-secret") == secret
+
+        deployment.scale_and_wait(0)
+        plane.execute(HELM, "uninstall", "quorate")
+        helm("install")
+        assert deployment.wait_settled(1) == members
+
+        with deployment.writing:
+            wait_for("a backup", lambda: deployment.job("quorate-backup").execute().returncode == 0)
+            deployment.scale_and_wait(0)
+        assert (done := deployment.job("quorate-restore").execute()).returncode == 0, done.stderr
+        assert changed(members, deployment.scale_and_wait(1)) == [PODS[0]]
+        assert "shop" in deployment.pods()[PODS[0]].execute("space", "list").stdout
+
+
+SHORT = [the_manifests_name_the_image_of_this_version, pods_found_no_open_cluster_until_it_is_declared,
+         membership_follows_replicas_and_old_volumes_join_as_new_members,
          restarted_pods_keep_their_ids_and_an_empty_pod_0_joins, pod_restarts_on_a_full_volume,
          moved_volumes_dial_nobody_until_their_cluster_is_adopted, snapshots_from_different_moments_become_a_new_cluster_once]
 LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
@@ -572,13 +660,13 @@ LONG = [*SHORT, a_lost_majority_waits_and_is_restored_from_a_survivor,
         leaving_pod_waits_while_the_quorum_depends_on_it, pod_that_could_not_leave_is_removed_later_or_requested_back,
         leaving_pod_waits_while_another_is_frozen, pod_with_a_lost_volume_is_replaced_while_another_is_down_or_frozen,
         members_with_lost_or_rolled_back_volumes_are_replaced, lost_or_wrong_cluster_configmap_loses_no_data,
-        recovery_without_the_named_cluster_creates_no_empty_one]
+        recovery_without_the_named_cluster_creates_no_empty_one, pods_that_guard_their_administration_still_scale_and_replace_members]
 REAL = [drain_evicts_only_one_pod_and_the_role_denies_other_requests, cluster_switched_to_tls_overlay_scales_and_restores_with_auth]
 CASES = {"short": SHORT,
          "mock": [*LONG, pod_killed_during_an_api_request_bootstraps_or_joins_only_once,
                   recovery_in_place_survives_an_empty_volume_and_kills_at_each_update],
          "1.34": [*LONG, *REAL, commands_of_the_kubernetes_guide_work, chart_with_default_values_renders_the_manifests,
-                  chart_installs_upgrades_and_serves_every_protocol_with_tls],
+                  chart_installs_upgrades_and_serves_every_protocol_with_tls, release_without_tls_or_insecure_is_upgraded_backed_up_and_reinstalled],
          "1.20": [*SHORT, *REAL]}
 
 

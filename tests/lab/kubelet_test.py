@@ -109,7 +109,7 @@ def wait_until_serving(members=3):
 
 def the_chart_installs_and_its_pods_can_be_examined():
     execute("helm", "install", "quorate", "deploy/helm", "--namespace", "quorate", "--create-namespace",
-            "--set", "ports.zookeeper=2181,ports.consul=8500")
+            "--set", "insecure=true,ports.zookeeper=2181,ports.consul=8500")
     kubectl("config", "set-context", "--current", "--namespace", "quorate")
     kubectl("rollout", "status", "statefulset", "quorate", "--timeout", "8m")
     in_pod(PODS[0], "put", "greeting", "hello")
@@ -135,6 +135,13 @@ def a_bad_setting_reaches_only_the_pod_that_is_being_replaced():
     execute("helm", "rollback", "quorate")
     kubectl("delete", "pod", PODS[2])
     wait_until_serving()
+
+
+def the_cluster_keeps_serving_without_the_value_insecure():
+    """The later cases therefore scale, back up and restore members that guard their administration."""
+    helm_upgrade("insecure=false")
+    wait_until_serving()
+    assert "needs root" in in_pod(PODS[0], "space", "create", "shop", check=False)
 
 
 def the_pods_user_can_be_changed():
@@ -187,7 +194,7 @@ def showing_state_on_failure(case):
 
 CASES = [kubeadms_etcd_is_replaced_and_stays_replaced_after_an_upgrade, a_zookeeper_pod_keeps_its_data_or_refuses_to_start,
          the_chart_installs_and_its_pods_can_be_examined, a_bad_setting_reaches_only_the_pod_that_is_being_replaced,
-         the_pods_user_can_be_changed, the_cluster_scales_up_and_down,
+         the_cluster_keeps_serving_without_the_value_insecure, the_pods_user_can_be_changed, the_cluster_scales_up_and_down,
          pods_that_wait_for_an_operator_stay_alive_until_the_backup_is_restored]
 
 if __name__ == "__main__":

@@ -146,6 +146,7 @@ names. The objects, and the references between them, are renamed after quorate.n
 {{- range $name, $value := .Values.settings }}
   {{- $_ := set $variables (print "QUORATE_" (upper $name | replace "-" "_")) (kindIs "string" $value | ternary $value (toJson $value)) }}
 {{- end }}
+{{- if .Values.insecure }}{{ $_ := set $variables "QUORATE_INSECURE" "true" }}{{ end }}
 {{- with .Values.recoverCluster }}{{ $_ := set $variables "QUORATE_RECOVER_CLUSTER" . }}{{ end }}
 {{- with .Values.adoptCluster }}{{ $_ := set $variables "QUORATE_ADOPT_CLUSTER" . }}{{ end }}
 {{- toYaml $variables }}

@@ -11,6 +11,17 @@ newer values may be absent. The form (.Values.a).b tolerates that.
 {{- $backupPod := $backup.spec.jobTemplate.spec.template.spec }}
 {{- $restore := (get $objects "CronJob/quorate-restore").spec.jobTemplate.spec.template }}
 
+{{- /*
+The pods refuse to found an open cluster that nobody has declared open. This check reports that before anything is installed. It skips each
+sign of an existing cluster: an upgrade, volume snapshots, a move, and the volumes that `helm uninstall` has left.
+*/}}
+{{- $undeclared := not (or .Values.tls.enabled .Values.insecure) }}
+{{- if and $undeclared .Release.IsInstall (not .Values.recoverCluster) (not .Values.adoptCluster) }}
+  {{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print "data-" $name "-0")) }}
+    {{- fail "anyone who reaches this cluster could change it. For a secure cluster, set tls.enabled=true. For an open one, set insecure=true" }}
+  {{- end }}
+{{- end }}
+
 {{- /* Members */}}
 {{- $settings := include "quorate.settings" . }}
 {{- $_ := set $objects "ConfigMap/quorate-settings" (dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" (dict "name" (print $name "-settings")) "data" (fromYaml $settings)) }}
@@ -67,6 +78,20 @@ newer values may be absent. The form (.Values.a).b tolerates that.
     {{- if .Values.ports.zookeeper }}{{ $_ = set $member "additionalOutputFormats" (list (dict "type" "CombinedPEM")) }}{{ end }}
     {{- $objects = merge $objects $certificates }}
   {{- end }}
+{{- end }}
+
+{{- /*
+If the members serve ZooKeeper, Consul with ACLs or a space with its own CA, a backup needs root, unless the cluster is declared open. Without
+TLS the job has no certificate of root, so it shares a secret with the members. Spaces are not in the values, so every such release gets one.
+*/}}
+{{- if and $undeclared .Values.backup.enabled }}
+  {{- $secretName := print $name "-backup-secret" }}
+  {{- $secret := dig "data" "secret" (randAlphaNum 32 | b64enc) (lookup "v1" "Secret" .Release.Namespace $secretName | default dict) }}
+  {{- $_ = set $objects "Secret/quorate-backup-secret" (dict "apiVersion" "v1" "kind" "Secret" "metadata" (dict "name" $secretName) "data" (dict "secret" $secret)) }}
+  {{- $container := dict "env" (list (dict "name" "QUORATE_BACKUP_SECRET_FILE" "value" "/backup-secret/secret"))
+                         "volumeMounts" (list (dict "name" "backup-secret" "mountPath" "/backup-secret" "readOnly" true)) }}
+  {{- $patch := dict "containers" (list $container) "volumes" (list (dict "name" "backup-secret" "secret" (dict "secretName" $secretName))) }}
+  {{- range list $pod $backupPod }}{{ include "quorate.patchPod" (list . $patch) }}{{ end }}
 {{- end }}
 
 {{- /* Pod values. The jobs do not inherit the members' anti-affinity, which could exclude them from every node. */}}

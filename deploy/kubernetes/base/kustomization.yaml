@@ -20,3 +20,6 @@ configMapGenerator:
       - QUORATE_PROTOCOL=raft
       - QUORATE_MEMORY=512MiB
       - QUORATE_AUTO_COMPACTION_RETENTION=1h
+      # A new cluster needs either the overlay `tls` or the next line, which lets anyone who reaches the cluster change it.
+      # If the pods are already waiting for it, apply it and delete them all, because a rolling update waits for a ready pod.
+      # - QUORATE_INSECURE=true
