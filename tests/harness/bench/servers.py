@@ -52,8 +52,10 @@ class Cluster:
         return self
 
     def start(self, i):
+        # The benchmarks administer their clusters without credentials. This is a variable, because version 0.9.0 does not know the flag.
+        variables = {**os.environ, "QUORATE_INSECURE": "true"}
         with open(self.directory / f"n{i + 1}.log", "ab") as log:
-            self.processes[i] = subprocess.Popen(self.commands[i], stdout=log, stderr=log, cwd=self.directory)
+            self.processes[i] = subprocess.Popen(self.commands[i], stdout=log, stderr=log, cwd=self.directory, env=variables)
 
     def wait_healthy(self):
         end = time.monotonic() + PATIENCE_SECONDS
