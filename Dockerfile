@@ -11,5 +11,6 @@ RUN install -d -o 10001 -g 10001 -m 700 /var/lib/quorate
 USER 10001:10001
 VOLUME /var/lib/quorate
 EXPOSE 2379 2181 8500
+# These ports are open to anyone who reaches them, so on an empty volume the command needs `docker run -e QUORATE_INSECURE=true`.
 CMD ["quorate", "serve", "--data-dir", "/var/lib/quorate", "--listen-etcd", "0.0.0.0:2379", "--advertise-etcd", "127.0.0.1:2379", \
      "--listen-zookeeper", "0.0.0.0:2181", "--listen-consul", "0.0.0.0:8500"]

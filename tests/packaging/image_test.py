@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Unpacks the container image and runs it as a container runtime would: as PID 1, with a numeric user and a read-only root.
 
-The image is started once with its default command and once with an etcd command line. The ZooKeeper image is started as each of the
-images that it stands in for, and the Consul image as the official one.
+The image is started with its default command, with `quorate init`, and with an etcd command line. The ZooKeeper image is started as each of
+the images that it stands in for, and the Consul image as the official one.
 """
 import hashlib
 import json
@@ -53,7 +53,9 @@ def unpack(image, folder):
 
 
 class Container:
-    def __init__(self, folder, config, command, volumes=()):
+    """Runs `command` on empty volumes, or on those of the container `predecessor`."""
+
+    def __init__(self, folder, config, command, volumes=(), predecessor=None):
         self.root = folder / "root"
         (self.root / "proc").mkdir(exist_ok=True)
         self.user, self.variables = config["User"], dict(variable.split("=", 1) for variable in config["Env"])
@@ -62,10 +64,12 @@ class Container:
         (self.root / "dev").mkdir(exist_ok=True)
         (self.root / "dev/null").touch()
         mounts += f"mount --bind /dev/null {self.root}/dev/null && "
+        self.volumes = dict(predecessor.volumes) if predecessor else {}
         for path in [*config.get("Volumes", ()), *volumes]:
-            volume = tempfile.mkdtemp(dir=folder)
-            os.chown(volume, *map(int, self.user.split(":")))
-            mounts += f"mount --bind {volume} {self.root}{path} && "
+            if path not in self.volumes:
+                self.volumes[path] = tempfile.mkdtemp(dir=folder)
+                os.chown(self.volumes[path], *map(int, self.user.split(":")))
+            mounts += f"mount --bind {self.volumes[path]} {self.root}{path} && "
         mounts += f"mount -o remount,bind,ro {self.root} && echo up"
         start = ["env", "-i", *config["Env"], shutil.which("chroot"), "--userspec=" + self.user, str(self.root), *command]
         self.process, self.enter = isolated(f"{mounts} && exec {shlex.join(start)} >{self.log} 2>&1")
@@ -104,6 +108,28 @@ class Container:
         os.kill(first_process(self.process), signal.SIGTERM)
         assert self.process.wait(TIMEOUT_SECONDS) == 0, self.log.read_text()
         assert "stopping" in self.log.read_text()
+
+
+def image_founds_an_open_cluster_only_if_it_is_declared(folder, config):
+    refused = Container(folder, config, config["Cmd"])
+    assert refused.process.wait(TIMEOUT_SECONDS) != 0
+    assert "QUORATE_INSECURE=true" in refused.log.read_text() and "quorate init" in refused.log.read_text()
+
+    declared = Container(folder, {**config, "Env": [*config["Env"], "QUORATE_INSECURE=true"]}, config["Cmd"], predecessor=refused)
+    declared.serves().has_drivers().reaps().stops_on_sigterm()
+    Container(folder, config, config["Cmd"], predecessor=declared).serves().stops_on_sigterm()
+
+
+def image_founds_a_secure_cluster_with_init(folder, config):
+    data = config["WorkingDir"]
+    command = ["quorate", "init", "127.0.0.1", "--name", "n1", "--dir", data, "--recovery-file", "/tmp/recovery.pem"]
+    init = Container(folder, config, command, ["/tmp"])
+    assert init.process.wait(TIMEOUT_SECONDS) == 0, init.log.read_text()
+
+    node = Container(folder, config, ["quorate", "serve", "--config", f"{data}/quorate.toml"], predecessor=init)
+    wait_for("the server", lambda: node.process.poll() is not None or node.run("quorate", "put", "greeting", "hello") == "OK\n")
+    assert node.run("quorate", "get", "greeting") == "greeting\nhello\n", node.log.read_text()
+    node.stops_on_sigterm()
 
 
 def zookeeper_image_stands_in_for_the_common_images(folder, config):
@@ -149,7 +175,8 @@ def each_image_serves_as_a_container():
         folder = pathlib.Path(name)
         subprocess.run([ROOT / "tools/make-image", BUILD, folder / "image.tar"], check=True, stdout=subprocess.DEVNULL)
         config = unpack(folder / "image.tar", folder)
-        Container(folder, config, config["Cmd"]).serves().has_drivers().reaps().stops_on_sigterm()
+        image_founds_an_open_cluster_only_if_it_is_declared(folder, config)
+        image_founds_a_secure_cluster_with_init(folder, config)
         Container(folder, config, ["/usr/local/bin/etcd", "--name", "infra0", "--data-dir", config["WorkingDir"] + "/infra0",
                                    "--listen-client-urls", "http://0.0.0.0:2379",
                                    "--advertise-client-urls", "http://127.0.0.1:2379"]).serves().stops_on_sigterm()
