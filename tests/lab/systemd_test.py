@@ -2,6 +2,7 @@
 """Installs the Debian packages with apt under a real systemd, on an empty machine and over Debian's running etcd."""
 import contextlib
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -13,6 +14,7 @@ from isolation import execute
 from machine import Machine, minimal_packages
 
 DEBIANS_PACKAGES = list((ROOT / "build/lab").glob("*.deb"))
+CONFIGURATION, DATA = "/etc/quorate/quorate.toml", "/var/lib/quorate"
 
 
 class BootedMachine(Machine):
@@ -72,6 +74,51 @@ def the_service_serves_and_returns_after_a_kill():
         assert "critical" not in machine.run("quorate", "doctor", check=False)
 
 
+def init_secures_the_service_and_its_settings_survive_the_package():
+    def read_greeting():
+        return wait_for("the service", lambda: machine.run("quorate", "get", "shop/greeting", "--profile", "/shop.profile"))
+
+    with BootedMachine("init") as machine:
+        assert "quorate init" in machine.install("quorate")
+        assert "quorate join" in machine.run("quorate", "init", "127.0.0.1", "--name", "n1", "--recovery-file", "/recovery.pem")
+        profile = machine.run("quorate", "credentials", "create", "shop", "--prefix", "shop/")
+        machine.path("shop.profile").write_text(profile)
+        machine.run("quorate", "put", "shop/greeting", "hello", "--profile", "/shop.profile")
+        anonymous = ["--endpoints", "https://127.0.0.1:2379", "--cacert", f"{DATA}/tls/ca.crt"]
+        assert "user name is empty" in machine.run("quorate", "get", "shop/greeting", *anonymous, check=False)
+
+        # The unit's sandbox must let the service remember the cluster's keys, and run the process that takes its backups.
+        listed_keys = machine.path(f"{DATA}/tls/listed-keys")
+        before = listed_keys.read_bytes()
+        machine.run("quorate", "credentials", "create", "monitor", "--monitoring")
+        wait_for("the new key to be saved", lambda: listed_keys.read_bytes() != before)
+        wait_for("a backup", lambda: list(machine.path(f"{DATA}/backups").rglob("*.snap")))
+        assert "critical" not in machine.run("quorate", "doctor", check=False)
+
+        settings = machine.path(CONFIGURATION).read_text()
+        machine.run("dpkg", "--install", *(f"/packages/{file.name}" for file in machine.path("packages").glob("quorate_*.deb")))
+        assert read_greeting() == "shop/greeting\nhello\n" and machine.path(CONFIGURATION).read_text() == settings
+
+        machine.run("apt-get", "purge", "--yes", "quorate")
+        assert not machine.path(CONFIGURATION).exists()
+        machine.install("quorate")
+        assert read_greeting() == "shop/greeting\nhello\n" and machine.path(CONFIGURATION).read_text() == settings
+
+
+def join_turns_the_service_into_a_voter():
+    with BootedMachine("join") as machine:
+        machine.install("quorate")
+        output = machine.run("quorate", "init", "127.0.0.2", "--name", "n1", "--dir", "/first", "--recovery-file", "/recovery.pem")
+        machine.run("systemd-run", "quorate", "serve", "--config", "/first/quorate.toml")
+        wait_for("the first node", lambda: machine.run("quorate", "put", "greeting", "hello", "--profile", "/first/node.profile"))
+
+        token = re.search(r"quorate join (\S+)", output)[1]
+        assert "has caught up, and votes" in machine.run("quorate", "join", token, "--name", "n2", "--address", "127.0.0.3")
+        machine.run("systemctl", "restart", "quorate")
+        assert wait_for("the service", lambda: machine.run("quorate", "get", "greeting")) == "greeting\nhello\n"
+        wait_for("the doctor to see both nodes", lambda: "2 of 2 members" in machine.run("quorate", "doctor", check=False))
+
+
 def debians_etcd_is_replaced_and_put_back():
     with BootedMachine("etcd") as machine:
         machine.install("pipexec", "etcd-server", "etcd-client")
@@ -116,4 +163,5 @@ if __name__ == "__main__":
     if not DEBIANS_PACKAGES:
         isolation.skip("Debian's etcd packages are missing: run tools/install-packages lab")
     folder = isolation.enter("systemd-nspawn", "pgrep")
-    run([the_service_serves_and_returns_after_a_kill, debians_etcd_is_replaced_and_put_back], setup=packages)
+    run([the_service_serves_and_returns_after_a_kill, init_secures_the_service_and_its_settings_survive_the_package,
+         join_turns_the_service_into_a_voter, debians_etcd_is_replaced_and_put_back], setup=packages)
